@@ -156,7 +156,7 @@ pub(crate) mod repaired {
     use crate::repair::Repair;
     use crate::store::procedure_of;
     use crate::ui::report::Paint;
-    use crate::ui::report::repaired::text_with_advice;
+    use crate::ui::report::repaired::{Heading, report};
 
     /// Renders the result of repairing `source` into `out`.
     pub fn text(
@@ -168,6 +168,7 @@ pub(crate) mod repaired {
     ) -> String {
         let remedy = repair.remedy().map(|remedy| procedure_of(&remedy).unwrap_or(remedy));
         let advice = remedy.map(|remedy| Advice::usual(remedy, Path::new("").into()));
-        text_with_advice(source, out, (repair, &Default::default(), advice.as_ref()), found, paint)
+        let heading = Heading::Verdict { source, out, pointer: None };
+        report(heading, repair, &Default::default(), advice.as_ref(), found, paint)
     }
 }

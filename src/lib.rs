@@ -24,7 +24,7 @@
 //!
 //! | to | use | or, without the command line, the crate |
 //! |---|---|---|
-//! | do what a command does | [`inspect`], [`verify`], [`migrate`], [`repair`], [`compare`], [`backup`] | `raftlog-jobs` |
+//! | do what a command does | [`inspect`], [`verify`], [`assess`], [`migrate`], [`repair`], [`compare`], [`backup`] | `raftlog-jobs` |
 //! | read and write the entries of any format | [`store`] | `raftlog-store` |
 //! | keep the log of your own Raft node | [`fastlog`] | `raftlog-openraft`, `raftlog-raft-rs`, `raftlog-fastlog` |
 
@@ -40,9 +40,9 @@ pub use raftlog_fastlog as fastlog;
 pub use raftlog_jobs::dual;
 use raftlog_jobs::histogram;
 #[doc(hidden)]
-pub use raftlog_jobs::{archive, change, compact, decode, export, keys, node, runbook};
+pub use raftlog_jobs::{archive, change, compact, decode, export, gate, keys, node, runbook};
 #[doc(no_inline)]
-pub use raftlog_jobs::{backup, compare, inspect, live, migrate, repair, rewind, verify};
+pub use raftlog_jobs::{assess, backup, compare, inspect, live, migrate, repair, rewind, verify};
 #[doc(no_inline)]
 pub use raftlog_model::{self as model, event};
 #[doc(hidden)]

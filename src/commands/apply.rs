@@ -4,17 +4,13 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use crate::change::{Changed, Effect, Error, Fingerprint, Installation, Origin};
-use crate::store::Format;
+use crate::change::{Changed, Effect, Fingerprint, Goal, Installation, Lineage, Origin};
 use crate::store::journal::Status;
-use crate::ui::failure::{Failure, Kind, Result};
+use crate::ui::failure::Result;
 use crate::ui::flags::{LossArgs, StoreArgs};
 use crate::ui::opening::source_at;
-use crate::ui::quote::quoted_path;
-use crate::ui::report::{Exit, Sources, words};
+use crate::ui::report::{Exit, Sources};
 use crate::ui::session::{Answer, Session};
-use crate::ui::step::Step;
-use crate::verify::{self, Answer as Verdict};
 
 #[derive(Debug, Args)]
 pub struct Apply {
@@ -86,36 +82,12 @@ fn apply(session: &Session, arguments: &Apply, answer: &mut Answer<Changed>) -> 
             in_place.lease.expect(*expect, result, &change, &mut session.watch()).map(|()| change)
         });
     let mut change = change.map_err(|error| in_place.failure(error))?;
+    let own = in_place.lease.node().description().map(|found| found.format);
     if !expect.covers_result() {
-        let is_directory = |format: Format| format.barrier().is_some();
-        let own = in_place.lease.node().description().map(|found| is_directory(found.format));
-        if change.new_log.as_ref().is_some_and(|log| Some(is_directory(log.format)) != own) {
-            let unfit =
-                Error::Unfit(result.clone(), "this log belongs to a different kind of server");
-            return Err(in_place.failure(unfit));
-        }
-        refuse_unsound(session, arguments)?;
+        change.lineage = Lineage::Foreign;
+    } else if change.new_log.as_ref().map(|log| log.format) == own {
+        change.goal = Goal::NoNewError;
     }
     change.keep_in.clone_from(&arguments.keep_in);
     in_place.carry_out(&change, arguments.loss.allowed(), answer)
-}
-
-/// Another program has written the result, and may have failed halfway.
-fn refuse_unsound(session: &Session, arguments: &Apply) -> Result<()> {
-    let mut request = verify::Request::default();
-    request.open = session.open_options();
-    let report = request.run(&session.fs, &session.clock, &arguments.result, &mut session.watch());
-    if session.interruption.exit().is_some() {
-        return Err(Failure::cancelled(session.interruption.exit()));
-    }
-    if report.lets_start() && report.start.is_none_or(|start| start.starts != Verdict::No) {
-        return Ok(());
-    }
-    let message = format!("{} has errors; nothing was changed", words::path(&arguments.result));
-    let verify = format!(
-        "raftlog verify {}{}",
-        quoted_path(&arguments.result),
-        session.flags.redb.as_flags()
-    );
-    Err(Failure::new(Kind::Refused, message).hints([Step::both("to see why", verify)]))
 }

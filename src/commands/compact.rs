@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use clap::{ArgGroup, Args};
 
-use crate::change::Installation;
+use crate::change::{Goal, Installation};
 use crate::commands::migrate::installing::{forget_copy, steps_to_replace};
 use crate::commands::migrate::{Destination, Migrate, copy};
 use crate::compact::{self, Saving, Unfit};
@@ -219,7 +219,7 @@ fn replace_in_place(
     let mut installation = Installation::of(&log);
     installation.at = Some(opened.description.store.clone());
     let mut change = node.change_for(&installation)?;
-    change.old_suffix = Some(OLD_SUFFIX);
+    (change.old_suffix, change.goal) = (Some(OLD_SUFFIX), Goal::NoNewError);
     // Scripts expect the exit code of the copy, whatever else `verify` finds in the node afterwards.
     let exit = answer.exit;
     node.carry_out(&change, Losses::NONE, answer).inspect_err(|_| forget_copy(answer))?;

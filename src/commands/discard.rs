@@ -5,18 +5,20 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 
 use crate::change::{Discarded, Node};
+use crate::gate::{self, Gate};
+use crate::live;
+use crate::model::change::Losses;
 use crate::store::Recognised;
 use crate::store::open::{kept_beside, kept_log};
-use crate::ui::changing::failure;
+use crate::ui::changing::{failure, refusal, step_to_accept};
 use crate::ui::failure::{Failure, Kind, Result};
-use crate::ui::flags::StoreArgs;
+use crate::ui::flags::{LossArgs, StoreArgs};
 use crate::ui::opening::source_at;
 use crate::ui::quote::new_path;
 use crate::ui::report::table::detail;
 use crate::ui::report::{Exit, Paint, Sources, words};
 use crate::ui::session::{Answer, Session};
 use crate::ui::step::Step;
-use crate::verify::{self, Problem};
 
 #[derive(Debug, Args)]
 pub struct Discard {
@@ -31,6 +33,8 @@ pub struct Discard {
     /// Move the old files into this directory instead; they are copied, synced and compared first
     #[arg(long, value_name = "DIR")]
     pub to: Option<PathBuf>,
+    #[command(flatten)]
+    pub loss: LossArgs,
     /// Report the size of the old files, but remove nothing
     #[arg(long)]
     pub dry_run: bool,
@@ -48,7 +52,7 @@ pub fn run(session: &Session, arguments: &Discard) -> Result<Exit> {
         }
         let (beside, unproven) = old_logs_beside(session, &node, to.is_some());
         if to.is_none() && !node.kept_changes().is_empty() && node.unfinished().is_none() {
-            refuse_if_damaged(session, path, "")?;
+            check_deletion(session, arguments, &node)?;
         }
         let discarded = node.discard_with(&beside, to.as_deref(), *dry_run, &mut session.watch());
         let discarded = discarded.map_err(|error| failure(error, &session.context(path)))?;
@@ -75,12 +79,12 @@ pub fn run(session: &Session, arguments: &Discard) -> Result<Exit> {
 
 fn discard_snapshots(
     session: &Session,
-    Discard { node: path, to, dry_run, .. }: &Discard,
+    arguments @ Discard { node: path, to, dry_run, .. }: &Discard,
     node: &Node,
     answer: &mut Answer<Discarded>,
 ) -> Result<()> {
     if to.is_none() && node.unfinished().is_none() && !node.unfinished_snapshots().0.is_empty() {
-        refuse_if_damaged(session, path, " --unfinished-snapshots")?;
+        check_deletion(session, arguments, node)?;
     }
     let watch = &mut session.watch();
     let done = node.discard_unfinished_snapshots(&session.clock, to.as_deref(), *dry_run, watch);
@@ -108,29 +112,38 @@ fn discard_snapshots(
     Ok(())
 }
 
-/// The old files may be the only sound copy of a damaged node. A server that runs has its log. `flags`
-/// select the files.
-fn refuse_if_damaged(session: &Session, path: &Path, flags: &str) -> Result<()> {
-    let mut request = verify::Request::default();
-    request.open = session.open_options();
-    let report = request.run(&session.fs, &session.clock, path, &mut session.watch());
-    if let Some(exit) = session.interruption.exit() {
-        return Err(Failure::cancelled(Some(exit)));
-    }
-    match &report.problem {
-        Some(Problem::Store(error)) if error.is_locked() => return Ok(()),
-        None if report.findings.errors() == 0 => return Ok(()),
-        _ => {}
-    }
-    let (context, node) = (session.context(path), words::path(path));
-    let message =
-        format!("{node} has errors, so it may still need its old files; nothing was deleted");
-    let elsewhere =
-        format!("{}{flags} --to {}", context.on_path("discard"), new_path("old-logs".as_ref(), ""));
-    Err(Failure::new(Kind::Refused, message).hints([
-        Step::both("to see what is wrong", context.on_path("verify")),
-        Step::both("to move the files out of the data directory instead", elsewhere),
-    ]))
+fn check_deletion(session: &Session, arguments: &Discard, node: &Node) -> Result<()> {
+    let (path, allowed, dry_run) = (&arguments.node, arguments.loss.allowed(), arguments.dry_run);
+    let open = &session.open_options();
+    let gate = Gate { fs: &session.fs, clock: &session.clock, open, path, allowed, dry_run };
+    let (changes, flag) = if arguments.unfinished_snapshots {
+        (&[][..], " --unfinished-snapshots")
+    } else {
+        (node.changes(), "")
+    };
+    let live = live::Options::new(session.scratch_dir());
+    let Err(error) = gate.check_deletion(node, changes, &live, &mut session.watch()) else {
+        return Ok(());
+    };
+    let context = session.context(path);
+    let message = format!("{}: {error}; nothing was deleted", words::path(path));
+    let elsewhere = Step::both(
+        "to move the files out of the data directory instead",
+        format!("{}{flag} --to {}", context.on_path("discard"), new_path("old-logs".as_ref(), "")),
+    );
+    Err(match error {
+        gate::Error::Damaged => Failure::new(Kind::Refused, message)
+            .hints([Step::both("to see what is wrong", context.on_path("verify")), elsewhere]),
+        gate::Error::NotContinued { .. } => Failure::new(Kind::Loss, message).hints([
+            elsewhere,
+            Step::both(
+                "if the node is missing data, go back to the old files",
+                context.on_path("revert"),
+            ),
+            step_to_accept(Losses::ENTRIES, &context),
+        ]),
+        other => refusal(other, &context),
+    })
 }
 
 /// The old logs beside the node's log that are discarded, and those that stay. A log is deleted only if

@@ -6,7 +6,7 @@ use clap::Args;
 
 use crate::change::Origin;
 use crate::ui::failure::Result;
-use crate::ui::flags::StoreArgs;
+use crate::ui::flags::{LossArgs, StoreArgs};
 use crate::ui::opening::source_at;
 use crate::ui::report::{Exit, Sources};
 use crate::ui::session::Session;
@@ -19,6 +19,8 @@ pub struct Revert {
     /// lists them
     #[arg(long, value_name = "NUMBER")]
     pub change: Option<u64>,
+    #[command(flatten)]
+    pub loss: LossArgs,
     /// Check everything, but change nothing
     #[arg(long)]
     pub dry_run: bool,
@@ -31,8 +33,10 @@ pub fn run(session: &Session, arguments: &Revert) -> Result<Exit> {
     session.run("revert", |answer| {
         answer.sources = Sources::One(source_at(node));
         let mut in_place = session.lock_node(Origin::new("revert", ""), node, *dry_run)?;
-        let reverted = in_place.lease.revert(*change, *dry_run, &mut session.watch());
-        let changed = reverted.map_err(|error| in_place.failure(error))?;
+        let (changed, _) = in_place
+            .at_gate(arguments.loss.allowed(), |gate, lease, observer| {
+                gate.revert(lease, *change, observer)
+            })?;
         in_place.report(changed.clone(), None, answer);
         answer.result = Some(changed);
         Ok(())

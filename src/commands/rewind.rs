@@ -15,12 +15,12 @@ use crate::ui::flags::{LiveArgs, LossArgs, StoreArgs, TargetArgs};
 use crate::ui::keys::for_source;
 use crate::ui::opening::source_at;
 use crate::ui::quote::{new_path, quoted, quoted_path};
-use crate::ui::report::rewound::{SHOWN_MAX, text};
+use crate::ui::report::rewound::{SHOWN_MAX, refused_text, text};
 use crate::ui::report::{Exit, Sources, words};
 use crate::ui::session::{Answer, Session, chown_command, exit_for_severity};
 use crate::ui::step::{Rank, Step};
 use crate::ui::when::When;
-use crate::ui::{errors, remedy};
+use crate::ui::{errors, location, remedy};
 use crate::vfs::Clock;
 
 #[derive(Debug, Args)]
@@ -60,20 +60,15 @@ pub struct Rewind {
 }
 
 impl Rewind {
-    /// For `repair --in-place`: keeps the entries of `node` up to `last`.
-    pub(super) fn rebuilding(
-        node: &Path,
-        last: LogIndex,
-        base: &[PathBuf],
-        dry_run: bool,
-    ) -> Rewind {
+    /// For the hints of `repair --in-place`: the rewind that keeps the entries of `node` up to `last`.
+    pub(super) fn rebuilding(node: &Path, last: LogIndex, base: &[PathBuf]) -> Rewind {
         let (until, skip, out, loss, member, live, store) = Default::default();
         Rewind {
             node: node.to_owned(),
             before: Some(last.0.saturating_add(1)),
             base: base.to_vec(),
             in_place: true,
-            target_args: TargetArgs { dry_run, yes: false },
+            target_args: TargetArgs { dry_run: false, yes: false },
             until,
             skip,
             out,
@@ -185,13 +180,18 @@ fn replace_node(
         return Ok(());
     }
     let (rewound, change) = prepare(session, arguments, cut, &mut in_place)?;
+    answer.result = Some(rewound.clone());
+    let (changed, _) = in_place.execute(&change, arguments.loss.allowed()).inspect_err(|_| {
+        answer.text = refused_text(&rewound, session.out);
+        answer.findings = rewound.findings.clone();
+    })?;
     report(session, arguments, &rewound, answer);
-    answer.result = Some(rewound);
-    in_place.carry_out(&change, arguments.loss.allowed(), answer)
+    in_place.report(changed, change.new_log_path(), answer);
+    Ok(())
 }
 
 /// Writes the new directory inside the node, and returns the change that installs it.
-pub(super) fn prepare(
+fn prepare(
     session: &Session,
     arguments: &Rewind,
     cut: Cut,
@@ -226,8 +226,7 @@ pub(super) fn prepare(
     installation.losses = rewound.losses();
     let mut change = in_place.change_for(&installation)?;
     change.conditions.clone_from(&rewound.conditions);
-    rewound.replaces_node = true;
-    rewound.out = rewound.out.and(Some(arguments.node.to_string_lossy().into_owned()));
+    rewound.installed_in(&arguments.node);
     Ok((rewound, change))
 }
 
@@ -287,11 +286,11 @@ fn again_when_stopped(session: &Session, out: &Path) -> Step {
 
 /// The way to the later writes of `base`.
 fn use_base(node: &Path, base: &Path, is_backup: bool) -> [Step; 2] {
-    let (base, restored) = (quoted_path(base), new_path(&remedy::beside(node), ".restored"));
+    let base = quoted_path(base);
     let instead = match is_backup {
         true => Step::both(
-            "restore that backup instead, and use the restored directory as the node",
-            format!("raftlog restore {base} {restored}"),
+            "restore that backup instead",
+            location::command(&format!("restore {base}"), node, " --in-place"),
         ),
         false => Step::say(format!(
             "continue from {base} instead: if it is a directory, use it as the node; if it is a \
@@ -315,7 +314,7 @@ fn cut(session: &Session, arguments: &Rewind) -> Result<Cut> {
     Ok(Cut::Until(session.end_of(when)?))
 }
 
-fn failure(session: &Session, arguments: &Rewind, error: Error) -> Box<Failure> {
+pub(super) fn failure(session: &Session, arguments: &Rewind, error: Error) -> Box<Failure> {
     let (context, node) = (session.context(&arguments.node), words::path(&arguments.node));
     let message = format!("{node}: {error}");
     let list = || Step::run(context.on_path("inspect") + " --last 20");

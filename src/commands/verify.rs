@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use clap::builder::{OsStringValueParser, TypedValueParser};
 
+use crate::assess::{Assessment, Request, Status};
 use crate::store::{Found, Level};
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::*;
@@ -17,8 +18,8 @@ use crate::ui::opening::is_stream;
 use crate::ui::pipe::is_piped;
 use crate::ui::report::Exit;
 use crate::ui::session::Session;
-use crate::verify::{Problem, Report, Request};
-use failure::failure_of;
+use crate::verify::{Problem, Report};
+pub(super) use failure::failure_of;
 use listing::Listing;
 
 #[derive(Debug, Args)]
@@ -43,6 +44,8 @@ pub struct Verify {
     #[arg(long, conflicts_with = "strict")]
     pub before_start: bool,
     #[command(flatten)]
+    pub known: KnownArgs,
+    #[command(flatten)]
     pub live: LiveArgs,
     #[command(flatten)]
     pub reading: ReadingArgs,
@@ -55,22 +58,24 @@ pub fn run(session: &Session, arguments: &Verify) -> Result<Exit> {
         let failure = Failure::new(Kind::Usage, "standard input can be read only once");
         return Err(failure.hint("give the path \"-\" only once"));
     }
+    let request = request_of(session, arguments);
     session.run("verify", |answer| {
         let mut listing = Listing::new(session, arguments, answer);
         for path in &arguments.paths {
             let began = session.elapsed_ms();
-            let (report, unread) = match check(session, arguments, path) {
-                Ok(Report { is_unused: true, .. }) => continue,
-                Ok(Report { problem: Some(problem @ Problem::UnfinishedRestore(_)), .. })
-                    if arguments.paths.len() == 1 =>
-                {
+            let (assessment, unread) = match assess(session, request.clone(), path) {
+                Ok(assessment) if assessment.report.is_unused => continue,
+                Ok(Assessment {
+                    report: Report { problem: Some(problem @ Problem::UnfinishedRestore(_)), .. },
+                    ..
+                }) if arguments.paths.len() == 1 => {
                     return Err(failure_of(problem, None, &session.context(path)));
                 }
-                Ok(report) => (report, None),
-                Err(failure) if path.as_os_str().is_empty() => (Report::default(), Some(failure)),
-                Err(failure) => (unread_archive(), Some(failure)),
+                Ok(assessment) => (assessment, None),
+                Err(failure) => (unread(path), Some(failure)),
             };
-            listing.add(path, report, unread, session.elapsed_ms().saturating_sub(began));
+            let elapsed_ms = session.elapsed_ms().saturating_sub(began);
+            listing.add(path, &request, assessment, unread, elapsed_ms);
             if session.interruption.exit().is_some() {
                 break;
             }
@@ -80,45 +85,53 @@ pub fn run(session: &Session, arguments: &Verify) -> Result<Exit> {
     })
 }
 
+fn request_of(session: &Session, arguments: &Verify) -> Request {
+    let mut request = session.assessing(&arguments.known);
+    request.check.level = arguments.level;
+    request.check.group = arguments.group.chosen();
+    request.check.before_start = arguments.before_start;
+    request.check.live = session.live_options();
+    request.check.open = session.reading_options(arguments.reading);
+    request.check.with_sizes = session.flags.output.is_prometheus();
+    request
+}
+
 /// Runs the job. The failure is that of an empty path, or of a pipe that cannot be opened.
-fn check(session: &Session, arguments: &Verify, path: &Path) -> Result<Report> {
+fn assess(session: &Session, mut request: Request, path: &Path) -> Result<Assessment> {
     if path.as_os_str().is_empty() {
         let failure = Failure::new(Kind::Usage, "a path is empty");
         return Err(failure.hint("check for an unset shell variable"));
     }
-    let mut request = Request::default();
-    request.level = arguments.level;
-    request.group = arguments.group.chosen();
-    request.before_start = arguments.before_start;
-    request.live = session.live_options();
-    request.scratch = session.scratch_dir();
-    request.open = session.reading_options(arguments.reading);
-    request.with_sizes = session.flags.output.is_prometheus();
-    if is_stream(path) && stdin().is_terminal() && request.group.is_none() {
+    if is_stream(path) && stdin().is_terminal() && request.check.group.is_none() {
         let failure = Failure::new(Kind::Refused, "an archive cannot be read from a terminal");
         return Err(failure.command("raftlog verify - < archive.tar.gz"));
     }
     if is_piped(path) {
         // The request refuses a group, so nobody has to write to the pipe.
-        let stream = match request.group {
+        let stream = match request.check.group {
             Some(_) => Box::new(std::io::empty()),
             None => session.open_pipe(path)?,
         };
-        return Ok(request.run_on_pipe(&session.fs, &session.clock, stream, &mut session.watch()));
+        let report =
+            request.check.run_on_pipe(&session.fs, &session.clock, stream, &mut session.watch());
+        return Ok(Assessment::of_report(report));
     }
     let attempt = |lock_timeout| {
-        request.open.lock_timeout = lock_timeout;
-        let report = request.run(&session.fs, &session.clock, path, &mut session.watch());
-        match &report.problem {
-            Some(Problem::Store(error)) if error.is_locked() => Err(Box::new(report)),
-            _ => Ok(report),
+        request.check.open.lock_timeout = lock_timeout;
+        let assessment = request.run(&session.fs, &session.clock, path, &mut session.watch());
+        match &assessment.report.problem {
+            Some(Problem::Store(error)) if error.is_locked() => Err(Box::new(assessment)),
+            _ => Ok(assessment),
         }
     };
     Ok(session.retry_while_locked(|_| true, attempt).unwrap_or_else(|locked| *locked))
 }
 
-fn unread_archive() -> Report {
+/// For an empty path, or a pipe that cannot be opened.
+fn unread(path: &Path) -> Assessment {
     let mut report = Report::default();
-    report.found = Some(Found::Archive(Vec::new()));
-    report
+    report.found = (!path.as_os_str().is_empty()).then(|| Found::Archive(Vec::new()));
+    let mut assessment = Assessment::of_report(report);
+    assessment.status = Status::Incomplete;
+    assessment
 }

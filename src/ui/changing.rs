@@ -4,18 +4,21 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crate::assess::{self, Assessment};
 use crate::change::{
-    Change, Changed, Effect, Error, Fingerprint, Installation, Lease, Node, Origin,
+    Change, Changed, Effect, Error, Fingerprint, Installation, Lease, Lineage, Node, Origin,
 };
-use crate::event::Unobserved;
+use crate::event::{Observer, Unobserved};
+use crate::gate::{self, Forgone, Gate, Judged};
 use crate::model::Severity;
-use crate::model::change::{Action, Losses};
+use crate::model::change::Losses;
 use crate::store::OpenOptions;
-use crate::store::journal::{Status, resolved};
+use crate::store::journal::Status;
 use crate::store::redb::described::LogLayout;
 use crate::store::servers::usual_place_of_log;
 use crate::store::{RedbSchema, StoreError};
 use crate::ui::failure::{Context, Failure, Kind, Result};
+use crate::ui::flags::KnownArgs;
 use crate::ui::quote::{quoted_path, redb_flags};
 use crate::ui::report::status::Status as Verdict;
 use crate::ui::report::table::detail;
@@ -23,7 +26,7 @@ use crate::ui::report::{Exit, changed, diagnosis, findings, start, words};
 use crate::ui::session::{Answer, Session, exit_for_severity};
 use crate::ui::step::Step;
 use crate::ui::{errors, location};
-use crate::verify::{self, Problem};
+use crate::verify;
 use crate::vfs::graft::Graft;
 use crate::vfs::os::OsFs;
 use crate::vfs::{Clock, Fs};
@@ -32,7 +35,10 @@ use crate::vfs::{Clock, Fs};
 pub struct InPlace<'s> {
     session: &'s Session,
     pub lease: Lease<'s>,
-    origin: Origin,
+    pub origin: Origin,
+    /// Shows the node, and the new files of its change.
+    pub fs: Arc<dyn Fs>,
+    open: OpenOptions,
     /// The node, as the operator named it.
     path: PathBuf,
     dry_run: bool,
@@ -45,6 +51,14 @@ impl Session {
     pub fn node(&self, path: &Path) -> Result<Node> {
         Node::at(&self.fs, path, &self.open_options())
             .map_err(|error| failure(error, &self.context(path)))
+    }
+
+    /// The request to assess a node, with the flags that all commands share.
+    pub fn assessing(&self, known: &KnownArgs) -> assess::Request {
+        let mut request = assess::Request::default();
+        (request.check.open, request.check.scratch) = (self.open_options(), self.scratch_dir());
+        (request.bases, request.is_sole_voter) = (known.base.clone(), known.sole_voter);
+        request
     }
 
     /// Locks the node at `path`, and waits for that for up to `--lock-timeout`.
@@ -67,7 +81,8 @@ impl Session {
             lease
         });
         let lease = lease.map_err(|error| failure(error, &self.context(path)))?;
-        Ok(InPlace { session: self, lease, origin, path: path.to_owned(), dry_run })
+        let (fs, open) = (Arc::clone(&self.fs), self.open_options());
+        Ok(InPlace { session: self, lease, origin, fs, open, path: path.to_owned(), dry_run })
     }
 
     /// Locks the node for `command`. `None` if the same command was interrupted there: its change is then
@@ -201,9 +216,7 @@ impl InPlace<'_> {
         let Some(unfinished) = self.lease.node().unfinished() else { return Ok(Some(self)) };
         let is_own = self.origin.has_made(unfinished) && unfinished.status == Status::Applying;
         if self.origin.command != "repair" && !is_own {
-            self.lease
-                .check(&Change::default(), Losses::NONE)
-                .map_err(|error| self.failure(error))?;
+            self.lease.refuse_unfinished().map_err(|error| self.failure(error))?;
         }
         let finished = self.lease.finish(self.dry_run, &mut self.session.watch());
         let changed = finished.map_err(|error| self.failure(error))?;
@@ -226,40 +239,39 @@ impl InPlace<'_> {
 
     /// The change that installs a result. In a dry run the result need not exist.
     pub fn change_for(&self, installation: &Installation) -> Result<Change> {
-        if self.dry_run && self.session.fs.metadata(&installation.result).is_err() {
-            let log = self.lease.node().description().map(|found| found.store.clone());
-            let at = installation.at.clone().or(log).unwrap_or(self.path.clone());
-            let mut change = Change::of([Action::Install { new: installation.result.clone(), at }]);
-            change.actions.extend(installation.set_aside.iter().cloned().map(Action::SetAside));
-            change.losses = installation.losses;
-            return Ok(change);
-        }
-        installation
-            .change(self.lease.node(), &self.session.open_options())
-            .map_err(|error| self.failure(error))
+        let change = installation.planned(self.lease.node(), &self.open, self.dry_run);
+        change.map_err(|error| self.failure(error))
     }
 
-    /// Carries out `change`, or only checks it in a dry run. Adds to `answer` what has happened, and how
-    /// the node is now.
+    /// Runs `job` on the gate of the node.
+    pub fn at_gate<T>(
+        &mut self,
+        allowed: Losses,
+        job: impl FnOnce(Gate<'_>, &mut Lease<'_>, &mut dyn Observer) -> Result<T, gate::Error>,
+    ) -> Result<T> {
+        let InPlace { session, lease, fs, open, path, dry_run, .. } = self;
+        let gate = Gate { fs, clock: &session.clock, open, path, allowed, dry_run: *dry_run };
+        let done = job(gate, lease, &mut session.watch());
+        done.map_err(|error| refusal(error, &session.context(path)))
+    }
+
+    /// Carries out `change` if it passes the gate, or only checks it in a dry run.
+    pub fn execute(&mut self, change: &Change, allowed: Losses) -> Result<(Changed, Forgone)> {
+        let origin = self.origin.clone();
+        self.at_gate(allowed, |gate, lease, observer| {
+            gate.execute(lease, &origin, change, observer)
+        })
+    }
+
+    /// As [`InPlace::execute`]. Adds to `answer` what has happened, and how the node is now.
     pub fn carry_out<R>(
         mut self,
         change: &Change,
         allowed: Losses,
         answer: &mut Answer<R>,
     ) -> Result<()> {
-        let changed = match self.dry_run {
-            true => self.lease.check(change, allowed).map(|()| Changed::planned(change)),
-            false => self.lease.execute(&self.origin, change, allowed, &mut self.session.watch()),
-        };
-        let changed = changed.map_err(|error| {
-            answer.next.0.clear();
-            // The job's heading is about its result, which is gone now.
-            if let Some((_, details)) = answer.text.split_once('\n') {
-                answer.text = format!("the result would have been:\n{details}");
-            }
-            self.failure(error)
-        })?;
-        self.report(changed, change.new_log.as_ref().map(|log| log.path.as_path()), answer);
+        let (changed, _) = self.execute(change, allowed)?;
+        self.report(changed, change.new_log_path(), answer);
         Ok(())
     }
 
@@ -283,6 +295,17 @@ impl InPlace<'_> {
                 answer.undo = Some(Step::run(session.context(path).on_path("revert")));
                 self.verify(path, new_log, answer);
             }
+            // The server had run, so the revert is a change of its own.
+            Effect::Reverted
+                if let (Some(number), [_, ..]) = (changed.number, &changed.kept[..]) =>
+            {
+                let revert = session.context(path).on_path("revert");
+                answer.undo = Some(Step::run(format!("{revert} --change {number}")));
+                // A revert succeeds even if the old files are damaged.
+                let exit = answer.exit;
+                self.verify(path, None, answer);
+                answer.exit = exit;
+            }
             // A repair that has finished a `revert` leaves the node as it was, perhaps damaged.
             Effect::Reverted if self.origin.command != "revert" => self.verify(path, None, answer),
             _ => {}
@@ -292,21 +315,16 @@ impl InPlace<'_> {
 
     fn verify<R>(&self, path: &Path, new_log: Option<&Path>, answer: &mut Answer<R>) {
         let (session, node) = (self.session, self.lease.node());
-        // Only the whole directory shows whether its server will start.
-        let data_dir = node.description().and_then(|found| found.data_dir.as_deref());
-        let is_dir = session.fs.list(path).is_ok();
-        let checked = data_dir
-            .or(new_log.filter(|log| {
-                !is_dir || !resolved(session.fs.as_ref(), log).starts_with(node.home())
-            }))
-            .unwrap_or(path);
+        let checked = &node.subject(session.fs.as_ref(), path, new_log);
         let mut request = verify::Request::default();
         request.open = session.open_options();
         let report = request.run(&session.fs, &session.clock, checked, &mut session.watch());
+        let assessment = Assessment::of_report(report);
+        let report = &assessment.report;
         let again = session.context(checked).on_path("verify");
-        let is_unread =
-            |problem: &Problem| !matches!(problem, Problem::Store(it) if it.finding().is_some());
-        if let Some(problem) = report.problem.as_ref().filter(|it| is_unread(it)) {
+        if let Some(problem) = &report.problem
+            && report.is_unchecked()
+        {
             let why = words::escaped_except_backslashes(&problem.to_string());
             answer.text +=
                 &detail("verify", &format!("{} ({why})", session.out.warning("not done")));
@@ -315,8 +333,8 @@ impl InPlace<'_> {
         }
         let worst = report.findings.worst().filter(|worst| *worst > Severity::Info);
         let (paint, start) = (session.out, report.start.as_ref());
-        let status = diagnosis::status_of(&report.findings, start);
-        let outlook = diagnosis::outlook(&report.findings, start);
+        let status = Verdict::from(assessment.status);
+        let outlook = diagnosis::outlook(&assessment);
         if report.findings.errors() > 0 {
             let outlook = outlook.as_deref().unwrap_or("the log has errors");
             let node = words::path(checked);
@@ -334,6 +352,75 @@ impl InPlace<'_> {
         }
         answer.exit = answer.exit.more_serious(exit_for_severity(worst, false));
     }
+}
+
+/// The failure for a change that needs consent to these `losses`, without hints.
+pub fn loss_failure(losses: Losses, context: &Context) -> Box<Failure> {
+    let (node, error) = (words::path(&context.path), Error::Loss(losses));
+    Failure::new(Kind::Loss, format!("{node}: {error}; nothing was changed"))
+}
+
+pub fn step_to_accept(losses: Losses, context: &Context) -> Step {
+    let again = without_consent(context).rerun_with(consent_flag(losses).trim_start());
+    Step::both("to accept that loss", again)
+}
+
+/// The failure for a change that has not passed the gate of the node at the path of `context`.
+pub fn refusal(error: gate::Error, context: &Context) -> Box<Failure> {
+    let message = format!("{}: {error}; nothing was changed", words::path(&context.path));
+    let refused = Failure::new(Kind::Refused, message);
+    match error {
+        gate::Error::Change(error) => failure(error, context),
+        gate::Error::Consent(judged) => for_consent(&judged, context),
+        gate::Error::Unreadable { server, format } => {
+            let instead = server.format_instead_of(format).map(|other| {
+                let command = if context.has_flag("--to") {
+                    let arguments = context.arguments_without(Some("--to"));
+                    Context { arguments, ..context.clone() }.rerun_with(&format!("--to {other}"))
+                } else {
+                    format!("{} --to {other} --in-place", context.on_path("migrate"))
+                };
+                Step::both(format!("{}'s own alternative format is {other}", server.name), command)
+            });
+            let copy = format!("{} NEW --to {format}", context.on_path("migrate"));
+            refused.hints(instead).hints([Step::both("to write a copy outside the node", copy)])
+        }
+        _ => refused.hints([Step::both("to see what the node needs", context.on_path("verify"))]),
+    }
+}
+
+fn for_consent(
+    Judged { change, forgone, converts_back, .. }: &Judged,
+    context: &Context,
+) -> Box<Failure> {
+    let (node, accept) = (words::path(&context.path), step_to_accept(change.losses, context));
+    let is_restore = matches!(change.lineage, Lineage::Backup { .. });
+    let (files, deed) = if is_restore { ("backup", "restore") } else { ("result", "change") };
+    if let Some(why) = &forgone.stranger {
+        let message =
+            format!("{node}: the {files} does not belong to this node: {why}; nothing was changed");
+        let say = "only if this node is to become that member, and no other server runs as that \
+                   member, give up the node's own identity and data";
+        return Failure::new(Kind::Refused, message)
+            .hint(format!("use a {files} of this node"))
+            .hints([Step { say: Some(say.to_owned()), ..accept }]);
+    }
+    let lost = changed::lost_words(forgone).join(", and ");
+    let mut failure = loss_failure(change.losses, context);
+    if !lost.is_empty() && change.lineage != Lineage::Derived {
+        failure.message = format!("{node}: the {deed} loses {lost}; nothing was changed");
+    }
+    if forgone.is_node_damaged && is_restore {
+        let verify = context.on_path("verify");
+        failure.hints.push(Step::both("a repair may keep more data; to see how", verify));
+    }
+    if let Some(format) = converts_back {
+        let convert = format!("{} --to {format} --in-place", context.on_path("migrate"));
+        failure
+            .hints
+            .push(Step::both("to keep those writes, convert the log back instead", convert));
+    }
+    failure.hints([accept])
 }
 
 /// The failure for a change to the node at the path of `context`.
@@ -391,11 +478,6 @@ pub fn failure(error: Error, context: &Context) -> Box<Failure> {
         Error::Opened(..) => Failure::new(Kind::Locked, message)
             .hint("stop the server, and prevent its service manager from restarting it"),
         Error::OtherUnfinished { .. } => refused().hints(ways_out()),
-        Error::Loss(losses) => {
-            let again = without_consent(context).rerun_with(consent_flag(losses).trim_start());
-            Failure::new(Kind::Loss, message + "; nothing was changed")
-                .hints([Step::both("to accept that loss", again)])
-        }
         Error::NodeDiffers => refused()
             .hint(
                 "installing this result could lose later writes and votes. If the node still needs \
@@ -407,8 +489,8 @@ pub fn failure(error: Error, context: &Context) -> Box<Failure> {
         }
         Error::HasRun { .. } => refused()
             .hint(
-                "continuing would lose the writes and votes made since then, so nothing was \
-                 changed",
+                "nothing was changed. Later changes must be reverted first, and a file that the \
+                 server has consumed, such as peers.json, cannot be taken back",
             )
             .hints([Step::both(
                 "to leave the node as it is, and move the old files out of it",

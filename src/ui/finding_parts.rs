@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use crate::assess::Assessment;
 use crate::model::remedy::{Precaution, Remedy};
 use crate::model::{Finding, Findings, Severity};
 use crate::ui::remedy;
@@ -53,11 +54,12 @@ pub fn after_precautions(findings: &Findings, plan: Vec<Step>) -> Vec<Step> {
     steps.iter().chain(&plan).map(Step::escaped).collect()
 }
 
-/// `findings` for a report that ends with `plan`. Those whose steps are all there have none.
-pub fn without_planned(findings: &Findings, plan: &[Step]) -> Findings {
-    let mut findings = findings.clone();
+/// The findings for a report that ends with `plan`. Those whose steps are there, or keep less, have none.
+pub fn without_planned(assessment: &Assessment, plan: &[Step]) -> Findings {
+    let mut findings = assessment.report.findings.clone();
     findings.update(|finding| {
-        if steps(finding).iter().all(|step| plan.contains(&step.escaped())) {
+        let is_superseded = finding.advice.as_ref().is_some_and(|it| assessment.supersedes(it));
+        if is_superseded || steps(finding).iter().all(|step| plan.contains(&step.escaped())) {
             let facts = finding.facts.clone();
             *finding = finding.clone().without_remedy();
             finding.facts = facts;

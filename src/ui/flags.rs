@@ -132,6 +132,8 @@ pub struct TargetArgs {
 #[derive(Clone, Debug, Default, Args)]
 pub struct LossArgs {
     /// Allow the change to lose data: entries, vote, or all [default without a value: all]
+    ///
+    /// Files of another member or cluster also need the value identity, which all does not include.
     #[arg(long, value_name = "LOSS", value_delimiter = ',', num_args = 0..=1)]
     #[arg(default_missing_value = "all", hide_possible_values = true)]
     allow_loss: Vec<AllowedLoss>,
@@ -141,6 +143,7 @@ pub struct LossArgs {
 enum AllowedLoss {
     Entries,
     Vote,
+    Identity,
     All,
 }
 
@@ -149,10 +152,25 @@ impl LossArgs {
         let losses = self.allow_loss.iter().map(|loss| match loss {
             AllowedLoss::Entries => Losses::ENTRIES,
             AllowedLoss::Vote => Losses::VOTE,
+            AllowedLoss::Identity => Losses::IDENTITY,
             AllowedLoss::All => Losses::ALL,
         });
         losses.fold(Losses::NONE, Losses::and)
     }
+}
+
+/// What the operator knows about a node, and its files may not show.
+#[derive(Clone, Debug, Default, Args)]
+pub struct KnownArgs {
+    /// A backup or a saved snapshot with intact copies of the damaged entries; may be repeated
+    #[arg(long, value_name = "BACKUP")]
+    pub base: Vec<PathBuf>,
+    /// State that the node is a single-node cluster, if its files do not show that
+    ///
+    /// The command is refused if the files show other voters. In a larger cluster, a wrong statement
+    /// can lose acknowledged writes on all nodes.
+    #[arg(long)]
+    pub sole_voter: bool,
 }
 
 /// What a copy may lose, and which rules its log may break.

@@ -1,5 +1,5 @@
-//! Turns a [`Remedy`] into sentences and commands. A [`Procedure`] brings its own sentences, and `rescue`
-//! words the rebuild of a single-node cluster.
+//! Turns a [`Remedy`] into sentences and commands. A [`Procedure`] brings its own sentences, and `options`
+//! words the options for a whole node.
 
 use std::path::{Path, PathBuf};
 
@@ -8,12 +8,11 @@ use serde::Serialize;
 
 use crate::model::change::Losses;
 use crate::model::remedy::{
-    Advice, Disorder, FileChange, Loss, Lost, LostFile, Obstacle, Procedure, ProcedureStep, Rejoin,
+    Advice, Disorder, FileChange, Lost, LostFile, Obstacle, Procedure, ProcedureStep, Rejoin,
     Remedy, RepairEffect, WithoutBackup, Word,
 };
 use crate::model::{FaultKind, Findings, LogIndex};
 use crate::store::servers::steps_to_rejoin;
-use crate::store::snapshots::NEW_TERM_STEPS;
 use crate::store::{Recognised, procedure_of, unused_name};
 use crate::ui::changing::{command_to_apply_later, consent_flag};
 use crate::ui::flags::time_form_word;
@@ -38,7 +37,7 @@ const PACKS: &str = "`raftlog backup` archives the directory unchanged";
 pub struct WordedRemedy {
     /// Its name, in kebab-case. The list of names may grow.
     pub name: &'static str,
-    /// What is lost afterwards: `nothing`, `torn-write`, `unproven-entries`, `own-copy`,
+    /// What is lost afterwards: `nothing`, `torn-write`, `vote`, `unproven-entries`, `own-copy`,
     /// `later-writes` or `own-copy-or-later-writes`.
     pub loses: &'static str,
     /// The entries that are lost afterwards, as far as their indexes are known.
@@ -57,7 +56,7 @@ pub struct LostEntries {
 }
 
 impl LostEntries {
-    fn of(lost: &Lost) -> Option<LostEntries> {
+    pub fn of(lost: &Lost) -> Option<LostEntries> {
         match lost {
             Lost::Range(range) => {
                 Some(LostEntries { first: range.first(), last: Some(range.last()) })
@@ -71,7 +70,6 @@ impl LostEntries {
 /// All that is said about a remedy. Each step and each remark is one sentence.
 #[derive(Default)]
 struct Words {
-    name: &'static str,
     /// The remedy as the end of a message, including the punctuation before it. It has no commands.
     ending: String,
     /// Whether the node is saved first. Changes that raftlog can revert do not need that.
@@ -86,13 +84,13 @@ struct Words {
 }
 
 impl Words {
-    fn new(name: &'static str, ending: impl Into<String>, steps: impl Into<Vec<Step>>) -> Words {
-        Words { name, ending: ending.into(), steps: steps.into(), ..Words::default() }
+    fn new(ending: impl Into<String>, steps: impl Into<Vec<Step>>) -> Words {
+        Words { ending: ending.into(), steps: steps.into(), ..Words::default() }
     }
 
     /// A remedy without commands, whose sentences also end the message.
-    fn sentences<S: AsRef<str>>(name: &'static str, sentences: &[S]) -> Words {
-        Words::new(name, ending_of(sentences), said(sentences))
+    fn sentences<S: AsRef<str>>(sentences: &[S]) -> Words {
+        Words::new(ending_of(sentences), said(sentences))
     }
 
     fn after_backup(self) -> Words {
@@ -127,8 +125,8 @@ fn said<S: AsRef<str>>(sentences: &[S]) -> Vec<Step> {
 pub fn in_words(advice: &Advice) -> WordedRemedy {
     let words = words_for(advice);
     WordedRemedy {
-        name: words.name,
-        loses: loss_name(advice.remedy.loses()),
+        name: procedure_of(&advice.remedy).as_ref().unwrap_or(&advice.remedy).name(),
+        loses: advice.remedy.loses().as_str(),
         lost: advice.lost.iter().filter_map(LostEntries::of).collect(),
         steps: words.all_steps(&advice.subject),
     }
@@ -136,8 +134,15 @@ pub fn in_words(advice: &Advice) -> WordedRemedy {
 
 /// The steps of a remedy, between its reasons and its warnings.
 pub fn remedy_in_full(advice: &Advice) -> Vec<Step> {
-    let words = words_for(advice);
-    [said(&words.before), words.all_steps(&advice.subject), said(&words.after)].concat()
+    let has_remarks = true;
+    steps_allowing(advice, advice.remedy.losses(), has_remarks)
+}
+
+/// The steps of a remedy, whose commands allow only these losses.
+pub fn steps_allowing(advice: &Advice, consent: Losses, has_remarks: bool) -> Vec<Step> {
+    let words = words_allowing(advice, consent);
+    let steps = words.all_steps(&advice.subject);
+    if has_remarks { [said(&words.before), steps, said(&words.after)].concat() } else { steps }
 }
 
 /// What is worth saying about a remedy that no command can carry out, because its node is in an archive.
@@ -158,25 +163,28 @@ pub fn command_to_carry_out(node: &Path, name: &str, losses: Losses) -> String {
 }
 
 fn words_for(advice: &Advice) -> Words {
+    words_allowing(advice, advice.remedy.losses())
+}
+
+fn words_allowing(advice: &Advice, consent: Losses) -> Words {
     let subject = &*advice.subject;
     let current = procedure_of(&advice.remedy);
     let remedy = current.as_ref().unwrap_or(&advice.remedy);
-    let applying =
-        |name, say: &str| Step::both(say, command_to_carry_out(subject, name, remedy.losses()));
+    let name = remedy.name();
+    let applying = |say: &str| Step::both(say, command_to_carry_out(subject, name, consent));
     let converting =
         |log: &Path, more: String| location::command("migrate", log, &(more + " --in-place"));
     match remedy {
         Remedy::Procedure(procedure) => {
-            let Procedure { name, ending, steps, needs_backup, .. } = &**procedure;
-            let steps = procedure_steps(steps, subject, (name, remedy.losses()));
-            Words { needs_backup: *needs_backup, ..Words::new(name, ending, steps) }
+            let Procedure { ending, steps, needs_backup, .. } = &**procedure;
+            let steps = procedure_steps(steps, subject, name, consent);
+            Words { needs_backup: *needs_backup, ..Words::new(ending, steps) }
         }
-        Remedy::KeepOne => Words::sentences(
-            "keep-one",
-            &["Find out which of the two belongs to this node, and move the other out of the \
-               directory"],
-        ),
-        Remedy::BackUpAll => Words::sentences("back-up-all", &["Back up the whole data directory"]),
+        Remedy::KeepOne => Words::sentences(&[
+            "Find out which of the two belongs to this node, and move the other out of the \
+               directory",
+        ]),
+        Remedy::BackUpAll => Words::sentences(&["Back up the whole data directory"]),
         Remedy::Repair(effect) => {
             // A file of no known format may be no log at all.
             let target = match subject.exists() && *effect != RepairEffect::Searches {
@@ -185,27 +193,23 @@ fn words_for(advice: &Advice) -> Words {
             };
             let (sentences, say) = repair_words(*effect);
             let step = Step::both(say, location::command("repair", subject, &target));
-            Words::new("repair", ending_of(&sentences), [step])
+            Words::new(ending_of(&sentences), [step])
         }
         Remedy::Copy(format) => {
             let command = converting(subject, format!(" --to {format}"));
-            Words::new("copy", "", [Step::both("rewrite the log to remove this problem", command)])
+            Words::new("", [Step::both("rewrite the log to remove this problem", command)])
         }
         Remedy::RewriteTimes(log, form) => {
             let flag = format!("--time-form {}", time_form_word(*form));
             let command = converting(log, format!(" --to boltdb {flag}"));
             let ending = format!("; `raftlog migrate` writes the other time encoding with {flag}");
-            Words::new(
-                "rewrite-times",
-                ending,
-                [Step::both("convert the log to the other time encoding", command)],
-            )
+            Words::new(ending, [Step::both("convert the log to the other time encoding", command)])
         }
         Remedy::Convert { log, new, format, .. } => {
             let new = if new == log { String::new() } else { format!(" {}", quoted_path(new)) };
             let say = format!("Convert the log to {format}");
             let command = converting(log, format!("{new} --to {format}"));
-            Words::new("convert", format!(". {say}"), [Step::both(&say, command)])
+            Words::new(format!(". {say}"), [Step::both(&say, command)])
         }
         Remedy::Compare => {
             // `--wal-dir` is given once for each node.
@@ -215,37 +219,37 @@ fn words_for(advice: &Advice) -> Words {
             let command =
                 format!("raftlog compare {} OTHER_NODE{flags}{other}", quoted_path(subject));
             let step = Step::both("compare this node with another node", command);
-            Words::new("compare", ": `raftlog compare`", [step])
+            Words::new(": `raftlog compare`", [step])
         }
         Remedy::Rearrange(disorder, changes) => {
-            let (name, say) = ("rearrange", rearranging(disorder, changes));
+            let say = rearranging(disorder, changes);
             let (before, after) = remarks_on(disorder, changes);
             let ending = format!("{}. {say}{}", ending_of(&before), ending_of(&after));
-            Words { before, after, ..Words::new(name, ending, [applying(name, &say)]) }
+            Words { before, after, ..Words::new(ending, [applying(&say)]) }
         }
         Remedy::MoveAway(obstacle, paths) => {
-            let (name, (joint, before)) = ("move-away", moving_away(*obstacle, paths));
+            let (joint, before) = moving_away(*obstacle, paths);
             let say = format!("move {} out of the data directory", names_of(paths));
-            let mut steps = vec![applying(name, &say)];
+            let mut steps = vec![applying(&say)];
             let mut ending = format!("{joint}{}", before.join(". "));
             if *obstacle == Obstacle::OneOfTwoVotes {
                 steps.push(Step::say(AFTER_LEADER));
                 ending.extend([": ", AFTER_LEADER]);
             }
-            Words { before, ..Words::new(name, ending, steps) }
+            Words { before, ..Words::new(ending, steps) }
         }
         Remedy::CutTail(_, len) => {
             let say = format!("Before you start the node, truncate the file to {len} bytes");
-            Words::new("cut-tail", format!(". {say}"), [applying("cut-tail", &say)])
+            Words::new(format!(". {say}"), [applying(&say)])
         }
         Remedy::SaveAndStop => {
             let stop = "Do not start the node on this log";
             let ending = format!(". Save the log with `raftlog backup`. {stop}");
-            Words::new("save-and-stop", ending, [Step::say(stop)]).after_backup()
+            Words::new(ending, [Step::say(stop)]).after_backup()
         }
         Remedy::SaveOpenFiles { pid, file } => {
             let ending = format!(". First pause the process, and copy the log from /proc/{pid}/fd");
-            Words::new("save-open-files", ending, saving_open_files(*pid, file.as_ref(), subject))
+            Words::new(ending, saving_open_files(*pid, file.as_ref(), subject))
         }
         Remedy::RestoreFile(lost, file, otherwise) => {
             let (joint, mut sentences) = restoring(*lost, *otherwise);
@@ -253,34 +257,30 @@ fn words_for(advice: &Advice) -> Words {
             if let Some(first) = sentences.first_mut() {
                 *first = format!("{}: {first}", file.display());
             }
-            Words::new("restore-file", ending, said(&sentences))
+            Words::new(ending, said(&sentences))
         }
-        Remedy::RestoreLog => {
-            Words::sentences("restore-log", &[BACKUP_LOSES, "Restore the node's previous log"])
-        }
+        Remedy::RestoreLog => Words::sentences(&[BACKUP_LOSES, "Restore the node's previous log"]),
         Remedy::Rejoin(how) => {
             let may_restore = how.other_log.is_none() && how.is_only_voter != Some(false);
-            Words { may_restore, ..Words::sentences("rejoin", &rejoining(how)).after_backup() }
+            Words { may_restore, ..Words::sentences(&rejoining(how)).after_backup() }
         }
         Remedy::KeepAndRejoin { survivor } => {
-            let rejoin = Words::sentences("rejoin", &rejoining(&Rejoin::default()));
+            let rejoin = Words::sentences(&rejoining(&Rejoin::default()));
             Words { may_restore: true, ..rejoin.deleting_nothing(survivor.as_ref()) }
         }
         Remedy::KeepImport(unfinished) => {
             let keep =
                 format!("Keep {}, which was left by an interrupted import", unfinished.display());
-            Words::sentences("keep-import", &[keep]).deleting_nothing(None)
+            Words::sentences(&[keep]).deleting_nothing(None)
         }
-        Remedy::FindLog => Words::sentences(
-            "find-log",
-            &["This node's log may be stored elsewhere: check the unexpected files that raftlog \
-               lists (R117)"],
-        ),
-        Remedy::RestoreOrContinue => Words::sentences(
-            "restore-or-continue",
-            &["this node is the sole voter, so no other node has the lost data: restore a \
-                 backup, or continue without that data"],
-        ),
+        Remedy::FindLog => Words::sentences(&[
+            "This node's log may be stored elsewhere: check the unexpected files that raftlog \
+               lists (R117)",
+        ]),
+        Remedy::RestoreOrContinue => Words::sentences(&[
+            "this node is the sole voter, so no other node has the lost data: restore a \
+                 backup, or continue without that data",
+        ]),
         Remedy::StartAfterLeader { has_other_voters } => {
             let start = "start this node only after the other nodes have elected a leader, which \
                          will send it the missing entries";
@@ -288,48 +288,37 @@ fn words_for(advice: &Advice) -> Words {
                 true => start.to_owned(),
                 false => format!("in a cluster, {start}; a single-node cluster needs a backup"),
             };
-            Words::sentences("start-after-leader", &[text])
+            Words::sentences(&[text])
         }
         Remedy::NameDirectory(dir) => {
-            Words::new("name-directory", "", [Step::run(location::command("verify", dir, ""))])
+            Words::new("", [Step::run(location::command("verify", dir, ""))])
         }
-        Remedy::NameOne(_) => {
-            Words::sentences("name-one", &["specify the path of the log that you want"])
-        }
-        Remedy::RenameSegments => Words::sentences(
-            "rename-segments",
-            &["move all but one copy of each segment out of the directory, then try again"],
-        ),
-        Remedy::FindNames => Words::sentences(
-            "find-names",
-            &[
-                "keep all files, and look up their original names in a backup or an old directory \
+        Remedy::NameOne(_) => Words::sentences(&["specify the path of the log that you want"]),
+        Remedy::RenameSegments => Words::sentences(&[
+            "move all but one copy of each segment out of the directory, then try again",
+        ]),
+        Remedy::FindNames => Words::sentences(&[
+            "keep all files, and look up their original names in a backup or an old directory \
                  listing",
-                &format!("If you cannot find all names, {NO_LOG_LEFT}"),
-            ],
-        ),
-        Remedy::Start(last) => Words::sentences("start", &starting(*last)).deleting_nothing(None),
+            &format!("If you cannot find all names, {NO_LOG_LEFT}"),
+        ]),
+        Remedy::Start(last) => Words::sentences(&starting(*last)).deleting_nothing(None),
         Remedy::StartOnSnapshot(_, last) => {
             let restore =
                 format!("If you have a backup that extends beyond entry {last}, restore it");
-            let away = format!(
-                "If not, and if no other server has joined since, move the log aside and start \
-                 this node: only entries after {last} are lost"
+            let empty = format!(
+                "If not, and if no other server has joined since, give this node an empty log, so \
+                 that it starts from its snapshot: only entries after {last} are lost"
             );
-            let ending = format!(". {restore}. {away}{}", ending_of(&NEW_TERM_STEPS));
-            let steps = vec![Step::say(restore), applying("start", &away)];
-            Words::new("start", ending, [steps, said(&NEW_TERM_STEPS)].concat())
+            Words::new(format!(". {restore}. {empty}"), [Step::say(restore), applying(&empty)])
         }
         Remedy::WriteNodeId(file, ids) => {
-            let (name, file) = ("write-node-id", file.display());
+            let file = file.display();
             let step = match ids.as_slice() {
-                [_] => applying(
-                    name,
-                    &format!(
-                        "unless the log is from another cluster, write the id of its only member \
+                [_] => applying(&format!(
+                    "unless the log is from another cluster, write the id of its only member \
                          into {file}"
-                    ),
-                ),
+                )),
                 ids => Step::both(
                     format!(
                         "write the node's id into {file}; replace ID with whichever of these ids \
@@ -339,21 +328,11 @@ fn words_for(advice: &Advice) -> Words {
                     command_to_carry_out(subject, name, Losses::NONE) + " --member ID",
                 ),
             };
-            Words::new(name, "", [step])
+            Words::new("", [step])
         }
         // `tests/tidy` keeps every variant of this release from getting here.
-        _ => Words::new("unknown", "", []),
+        _ => Words::new("", []),
     }
-}
-
-/// What the operator must observe when starting the server after the actions of `remedy`.
-pub fn conditions(remedy: &Remedy) -> Vec<String> {
-    let conditions: &[&str] = match remedy {
-        Remedy::StartOnSnapshot(..) => &NEW_TERM_STEPS,
-        Remedy::MoveAway(Obstacle::OneOfTwoVotes, _) => &[AFTER_LEADER],
-        _ => &[],
-    };
-    conditions.iter().copied().map(str::to_owned).collect()
 }
 
 fn starting(last: LogIndex) -> [String; 2] {
@@ -369,14 +348,15 @@ fn starting(last: LogIndex) -> [String; 2] {
 /// Steps for `subject` that belong to no remedy, with free names for the files that they make.
 pub fn steps_of(steps: &[ProcedureStep], subject: &Path) -> Vec<Step> {
     // Nothing says what a result of these steps would lose.
-    procedure_steps(steps, subject, ("", Losses::ALL))
+    procedure_steps(steps, subject, "", Losses::ALL)
 }
 
 /// The steps of the procedure `name`, whose changes have these `losses`.
 fn procedure_steps(
     steps: &[ProcedureStep],
     subject: &Path,
-    (name, losses): (&str, Losses),
+    name: &str,
+    losses: Losses,
 ) -> Vec<Step> {
     let word = |word: &Word| match word {
         Word::Shell(text) => text.clone(),
@@ -478,18 +458,6 @@ pub fn hints(advice: &Advice) -> Vec<Step> {
 pub fn rejoining(how: &Rejoin) -> Vec<String> {
     let steps = steps_to_rejoin(how.is_only_voter, how.other_log.as_slice());
     steps.into_iter().chain(how.afterwards.map(str::to_owned)).collect()
-}
-
-fn loss_name(loss: Loss) -> &'static str {
-    match loss {
-        Loss::Nothing => "nothing",
-        Loss::TornWrite => "torn-write",
-        Loss::UnprovenEntries => "unproven-entries",
-        Loss::OwnCopy => "own-copy",
-        Loss::LaterWrites => "later-writes",
-        Loss::OwnCopyOrLaterWrites => "own-copy-or-later-writes",
-        _ => "unknown",
-    }
 }
 
 /// `path` under a name to which a suffix can be added: `.` has none.

@@ -16,18 +16,19 @@ use crate::model::{Finding, Findings, IoError, Severity};
 use crate::store::target::missing_owner;
 use crate::store::target::partial_of;
 use crate::store::{OpenOptions, StoreError};
-use crate::ui::errors;
 use crate::ui::failure::{Context, Failure, Kind, Result};
 use crate::ui::flags::{LiveArgs, OutputArgs, OutputFormat, ReadingArgs, StoreArgs};
 use crate::ui::interruption::Interruption;
+use crate::ui::options::Superseding;
 use crate::ui::quote::quoted_path;
+use crate::ui::remedy::WordedRemedy;
 use crate::ui::report::output::{Output, Stopped, tell};
 use crate::ui::report::{Advised, AdvisedEnvelope, Shown};
 use crate::ui::report::{
     Color, Envelope, Exit, Paint, Progress, Sources, Stream, document, progress, words,
 };
-use crate::ui::rescue::Rebuild;
 use crate::ui::step::{self, Next, Step};
+use crate::ui::{errors, finding_parts};
 use crate::vfs::os::{OsClock, OsFs};
 use crate::vfs::{Clock, Fs, Owner};
 
@@ -68,8 +69,9 @@ pub struct Answer<R> {
     pub next: Next,
     /// What the node needs after this command, for the JSON.
     pub advice: Option<Advice>,
-    /// What comes before the steps of costly remedies in the JSON.
-    pub rebuilds: Vec<Rebuild>,
+    /// The recommendation of an assessment, which the JSON has instead of `advice`.
+    pub recommended: Option<WordedRemedy>,
+    pub superseding: Vec<Superseding>,
     /// The `chown` command that root has to run, if raftlog could not set the target's owner.
     pub chown: Option<String>,
     /// What the command has done to the node.
@@ -91,7 +93,8 @@ impl<R> Answer<R> {
             has_results: false,
             next: Next::default(),
             advice: None,
-            rebuilds: Vec::new(),
+            recommended: None,
+            superseding: Vec::new(),
             chown: None,
             change: None,
             undo: None,
@@ -317,14 +320,15 @@ impl Session {
         }
         let show = |finding: &Finding| {
             let (mut shown, advice) = (Shown::from(finding), finding.advice.as_ref());
-            let rebuild =
-                advice.and_then(|advice| answer.rebuilds.iter().find(|it| it.improves(advice)));
-            if let Some(rebuild) =
-                rebuild.filter(|_| shown.next.iter().any(|it| it.command.is_some()))
-            {
-                shown.next = rebuild.before(shown.next);
+            let Some(better) = answer.superseding.iter().find(|it| Some(&it.advice) == advice)
+            else {
+                return Advised::new(shown, advice);
+            };
+            if shown.next.iter().any(|it| it.command.is_some()) {
+                shown.next =
+                    [finding_parts::precautions(finding), better.remedy.steps.clone()].concat();
             }
-            Advised::new(shown, advice, &answer.rebuilds)
+            Advised { value: shown, remedy: Some(better.remedy.clone()) }
         };
         let (sources, failure) = (answer.sources.clone(), answer.failure.as_ref());
         let envelope = Envelope {
@@ -340,7 +344,10 @@ impl Session {
         };
         document(&AdvisedEnvelope {
             change: answer.change.clone(),
-            envelope: Advised::new(envelope, advice, &answer.rebuilds),
+            envelope: match answer.recommended.clone() {
+                None => Advised::new(envelope, advice),
+                remedy => Advised { value: envelope, remedy },
+            },
             next: match failure {
                 // `error.hint` has room only for the first step.
                 Some(failure) if has_steps(failure) && answer.next.0.is_empty() => {

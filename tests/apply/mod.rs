@@ -1,10 +1,13 @@
 //! The commands that change a node: `apply`, `revert`, `discard`, and `--in-place`.
 
 mod crashes;
+mod gate;
 mod in_place;
 mod interrupted;
+mod options;
 mod placeholders;
 mod places;
+mod properties;
 mod results;
 
 use std::collections::BTreeMap;
@@ -14,7 +17,9 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-use crate::support::{apply_command, archives, run_printed};
+use crate::support::{apply_command, archives, fixtures, run_printed};
+
+const RESCUED: &str = "repair/rescued-nodes";
 
 /// The sizes and digests of files, by their paths.
 type Contents = BTreeMap<PathBuf, (usize, u64)>;
@@ -27,6 +32,39 @@ impl Machine {
         let dir = tempfile::tempdir().unwrap();
         archives::unpack(fixture, dir.path());
         Machine(dir)
+    }
+
+    /// With the archive at this path below `fixtures`, without its ending.
+    fn with_archive(name: &str) -> Machine {
+        let dir = tempfile::tempdir().unwrap();
+        archives::unpack_file(&fixtures().join(format!("{name}.tar.gz")), dir.path());
+        Machine(dir)
+    }
+
+    /// Runs a command with `--json`, whatever its exit code is.
+    fn outcome(&self, command: &str) -> (i32, Value) {
+        let (code, out, err) = run_printed(self.0.path(), &format!("{command} --json"));
+        (code, serde_json::from_str(&out).unwrap_or_else(|_| panic!("{command}: {out}{err}")))
+    }
+
+    /// What `verify` says about one node. `arguments` begin with its path.
+    fn assessment(&self, arguments: &str) -> Value {
+        self.outcome(&format!("raftlog verify {arguments}")).1["result"]["stores"][0].take()
+    }
+
+    /// Runs the only command that `verify` prints, which must succeed.
+    #[track_caller]
+    fn follow_verify(&self, node: &str) -> Value {
+        let (_, report) = self.outcome(&format!("raftlog verify {node}"));
+        let mut all = commands(&report);
+        all.retain(|it| !it.starts_with("raftlog explain"));
+        assert_eq!(all.len(), 1, "{all:?}");
+        self.json(0, all[0])
+    }
+
+    fn zero_page(&self, file: &str, page: u64) {
+        let file = fs::OpenOptions::new().write(true).open(self.path(file)).unwrap();
+        file.write_all_at(&[0; 4096], page * 4096).unwrap();
     }
 
     /// A single Dkron node `node`, whose log can be repaired without a loss.
@@ -68,7 +106,8 @@ impl Machine {
                 _ if path.ends_with(".raftlog") => {}
                 Ok(names) => names.for_each(|name| add(&name.unwrap().path(), contents)),
                 Err(_) => {
-                    let bytes = fs::read(path).unwrap();
+                    // A placeholder is a link that leads nowhere.
+                    let bytes = if path.exists() { fs::read(path).unwrap() } else { Vec::new() };
                     contents
                         .insert(path.to_owned(), (bytes.len(), xxhash_rust::xxh3::xxh3_64(&bytes)));
                 }

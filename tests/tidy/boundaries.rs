@@ -256,3 +256,9 @@ fn the_tests_reuse_the_build_of_the_program() {
     let built_again: Vec<_> = program.difference(&tests).collect();
     assert!(built_again.is_empty(), "the tests need more features of {built_again:?}");
 }
+
+#[test]
+fn only_the_gate_calls_the_executor() {
+    let calls = ["lease.execute(", "lease()?.execute("];
+    assert_eq!(Vec::from_iter(uses(|_| true, &calls)), ["crates/jobs/src/gate/mod.rs: lease.execute("]);
+}

@@ -3,6 +3,7 @@
 
 #[doc(hidden)]
 pub mod archive;
+pub mod assess;
 pub mod backup;
 #[doc(hidden)]
 pub mod change;
@@ -17,6 +18,8 @@ pub mod decode;
 pub mod dual;
 #[doc(hidden)]
 pub mod export;
+#[doc(hidden)]
+pub mod gate;
 #[doc(hidden)]
 pub mod histogram;
 pub mod inspect;

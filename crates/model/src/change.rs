@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::remedy::{Disorder, FileChange, Loss, Obstacle, Remedy, Word};
+use crate::remedy::{FileChange, Loss, Remedy, Word};
 
 /// One part of a change. Whatever it replaces or removes is kept, so that the change can be reverted.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -75,31 +75,43 @@ pub struct Losses {
     pub entries: bool,
     /// The newest term or vote.
     pub vote: bool,
+    /// The node's identity: the new files are those of another member or cluster.
+    pub identity: bool,
 }
 
 impl Losses {
     /// Nothing is lost.
-    pub const NONE: Losses = Losses { entries: false, vote: false };
+    pub const NONE: Losses = Losses { entries: false, vote: false, identity: false };
     /// Only entries are lost.
-    pub const ENTRIES: Losses = Losses { entries: true, vote: false };
+    pub const ENTRIES: Losses = Losses { entries: true, ..Losses::NONE };
     /// Only the term or the vote is lost.
-    pub const VOTE: Losses = Losses { entries: false, vote: true };
-    /// Both are lost.
-    pub const ALL: Losses = Losses { entries: true, vote: true };
+    pub const VOTE: Losses = Losses { vote: true, ..Losses::NONE };
+    /// Entries and vote are lost. This does not include the identity, which must be allowed by name.
+    pub const ALL: Losses = Losses { entries: true, vote: true, identity: false };
+    /// Only the identity is lost.
+    pub const IDENTITY: Losses = Losses { identity: true, ..Losses::NONE };
 
     /// The losses of two changes together.
     pub fn and(self, other: Losses) -> Losses {
-        Losses { entries: self.entries || other.entries, vote: self.vote || other.vote }
+        Losses {
+            entries: self.entries || other.entries,
+            vote: self.vote || other.vote,
+            identity: self.identity || other.identity,
+        }
     }
 
     /// The losses that are not among the `allowed` ones.
     pub fn beyond(self, allowed: Losses) -> Losses {
-        Losses { entries: self.entries && !allowed.entries, vote: self.vote && !allowed.vote }
+        Losses {
+            entries: self.entries && !allowed.entries,
+            vote: self.vote && !allowed.vote,
+            identity: self.identity && !allowed.identity,
+        }
     }
 
     /// Their names on the command line and in JSON.
     pub fn names(self) -> Vec<&'static str> {
-        let all = [(self.entries, "entries"), (self.vote, "vote")];
+        let all = [(self.entries, "entries"), (self.vote, "vote"), (self.identity, "identity")];
         all.into_iter().filter_map(|(is_lost, name)| is_lost.then_some(name)).collect()
     }
 }
@@ -137,14 +149,10 @@ impl Remedy {
             return losses;
         }
         match (self, self.loses()) {
-            (Remedy::MoveAway(Obstacle::Vote | Obstacle::OneOfTwoVotes, _), _) => Losses::VOTE,
-            // The segment that is moved may be the one that belongs to the node.
-            (Remedy::MoveAway(Obstacle::ForeignSegment, _), _) => Losses::ENTRIES,
-            // The server may have written to the log that is replaced.
-            (Remedy::StartOnSnapshot(..) | Remedy::Rearrange(Disorder::Newer(_), _), _) => {
-                Losses::ALL
-            }
+            // The vote goes with the log that is replaced.
+            (Remedy::StartOnSnapshot(..), _) => Losses::ALL,
             (_, Loss::Nothing | Loss::TornWrite) => Losses::NONE,
+            (_, Loss::Vote) => Losses::VOTE,
             (_, Loss::UnprovenEntries | Loss::LaterWrites) => Losses::ENTRIES,
             (_, Loss::OwnCopy | Loss::OwnCopyOrLaterWrites) => Losses::ALL,
         }

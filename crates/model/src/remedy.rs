@@ -81,7 +81,7 @@ pub enum Remedy {
     FindNames,
     /// Start the only voter on what it has, which reaches this entry, unless a backup reaches further.
     Start(LogIndex),
-    /// As `Start`, after this log was moved away: the snapshot reaches this entry.
+    /// As `Start`, after this log was replaced with an empty one: the snapshot reaches this entry.
     StartOnSnapshot(PathBuf, LogIndex),
     /// Write the node's id into this file. It is one of these.
     WriteNodeId(PathBuf, Vec<String>),
@@ -284,9 +284,62 @@ pub enum Loss {
     LaterWrites,
     /// `OwnCopy` if there are other voters, and otherwise `LaterWrites`.
     OwnCopyOrLaterWrites,
+    /// The newest term or vote, but no entry.
+    Vote,
+}
+
+impl Loss {
+    /// Its name in JSON.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Loss::Nothing => "nothing",
+            Loss::TornWrite => "torn-write",
+            Loss::UnprovenEntries => "unproven-entries",
+            Loss::OwnCopy => "own-copy",
+            Loss::LaterWrites => "later-writes",
+            Loss::OwnCopyOrLaterWrites => "own-copy-or-later-writes",
+            Loss::Vote => "vote",
+        }
+    }
 }
 
 impl Remedy {
+    /// Its name in JSON and for `--remedy`.
+    #[doc(hidden)]
+    pub fn name(&self) -> &'static str {
+        use Remedy as R;
+        match self {
+            R::Procedure(procedure) => procedure.name,
+            R::Repair(_) => "repair",
+            R::Copy(_) => "copy",
+            R::RewriteTimes(..) => "rewrite-times",
+            R::Convert { .. } => "convert",
+            R::Compare => "compare",
+            R::Rearrange(..) => "rearrange",
+            R::MoveAway(..) => "move-away",
+            R::CutTail(..) => "cut-tail",
+            R::SaveAndStop => "save-and-stop",
+            R::SaveOpenFiles { .. } => "save-open-files",
+            R::RestoreFile(..) => "restore-file",
+            R::RestoreLog => "restore-log",
+            R::Rejoin(_) | R::KeepAndRejoin { .. } => "rejoin",
+            R::KeepImport(_) => "keep-import",
+            R::FindLog => "find-log",
+            R::RestoreOrContinue => "restore-or-continue",
+            R::StartAfterLeader { .. } => "start-after-leader",
+            R::NameDirectory(_) => "name-directory",
+            R::NameOne(_) => "name-one",
+            R::RenameSegments => "rename-segments",
+            R::FindNames => "find-names",
+            R::Start(_) | R::StartOnSnapshot(..) => "start",
+            R::WriteNodeId(..) => "write-node-id",
+            R::KeepOne => "keep-one",
+            R::BackUpAll => "back-up-all",
+            // The others stand for a procedure, which has the name.
+            _ => "unknown",
+        }
+    }
+
     /// What carrying it out loses.
     pub fn loses(&self) -> Loss {
         use Remedy as R;
@@ -295,6 +348,11 @@ impl Remedy {
             R::Repair(RepairEffect::DropsRecord) | R::CutTail(..) => Loss::TornWrite,
             R::Repair(RepairEffect::Completes) => Loss::Nothing,
             R::Repair(_) => Loss::UnprovenEntries,
+            R::MoveAway(Obstacle::Vote | Obstacle::OneOfTwoVotes, _) => Loss::Vote,
+            // The segment that is moved may be the one that belongs to the node.
+            R::MoveAway(Obstacle::ForeignSegment, _) => Loss::UnprovenEntries,
+            // The server may have written to the log that is replaced.
+            R::Rearrange(Disorder::Newer(_), _) => Loss::OwnCopyOrLaterWrites,
             R::Rejoin(Rejoin { other_log: Some(_), .. })
             | R::Copy(_)
             | R::RewriteTimes(..)
@@ -350,6 +408,17 @@ pub enum Lost {
     Range(IndexRange),
     /// Any that came after this one.
     After(LogIndex),
+}
+
+impl Lost {
+    /// The entry before the first of `all`.
+    pub fn last_kept(all: &[Lost]) -> Option<LogIndex> {
+        let before = |lost: &Lost| match lost {
+            Lost::Range(range) => range.first().previous().unwrap_or_default(),
+            Lost::After(last) => *last,
+        };
+        all.iter().map(before).min()
+    }
 }
 
 /// The remedy of a finding, and the store to which it applies.

@@ -167,6 +167,16 @@ pub struct Journal {
     pub switch: Vec<Swap>,
     /// The swaps that remove the barriers, one after the other.
     pub open: Vec<Swap>,
+    /// Whether the change has lost entries. Release 0.4.0 records neither this nor the next two.
+    #[serde(default)]
+    pub loses_entries: bool,
+    /// A digest of the last entries, terms and votes after the change. Unlike `after`, it stays the
+    /// same if a server only opens the log.
+    #[serde(default)]
+    pub position: Option<String>,
+    /// The watched files that the change has left alone.
+    #[serde(default)]
+    pub untouched: Option<Vec<JournalPath>>,
 }
 
 impl Journal {
@@ -181,6 +191,7 @@ impl Journal {
             [path].into_iter().chain(incoming).chain(outgoing)
         });
         let lists = self.watched.iter_mut().chain(&mut self.work_dirs).chain(&mut self.barriers);
+        let lists = lists.chain(self.untouched.iter_mut().flatten());
         lists.chain(self.handovers.iter_mut().map(|it| &mut it.path)).chain(of_swaps)
     }
 }

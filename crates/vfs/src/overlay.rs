@@ -61,6 +61,8 @@ struct State {
     /// Everything that differs from the file system below, keyed by resolved path (see
     /// [`Overlay::resolve`]). `None` marks a removed path.
     changes: BTreeMap<PathBuf, Option<Node>>,
+    /// The removed paths at which another path from below is shown instead.
+    substitutes: BTreeMap<PathBuf, PathBuf>,
     /// The open files from below, by device and inode. Opening one again must return the same
     /// [`OverlayFile`], so that all users see each other's writes.
     open_files: HashMap<(u64, u64), Weak<OverlayFile>>,
@@ -75,6 +77,10 @@ impl State {
         let mut changed = path.ancestors().filter_map(|at| Some((at, self.changes.get(at)?)));
         let Some((at, change)) = changed.next() else { return Ok(Found::Below(path.to_owned())) };
         match change {
+            None if let Some(below) = self.substitutes.get(at) => {
+                let inside = path.strip_prefix(at).map_err(io::Error::other)?;
+                Ok(Found::Below(below.iter().chain(inside).collect()))
+            }
             Some(node) if at == path => Ok(Found::Changed(node)),
             Some(Node::File(_)) => Err(io::ErrorKind::NotADirectory.into()),
             Some(Node::Dir(Dir { below: Some(below), .. })) => {
@@ -95,6 +101,7 @@ impl State {
     /// Puts `node` at `path`, in place of everything that was there. `None` removes the path.
     fn replace(&mut self, path: PathBuf, node: Option<Node>) {
         self.take_changes(&path);
+        self.substitutes.remove(&path);
         self.changes.insert(path, node);
     }
 }
@@ -112,6 +119,34 @@ impl Overlay {
         let held_bytes =
             |node: &Node| if let Node::File(file) = node { file.held_bytes() } else { 0 };
         nodes.map(held_bytes).sum()
+    }
+
+    /// Removes whatever is at `path`, also a directory with contents.
+    #[doc(hidden)]
+    pub fn hide(&self, path: &Path) -> io::Result<()> {
+        let path = self.resolve(path)?;
+        self.state().replace(path, None);
+        Ok(())
+    }
+
+    /// Shows the file or directory `source` of the file system below at `path`, without opening it.
+    #[doc(hidden)]
+    pub fn substitute(&self, path: &Path, source: &Path) -> io::Result<()> {
+        let (path, source) = (self.resolve(path)?, self.below.canonicalize(source)?);
+        let mut state = self.state();
+        state.replace(path.clone(), None);
+        state.substitutes.insert(path, source);
+        Ok(())
+    }
+
+    /// Shows the open `file` at the free `path`. It was made from `source`, and shares its locks.
+    #[doc(hidden)]
+    pub fn attach(&self, path: &Path, file: Box<dyn VfsFile>, source: &Path) -> io::Result<()> {
+        let size_bytes = file.size()?;
+        self.create(path, |identity| {
+            let metadata = Metadata { size_bytes, ..metadata_of_new(FileKind::File, identity) };
+            Node::File(Arc::new(OverlayFile::new(Some((file, source.to_owned())), metadata)))
+        })
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -225,7 +260,9 @@ impl Overlay {
             listed.filter(|path| !state.changes.contains_key(path)).collect();
         let inside = state.changes.range(dir.to_owned()..);
         let inside = inside.take_while(|(path, _)| path.starts_with(dir));
-        let existing = inside.filter(|(path, node)| node.is_some() && path.parent() == Some(dir));
+        let existing = inside.filter(|(path, node)| {
+            (node.is_some() || state.substitutes.contains_key(*path)) && path.parent() == Some(dir)
+        });
         paths.extend(existing.map(|(path, _)| path.clone()));
         paths.sort_unstable();
         Ok(paths)
@@ -266,7 +303,7 @@ impl Overlay {
                 _ => {}
             }
         }
-        state.changes.insert(from, None);
+        state.replace(from, None);
         Ok(())
     }
 

@@ -2,8 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::change::{Change, Installation, Log, Node};
+use crate::change::{Change, Goal, Installation, Log, Node};
 use crate::commands::migrate::{Destination, Migrate, copy, open};
+use crate::gate;
 use crate::migrate::Migration;
 use crate::model::change::{Action, Losses};
 use crate::store::journal::resolved;
@@ -44,6 +45,9 @@ pub(super) fn in_place(
     let mut installation = Installation::default();
     installation.at.clone_from(&arguments.target);
     let place = installation.place(node.lease.node(), own, arguments.to);
+    // A format that the server cannot read is refused before anything is copied.
+    let format = arguments.to;
+    node.at_gate(Losses::NONE, |_, _, _| gate::refuse_format(own.server(), format))?;
     let is_place = |path: &Path| resolved(fs, path) == resolved(fs, &place);
     // The program may have gone on using the old redb file for its state machine.
     let replaces_state = arguments.other_tables_from.as_deref().is_some_and(is_place);
@@ -74,7 +78,12 @@ pub(super) fn in_place(
         false => node.change_for(&installation)?,
     };
     change.conditions = conditions(own, arguments.to);
-    let carried_out = node.carry_out(&change, Losses::NONE, answer);
+    if own.format == arguments.to || !arguments.consent.accept.is_empty() {
+        change.goal = Goal::NoNewError;
+    }
+    // The copy has refused every loss but those that the operator has allowed by their own names.
+    let allowed = if arguments.consent.allow_loss.is_empty() { Losses::NONE } else { Losses::ALL };
+    let carried_out = node.carry_out(&change, allowed, answer);
     carried_out.inspect_err(|_| forget_copy(answer))
 }
 

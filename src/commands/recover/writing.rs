@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use crate::change::{Change, Changed, Origin};
+use crate::change::{Change, Changed, Goal, Origin};
 use crate::compare::recover::Peers;
 use crate::model::change::{Action, Losses};
 use crate::node::NodeState;
@@ -39,8 +39,10 @@ pub(super) fn write(session: &Session, nodes: &[Given], files: &[(PathBuf, Strin
         let store = &opened.description.store;
         let own =
             files.iter().filter(|(file, _)| [store, parent_of(store)].contains(&parent_of(file)));
-        let change =
+        let mut change =
             Change::of(own.cloned().map(|(file, text)| Action::Write { file, bytes: text.into() }));
+        // The later steps of the recovery complete the change.
+        change.goal = Goal::NoNewError;
         changes.extend((!change.actions.is_empty()).then_some((node, change)));
     }
     execute(session, "--write", &changes).map(drop)
@@ -88,7 +90,7 @@ pub(super) fn copy_log<R>(
     for node in others {
         let actions = copy_reconfigured_log(log, &source.description, &open(node)?.description);
         let mut change = Change::of(actions.map_err(|why| refused(node, why))?);
-        change.losses = Losses::ALL;
+        (change.losses, change.goal) = (Losses::ALL, Goal::NoNewError);
         changes.push((node, change));
     }
     if !allows_loss {
@@ -119,15 +121,17 @@ fn on_disk(node: &Given) -> Option<&OpenStore> {
     }
 }
 
-/// Locks all nodes before it changes the first.
+/// Locks and judges all nodes before it changes the first.
 fn execute(session: &Session, flag: &str, changes: &[(&Given, Change)]) -> Result<Vec<Changed>> {
     let (origin, dry_run) = (Origin::new("recover", flag), false);
     let locked =
         changes.iter().map(|(node, _)| session.lock_node(origin.clone(), &node.name, dry_run));
-    let locked: Vec<_> = locked.collect::<Result<_>>()?;
-    let done = locked.into_iter().zip(changes).map(|(mut node, (_, change))| {
-        let done = node.lease.execute(&origin, change, change.losses, &mut session.watch());
-        done.map_err(|error| node.failure(error))
-    });
-    done.collect()
+    let mut locked: Vec<_> = locked.collect::<Result<_>>()?;
+    for (node, (_, change)) in locked.iter_mut().zip(changes) {
+        node.at_gate(change.losses, |gate, lease, observer| {
+            gate.judge(lease.node(), change, observer)
+        })?;
+    }
+    let nodes = locked.iter_mut().zip(changes);
+    nodes.map(|(node, (_, change))| Ok(node.execute(change, change.losses)?.0)).collect()
 }

@@ -1,272 +1,188 @@
-//! Writes the new log, reports it, and decides whether it should replace the old one.
+//! `repair --out`: writes the new log, and reports it with the options that the node then has.
 
 use std::path::Path;
 
-use crate::change::Installation;
+use crate::assess::{Fix, Kind, Means, Trial};
+use crate::commands::migrate::installing::step_to_move_back;
 use crate::commands::repair::{Arguments, opening};
+use crate::model::GroupId;
 use crate::model::change::Losses;
-use crate::model::remedy::{Advice, Lost, Remedy};
 use crate::repair::{Repair, Repaired, Request, Wholeness};
-use crate::rewind::Rescue;
+use crate::store::journal::resolved;
 use crate::store::salvage::Salvage;
-use crate::store::snapshots::{corrects_state, is_hashicorp_format};
-use crate::store::{DamagedStore, Format, OpenOptions, Recognised, Snapshots};
+use crate::store::{DamagedStore, Format, Recognised, Snapshots};
 use crate::ui::errors;
-use crate::ui::failure::{Kind, Result};
-use crate::ui::finding_parts::remedy_in_full;
+use crate::ui::failure::Result;
 use crate::ui::opening::source_of;
-use crate::ui::remedy;
-use crate::ui::report::repaired::Outcome;
-use crate::ui::report::table::detail;
+use crate::ui::options::Options;
+use crate::ui::quote::{group_flag, quoted_path, redb_flags};
+use crate::ui::remedy::backup_step;
+use crate::ui::report::repaired::{Heading, Outcome};
 use crate::ui::report::{Exit, Sources, repaired, words};
-use crate::ui::rescue::{self, Rebuild};
 use crate::ui::session::{Answer, Session};
 use crate::ui::step::Step;
-use crate::verify;
 
-const TORN_END: &str = "Unless a crash or a power cut interrupted the last write, the log may have lost \
-                        acknowledged entries or a vote: if the cluster has other voters, let this node \
-                        rejoin instead";
-
-/// A new log, and what is to become of it.
-pub(super) struct NewLog {
-    /// The source, which stays locked.
-    pub damaged: DamagedStore,
-    pub verdict: Verdict,
-    /// The rewind that keeps more of the node, if there is one.
-    pub rebuild: Option<Rebuild>,
-}
-
-pub(super) enum Verdict {
-    /// The old log needs no repair.
-    Unneeded,
-    /// It should replace the old log.
-    Install(Replacement),
-    /// It lacks entries, but no other node has them.
-    LastResort(Replacement),
-    /// It is for reading only: the node must get a new log from its cluster.
-    Rejoin,
-    /// Nothing shows that the node may go on with it.
-    Unsafe,
-    /// The node needs another remedy, which has these steps.
-    Other(Vec<Step>),
-}
-
-pub(super) struct Replacement {
-    pub installation: Installation,
-    /// What the operator must know before, about what is lost.
-    pub warnings: Vec<Step>,
-    /// The sentence before the command, if the operator may prefer a backup.
-    pub choice: Option<String>,
-    /// What the operator must observe when starting the server.
-    pub conditions: Vec<String>,
-}
-
-/// Writes the new log to `out`, unless this is a dry run, and reports it in `answer`.
 pub(super) fn write(
     session: &Session,
     arguments: &Arguments,
     out: &Path,
     answer: &mut Answer<Outcome>,
-) -> Result<NewLog> {
-    let (path, dry_run) = (&arguments.source, arguments.target_args.dry_run);
-    let options = OpenOptions { format: arguments.from, ..session.open_options() };
-    let damaged = opening::open(session, arguments, &options, &mut answer.sources)?;
+) -> Result<()> {
+    let (path, request) = (&arguments.source, arguments.request(session));
+    let damaged = opening::open(session, arguments, &mut answer.sources)?;
     let DamagedStore { salvage, description, snapshots, .. } = &damaged;
-    let mut request = Request::of(&damaged, &options.redb);
-    request.dry_run = dry_run;
     let source = source_of(description);
     session.print_evidence(&source);
     let prints_stream = false;
     session.warn_of_lock(description, prints_stream);
     answer.sources = Sources::One(source);
-    let for_output =
-        |rebuild: Rebuild| if arguments.in_place { rebuild } else { rebuild.into_copy() };
+    let (fs, clock) = (&session.fs, &session.clock);
     let target = session.target(out, arguments.target_args.yes)?;
-    let repaired = request.run(&session.fs, &session.clock, target, &mut session.watch());
-    let repaired = repaired.map_err(|error| {
-        let mut failure = errors::for_repair(error, &session.context(path).of(description));
-        if failure.kind == Kind::Damaged {
-            let advice = request.without_log(session.fs.as_ref());
-            if let Some(steps) = steps_without_log(&advice) {
-                failure.hints = steps;
-            }
-            if let Some(rebuild) = Rebuild::instead_of(session, &advice).map(for_output) {
-                failure.hints = rebuild.before(std::mem::take(&mut failure.hints));
-                answer.rebuilds.push(rebuild);
-            }
-            failure.advice = Some(advice);
-        }
-        failure
-    })?;
-    let usual = verdict_on(out, &damaged, &request, &repaired);
-    let Repaired { repair, findings, advice, account, .. } = repaired;
-    // A corrected snapshot may hold what the log lacks, so it comes before any remedy for that.
-    let may_correct = (advice.is_some() || !repair.is_needed())
-        && findings.iter().any(|it| it.remedy().is_some_and(corrects_state));
-    let correction = may_correct.then(|| advice_of_verify(session, path)).flatten();
-    let correction = correction.filter(|it| corrects_state(&it.remedy));
-    let advice = advice.filter(|_| correction.is_none());
-    // The copy of an intact log that breaks a rule of Raft breaks the same rule.
-    let is_unsound = advice.is_none() && repair.wholeness() == Wholeness::Unsound;
-    let inherited =
-        correction.or_else(|| is_unsound.then(|| advice_of_verify(session, path)).flatten());
-    let without_new_log = match &inherited {
-        Some(advice) => Some(remedy_in_full(advice)),
-        None => advice.as_ref().and_then(steps_without_log),
-    };
-    (answer.findings, answer.advice) = (findings, inherited.or(advice.clone()));
-    let (from, to) =
-        (path.to_string_lossy(), if arguments.in_place { path } else { out }.to_string_lossy());
-    // After a swap, `verify` has the advice for the files beside the log.
-    let beside = rescue::costly_advice(&answer.findings).filter(|_| !repair.is_needed());
-    let costly = answer.advice.as_ref().or(beside);
-    let rebuild =
-        costly.and_then(|it| best_rebuild(session, description, &repair, it)).map(for_output);
-    let is_replaced = rebuild.as_ref().is_some_and(|it| it.surely_keeps().is_some());
-    // The report no longer has the last resort, so the steps must.
-    let last_resort = advice.as_ref().filter(|_| is_replaced && repair.rejoin);
-    let without_new_log = without_new_log.or(last_resort.map(remedy_in_full));
-    let outcome = (&repair, &account, advice.as_ref().filter(|_| !is_replaced));
-    answer.text = repaired::text_with_advice(&from, &to, outcome, &answer.findings, session.out);
-    if let Some(((verdict, rest), rebuild)) = answer.text.split_once('\n').zip(rebuild.as_ref()) {
-        answer.text = format!("{verdict}\n{}{rest}", detail("first", &rebuild.pointer()));
+    // The node is checked before the new log exists, which may be inside its directory.
+    let checked = request.check(fs, clock, path, &mut session.watch());
+    let checked = checked.map_err(|error| errors::for_store(error, &session.context(path)))?;
+    let mut job = Request::of(&damaged, &request.check.open.redb);
+    (job.dry_run, job.is_sole_voter) = (request.dry_run, request.is_sole_voter);
+    let failure_of = |error| errors::for_repair(error, &session.context(path).of(description));
+    let tried = Trial::run(&job, &damaged, fs, clock, target, &mut session.watch());
+    let (trial, nothing) = tried.map_err(failure_of)?;
+    let assessment =
+        request.conclude(checked, Some(trial.clone()), clock, path, &mut session.watch());
+    let mut options = Options::new(&assessment, &request, path);
+    options.wants_copy = true;
+    if let Some(error) = nothing {
+        let mut failure = failure_of(error);
+        (failure.hints, failure.advice) = (options.steps(), trial.repaired.err());
+        recommend(options, answer);
+        return Err(failure);
     }
-    let left_beside = snapshots.as_ref().filter(|_| !arguments.in_place);
-    answer.text.push_str(&uncopied_files_line(session, description, left_beside));
-    answer.is_plan = dry_run;
-    answer.exit = if account.is_settled() {
-        exit_of_repair(&repair, salvage.as_ref())
-    } else {
-        Exit::Partial
+    let Ok(Repaired { repair, findings, advice, account, .. }) = &trial.repaired else {
+        return Ok(());
     };
-    answer.result = Some(Outcome::new(repair, account));
-    Ok(NewLog { verdict: without_new_log.map_or(usual, Verdict::Other), rebuild, damaged })
+    (answer.findings, answer.advice) = (findings.clone(), advice.clone());
+    if repair.is_needed() || !repair.beside.is_empty() {
+        recommend(options, answer);
+    }
+    // The report gives the advice for the new log only if the node has no better option.
+    let first = assessment.recommended();
+    let is_recommended =
+        |it: &&_| first.is_none_or(|first| is_new_log(first) || first.remedies.contains(it));
+    let advice = advice.as_ref().filter(is_recommended);
+    let (from, to, pointer) = (path.to_string_lossy(), out.to_string_lossy(), options.pointer());
+    let heading = Heading::Verdict { source: &from, out: &to, pointer: pointer.as_deref() };
+    answer.text = repaired::report(heading, repair, account, advice, findings, session.out);
+    answer.text.push_str(&uncopied_files_line(session, description, snapshots.as_ref()));
+    answer.is_plan = request.dry_run;
+    answer.exit =
+        if account.is_settled() { exit_of_repair(repair, salvage.as_ref()) } else { Exit::Partial };
+    answer.result = Some(Outcome::new(repair.clone(), account.clone()));
+    if request.dry_run {
+        answer.next.steps(options.before_recommended());
+        answer.next.extend(repair.is_needed().then(|| session.context(path).without_dry_run()));
+        return Ok(());
+    }
+    answer.chown = session.chown_hint(&description.store, out);
+    answer.next.extend(command_for_lost_entries(session, arguments, repair));
+    answer.next.steps(next_steps(session, options, &trial, out, advice.is_some())?);
+    Ok(())
 }
 
-/// The new log replaces the old one in two cases: if it is complete, or if it depends on snapshots or a
-/// database next to the source. `verify` looks for those files only next to the log that it checks.
-fn verdict_on(
-    out: &Path,
-    damaged: &DamagedStore,
-    request: &Request<'_>,
-    repaired: &Repaired,
-) -> Verdict {
-    let DamagedStore { description, snapshots, .. } = damaged;
-    let Repaired { repair, advice, needs_new_log, .. } = repaired;
-    if *needs_new_log {
-        return Verdict::Rejoin;
-    }
-    if !repair.is_needed() {
-        return Verdict::Unneeded;
-    }
-    let mut installation = Installation::of(out);
-    installation.losses = repaired.losses();
-    let unusable =
-        snapshots.iter().flat_map(|all| repair.set_aside.iter().map(|name| all.dir().join(name)));
-    installation.set_aside = unusable.collect();
-    let mut warnings = loss_of_swap(repair, advice.as_ref())
-        .unwrap_or_else(|| Vec::from_iter(loss_of_older_state(description, repair)));
-    let is_in_doubt = repaired.account.torn_end && !repair.misses_entries();
-    warnings.extend(is_in_doubt.then(|| Step::say(TORN_END)));
-    let after_leader = advice
-        .as_ref()
-        .filter(|it| it.remedy == Remedy::StartAfterLeader { has_other_voters: true });
-    let conditions = match after_leader {
-        Some(advice) => remedy_in_full(advice).into_iter().filter_map(|step| step.say).collect(),
-        None => unless_grown(installation.losses),
-    };
-    let is_recommended = request.should_be_replaced(repair) || after_leader.is_some();
-    let gives_up = advice.as_ref().is_some_and(|it| it.remedy == Remedy::RestoreOrContinue);
-    let what = match (repair.misses_entries(), repair.unchecked) {
-        (true, _) => "the missing entries",
-        (false, 0) => "the vote",
-        (false, _) => "the data that was overwritten with zeros",
-    };
-    let choice = (gives_up || !is_recommended)
-        .then(|| format!("to continue without {what}, stop the server and run"));
-    let replacement = Replacement { installation, warnings, choice, conditions };
-    match (is_recommended, request.is_last_resort(repair)) {
-        (true, _) => Verdict::Install(replacement),
-        (false, true) => Verdict::LastResort(replacement),
-        (false, false) => Verdict::Unsafe,
-    }
+fn is_new_log(fix: &Fix) -> bool {
+    matches!(fix.means, Means::Salvage) && fix.needs.is_empty()
 }
 
-/// The condition for starting a node that goes on by itself after these `losses`.
-pub(super) fn unless_grown(losses: Losses) -> Vec<String> {
-    let condition = "The lost entries may have added servers to the cluster. If this cluster has \
-                     other voters, do NOT start this node, because it could elect itself leader \
-                     and erase their logs: let it rejoin as a new member";
-    Vec::from_iter((losses.beyond(Losses::VOTE) != Losses::NONE).then(|| condition.to_owned()))
+/// Puts the recommendation into the JSON, unless it is the new log, whose own advice says more.
+pub(super) fn recommend(options: Options<'_>, answer: &mut Answer<Outcome>) {
+    let assessment = options.assessment;
+    if !assessment.recommended().is_some_and(is_new_log) || assessment.better_options().count() > 0
+    {
+        (answer.recommended, answer.advice) = (options.remedy(), None);
+    }
+    answer.superseding =
+        options.superseding(answer.findings.iter().filter_map(|it| it.advice.as_ref()));
 }
 
-/// The remedy that only the whole directory shows.
-fn advice_of_verify(session: &Session, path: &Path) -> Option<Advice> {
-    let mut request = verify::Request::default();
-    request.open = session.open_options();
-    let start = request.run(&session.fs, &session.clock, path, &mut session.watch()).start?;
-    start.advice.filter(|it| !matches!(it.remedy, Remedy::Repair(_)))
-}
-
-/// The rewind of the source, or that of the new log if it keeps more.
-fn best_rebuild(
+/// What to do now that the new log is at `out`. `has_advice` says that the report has the sentences of the
+/// recommended option.
+fn next_steps(
     session: &Session,
-    description: &Recognised,
+    options: Options<'_>,
+    trial: &Trial,
+    out: &Path,
+    has_advice: bool,
+) -> Result<Vec<Step>> {
+    let (fs, source, assessment) = (session.fs.as_ref(), options.path, options.assessment);
+    let Ok(Repaired { repair, .. }) = &trial.repaired else { return Ok(Vec::new()) };
+    let verify_node = Step::run(session.context(source).on_path("verify"));
+    let place = trial.description.server_place.as_ref();
+    if place.is_some_and(|it| resolved(fs, it) == resolved(fs, out)) {
+        return Ok(vec![verify_node]);
+    }
+    if !repair.is_needed() && repair.beside.is_empty() {
+        return Ok(Vec::new());
+    }
+    let has_better = assessment.better_options().count() > 0;
+    if let Some(fix) = assessment.options.iter().find(|it| is_new_log(it)) {
+        // After a better way, a command that is pasted by mistake must not give anything up.
+        let is_best = assessment.recommended().is_some_and(is_new_log) && !has_better;
+        let consent = if is_best { fix.loss.consent } else { Losses::NONE };
+        let apply = session.apply_command(source, &trial.installation(out))?
+            + &session.flags_of_apply(consent);
+        let mut installing = vec![Step::run(apply)];
+        installing.extend(step_to_move_back(&trial.description).into_iter().chain([verify_node]));
+        installing.extend(fix.conditions.iter().map(Step::say));
+        // A new log that loses nothing is as good as any other option, and has been written already.
+        if fix.loss.consent == Losses::NONE {
+            return Ok(installing);
+        }
+        let mut options = options;
+        options.installing = Some(&installing);
+        return Ok(options.steps());
+    }
+    let is_rejoin = assessment.recommended().is_some_and(|it| it.kind == Kind::Rejoin);
+    let mut steps = options.steps();
+    if is_rejoin
+        && has_advice
+        && steps.iter().filter(|it| it.command.is_some()).count() <= 1
+        && !has_better
+    {
+        steps = vec![Step { say: None, ..backup_step(source) }];
+    }
+    // Other commands need these flags to find the log in the new store.
+    let flags = redb_flags(&repair.told);
+    let verify_copy = format!("raftlog verify {}{flags}", quoted_path(out));
+    if !flags.is_empty() {
+        steps.push(Step::both(
+            "these flags are needed to find the log in the new store",
+            verify_copy,
+        ));
+    } else if steps.is_empty() {
+        steps.push(if repair.is_needed() { Step::run(verify_copy) } else { verify_node });
+    }
+    Ok(steps)
+}
+
+/// The command that shows the entries after the damage, which are missing from the result.
+fn command_for_lost_entries(
+    session: &Session,
+    arguments: &Arguments,
     repair: &Repair,
-    advice: &Advice,
-) -> Option<Rebuild> {
-    let of_source = Rebuild::instead_of(session, advice);
-    let better = Rescue::after_repair(description, repair, advice)
-        .filter(|new| of_source.as_ref().is_none_or(|old| !old.keeps_as_much_as(new)));
-    better.map(|rescue| Rebuild::after_repair(advice, rescue)).or(of_source)
-}
-
-/// What a node lacks once the new log is in place. `None` if it has every entry, or a snapshot of it.
-fn loss_of_swap(repair: &Repair, advice: Option<&Advice>) -> Option<Vec<Step>> {
-    let from = |lost: &Lost| match lost {
-        Lost::Range(range) => Some(range.first()),
-        Lost::After(last) => last.next(),
-        _ => None,
+) -> Option<String> {
+    // `left_in_source` is only known for a single log. Of several, show the first that has a hole.
+    let has_groups = repair.groups.len() > 1 && repair.format == Format::FastLog.as_str();
+    let (group, ranges) = match repair.groups.iter().find(|it| has_groups && !it.holes.is_empty()) {
+        Some(it) => (Some(it.group.as_deref().map_or(GroupId::Unnamed, GroupId::named)), &it.holes),
+        None => (None, &repair.left_in_source),
     };
-    let first = advice.and_then(|it| it.lost.iter().filter_map(from).min());
-    let loss = match first {
-        Some(first) => vec![
-            Step::say(format!(
-                "Installing the new log loses any writes that are missing from entry {first} \
-                 onwards"
-            )),
-            Step::say(format!(
-                "A backup contains some of those writes only if it extends to entry {first}"
-            )),
-        ],
-        None if repair.covered_by_snapshot => return None,
-        None => vec![Step::say(
-            "After the new log is installed, this node will not have the missing entries",
-        )],
-    };
-    repair.misses_entries().then_some(loss)
-}
-
-/// A log whose term and vote are from an earlier time may lack the entries since then too, although
-/// nothing shows a gap. A state file would have their writes.
-fn loss_of_older_state(description: &Recognised, repair: &Repair) -> Option<Step> {
-    let has_state_file = description.server().is_some_and(|it| it.files.state_file.is_some());
-    let is_older = repair.has_older_state() && is_hashicorp_format(description.format);
-    (is_older && !has_state_file).then(|| {
-        Step::say(
-            "The new log has an older state, so acknowledged writes after that state may be lost",
-        )
-    })
-}
-
-/// The steps of a remedy that does without the new log, and has commands of its own.
-fn steps_without_log(advice: &Advice) -> Option<Vec<Step>> {
-    let has_commands = match &advice.remedy {
-        Remedy::Procedure(procedure) => procedure.is_local && procedure.because.is_some(),
-        remedy => matches!(remedy, Remedy::StartOnSnapshot(..)),
-    };
-    has_commands.then(|| remedy::hints(advice))
+    let (first, last) = (ranges.first()?, ranges.last()?);
+    Some(format!(
+        "raftlog inspect {}{}{} --entries --index {}..{} --payload auto",
+        quoted_path(&arguments.source),
+        session.context(&arguments.source).redb_flags(),
+        group_flag(group.as_ref()),
+        first.first(),
+        last.last()
+    ))
 }
 
 fn exit_of_repair(repair: &Repair, salvage: &dyn Salvage) -> Exit {

@@ -13,7 +13,7 @@ use crate::store::{
     DamagedStore, Format, Found, Level, OpenError, OpenOptions, StoreError, unused_name,
 };
 use crate::ui::errors;
-use crate::ui::failure::{Kind, Result};
+use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::opening::source_found;
 use crate::ui::quote::quoted_path;
 use crate::ui::remedy::NO_LOG_LEFT;
@@ -24,10 +24,9 @@ use crate::ui::step::Step;
 pub(super) fn open(
     session: &Session,
     arguments: &Arguments,
-    options: &OpenOptions,
     sources: &mut Sources,
 ) -> Result<DamagedStore> {
-    let path = &arguments.source;
+    let (path, options) = (&arguments.source, options_of(session, arguments));
     let damaged = session.retry_while_locked(OpenError::is_locked, |lock_timeout| {
         let options = OpenOptions { lock_timeout, ..options.clone() };
         watching(&mut session.watch(), |watch| {
@@ -35,53 +34,62 @@ pub(super) fn open(
         })
     });
     damaged.map_err(|error| {
-        let is_unknown =
-            matches!(error.other(), Some(StoreError::NotFound { .. })) && options.format.is_none();
-        let found = error.found.clone();
-        *sources = Sources::One(source_found(path, found.as_ref()));
-        let is_hidden = matches!(*error.cause, crate::store::open::Cause::Hidden(..));
-        let mut failure = errors::for_store(error, &session.context(path));
-        // The usual remedy of damage is this command.
-        if failure.advice.take_if(|it| matches!(it.remedy, Remedy::Repair(_))).is_some() {
-            let tables = is_hidden.then(|| errors::with_each_table(path, &session.context(path)));
-            let last_resort =
-                Step::say(format!("if nothing can be recovered from this log, {NO_LOG_LEFT}"));
-            failure.hints = tables.into_iter().flatten().chain([last_resort]).collect();
-        }
-        match found {
-            Some(Found::Archive(_)) => failure.hints = steps_for_archive(session, path),
-            Some(Found::Store(found))
-                if failure.kind == Kind::Unsupported
-                    && reads(found.format)
-                    && !can_salvage(found.format) =>
-            {
-                failure.hints =
-                    vec![Step::say(format!("do what `raftlog verify` advises, or {NO_LOG_LEFT}"))];
-            }
-            Some(Found::Store(found))
-                if failure.kind == Kind::Damaged && found.format == Format::Redb =>
-            {
-                failure.hints.splice(..0, with_each_encoding(session, arguments, options));
-            }
-            _ => {}
-        }
-        if !is_unknown || session.fs.metadata(path).is_err() {
-            return failure;
-        }
-        let opens = |format: &Format| {
-            let options = OpenOptions { format: Some(*format), ..options.clone() };
-            can_salvage(*format) && recognise(&session.fs, path, &options).is_ok()
-        };
-        let formats = Format::ALL.into_iter().filter(opens).map(Format::as_str);
-        match formats.collect::<Vec<_>>().as_slice() {
-            [] => failure,
-            [format] => failure.hint(format!("if you know the format: --from {format}")),
-            [others @ .., last] => {
-                let others = others.join(", ");
-                failure.hint(format!("if you know the format: --from {others} or {last}"))
-            }
-        }
+        *sources = Sources::One(source_found(path, error.found.as_ref()));
+        failure(session, arguments, error)
     })
+}
+
+fn options_of(session: &Session, arguments: &Arguments) -> OpenOptions {
+    OpenOptions { format: arguments.from, ..session.open_options() }
+}
+
+pub(super) fn failure(session: &Session, arguments: &Arguments, error: OpenError) -> Box<Failure> {
+    let (path, options) = (&arguments.source, &options_of(session, arguments));
+    let is_unknown =
+        matches!(error.other(), Some(StoreError::NotFound { .. })) && options.format.is_none();
+    let found = error.found.clone();
+    let is_hidden = matches!(*error.cause, crate::store::open::Cause::Hidden(..));
+    let mut failure = errors::for_store(error, &session.context(path));
+    // The usual remedy of damage is this command.
+    if failure.advice.take_if(|it| matches!(it.remedy, Remedy::Repair(_))).is_some() {
+        let tables = is_hidden.then(|| errors::with_each_table(path, &session.context(path)));
+        let last_resort =
+            Step::say(format!("if nothing can be recovered from this log, {NO_LOG_LEFT}"));
+        failure.hints = tables.into_iter().flatten().chain([last_resort]).collect();
+    }
+    match found {
+        Some(Found::Archive(_)) => failure.hints = steps_for_archive(session, path),
+        Some(Found::Store(found))
+            if failure.kind == Kind::Unsupported
+                && reads(found.format)
+                && !can_salvage(found.format) =>
+        {
+            failure.hints =
+                vec![Step::say(format!("do what `raftlog verify` advises, or {NO_LOG_LEFT}"))];
+        }
+        Some(Found::Store(found))
+            if failure.kind == Kind::Damaged && found.format == Format::Redb =>
+        {
+            failure.hints.splice(..0, with_each_encoding(session, arguments, options));
+        }
+        _ => {}
+    }
+    if !is_unknown || session.fs.metadata(path).is_err() {
+        return failure;
+    }
+    let opens = |format: &Format| {
+        let options = OpenOptions { format: Some(*format), ..options.clone() };
+        can_salvage(*format) && recognise(&session.fs, path, &options).is_ok()
+    };
+    let formats = Format::ALL.into_iter().filter(opens).map(Format::as_str);
+    match formats.collect::<Vec<_>>().as_slice() {
+        [] => failure,
+        [format] => failure.hint(format!("if you know the format: --from {format}")),
+        [others @ .., last] => {
+            let others = others.join(", ");
+            failure.hint(format!("if you know the format: --from {others} or {last}"))
+        }
+    }
 }
 
 /// The command again, with each encoding in which entries of a redb file can be saved. Other data may

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::Restore;
-use crate::backup::in_place::{Error, Forgone, Replacement, Unpacked};
+use crate::backup::in_place::{Error, Replacement, Unpacked};
 use crate::backup::{self, RestoreOptions, RestoreResult, Restored};
 use crate::change::{Changed, Effect};
 use crate::commands::backup::failure_of;
@@ -16,6 +16,7 @@ use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::pipe::is_piped;
 use crate::ui::quote::quoted_path;
 use crate::ui::remedy::beside;
+use crate::ui::report::changed::lost_words;
 use crate::ui::report::table::detail;
 use crate::ui::report::{archive, findings, words};
 use crate::ui::session::{Answer, Session, exit_for_severity};
@@ -36,7 +37,7 @@ pub(super) fn restore(
     }
     // The log of --wal-dir is shown inside a folder of the node, which a wiped directory lacks.
     let Some(folder) = missing_folder(session, node) else {
-        return replace(&session.clone().for_nodes(&[node])?, session, arguments, answer);
+        return replace(&session.clone().for_nodes(&[node])?, arguments, answer);
     };
     let with_folder = match dry_run {
         true => session.with_fs(Arc::new(Overlay::new(Arc::clone(&session.fs)))),
@@ -52,7 +53,7 @@ pub(super) fn restore(
                 .map_err(|error| crate::model::IoError::new("sync", node, error))?)
         })
         .map_err(|error| errors::for_store(error, &session.context(node)))
-        .and_then(|()| replace(&with_folder.for_nodes(&[node])?, session, arguments, answer));
+        .and_then(|()| replace(&with_folder.for_nodes(&[node])?, arguments, answer));
     if done.is_err() {
         let _fails_unless_empty = fs.remove_dir(&folder);
     }
@@ -67,10 +68,9 @@ fn missing_folder(session: &Session, node: &Path) -> Option<PathBuf> {
     Some(node.join(parent_of(Path::new(server.files.raft_state.first()?))))
 }
 
-/// `session` shows the node with its log, and `plain` the files as they are.
+/// `session` shows the node with its log.
 fn replace(
     session: &Session,
-    plain: &Session,
     arguments: &Restore,
     answer: &mut Answer<RestoreResult>,
 ) -> Result<()> {
@@ -79,7 +79,7 @@ fn replace(
         return Ok(());
     };
     let (mut restored, fs, path) = match dry_run {
-        true => mount(plain, &arguments.archive)?,
+        true => mount(session, &arguments.archive)?,
         false => unpack(session, &arguments.archive, &in_place.scratch()?)?,
     };
     let unpacked = Unpacked { fs: &fs, path: &path, manifest: &restored.manifest };
@@ -88,36 +88,22 @@ fn replace(
         (&session.clock, &session.open_options()),
         &mut session.watch(),
     );
-    let Replacement { change, forgone, findings, .. } =
+    let Replacement { change, findings, .. } =
         planned.map_err(|error| failure(session, arguments, error))?;
     restored.result.target = node.display().to_string();
     restored.findings.merge(findings);
-    let allowed = arguments.loss.allowed();
-    in_place.lease.check(&change, allowed).map_err(|error| {
-        let mut failure = in_place.failure(error);
-        if failure.kind == Kind::Loss {
-            let lost = lost_words(&forgone).join(", and ");
-            failure.message =
-                format!("{}: the restore loses {lost}; nothing was changed", words::path(node));
-            let keeps_more = Step::both(
-                "a repair may keep more data; to see how",
-                session.context(node).on_path("verify"),
-            );
-            failure.hints.splice(..0, forgone.is_node_damaged.then_some(keeps_more));
-        }
-        failure
-    })?;
     answer.exit = exit_for_severity(restored.findings.worst(), false);
     if change.actions.is_empty() {
         let mut changed = Changed::planned(&change);
         changed.effect = Effect::AlreadyDone;
         in_place.report(changed, None, answer);
     } else {
-        let mut text =
+        in_place.fs = fs;
+        let (changed, forgone) = in_place.execute(&change, arguments.loss.allowed())?;
+        answer.text =
             archive::in_place_text(&arguments.archive.to_string_lossy(), &restored, session.out);
-        text.extend(lost_words(&forgone).iter().map(|lost| detail("discards", lost)));
-        answer.text = text;
-        in_place.carry_out(&change, allowed, answer).inspect_err(|_| answer.text.clear())?;
+        answer.text.extend(lost_words(&forgone).iter().map(|lost| detail("discards", lost)));
+        in_place.report(changed, change.new_log_path(), answer);
     }
     answer.text += &findings::text(&restored.findings, session.out);
     (answer.result, answer.findings) = (Some(restored.result), restored.findings);
@@ -158,30 +144,6 @@ fn mount(session: &Session, archive: &Path) -> Result<Files> {
         backup::restore(fs, source, &target, options, &mut session.watch()).map_err(failed)?;
     let mounted = backup::mount(fs, archive, &scratch, &mut session.watch()).map_err(failed)?;
     Ok((restored, mounted.fs, mounted.path))
-}
-
-/// What the node loses, as the objects of a sentence.
-fn lost_words(forgone: &Forgone) -> Vec<String> {
-    const GROUPS_SHOWN: usize = 5;
-    let entries = forgone.entries.iter().take(GROUPS_SHOWN).map(|(group, range)| match group {
-        Some(name) => format!("{} of group {}", range.words(), words::escaped(name)),
-        None => range.words(),
-    });
-    let more = forgone.entries.len().saturating_sub(GROUPS_SHOWN) as u64;
-    let more = (more > 0)
-        .then(|| format!("entries of {}", words::count(more, "more group", "more groups")));
-    let term = forgone.term.map(|term| format!("the vote of term {term}"));
-    let unread = match forgone.is_node_damaged {
-        true => {
-            "any entries and votes from after the backup (the node is damaged, so raftlog cannot \
-             list them)"
-        }
-        false => {
-            "all writes of the node if the backup has diverged from the node, which raftlog cannot \
-             rule out"
-        }
-    };
-    entries.chain(more).chain(term).chain(forgone.is_uncertain.then(|| unread.to_owned())).collect()
 }
 
 fn plain_restore(arguments: &Restore, dir: &Path) -> String {

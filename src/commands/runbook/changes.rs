@@ -5,10 +5,11 @@ use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 
-use crate::change::{self, Change, Fingerprint, Installation, Lease, Origin};
+use crate::change::{self, Change, Changed, Fingerprint, Goal, Installation, Lease, Origin};
 use crate::commands::runbook::parts::{COMMAND, Member, Outcome, SWITCH, Stop, command_line};
 use crate::commands::runbook::undecided;
 use crate::compare;
+use crate::gate::Gate;
 use crate::model::Selection;
 use crate::model::change::{Action, Losses};
 use crate::node::NodeState;
@@ -17,6 +18,7 @@ use crate::runbook::strays::{self, Places, Verdict};
 use crate::store::journal::{Recorded, resolved};
 use crate::store::target::{placeholder, remove_tree};
 use crate::store::{Format, Level, unused_name, with_suffix};
+use crate::ui::changing::refusal;
 use crate::ui::errors;
 use crate::ui::failure::{Kind, Result};
 use crate::ui::report::Exit;
@@ -97,12 +99,26 @@ impl Member<'_> {
         }
     }
 
+    fn execute(
+        &self,
+        lease: &mut Lease<'_>,
+        origin: &Origin,
+        change: &Change,
+        allowed: Losses,
+    ) -> Result<Changed> {
+        let (session, path) = (self.session, self.current_log());
+        let (open, dry_run) = (&session.open_options(), false);
+        let gate = Gate { fs: &session.fs, clock: &session.clock, open, path, allowed, dry_run };
+        let done = gate.execute(lease, origin, change, &mut session.watch());
+        Ok(done.map_err(|error| refusal(error, &session.context(path)))?.0)
+    }
+
     /// Makes a change that is no switch, and moves what it replaces to `BACKUPS`.
-    fn change(&self, change: Change) -> Result<()> {
+    fn change(&self, mut change: Change) -> Result<()> {
         let origin = Origin::new(COMMAND, "tidy");
-        let changed =
-            self.lease()?.execute(&origin, &change, Losses::NONE, &mut self.session.watch());
-        let number = changed.map_err(self.refusal())?.number;
+        // The script has compared the files that it moves, and its next steps complete the node.
+        change.goal = Goal::Any;
+        let number = self.execute(&mut self.lease()?, &origin, &change, Losses::ALL)?.number;
         self.move_to_backups(|change| Some(change.number) == number, &[])
     }
 
@@ -347,8 +363,8 @@ impl Member<'_> {
             checked => checked.map_err(self.refusal())?,
         }
         let origin = Origin::new(COMMAND, SWITCH);
-        lease.execute(&origin, &change, Losses::NONE, &mut watch).map_err(self.refusal())?;
         drop(watch);
+        self.execute(&mut lease, &origin, &change, Losses::NONE)?;
         self.remove_converted()?;
         self.must(
             "checking the new log after the switch",
@@ -453,9 +469,7 @@ impl Member<'_> {
         // The journal must show that the log was replaced again.
         let (change, origin) =
             (self.change_of(&installation, &lease)?, Origin::new("migrate", COMMAND));
-        lease
-            .execute(&origin, &change, Losses::NONE, &mut self.session.watch())
-            .map_err(self.refusal())?;
+        self.execute(&mut lease, &origin, &change, Losses::NONE)?;
         Ok(true)
     }
 

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::path::Path;
 
+use crate::assess::{Assessment, Request};
 use crate::backup::Foreign;
 use crate::change::Node;
 use crate::commands::compact;
@@ -15,6 +16,7 @@ use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind};
 use crate::ui::finding_parts;
 use crate::ui::opening::source_found;
+use crate::ui::options::Options;
 use crate::ui::quote::quoted_path;
 use crate::ui::report::diagnosis::Diagnosis;
 use crate::ui::report::metrics::{self, Sample};
@@ -23,7 +25,6 @@ use crate::ui::report::start::{self, BackupNote, VerdictWithStart, VerdictsWithS
 use crate::ui::report::status::Status;
 use crate::ui::report::table::detail;
 use crate::ui::report::{Exit, Paint, Source, SourceFile, Sources, StoreVerdict, words};
-use crate::ui::rescue::{self, Rebuild};
 use crate::ui::session::{Answer, Session, exit_for_severity};
 use crate::ui::step::{self, Next, Step};
 use crate::verify::{Problem, Report};
@@ -83,23 +84,25 @@ impl<'l> Listing<'l> {
         }
     }
 
-    /// `unread` is why there is nothing in the `report`.
+    /// `unread` is why there is nothing in the `assessment`.
     pub fn add(
         &mut self,
         path: &Path,
-        mut report: Report,
+        request: &Request,
+        mut assessment: Assessment,
         unread: Option<Box<Failure>>,
         elapsed_ms: u64,
     ) {
         let (session, now) = (self.session, self.session.clock.wall().as_secs());
+        let report = &mut assessment.report;
         self.forbids_start |= !report.lets_start() || unread.is_some();
         // The report has the finding that the failure is about, if that is in a store.
         let has_finding = matches!(report.problem, Some(Problem::Store(_)));
-        let mut failure = unread.or_else(|| failure::take(session, path, &mut report));
-        let source = source_of(path, &report);
+        let mut failure = unread.or_else(|| failure::take(session, path, report));
+        let source = source_of(path, report);
         session.print_evidence(&source);
         warn_of_archives(session, path, failure.as_deref());
-        let verdict = verdict_of(&source, self.arguments.level, &report, failure.as_deref());
+        let verdict = verdict_of(&source, self.arguments.level, report, failure.as_deref());
         let mut exit = exit_for_severity(report.findings.worst(), self.arguments.strict);
         if let Some(failure) = &mut failure {
             exit = failure.kind.exit();
@@ -107,70 +110,61 @@ impl<'l> Listing<'l> {
             report.findings.merge(std::mem::take(&mut failure.findings));
         }
         self.answer.exit = self.answer.exit.more_serious(exit);
-        self.samples
-            .push((source.path.clone(), samples_of(session, path, &report, &verdict, exit)));
+        self.samples.push((source.path.clone(), samples_of(session, path, report, &verdict, exit)));
 
+        let (report, options) = (&assessment.report, Options::new(&assessment, request, path));
         let manifest = report.archive.as_ref().and_then(|it| it.manifest.as_ref());
         let backup = manifest.map(|manifest| BackupNote::of(manifest, now));
         let (findings, start) = (&report.findings, report.start.as_ref());
         let diagnosis = Diagnosis {
             path,
             verdict: &verdict,
+            assessment: &assessment,
             findings,
             start,
             backup: backup.as_ref(),
             is_wrapped: report.is_wrapped,
         };
         // Damage is a verdict.
-        let rebuild = match failure.filter(|it| it.kind != Kind::Damaged || findings.total() == 0) {
-            None => self.show(&report, diagnosis, elapsed_ms),
+        match failure.filter(|it| it.kind != Kind::Damaged || findings.total() == 0) {
+            None => self.show(options, diagnosis, elapsed_ms),
             Some(failure) => {
                 let (status, is_node) = (Status::Incomplete, start.is_some());
                 self.blocks.push(Block { status, text: None, is_node });
                 self.failures.push(*failure);
-                None
             }
-        };
+        }
 
-        let mut verdict = VerdictWithStart::new(verdict, report.start, rebuild.as_ref());
+        let mut verdict = VerdictWithStart::new(verdict, options);
         verdict.backup = backup;
         self.verdicts.stores.push(verdict);
-        self.answer.findings.merge(report.findings);
-        self.answer.rebuilds.extend(rebuild);
+        let advice = report.findings.iter().filter_map(|it| it.advice.as_ref());
+        self.answer.superseding.extend(options.superseding(advice));
+        self.answer.findings.merge(assessment.report.findings);
         self.sources.push(source);
     }
 
     /// Adds the text of a verdict, and plans its steps.
-    fn show(
-        &mut self,
-        report: &Report,
-        diagnosis: Diagnosis<'_>,
-        elapsed_ms: u64,
-    ) -> Option<Rebuild> {
+    fn show(&mut self, options: Options<'_>, diagnosis: Diagnosis<'_>, elapsed_ms: u64) {
+        let report = &options.assessment.report;
         let (session, Diagnosis { path, verdict, findings, .. }) = (self.session, diagnosis);
         if let (Some(saving), Some(Found::Store(found))) = (report.saving, &report.found)
             && findings.is_sound()
         {
             self.compact.get_or_insert_with(|| compact::command(&found.store, saving));
         }
-        let advice = match &report.start {
-            Some(start) => start.advice.as_ref(),
-            None => rescue::costly_advice(findings),
-        };
-        let rebuild = advice.and_then(|advice| Rebuild::instead_of(session, advice));
-        let usual = next_steps(&session.context(path), report, verdict);
+        let usual = next_steps(&session.context(path), options, verdict);
         let discard = usual.is_empty().then(|| {
             step_for_unfinished(session, path, report)
                 .or_else(|| step_to_discard(&session.context(path), report))
         });
         let discard = discard.flatten();
-        let has_remedy = rebuild.is_some()
-            || usual.iter().any(Step::is_main)
-            || discard.is_some() && findings.is_sound();
+        // Tidying leaves the other warnings, which have steps of their own.
+        let is_tidying = options.assessment.recommended().is_some_and(|it| it.is_tidying);
+        let has_remedy = (usual.iter().any(Step::is_main) && !is_tidying)
+            || (discard.is_some() && findings.is_sound());
         self.discard = self.discard.take().or(discard);
-        let plan = rebuild.as_ref().map_or(usual.clone(), |it| it.before(usual.clone()));
-        let [mut plan, usual] =
-            [plan, usual].map(|it| finding_parts::after_precautions(findings, it));
+        let mut plan = finding_parts::after_precautions(findings, usual);
         let is_changed =
             journal::concerning(session.fs.as_ref(), path).is_ok_and(|it| !it.is_empty());
         let node = is_changed.then(|| session.node(path).ok()).flatten();
@@ -190,8 +184,8 @@ impl<'l> Listing<'l> {
         } else {
             let lines = report.start.as_ref().map(|it| start::text(it, paint));
             let mut lines = lines.or(diagnosis.backup.map(BackupNote::text)).unwrap_or_default();
-            lines.extend(rebuild.as_ref().map(|it| detail("first", &it.pointer())));
-            let listed = finding_parts::without_planned(findings, &usual);
+            lines.extend(options.pointer().map(|it| detail("first", &it)));
+            let listed = finding_parts::without_planned(options.assessment, &plan);
             text += &verdict.details(&lines, &listed, elapsed_ms, paint);
         }
         let mut text = paint.folded(&text);
@@ -210,7 +204,6 @@ impl<'l> Listing<'l> {
         self.blocks.push(Block { status, text: Some(text), is_node });
         self.answer.has_results = true;
         self.plans.extend((!plan.is_empty()).then(|| (findings.worst(), plan)));
-        rebuild
     }
 
     /// Whether the steps of the worst path end the output. Otherwise each path is followed by its own.

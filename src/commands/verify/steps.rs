@@ -2,49 +2,37 @@
 
 use std::path::Path;
 
-use crate::backup::{Checked, Foreign};
-use crate::change::kept_bytes;
-use crate::model::remedy::{Advice, Obstacle, Remedy};
-use crate::model::{Finding, Rule, Severity};
+use crate::assess::Fix;
+use crate::change::{kept_bytes, may_be_needed};
+use crate::model::{Rule, Severity};
 use crate::store::journal;
 use crate::store::open::kept_log;
-use crate::store::snapshots::ends_mix_up;
 use crate::ui::failure::Context;
+use crate::ui::finding_parts;
 use crate::ui::location;
+use crate::ui::options::Options;
 use crate::ui::quote::{group_flag, new_path, quoted_path};
 use crate::ui::report::{StoreVerdict, space};
 use crate::ui::session::Session;
-use crate::ui::step::{Rank, Step, append_remedy};
-use crate::ui::{finding_parts, remedy};
-use crate::verify::{Answer, Report, SNAPSHOT_FORMAT};
+use crate::ui::step::{Rank, Step};
+use crate::verify::{Report, SNAPSHOT_FORMAT};
 
-/// The steps of the remedy that gets the server started.
-pub fn next_steps(context: &Context, report: &Report, verdict: &StoreVerdict) -> Vec<Step> {
+/// The steps of the recommended option, or those for a path that is no node.
+pub fn next_steps(context: &Context, options: Options<'_>, verdict: &StoreVerdict) -> Vec<Step> {
+    let report = &options.assessment.report;
     if verdict.format.as_deref() == Some(SNAPSHOT_FORMAT) {
         return if report.findings.errors() > 0 { steps_for_folder(context) } else { Vec::new() };
     }
-    let advice = match &report.start {
-        Some(start) if !is_unfinished(report) => start.advice.as_ref(),
-        _ => local_advice(report),
-    };
-    let is_new = |advice: &&Advice| match &advice.remedy {
-        Remedy::Repair(_) | Remedy::Copy(_) | Remedy::RewriteTimes(..) => false,
-        Remedy::MoveAway(..) | Remedy::WriteNodeId(..) | Remedy::RestoreFile(..) => true,
-        Remedy::Procedure(procedure) if procedure.is_local => true,
-        _ => verdict.error.is_none() || advice.is_untold(),
-    };
-    let steps = advice.filter(is_new).map(finding_parts::remedy_in_full);
-    let first = steps_to_unpack(context, verdict)
-        .unwrap_or_else(|| Vec::from_iter(next_step(context, report, verdict)));
-    let mut steps: Vec<_> = first.into_iter().chain(steps.into_iter().flatten()).collect();
-    for then in report.start.iter().flat_map(|start| &start.then) {
-        append_remedy(&mut steps, finding_parts::remedy_in_full(then));
+    let mut steps = steps_to_unpack(context, verdict).unwrap_or_default();
+    let is_store = verdict.error.is_none() && report.archive.is_none();
+    if is_store && !options.assessment.recommended().is_some_and(Fix::changes_node) {
+        steps.extend(step_to_view(context, report));
     }
-    match (steps.is_empty(), &report.archive) {
-        (true, None) => tidying(context, report),
-        (true, Some(_)) => Vec::from_iter(step_for_bad_archive(report)),
-        (false, _) => steps,
+    steps.extend(options.steps());
+    if steps.is_empty() && report.archive.is_some() {
+        steps.extend(step_for_bad_archive(report));
     }
+    steps
 }
 
 /// For an archive with errors that nothing can correct.
@@ -53,11 +41,6 @@ fn step_for_bad_archive(report: &Report) -> Option<Step> {
     (report.findings.errors() > 0 && has_no_steps).then(|| {
         Step::say("make a new backup if you can; otherwise use another copy, or an older backup")
     })
-}
-
-/// Whether a change was interrupted, so that not even the server can be recognised.
-fn is_unfinished(report: &Report) -> bool {
-    report.findings.iter().any(|it| it.code == Rule::UNFINISHED_CHANGE)
 }
 
 /// A store that was packed damaged or unjudged gets its remedy only outside the archive. `restore`
@@ -79,38 +62,6 @@ fn steps_to_unpack(context: &Context, verdict: &StoreVerdict) -> Option<Vec<Step
     Some(again.into_iter().chain(unpack).collect())
 }
 
-/// The steps for findings that keep no server from starting.
-fn tidying(context: &Context, report: &Report) -> Vec<Step> {
-    if let Some(steps) = steps_for_copies(report) {
-        return steps;
-    }
-    let starts = report.start.as_ref().is_some_and(|start| start.answer == Answer::Yes);
-    let mut errors = report.findings.iter().filter(|it| it.is_error());
-    if !starts || !errors.any(|it| it.code == Rule::BROKEN_SNAPSHOT && it.advice.is_none()) {
-        return Vec::new();
-    }
-    vec![
-        remedy::backup_step(&context.path),
-        Step::say(
-            "do not delete any snapshot, and start the server: no data is lost despite this damage",
-        ),
-        Step::say(
-            "verify again after the server has replaced the damaged snapshot with newer snapshots",
-        ),
-    ]
-}
-
-/// How to remove copies of the log. `None` if anything else is wrong, so that the node may need them.
-fn steps_for_copies(report: &Report) -> Option<Vec<Step>> {
-    let is_copy = |it: &Finding| {
-        !it.is_error() && matches!(it.remedy(), Some(Remedy::MoveAway(Obstacle::Unneeded, _)))
-    };
-    let mut problems = report.findings.iter().filter(|it| it.severity > Severity::Info);
-    let advice =
-        problems.clone().all(is_copy).then(|| problems.find_map(|it| it.advice.as_ref()))?;
-    advice.map(finding_parts::remedy_in_full)
-}
-
 /// How to remove the old files that a sound node keeps for a rollback. Its server may be running.
 pub fn step_to_discard(context: &Context, report: &Report) -> Option<Step> {
     if report.problem.is_some() || report.archive.is_some() || !report.findings.is_sound() {
@@ -120,7 +71,7 @@ pub fn step_to_discard(context: &Context, report: &Report) -> Option<Step> {
     let changes = journal::concerning(fs, &context.path).unwrap_or_default();
     let has_old =
         kept_bytes(fs, &changes) > 0 || report.findings.iter().any(|it| kept_log(it).is_some());
-    has_old.then(|| space::step_for_old_files(&context.path))
+    (has_old && !may_be_needed(fs, &changes)).then(|| space::step_for_old_files(&context.path))
 }
 
 /// How to remove the snapshots that the server of a node without errors never finished.
@@ -149,44 +100,11 @@ fn steps_for_folder(context: &Context) -> Vec<Step> {
     }]
 }
 
-/// For a store without a server: the first error that a procedure on its own files mends.
-fn local_advice(report: &Report) -> Option<&Advice> {
-    let is_local = |it: &&Advice| matches!(&it.remedy, Remedy::Procedure(it) if it.is_local);
-    let errors = report.findings.iter().filter(|it| it.is_error());
-    let advice = errors.filter_map(|it| it.advice.as_ref()).find(is_local);
-    // A saved snapshot is repacked into a new file. No step changes the files in any other archive.
-    let is_snapshot = |it: &Checked| matches!(it.foreign, Some(Foreign::Snapshot { .. }));
-    advice.filter(|_| report.archive.as_ref().is_none_or(is_snapshot))
-}
-
-/// The command to suggest next. The command either salvages the log, fixes the most severe finding,
-/// or shows the part of the log that this finding is about. `None` if there is nothing to do, or if
-/// no command would help.
-fn next_step(context: &Context, report: &Report, verdict: &StoreVerdict) -> Option<Step> {
-    let (path, findings) = (&context.path, &report.findings);
-    let is_store = verdict.error.is_none() && verdict.format.as_deref() != Some("archive");
-    // A repair would build on the file of another cluster. The plan has it later, if it is needed.
-    let mut plan = report.start.iter().flat_map(|start| start.advice.iter().chain(&start.then));
-    if plan.any(|it| ends_mix_up(&it.remedy)) {
-        return None;
-    }
-    let flags = context.redb_flags();
-    let salvage =
-        remedy::repair_command(findings).filter(|_| verdict.format.as_deref() != Some("archive"));
-    if salvage.is_some() || !is_store || findings.is_sound() {
-        return salvage.map(Step::run);
-    }
-    if report.start.is_none() && local_advice(report).is_some() {
-        return None;
-    }
-    let worst = findings.iter().max_by_key(|fault| fault.severity)?;
-    // A copy is no help while the log has errors that it would keep.
-    let is_copy = |remedy: &Remedy| matches!(remedy, Remedy::Copy(_) | Remedy::RewriteTimes(..));
-    let is_cured = worst.remedy().is_some_and(is_copy);
-    let copy = remedy::command_for(findings, is_copy);
-    if copy.is_some() && (is_cured || findings.errors() == 0) {
-        return copy.map(Step::run);
-    }
+/// The command that shows the part of the log that the most severe finding is about.
+fn step_to_view(context: &Context, report: &Report) -> Option<Step> {
+    let (path, flags) = (&context.path, context.redb_flags());
+    let serious = report.findings.iter().filter(|it| it.severity > Severity::Info);
+    let worst = serious.max_by_key(|it| it.severity)?;
     let view_flags = match (worst.code, worst.index) {
         // Faults in the term, the vote, the commit index or other state values.
         (

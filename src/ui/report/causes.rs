@@ -4,6 +4,7 @@
 use std::cmp::Reverse;
 use std::path::Path;
 
+pub use crate::assess::{by_relevance, is_consequence};
 use crate::model::{FaultKind, Finding, Findings, Rule, Severity};
 use crate::ui::finding_parts;
 use crate::ui::report::{Paint, words};
@@ -24,27 +25,6 @@ const HAVE_OWN_INDEXES: [Rule; 6] = [
     Rule::LOST_COMMIT,
     Rule::UNCHECKED,
 ];
-
-/// Whether `finding` breaks a rule of Raft, as unreadable or missing data usually does too.
-pub fn is_consequence(finding: &Finding) -> bool {
-    matches!(
-        finding.code,
-        Rule::HOLE
-            | Rule::FALLING_TERM
-            | Rule::COMMIT_BEYOND_LOG
-            | Rule::LOW_TERM
-            | Rule::GAP_AFTER_SNAPSHOT
-            | Rule::MISSING_TERM
-            | Rule::STATE_MISMATCH
-    )
-}
-
-/// The most severe findings first, and among them the likely causes before their consequences.
-pub fn by_relevance(findings: &Findings) -> Vec<&Finding> {
-    let mut all = findings.by_place();
-    all.sort_by_key(|it| (Reverse(it.severity), is_consequence(it), it.code == Rule::REFUSED_DATA));
-    all
-}
 
 /// The first error of each file, and the first of the other findings for each code and file. The most
 /// severe come first.

@@ -5,9 +5,13 @@ use std::path::Path;
 use jiff::Timestamp;
 
 use crate::change::{Changed, Effect, Kept};
+use crate::gate::Forgone;
 use crate::ui::report::overview::LABEL_COLUMNS;
 use crate::ui::report::table::{detail, labelled};
 use crate::ui::report::{Paint, words};
+
+/// Stands above the details of a result that was not installed.
+pub const REFUSED_HEADING: &str = "the result would have been:\n";
 
 /// So many paths are named. The JSON has them all.
 const PATHS_SHOWN: usize = 4;
@@ -23,6 +27,9 @@ pub fn text(
     let (verdict, label, what) = match changed.effect {
         Effect::Planned => (paint.strong("plan"), "to change", "nothing is changed in a dry run"),
         Effect::Reverted => (paint.good("done"), "reverted", "the node's old files were restored"),
+        Effect::AlreadyDone if changed.is_revert => {
+            (paint.good("done"), "", "the change was already reverted, so nothing was changed")
+        }
         Effect::AlreadyDone => {
             (paint.good("done"), "", "this change was already applied, so nothing was changed")
         }
@@ -50,8 +57,10 @@ pub fn text(
     let here = std::path::absolute(".").ok().filter(|it| it.parent().is_some()).unwrap_or_default();
     let from_here =
         |path: &str| words::path(Path::new(path).strip_prefix(&here).unwrap_or(path.as_ref()));
-    for kept in changed.kept.iter().filter(|_| changed.effect == Effect::Applied) {
-        text += &detail("old files", &format!("{}, until `raftlog discard`", from_here(kept)));
+    if matches!(changed.effect, Effect::Applied | Effect::Reverted) {
+        for kept in &changed.kept {
+            text += &detail("old files", &format!("{}, until `raftlog discard`", from_here(kept)));
+        }
     }
     text
 }
@@ -67,4 +76,26 @@ pub fn kept_text(kept: &[Kept], paint: Paint) -> String {
         labelled(paint, "old files", LABEL_COLUMNS, &what)
     };
     kept.iter().map(line).collect()
+}
+
+/// What the node loses, as the objects of a sentence.
+pub fn lost_words(forgone: &Forgone) -> Vec<String> {
+    const GROUPS_SHOWN: usize = 5;
+    let entries = forgone.entries.iter().take(GROUPS_SHOWN).map(|(group, range)| match group {
+        Some(name) => format!("{} of group {}", range.words(), words::escaped(name)),
+        None => range.words(),
+    });
+    let more = forgone.entries.len().saturating_sub(GROUPS_SHOWN) as u64;
+    let more = (more > 0)
+        .then(|| format!("entries of {}", words::count(more, "more group", "more groups")));
+    let term = forgone.term.map(|term| format!("the vote of term {term}"));
+    let state = forgone.state.then(|| "writes that only the node's state file has".to_owned());
+    let unread = if forgone.is_node_damaged {
+        "any later entries and votes (the node is damaged, so raftlog cannot list them)"
+    } else {
+        "all writes of the node if the new files have diverged from the node, which raftlog cannot \
+         rule out"
+    };
+    let unread = forgone.is_uncertain.then(|| unread.to_owned());
+    entries.chain(more).chain(term).chain(state).chain(unread).collect()
 }

@@ -3,6 +3,7 @@
 
 use std::path::Path;
 
+use crate::assess::Assessment;
 use crate::inspect::UtcTime;
 use crate::model::{Finding, Findings, Remedy, Rule, Severity};
 use crate::store::Format;
@@ -21,6 +22,7 @@ pub struct Diagnosis<'d> {
     /// As the operator named it.
     pub path: &'d Path,
     pub verdict: &'d StoreVerdict,
+    pub assessment: &'d Assessment,
     pub findings: &'d Findings,
     pub start: Option<&'d Start>,
     pub backup: Option<&'d BackupNote>,
@@ -28,21 +30,12 @@ pub struct Diagnosis<'d> {
     pub is_wrapped: bool,
 }
 
-/// The status of a node with these `findings`.
-pub fn status_of(findings: &Findings, start: Option<&Start>) -> Status {
-    let of_start = match start.map(|start| (start.answer, start.is_only_unchecked())) {
-        Some((Answer::No, _)) => Status::Warning,
-        Some((Answer::Unknown, false)) => Status::Unknown,
-        _ => Status::Ok,
-    };
-    Status::of(findings).max(of_start)
-}
-
-/// What the `findings` mean for the server. `None` if raftlog cannot say anything about it.
-pub fn outlook(findings: &Findings, start: Option<&Start>) -> Option<String> {
+/// What the findings mean for the server. `None` if raftlog cannot say anything about it.
+pub fn outlook(assessment: &Assessment) -> Option<String> {
+    let (findings, start) = (&assessment.report.findings, assessment.report.start.as_ref());
     let start = start.filter(|it| it.server.is_some() || it.answer == Answer::No)?;
     let (server, remedy) = (start::server(start), start.advice.as_ref().map(|it| &it.remedy));
-    let is_lossless = start.has_lossless_fix(findings);
+    let is_lossless = assessment.has_lossless_fix();
     Some(match (start.answer, start.starts) {
         (Answer::Yes, _) if let Some(Remedy::Start(last)) = remedy => {
             format!("{server} will start, but without any entries after {last}")
@@ -79,16 +72,12 @@ fn affects_decision(note: &Finding) -> bool {
 
 impl<'d> Diagnosis<'d> {
     pub fn status(self) -> Status {
-        let is_unchecked = self.verdict.recorded.as_ref().is_some_and(|it| it.sound.is_none());
-        status_of(self.findings, self.start).max(if is_unchecked {
-            Status::Warning
-        } else {
-            Status::Ok
-        })
+        // The findings of an archive that cannot be read are part of its error.
+        Status::from(self.assessment.status).max(Status::of(self.findings))
     }
 
     pub fn headline(self, paint: Paint) -> String {
-        let meaning = outlook(self.findings, self.start).unwrap_or_else(|| self.condition());
+        let meaning = outlook(self.assessment).unwrap_or_else(|| self.condition());
         let facts = self.facts(paint).into_iter().flatten().collect::<Vec<_>>().join("; ");
         let facts = if facts.is_empty() { facts } else { format!(" ({facts})") };
         let path = paint.strong(words::path(self.path));
@@ -170,22 +159,13 @@ impl<'d> Diagnosis<'d> {
     /// The findings that the short report shows. The one that decides the verdict comes first.
     pub fn causes(self) -> Vec<&'d Finding> {
         let (all, worst) = (causes::by_relevance(self.findings), self.findings.worst());
-        let decisive = self.start.and_then(|start| start.cause.as_ref()).map(|it| &it.finding);
         let is_planned = |it: &&Finding| {
             self.start
                 .iter()
                 .flat_map(|start| &start.then)
                 .any(|then| it.remedy() == Some(&then.remedy))
         };
-        // Unreadable data in a file explains the other findings about that file.
-        let first = decisive.and_then(|cause| {
-            let peers = all.iter().copied();
-            let mut peers =
-                peers.filter(|it| (it.file(), it.severity) == (cause.file(), cause.severity));
-            let is_explained = causes::is_consequence(cause) && cause.file().is_some();
-            let root = peers.clone().find(|it| is_explained && !causes::is_consequence(it));
-            root.or_else(|| peers.find(|it| it.code == cause.code))
-        });
+        let first = self.assessment.cause.as_ref();
         let first_error = all.iter().copied().find(|it| it.is_error());
         let others = all.iter().copied().filter(|it| match worst {
             _ if it.severity == Severity::Info => affects_decision(it),

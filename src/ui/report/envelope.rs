@@ -9,7 +9,6 @@ use crate::model::{self, Findings, GroupId, LogIndex, Place, Rule, Severity, Ter
 use crate::ui::finding_parts;
 use crate::ui::remedy::{self, WordedRemedy};
 use crate::ui::report::{Exit, ExitNote, Finding};
-use crate::ui::rescue::Rebuild;
 use crate::ui::step::Step;
 
 /// The name and version of this program.
@@ -293,13 +292,8 @@ pub(crate) struct AdvisedEnvelope<R> {
 }
 
 impl<T> Advised<T> {
-    pub(crate) fn new(value: T, advice: Option<&Advice>, rebuilds: &[Rebuild]) -> Advised<T> {
-        let worded = |advice| {
-            let mut worded = remedy::in_words(advice);
-            rebuilds.iter().for_each(|it| it.improve(advice, &mut worded));
-            worded
-        };
-        Advised { value, remedy: advice.map(worded) }
+    pub(crate) fn new(value: T, advice: Option<&Advice>) -> Advised<T> {
+        Advised { value, remedy: advice.map(remedy::in_words) }
     }
 }
 

@@ -9,6 +9,7 @@ use crate::repair::{Account, GroupRepair, Repair, Wholeness};
 use crate::store::Format;
 use crate::store::snapshots::{corrects_state, is_hashicorp_format};
 use crate::ui::remedy::sentences_of;
+use crate::ui::report::changed::REFUSED_HEADING;
 use crate::ui::report::table::detail;
 use crate::ui::report::{Paint, findings, words};
 
@@ -51,21 +52,36 @@ fn unproven_words(repair: &Repair) -> &'static str {
     }
 }
 
-/// Renders the result of repairing `source` into `out`, with the advice that the data directory allows.
-pub(crate) fn text_with_advice(
-    source: &str,
-    out: &str,
-    (repair, account, advice): (&Repair, &Account, Option<&Advice>),
+/// How the report on a new log begins.
+#[derive(Clone, Copy)]
+pub(crate) enum Heading<'h> {
+    /// `pointer` leads to a better option than the new log.
+    Verdict { source: &'h str, out: &'h str, pointer: Option<&'h str> },
+    /// The log was not written.
+    Refused,
+}
+
+/// Renders the result of a repair, with the `advice` for a node that gets the new log.
+pub(crate) fn report(
+    heading: Heading<'_>,
+    repair: &Repair,
+    account: &Account,
+    advice: Option<&Advice>,
     found: &Findings,
     paint: Paint,
 ) -> String {
-    let (source, out) =
-        (words::escaped_except_backslashes(source), words::escaped_except_backslashes(out));
     // A file that was cut looks like an incomplete write.
     let is_cut = found.count(Code::TORN_WRITE) > 0 && repair.wholeness() == Wholeness::Whole;
-    let paths = if source == out { source.to_string() } else { format!("{source} -> {out}") };
-    let (word, meaning) = verdict(repair, account, is_cut, paint);
-    let mut text = format!("{word}  {paths}: {meaning}\n");
+    let mut text = match heading {
+        Heading::Verdict { source, out, pointer } => {
+            let [source, out] = [source, out].map(words::escaped_except_backslashes);
+            let paths = if source == out { source } else { format!("{source} -> {out}") };
+            let (word, meaning) = verdict(repair, account, is_cut, paint);
+            let pointer = pointer.map(|it| detail("first", it)).unwrap_or_default();
+            format!("{word}  {paths}: {meaning}\n{pointer}")
+        }
+        Heading::Refused => REFUSED_HEADING.to_owned(),
+    };
     let mut line = |label: &str, value: &str| text.push_str(&detail(label, value));
     let entries = |count| words::count(count, "entry", "entries");
     // The verdict on a complete log has its size.

@@ -31,7 +31,17 @@ pub fn text(rewound: &Rewound, node: &Path, paint: Paint) -> String {
         }
         (None, None) => format!("rebuilt with the entries up to {last_index}"),
     };
-    let mut text = format!("{verdict}  {}{to}: {what}\n", words::path(node));
+    format!("{verdict}  {}{to}: {what}\n{}", words::path(node), details(rewound, paint))
+}
+
+/// The report on a result that was not installed.
+pub fn refused_text(rewound: &Rewound, paint: Paint) -> String {
+    super::changed::REFUSED_HEADING.to_owned() + &details(rewound, paint)
+}
+
+fn details(rewound: &Rewound, paint: Paint) -> String {
+    let Rewound { out, skipped, left_out, .. } = rewound;
+    let mut text = String::new();
     // A plan is how the operator finds out which rewind points are possible.
     if !paint.is_brief || out.is_none() {
         text += &sources_text(rewound);

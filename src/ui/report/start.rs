@@ -3,13 +3,12 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use crate::assess::{Assessment, Status};
 use crate::backup::{GroupNote, Manifest};
-use crate::model::Remedy;
-use crate::ui::remedy::{self, WordedRemedy};
+use crate::model::Rule;
+use crate::ui::options::{Options, WordedOption};
 use crate::ui::report::table::detail;
 use crate::ui::report::{Advised, Paint, StoreVerdict, words};
-use crate::ui::rescue::Rebuild;
-use crate::ui::step::append_remedy;
 use crate::verify::{Answer, Start};
 
 /// `result` of `verify`.
@@ -25,6 +24,14 @@ pub(crate) struct VerdictsWithStart {
 pub(crate) struct VerdictWithStart {
     #[serde(flatten)]
     verdict: StoreVerdict,
+    /// The first word of the text.
+    status: Status,
+    /// The code of the finding that decides the status; null if there is none.
+    cause: Option<Rule>,
+    /// Who votes in its cluster: `sole`, `several` or `unknown`.
+    voters: &'static str,
+    /// What can be done. `repair --in-place` carries out the first option.
+    options: Vec<WordedOption>,
     /// Only for a data directory: whether its server will start with all its data.
     #[serde(skip_serializing_if = "Option::is_none")]
     start: Option<Advised<Start>>,
@@ -92,33 +99,16 @@ impl BackupNote {
 }
 
 impl VerdictWithStart {
-    pub(crate) fn new(
-        verdict: StoreVerdict,
-        start: Option<Start>,
-        rebuild: Option<&Rebuild>,
-    ) -> Self {
-        let worded = |start: &Start| -> Option<WordedRemedy> {
-            let mut worded = remedy::in_words(start.advice.as_ref()?);
-            let is_start = matches!(
-                start.advice.as_ref()?.remedy.clone().released(),
-                Remedy::Start(_) | Remedy::StartOnSnapshot(..)
-            );
-            // A script must not take this for leave to start: a backup may have more.
-            if is_start && start.answer == Answer::No {
-                worded.name = "restore-or-continue";
-            }
-            for then in &start.then {
-                append_remedy(&mut worded.steps, remedy::in_words(then).steps);
-            }
-            if let Some(rebuild) = rebuild {
-                rebuild.improve(start.advice.as_ref()?, &mut worded);
-            }
-            Some(worded)
-        };
+    pub(crate) fn new(verdict: StoreVerdict, options: Options<'_>) -> Self {
+        let Assessment { status, cause, voters, report, .. } = options.assessment;
         VerdictWithStart {
             verdict,
+            status: *status,
+            cause: cause.as_ref().map(|it| it.code),
+            voters: voters.as_str(),
+            options: options.in_json(),
             backup: None,
-            start: start.map(|value| Advised { remedy: worded(&value), value }),
+            start: report.start.clone().map(|value| Advised { remedy: options.remedy(), value }),
         }
     }
 }

@@ -2,7 +2,8 @@
 
 use std::fmt::Display;
 
-use crate::model::{Finding, Findings, Rule, Severity};
+use crate::assess;
+use crate::model::Findings;
 use crate::ui::report::Paint;
 
 /// From best to worst.
@@ -20,18 +21,22 @@ pub enum Status {
     Damaged,
 }
 
+impl From<assess::Status> for Status {
+    fn from(status: assess::Status) -> Status {
+        match status {
+            assess::Status::Ok => Status::Ok,
+            assess::Status::Warning => Status::Warning,
+            assess::Status::Incomplete => Status::Incomplete,
+            assess::Status::Unusable => Status::Unusable,
+            assess::Status::Damaged => Status::Damaged,
+            _ => Status::Unknown,
+        }
+    }
+}
+
 impl Status {
     pub fn of(findings: &Findings) -> Status {
-        let is_refusal = |it: &Finding| {
-            matches!(it.code, Rule::REFUSED_DATA | Rule::DOUBTFUL_MEMBERS | Rule::REMOVED_NODE)
-        };
-        let are_all_refusals = findings.iter().filter(|it| it.is_error()).all(is_refusal);
-        match findings.worst() {
-            Some(Severity::Error) if are_all_refusals => Status::Unusable,
-            Some(Severity::Error) => Status::Damaged,
-            Some(Severity::Warning) => Status::Warning,
-            Some(Severity::Info) | None => Status::Ok,
-        }
+        assess::Status::of_findings(findings).into()
     }
 
     pub fn word(self, paint: Paint) -> String {

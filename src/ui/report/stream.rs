@@ -345,11 +345,8 @@ impl Stream {
                 self.output.write(&findings::lines_of(finding, *paint))
             }
             Writer::Jsonl { .. } => {
-                let finding = Advised::new(
-                    ShownLine { finding: finding.into() },
-                    finding.advice.as_ref(),
-                    &[],
-                );
+                let finding =
+                    Advised::new(ShownLine { finding: finding.into() }, finding.advice.as_ref());
                 self.output.fill(|buffer| line(&finding, buffer))
             }
             Writer::Csv { .. } => {

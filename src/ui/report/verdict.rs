@@ -110,6 +110,7 @@ impl StoreVerdict {
     pub fn text(&self, found: &Findings, elapsed_ms: u64, paint: Paint) -> String {
         let path = Path::new(&self.path);
         let diagnosis = Diagnosis {
+            assessment: &crate::assess::Assessment::of_report(Default::default()),
             path,
             verdict: self,
             findings: found,

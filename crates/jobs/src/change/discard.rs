@@ -45,6 +45,16 @@ pub fn kept_bytes(fs: &dyn Fs, changes: &[Recorded]) -> u64 {
     size_of(fs, &changes.iter().flat_map(old_files).collect::<Vec<_>>())
 }
 
+/// Whether the journals alone show that the old files of `changes` may have what the node lacks: a change
+/// has lost entries, or the directory that the last one has filled is gone.
+pub fn may_be_needed(fs: &dyn Fs, changes: &[Recorded]) -> bool {
+    let mut applied = changes.iter().filter(|it| it.status == Status::Applied);
+    let swaps = applied.clone().next_back().into_iter().flat_map(|it| &it.journal.open);
+    let mut installed = swaps.filter(|swap| swap.incoming.is_some());
+    applied.any(|it| it.journal.loses_entries)
+        || installed.any(|swap| fs.metadata(parent_of(&swap.path)).is_err())
+}
+
 pub(super) fn size_of(fs: &dyn Fs, tops: &[PathBuf]) -> u64 {
     let files = files_below(fs, tops.iter().map(PathBuf::as_path)).unwrap_or_default();
     files

@@ -1,5 +1,6 @@
 //! Takes a new change from its plan to its last rename.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use crate::change::files::{failed, files_below};
@@ -16,7 +17,7 @@ use crate::store::journal::{Journal, JournalPath, Recorded, Status, VERSION};
 use crate::vfs::{FileKind, OpenMode, parent_of};
 
 impl Lease<'_> {
-    /// Carries out `change`, if it loses no more than is `allowed`.
+    /// Carries out `change`, if it loses no more than is `allowed`. Only the gate calls this.
     ///
     /// # Errors
     /// See [`Error`].
@@ -27,7 +28,10 @@ impl Lease<'_> {
         allowed: Losses,
         observer: &mut dyn Observer,
     ) -> Result<Changed, Error> {
-        self.check(change, allowed)?;
+        self.refuse_unfinished()?;
+        if change.losses.beyond(allowed) != Losses::NONE {
+            return Err(Error::Loss(change.losses));
+        }
         let Some(journal) = self.prepare(origin, change, observer)? else {
             return Ok(Changed {
                 effect: Effect::AlreadyDone,
@@ -49,18 +53,10 @@ impl Lease<'_> {
         })
     }
 
-    /// The checks of [`Lease::execute`] that a dry run can make.
-    ///
     /// # Errors
-    /// `OtherUnfinished` or `Loss`.
-    pub fn check(&self, change: &Change, allowed: Losses) -> Result<(), Error> {
-        if let Some(unfinished) = self.node.unfinished() {
-            return Err(other_unfinished(unfinished));
-        }
-        match change.losses.beyond(allowed) {
-            Losses::NONE => Ok(()),
-            _ => Err(Error::Loss(change.losses)),
-        }
+    /// `OtherUnfinished` if an earlier change must be finished or reverted first.
+    pub fn refuse_unfinished(&self) -> Result<(), Error> {
+        self.node.unfinished().map_or(Ok(()), |it| Err(other_unfinished(it)))
     }
 
     /// Stages the new files. `None` if the node has these files already.
@@ -104,6 +100,9 @@ impl Lease<'_> {
             .values()
             .map(|file| file.size_bytes)
             .fold(0, u64::saturating_add);
+        let replaced: BTreeSet<&Path> = plan.items.iter().map(|item| &*item.spot.real).collect();
+        let untouched =
+            before.0.keys().filter(|file| !file.ancestors().any(|it| replaced.contains(it)));
         let mut journal = Journal {
             version: VERSION,
             command: origin.command.clone(),
@@ -113,6 +112,9 @@ impl Lease<'_> {
             before: before.text(&node.home),
             handovers: plan.handovers.clone(),
             keeps_elsewhere: change.keep_in.is_some(),
+            loses_entries: change.losses.entries,
+            position: change.position.clone(),
+            untouched: Some(untouched.cloned().map(JournalPath).collect()),
             ..Journal::default()
         };
         // Each copy is written, and read again.

@@ -77,6 +77,26 @@ impl Installation {
         Ok(Change { losses: self.losses, ..change })
     }
 
+    /// As [`Installation::change`], but in a dry run the result need not exist.
+    ///
+    /// # Errors
+    /// As for [`Installation::change`].
+    pub fn planned(
+        &self,
+        node: &Node,
+        options: &OpenOptions,
+        dry_run: bool,
+    ) -> Result<Change, Error> {
+        if !dry_run || node.fs.metadata(&self.result).is_ok() {
+            return self.change(node, options);
+        }
+        let log = node.description().map(|found| found.store.clone());
+        let at = self.at.clone().or(log).unwrap_or(node.home.clone());
+        let mut change = Change::of([Action::Install { new: self.result.clone(), at }]);
+        change.actions.extend(self.set_aside.iter().cloned().map(Action::SetAside));
+        Ok(Change { losses: self.losses, ..change })
+    }
+
     /// Where a log in `format` is installed in the node that `own` describes.
     pub fn place(&self, node: &Node, own: &Recognised, format: Format) -> PathBuf {
         let (fs, log) = (node.fs.as_ref(), &own.store);

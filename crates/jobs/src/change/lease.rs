@@ -1,6 +1,7 @@
 //! Holds a node, so that neither a server nor another raftlog uses it.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use crate::change::files::{exists, failed, files_below};
@@ -10,7 +11,7 @@ use crate::change::{Error, Node};
 use crate::store::StoreError;
 use crate::store::open::lock_shared;
 use crate::store::target::CHANGES_FOLDER;
-use crate::vfs::{Clock, Held, LockError, parent_of};
+use crate::vfs::{Clock, Fs, Held, LockError, parent_of};
 
 /// Of the files below one path, this many are locked. The names of segments sort before those of the
 /// files that servers lock, and etcd always locks its newest segment.
@@ -62,6 +63,14 @@ impl<'c> Lease<'c> {
     /// The node.
     pub fn node(&self) -> &Node {
         &self.node
+    }
+
+    pub(crate) fn fs(&self) -> Arc<dyn Fs> {
+        Arc::clone(&self.node.fs)
+    }
+
+    pub(crate) fn clock(&self) -> &'c dyn Clock {
+        self.clock
     }
 
     /// A free path on the file system of the log, for a job's result. Installing it needs no copy.

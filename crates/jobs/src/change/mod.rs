@@ -14,8 +14,10 @@ mod inventory;
 mod lease;
 mod node;
 mod plan;
+mod preview;
 mod procedures;
 mod resume;
+mod reversal;
 mod stage;
 mod switch;
 mod unfinished;
@@ -29,11 +31,16 @@ use serde::Serialize;
 use crate::model::change::{Action, Losses};
 use crate::store::journal::{Recorded, Status};
 
-pub use discard::{Discarded, Kept, kept_at, kept_bytes};
+pub use discard::{Discarded, Kept, kept_at, kept_bytes, may_be_needed};
 pub use error::Error;
 pub use installation::{Fingerprint, Installation};
 pub use lease::Lease;
 pub use node::{Log, Node};
+pub(crate) use preview::Preview;
+
+/// The command in the journal of a change that undoes an earlier one. Its request is the number of that
+/// change.
+pub const REVERT: &str = "revert";
 
 /// What is to happen to a node. All its actions take effect together, or none does.
 #[derive(Clone, Debug, Default)]
@@ -54,9 +61,51 @@ pub struct Change {
     /// The owner and mode of the new files, if the node has no file that shows them.
     #[doc(hidden)]
     pub ownership: Option<crate::store::target::Ownership>,
+    /// Where the new files come from.
+    pub lineage: Lineage,
+    /// What the node must be able to do afterwards.
+    pub goal: Goal,
+    /// See [`Journal::position`](crate::store::journal::Journal::position).
+    pub(crate) position: Option<String>,
+}
+
+/// Where the new files of a change come from. That decides how they are compared with the node.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Lineage {
+    /// raftlog has made them from the node's present files, and has compared their contents.
+    #[default]
+    Derived,
+    /// The node had them at an earlier time.
+    Earlier,
+    /// Another program has written them.
+    Foreign,
+    /// They are from a backup, which may be that of any node.
+    Backup {
+        /// The member that the backup records.
+        member: Option<String>,
+        /// The name of the directory that was backed up.
+        directory: String,
+    },
+}
+
+/// What a node must be able to do after a change.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Goal {
+    /// Its server starts.
+    #[default]
+    Starts,
+    /// It may keep the errors that it has now, because another change is meant to fix them.
+    NoNewError,
+    /// Nothing: the change is undone by the operator's wish, or is followed by a rejoin.
+    Any,
 }
 
 impl Change {
+    /// The path of [`Change::new_log`].
+    pub fn new_log_path(&self) -> Option<&std::path::Path> {
+        self.new_log.as_ref().map(|log| log.path.as_path())
+    }
+
     /// A change that loses nothing.
     pub fn of(actions: impl IntoIterator<Item = Action>) -> Change {
         Change { actions: actions.into_iter().collect(), ..Change::default() }
@@ -112,10 +161,13 @@ pub struct Changed {
     pub paths: Vec<String>,
     /// The directories and files that hold the old contents.
     pub kept: Vec<String>,
-    /// What the node has given up: `entries`, `vote`, or both.
+    /// What the node has given up: any of `entries`, `vote` and `identity`.
     pub loses: Vec<&'static str>,
     /// What the operator must observe when starting the server.
     pub conditions: Vec<String>,
+    /// Whether it has brought back the files from before another change.
+    #[serde(skip)]
+    pub is_revert: bool,
 }
 
 impl Changed {
@@ -129,6 +181,7 @@ impl Changed {
             kept: Vec::new(),
             loses: change.losses.names(),
             conditions: change.conditions.clone(),
+            is_revert: false,
         }
     }
 
@@ -154,6 +207,7 @@ impl Changed {
             paths,
             kept: kept.filter(|_| is_applied).collect(),
             loses: Vec::new(),
+            is_revert: change.status == Status::Reverted || journal.command == REVERT,
             conditions: if is_applied { journal.conditions.clone() } else { Vec::new() },
         }
     }

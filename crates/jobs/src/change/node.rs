@@ -116,6 +116,22 @@ impl Node {
         self.description.as_ref()
     }
 
+    /// The path at which it is checked in `fs`. Only a whole directory shows whether its server
+    /// will start, and a log that the operator has `named` may have moved to `new_log`.
+    pub fn subject(&self, fs: &dyn Fs, named: &Path, new_log: Option<&Path>) -> PathBuf {
+        let data_dir = self.description().and_then(|found| found.data_dir.as_deref());
+        let is_in_named_dir =
+            |log: &Path| fs.list(named).is_ok() && resolved(fs, log).starts_with(self.home());
+        let new_log = new_log.filter(|log| !is_in_named_dir(log));
+        let mut paths = [data_dir, new_log, Some(named)].into_iter().flatten();
+        paths.find(|it| fs.metadata(it).is_ok()).unwrap_or(self.home()).to_owned()
+    }
+
+    /// The same node in `fs`, which shows further files.
+    pub(crate) fn seen_in(&self, fs: &Arc<dyn Fs>) -> Node {
+        Node { fs: Arc::clone(fs), ..self.clone() }
+    }
+
     /// Its changes so far, oldest first.
     pub fn changes(&self) -> &[Recorded] {
         &self.changes

@@ -1,14 +1,13 @@
 //! Prepares the new files of a plan in its work directories, and lists the renames that put them in
 //! place. The node's own files are only read.
 
-use std::io::Read;
 use std::path::{Path, PathBuf};
 
-use crate::archive::{BLOCK_BYTES, FileReader, decompressing};
 use crate::change::files::{copy_contents, exists, failed, files_below, kind_of, moved, tree};
 use crate::change::inventory::{Inventory, Progress, digest_of_file};
 use crate::change::node::Spot;
 use crate::change::plan::{Content, Gate, Item, Plan};
+use crate::change::preview::decompress;
 use crate::change::switch::marker;
 use crate::change::work_dirs::{BARRIERS, NEW, OLD, WorkDirs};
 use crate::change::{Change, Error, Node};
@@ -183,16 +182,7 @@ impl Stage<'_, '_> {
         let file = fs.open(staged, OpenMode::CreateNew).map_err(failed("create", staged))?;
         match content {
             Content::Decompressed(source) => {
-                let packed = fs.open(source, OpenMode::Read).map_err(failed("open", source))?;
-                let unreadable = failed("decompress", source);
-                let mut reader =
-                    decompressing(FileReader::new(packed), source).map_err(&unreadable)?;
-                let (mut offset, mut block) = (0, vec![0; BLOCK_BYTES]);
-                while let len @ 1.. = reader.read(&mut block).map_err(&unreadable)? {
-                    file.write_at(offset, &block[..len]).map_err(&unwritten)?;
-                    offset += len as u64;
-                    self.progress.advance(len as u64)?;
-                }
+                decompress(fs, source, file.as_ref(), staged, self.progress)?;
             }
             Content::Bytes(bytes) => file.write_at(0, bytes).map_err(&unwritten)?,
             _ => {}

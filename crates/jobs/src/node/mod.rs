@@ -10,6 +10,7 @@ mod entries;
 pub(crate) mod files;
 mod identity;
 mod log;
+pub(crate) mod logs;
 mod membership;
 mod opening;
 mod reader;

@@ -39,6 +39,7 @@ pub struct Request<'d> {
 }
 
 /// The result of [`Request::run`].
+#[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Repaired {
     /// What was saved, and what is missing.

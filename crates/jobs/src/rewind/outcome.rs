@@ -118,6 +118,15 @@ impl Rewound {
         if self.left_out_range.is_some() { self.hidden.and(Losses::ENTRIES) } else { self.hidden }
     }
 
+    /// Reports the result as the new contents of `node`.
+    #[doc(hidden)]
+    pub fn installed_in(&mut self, node: &std::path::Path) {
+        self.replaces_node = true;
+        if self.out.is_some() {
+            self.out = Some(node.to_string_lossy().into_owned());
+        }
+    }
+
     pub(super) fn of(plan: &Plan<'_>, observer: &mut dyn Observer) -> Result<Rewound, Error> {
         let Plan { server, chain, state, last, skipped, .. } = *plan;
         let beyond_log = BeyondLog::of(chain);

@@ -1,13 +1,12 @@
 //! Finds out whether a rewind keeps more of a broken only voter than its remedy does.
 //!
 //! A remedy is chosen from findings. Only this job knows which states and entries can be joined, so
-//! whoever shows a remedy that gives up writes asks here first.
+//! the assessment asks here before it recommends a remedy that gives up writes.
 
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use crate::event::Observer;
-use crate::live;
 use crate::model::remedy::{Advice, Loss, Lost, Rejoin, Remedy};
 use crate::model::{IndexRange, LogIndex};
 use crate::repair::{Repair, may_misread_near_damage};
@@ -76,7 +75,7 @@ impl Rescue {
             last,
             backup_reaches: holes.map(|hole| hole.last()).max(),
             last_alone: (unbroken_to > snapshot).then_some(unbroken_to),
-            last_by_remedy: last_kept(advice),
+            last_by_remedy: Lost::last_kept(&advice.lost),
             is_live_copy: false,
         })
     }
@@ -85,6 +84,8 @@ impl Rescue {
     pub fn may_improve(advice: &Advice) -> bool {
         match &advice.remedy {
             Remedy::Procedure(procedure) if procedure.name == RESTORE_FILE => false,
+            // The log that takes the place of the node's log has more entries.
+            Remedy::Rearrange(..) => false,
             _ if doubted_entry(advice).is_some() => true,
             Remedy::RestoreOrContinue => !advice.lost.is_empty(),
             remedy => matches!(remedy.loses(), Loss::LaterWrites | Loss::OwnCopyOrLaterWrites),
@@ -94,23 +95,22 @@ impl Rescue {
     /// Reads the subject of `advice`. `None` also if that fails, because a rewind would fail too.
     pub fn instead_of(
         advice: &Advice,
-        (fs, clock): (&Arc<dyn Fs>, &dyn Clock),
-        (open, live): (OpenOptions, Option<live::Options>),
+        fs: &Arc<dyn Fs>,
+        clock: &dyn Clock,
+        open: &OpenOptions,
         observer: &mut dyn Observer,
     ) -> Option<Rescue> {
-        let Found::Store(found) = recognise(fs, &advice.subject, &open).ok()? else { return None };
+        let Found::Store(found) = recognise(fs, &advice.subject, open).ok()? else { return None };
         let is_other_server =
             found.server().is_some_and(|it| it.is_known && it.operation.undo.is_none());
         let node = found.data_dir.clone().filter(|_| !is_other_server)?;
-        let caught = live.map(|it| live::catch(fs, clock, (node.as_path(), &open), &it, observer));
-        let fs = caught.transpose().ok()?.unwrap_or(Arc::clone(fs));
-        let request = Request { open, ..Request::new(Cut::Before(LogIndex(0))) };
-        let own = Input::open(&fs, clock, &node, request.opening(), observer).ok()?;
+        let request = Request { open: open.clone(), ..Request::new(Cut::Before(LogIndex(0))) };
+        let own = Input::open(fs, clock, &node, request.opening(), observer).ok()?;
         // No rewind replaces a node whose state has got further than its log.
         if own.last_held() > own.last() {
             return None;
         }
-        let (last, kept) = (own.last(), last_kept(advice));
+        let (last, kept) = (own.last(), Lost::last_kept(&advice.lost));
         let is_beyond_remedy = |index: LogIndex| kept.is_none_or(|kept| index > kept);
         let has_more = !own.parts.is_empty() && is_beyond_remedy(last);
         let doubted = doubted_entry(advice);
@@ -150,16 +150,6 @@ impl Rescue {
             && own.summary().is_some_and(|log| !log.is_damaged);
         Some(Rescue { node, last, backup_reaches, last_alone, last_by_remedy: kept, is_live_copy })
     }
-}
-
-/// The entry before the first that `advice` gives up, if it names any.
-fn last_kept(advice: &Advice) -> Option<LogIndex> {
-    let before = |lost: &Lost| match lost {
-        Lost::Range(range) => Some(previous(range.first())),
-        Lost::After(last) => Some(*last),
-        _ => None,
-    };
-    advice.lost.iter().filter_map(before).min()
 }
 
 /// The entry that the server may skip or misread, if the advice is to start despite that entry.

@@ -8,7 +8,7 @@ use crate::compact::Saving;
 use crate::live;
 use crate::model::{Findings, GroupId};
 use crate::node::NodeState;
-use crate::store::{Found, OpenError, Space};
+use crate::store::{Found, OpenError, Recognised, Space, StoreError};
 use crate::verify::{Answer, Start, Verdict};
 
 /// The result of [`Request::run`](super::Request::run).
@@ -97,6 +97,33 @@ impl Report {
     pub fn lets_start(&self) -> bool {
         let is_certain = self.start.as_ref().is_some_and(|start| start.answer == Answer::Yes);
         is_certain || self.problem.is_none() && self.findings.errors() == 0
+    }
+
+    /// What was recognised, if that is a store.
+    pub(crate) fn description(&self) -> Option<&Recognised> {
+        match &self.found {
+            Some(Found::Store(found)) => Some(found),
+            _ => None,
+        }
+    }
+
+    /// Why the store could not be opened or read.
+    pub(crate) fn open_error(&self) -> Option<&OpenError> {
+        match &self.problem {
+            Some(Problem::Store(error)) => Some(error),
+            _ => None,
+        }
+    }
+
+    /// Whether the check has ended for another reason than damage.
+    #[doc(hidden)]
+    pub fn is_unchecked(&self) -> bool {
+        self.problem.is_some() && self.open_error().and_then(OpenError::finding).is_none()
+    }
+
+    /// Whether the observer has stopped the check.
+    pub(crate) fn is_stopped(&self) -> bool {
+        matches!(self.open_error().and_then(OpenError::other), Some(StoreError::Stopped))
     }
 
     /// Whether everything was checked, and there is neither an error nor a warning.

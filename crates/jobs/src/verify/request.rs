@@ -40,6 +40,8 @@ pub struct Request {
     pub with_sizes: bool,
     /// The directory into which a compressed or zipped snapshot is unpacked, as a file without a name.
     pub scratch: PathBuf,
+    /// Whether the files are only a preview, whose owners and free space mean nothing.
+    pub(crate) is_preview: bool,
 }
 
 impl Default for Request {
@@ -53,6 +55,7 @@ impl Default for Request {
             live,
             with_sizes,
             scratch: std::env::temp_dir(),
+            is_preview: false,
         }
     }
 }
@@ -67,6 +70,17 @@ impl Request {
         path: &Path,
         observer: &mut dyn Observer,
     ) -> Report {
+        self.run_on_caught(&mut Arc::clone(fs), clock, path, observer)
+    }
+
+    /// As [`Request::run`]. For a running server, `fs` becomes the live copy that was checked.
+    pub(crate) fn run_on_caught(
+        &self,
+        fs: &mut Arc<dyn Fs>,
+        clock: &dyn Clock,
+        path: &Path,
+        observer: &mut dyn Observer,
+    ) -> Report {
         let unfinished = path.join(target::INSIDE);
         if self.before_start && fs.symlink_metadata(&unfinished).is_ok() {
             return Report {
@@ -77,15 +91,14 @@ impl Request {
         if self.before_start && is_unused(fs.as_ref(), path) {
             return Report { is_unused: true, ..Report::default() };
         }
-        let caught = match &self.live {
-            Some(options) => live::catch(fs, clock, (path, &self.open), options, observer),
-            None => Ok(Arc::clone(fs)),
-        };
-        match caught {
-            Ok(fs) => Check { request: self, fs: &fs, clock, path, observer }
-                .report(Report::default(), Check::anything),
-            Err(error) => Report { problem: Some(error.into()), ..Report::default() },
+        if let Some(options) = &self.live {
+            match live::catch(fs, clock, (path, &self.open), options, observer) {
+                Ok(caught) => *fs = caught,
+                Err(error) => return Report { problem: Some(error.into()), ..Report::default() },
+            }
         }
+        Check { request: self, fs, clock, path, observer }
+            .report(Report::default(), Check::anything)
     }
 
     /// Checks the archive in `stream`.
@@ -211,7 +224,8 @@ impl Check<'_> {
         let unpacked = backup::check_unpacked(fs, self.path, self.observer)?;
         let is_partial = *level == Level::Quick || group.is_some();
         // The owners and the free space of an archive are those of the place where it is unpacked.
-        let now_unix_s = report.archive.is_none().then(|| self.clock.wall().as_secs());
+        let is_on_disk = report.archive.is_none() && !self.request.is_preview;
+        let now_unix_s = is_on_disk.then(|| self.clock.wall().as_secs());
         if let Some(mut finding) =
             now_unix_s.and_then(|_| access::finding(fs, source.description, Some(source)))
         {

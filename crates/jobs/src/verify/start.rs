@@ -8,11 +8,10 @@ use std::sync::Arc;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::model::remedy::{Advice, Loss, Obstacle, Procedure, Remedy, RepairEffect};
+use crate::model::remedy::{Advice, Loss, Procedure, Remedy};
 use crate::model::{AppendInstant, Finding, Findings, LogIndex, Rule, Severity};
 use crate::node::files::log_folder;
 use crate::node::{LOST_ID, Log, NodeState};
-use crate::store::etcd_wal::rebuilds_without_backup;
 use crate::store::servers::is_uuid;
 use crate::store::servers::questions::{Case, Checkup, Effect};
 use crate::store::snapshots::{corrects_state, ends_mix_up, mixed_up_path};
@@ -129,27 +128,16 @@ impl Start {
         self.answer == Answer::Unknown && self.is_first_the_reason
     }
 
-    /// Whether the plan certainly fixes the node without a backup, and with all its data.
-    #[doc(hidden)]
-    pub fn has_lossless_fix(&self, findings: &Findings) -> bool {
-        let restores_all = |remedy: &Remedy| {
-            rebuilds_without_backup(remedy)
-                || matches!(
-                    remedy.clone().released(),
-                    Remedy::Repair(RepairEffect::Completes)
-                        | Remedy::MoveAway(
-                            Obstacle::EtcdStore
-                                | Obstacle::EtcdSnapshots { .. }
-                                | Obstacle::BrokenSnapshots,
-                            _
-                        )
-                )
-        };
-        let may_lose = |it: &Finding| {
-            it.code == Rule::TORN_WRITE || it.remedy().is_some_and(|it| it.loses() != Loss::Nothing)
-        };
-        self.advice.as_ref().is_some_and(|it| restores_all(&it.remedy))
-            && !findings.iter().filter(|it| it.severity > Severity::Info).any(may_lose)
+    /// The answer for a node that must not be started because of `finding`.
+    pub(crate) fn prevented_by(finding: &Finding, server: Option<Owner>) -> Start {
+        Start {
+            answer: Answer::No,
+            server: server.map(|it| it.name),
+            reason: Some(reason_of(finding)),
+            cause: Cause::of(finding, None),
+            advice: finding.advice.clone(),
+            ..Start::of_unknown()
+        }
     }
 
     /// The answer for a node that was read, or of which only a part was. `None` if a log was named
@@ -293,14 +281,7 @@ impl Start {
             return Some(Start::of(fs.as_ref(), description, server, outlook.unread, vec![doubt]));
         }
         if !server.is_known {
-            let (reason, advice) = (Some(reason_of(finding)), finding.advice.clone());
-            let fails = Start {
-                answer: Answer::No,
-                reason,
-                cause: Cause::of(finding, None),
-                advice,
-                ..Start::of_unknown()
-            };
+            let fails = Start::prevented_by(finding, None);
             return Some(if effect == Effect::Fails { fails } else { Start::of_unknown() });
         }
         let doubt = Doubt {
@@ -604,6 +585,7 @@ fn rank(remedy: &Remedy) -> u8 {
     match remedy {
         Remedy::Start(_) => 2,
         Remedy::Repair(_) => 1,
+        Remedy::MoveAway(..) | Remedy::Rearrange(..) => 0,
         _ if remedy.loses() == Loss::Nothing => 0,
         _ => REPLACES_NODE,
     }

@@ -1,24 +1,22 @@
 //! Plans the change that replaces the files of a node with those of its backup.
 //!
-//! `comparison` checks that the backup is of this node and finds what the node would lose. `place` decides
-//! where the files of the backup belong, and `actions` lists what differs there.
+//! `place` decides where the files of the backup belong, and `actions` lists what differs there. The gate
+//! then finds out what the node would lose.
 
 mod actions;
-mod comparison;
 mod place;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::backup::Manifest;
-use crate::change::{Change, Log, Node};
+use crate::change::{Change, Lineage, Log, Node};
 use crate::event::Observer;
-use crate::model::change::Losses;
-use crate::model::{Findings, IndexRange, Term};
-use crate::store::{OpenOptions, Owner, StoreError};
-use crate::vfs::{Clock, Fs};
+use crate::model::Findings;
+use crate::node::logs::NodeLogs;
+use crate::store::{Level, OpenOptions, Owner, StoreError};
+use crate::vfs::{Clock, Fs, parent_of};
 use actions::Actions;
-use comparison::Reading;
 use place::Place;
 
 /// A backup whose files can be read.
@@ -36,24 +34,8 @@ pub struct Unpacked<'u> {
 pub struct Replacement {
     /// The change. It has no actions if the node has these files already.
     pub change: Change,
-    /// What the node lacks afterwards.
-    pub forgone: Forgone,
     /// Warnings about files of the backup that are not restored.
     pub findings: Findings,
-}
-
-/// What a node has, and its backup lacks.
-#[derive(Clone, Debug, Default)]
-#[non_exhaustive]
-pub struct Forgone {
-    /// The entries that are lost, each range with the name of its group if that has one.
-    pub entries: Vec<(Option<String>, IndexRange)>,
-    /// The newest term of the node, if the backup lacks that term or the vote in it.
-    pub term: Option<Term>,
-    /// Whether damage may hide further entries or a later vote.
-    pub is_uncertain: bool,
-    /// Whether the node has an error, so that a repair may keep more than the backup has.
-    pub is_node_damaged: bool,
 }
 
 /// Why a backup is not put in place.
@@ -66,7 +48,7 @@ pub enum Error {
     /// The store in the backup is damaged, or cannot be checked.
     #[error("the backup is damaged or cannot be verified: {0}")]
     Unsound(String),
-    /// The backup is of another node, cluster or server.
+    /// The backup is of another server.
     #[error("the backup does not belong to this node: {0}")]
     Foreign(String),
     /// The files of the backup have no place in the node.
@@ -75,15 +57,6 @@ pub enum Error {
     /// A file cannot be read, or the observer has stopped the work.
     #[error(transparent)]
     Store(#[from] StoreError),
-}
-
-impl Forgone {
-    fn losses(&self) -> Losses {
-        let of = |is_lost: bool, losses: Losses| if is_lost { losses } else { Losses::NONE };
-        of(self.is_uncertain, Losses::ALL)
-            .and(of(!self.entries.is_empty(), Losses::ENTRIES))
-            .and(of(self.term.is_some(), Losses::VOTE))
-    }
 }
 
 impl Unpacked<'_> {
@@ -99,41 +72,26 @@ impl Unpacked<'_> {
         observer: &mut dyn Observer,
     ) -> Result<Replacement, Error> {
         self.refuse_by_verdict()?;
-        let backup = Reading::of(self.fs, clock, self.path, options, observer)?;
-        let backup = backup.ok_or_else(|| Error::Unsound("its log cannot be opened".to_owned()))?;
-        if let Some(error) = backup.error_in_log() {
-            return Err(Error::Unsound(error.to_string()));
-        }
+        let backup = NodeLogs::read(self.fs, clock, self.path, options, Level::Quick, observer)?;
+        let backup = backup
+            .furthest()
+            .ok_or_else(|| Error::Unsound("its log cannot be opened".to_owned()))?;
         let product = self.manifest.layout.as_ref().and_then(|it| Owner::with_id(&it.product));
-        let server = product.or(backup.server()).filter(|it| it.is_known);
+        let server = product.or(backup.node.server).filter(|it| it.is_known);
         // The backup may also replace the files around the log that the operator has named.
         let top = node.description().and_then(|it| it.data_dir.as_deref()).unwrap_or(path);
-        let own = Reading::of(fs, clock, top, options, observer)?;
-        comparison::refuse_stranger((node, own.as_ref()), (self.manifest, server, &backup))?;
-        let place = Place::of((fs.as_ref(), node, path), own.as_ref(), (self, server, &backup))?;
+        let own = NodeLogs::read(fs, clock, top, options, Level::Quick, observer)?;
+        refuse_other_server(&own, server)?;
+        let place = Place::of((fs.as_ref(), node, path), &own, (self, server, backup))?;
         let actions = Actions::of(fs.as_ref(), &place, self, observer)?;
-        let forgone = match &own {
-            Some(own) => own.forgone(&backup, observer)?,
-            None => {
-                let has_state = actions.replaces_state || has_files(fs.as_ref(), top);
-                Forgone {
-                    is_uncertain: has_state,
-                    is_node_damaged: has_state,
-                    ..Forgone::default()
-                }
-            }
-        };
         let mut change = Change::of(actions.list);
-        // A node with the same files loses nothing, whatever is wrong with them.
-        let is_changed = actions.replaces_state || own.is_none();
-        let forgone = if is_changed { forgone } else { Forgone::default() };
-        change.losses = forgone.losses();
         change.ownership = actions.ownership;
         change.new_log = Some(Log::new(place.log, backup.format()));
-        let voters = own.as_ref().and_then(Reading::voters).max(backup.voters());
-        // The cluster may have grown since the backup, in entries that the node has lost.
-        change.conditions = conditions(voters.filter(|it| *it > 1 || !forgone.is_uncertain));
-        Ok(Replacement { change, forgone, findings: actions.findings })
+        change.lineage = Lineage::Backup {
+            member: self.manifest.layout.as_ref().and_then(|it| it.node.clone()),
+            directory: self.manifest.source.clone(),
+        };
+        Ok(Replacement { change, findings: actions.findings })
     }
 
     fn refuse_by_verdict(&self) -> Result<(), Error> {
@@ -148,31 +106,20 @@ impl Unpacked<'_> {
     }
 }
 
-/// Whether a server may have run in `dir`. A new volume has only empty or hidden directories.
-fn has_files(fs: &dyn Fs, dir: &Path) -> bool {
-    let is_hidden = |path: &Path| {
-        path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"."))
-    };
-    let is_used = |path: &PathBuf| !is_hidden(path) && !fs.list(path).is_ok_and(|it| it.is_empty());
-    fs.list(dir).is_ok_and(|names| names.iter().any(is_used))
-}
-
-/// When it is safe to start a restored node of a cluster with this many `voters`.
-fn conditions(voters: Option<usize>) -> Vec<String> {
-    let cluster = match voters {
-        Some(1) => return Vec::new(),
-        Some(count) => format!("This node is one of {count} voters, so start it"),
-        None => "If this node has other voters, start it".to_owned(),
-    };
-    vec![
-        format!(
-            "{cluster} only if no other voter has run since the backup, or if you are restoring all of them \
-             from backups of the same time"
-        ),
-        "Otherwise do not start it on these files, because it could vote twice or help to elect a \
-         leader that is missing acknowledged writes: let it rejoin the cluster as a new member"
-            .to_owned(),
-    ]
+/// No consent makes the files of `server` usable in the directory of another server, or of several nodes.
+fn refuse_other_server(own: &NodeLogs, server: Option<Owner>) -> Result<(), Error> {
+    if own.paths.array_windows().any(|[one, other]| parent_of(one) != parent_of(other)) {
+        return Err(Error::Misfit("it holds the logs of several nodes".to_owned()));
+    }
+    let own_server = own.furthest().and_then(|it| it.node.server).filter(|it| it.is_known);
+    let family = |server: Owner| server.fork_of.unwrap_or(server);
+    match own_server.zip(server) {
+        Some((own, old)) if family(own) != family(old) => Err(Error::Foreign(format!(
+            "it is a backup of {}, but the node belongs to {}",
+            old.name, own.name
+        ))),
+        _ => Ok(()),
+    }
 }
 
 /// `path` from the root, with its links as they are.

@@ -3,10 +3,10 @@
 use std::path::{Path, PathBuf};
 
 use crate::backup::Part;
-use crate::backup::in_place::comparison::Reading;
 use crate::backup::in_place::{Error, Unpacked, absolute};
 use crate::change::Node;
 use crate::node::files::{VOTE, log_folder, state_names};
+use crate::node::logs::{NodeLogs, ReadLog};
 use crate::store::target::INSIDE;
 use crate::store::{Owner, Recognised};
 use crate::vfs::{Fs, parent_of};
@@ -35,10 +35,11 @@ pub(super) struct Place {
 impl Place {
     pub fn of(
         (fs, node, named): (&dyn Fs, &Node, &Path),
-        own: Option<&Reading>,
-        (unpacked, server, backup): (&Unpacked<'_>, Option<Owner>, &Reading),
+        all: &NodeLogs,
+        (unpacked, server, backup): (&Unpacked<'_>, Option<Owner>, &ReadLog),
     ) -> Result<Place, Error> {
         let (named, found) = (absolute(fs, named), node.description());
+        let own = all.furthest();
         let is_dir = |path: &Path| fs.list(path).is_ok();
         let server = server.or(found.and_then(|it| it.server())).filter(|it| it.is_known);
         let folder = server.and_then(log_folder);
@@ -101,9 +102,10 @@ impl Place {
             },
         };
         let log: PathBuf = root.iter().chain(inside).collect();
-        let own_logs = own.into_iter().flat_map(|it| &it.logs);
-        let own_logs =
-            own_logs.chain(found.iter().flat_map(|it| it.other_logs.iter().chain([&it.store])));
+        let own_logs = if own.is_some() { all.paths.as_slice() } else { &[] };
+        let own_logs = own_logs
+            .iter()
+            .chain(found.iter().flat_map(|it| it.other_logs.iter().chain([&it.store])));
         let mut state: Vec<PathBuf> =
             own_logs.map(|it| absolute(fs, it)).chain([log.clone()]).collect();
         state

@@ -56,7 +56,7 @@ pub(crate) use misplaced::misplaced_leaves;
 pub(crate) use past::version_in;
 pub(crate) use procedures::AFTER_GOING_BACK;
 #[doc(hidden)]
-pub use procedures::{BEFORE_UPGRADE, RESTORE_FILE, START_FROM_COPY, rebuilds_without_backup};
+pub use procedures::{BEFORE_UPGRADE, RESTORE_FILE, START_FROM_COPY};
 pub use read::EtcdWalStore;
 pub(crate) use renamed::{DERIVED_NAMES_MAX, needed_names};
 pub use salvage::{EtcdWalSalvage, store_without_log};

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use crate::io::shell::quoted_path;
 use raftlog_model::IndexRange;
 use raftlog_model::change::Action;
-use raftlog_model::remedy::{Loss, Lost, Procedure, Remedy, Word};
+use raftlog_model::remedy::{Loss, Lost, Procedure, Word};
 use raftlog_vfs::parent_of;
 
 /// The name of the procedure that joins a backup with the log.
@@ -56,15 +56,6 @@ pub(super) fn from_backup_and_log(store: &Path, enough: IndexRange, loses: Loss)
     sentences.extend(older.iter().copied().map(str::to_owned));
     let command = Vec::from_iter(command.chain([Word::shell(WITH_BACKUP)]));
     Procedure::sentences(RESTORE_FILE, loses, sentences).step("Rebuild the member", command).local()
-}
-
-/// Whether `remedy` rebuilds the key-value store from the log alone.
-pub fn rebuilds_without_backup(remedy: &Remedy) -> bool {
-    let Remedy::Procedure(procedure) = remedy else { return false };
-    let mut words = procedure.steps.iter().flat_map(|step| &step.command);
-    (procedure.name, procedure.loses) == (RESTORE_FILE, Loss::Nothing)
-        && procedure.is_local
-        && !words.any(|word| *word == Word::shell(WITH_BACKUP))
 }
 
 /// Bytes of the log that belong at an offset of the key-value store.

@@ -14,7 +14,7 @@ use crate::open::detect::is_named_like_log;
 use crate::open::detect::walk::{Candidate, OtherFile};
 use crate::servers::content::content;
 use crate::servers::questions::Observation;
-use crate::servers::snapshots::{Snapshots, start_without_log};
+use crate::servers::snapshots::Snapshots;
 use crate::servers::{self, Owner, Recognised, has_usual_name, is_in_copied_folder};
 use crate::target::{CHANGES_FOLDER, wal_placeholder};
 use raftlog_model::remedy::{Disorder, FileChange, Obstacle, Precaution, Remedy, RepairEffect};
@@ -84,7 +84,7 @@ pub(super) fn missing_log_fault(fs: &Arc<dyn Fs>, log: &Path) -> Finding {
             // A state file is the only snapshot, so no older one can be preferred to it.
             finding.and(&alone(survivor)).with_remedy(match state_file {
                 Some(_) => Remedy::Start(newest.index),
-                None => start_without_log(newest.index),
+                None => Remedy::StartOnSnapshot(log.to_owned(), newest.index),
             })
         }
         (_, survivor) => finding

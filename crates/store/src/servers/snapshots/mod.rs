@@ -53,8 +53,8 @@ pub use meta::{Meta, read as read_meta};
 pub use origin::mixed_up_path;
 pub use peers::{peers_objection, undialable};
 #[doc(hidden)]
-pub use procedures::{NEW_TERM_STEPS, ends_mix_up};
-pub(crate) use procedures::{start_on_damaged_state, start_without_log};
+pub use procedures::ends_mix_up;
+pub(crate) use procedures::start_on_damaged_state;
 use raftlog_model::remedy::{Disorder, FileChange, Obstacle, Rejoin, Remedy};
 use raftlog_model::{
     FaultKind, Finding, LogId, LogIndex, LogState, Place, Rule, Server, Severity, SharedBytes,

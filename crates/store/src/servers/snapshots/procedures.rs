@@ -7,41 +7,15 @@ use serde_json::json;
 use crate::servers::snapshots::rqlite::COPY_DATABASE;
 use raftlog_model::LogIndex;
 use raftlog_model::change::Action;
-use raftlog_model::remedy::{Loss, Lost, Procedure, Remedy, Word};
+use raftlog_model::remedy::{Loss, Procedure, Remedy, Word};
 
 pub(super) const CORRECT_STATE: &str = "correct-state";
 pub(super) const CORRECT_CHECKSUM: &str = "correct-checksum";
 const KEEP_ONE: &str = "keep-one";
 
-/// What a sole voter on hashicorp/raft must do if it starts on its snapshot alone.
-pub const NEW_TERM_STEPS: [&str; 2] = [
-    "Without its log the server restarts in term 1, and CAN LOSE NEW WRITES at its next snapshot",
-    "So keep clients away from the server, stop it once it is the leader, then run `raftlog \
-     repair` on its directory and follow the steps that it prints: that raises the term",
-];
 const VERIFY_AGAIN: &str = "then run `raftlog verify` on the data directory again";
 const REJOIN: &str =
     "If other voters have a leader, let this node rejoin the cluster with an empty directory";
-
-/// How such a voter, whose snapshot reaches the entry `last`, gets a log again.
-pub(crate) fn start_without_log(last: LogIndex) -> Remedy {
-    let sentences = [
-        "Delete nothing",
-        &format!("If a backup extends beyond entry {last}, restore it"),
-        &format!(
-            "If not, and if no other server has joined since, continue from the snapshot: only \
-             entries after {last} are lost"
-        ),
-        "Without its log the server restarts in term 1, and CAN LOSE NEW WRITES until a repair \
-         raises the term",
-        "So keep clients away, start the server, and stop it once it is the leader",
-        "Run `raftlog repair` with --in-place on its directory",
-        "Only then start it for clients",
-    ];
-    let start = Remedy::Start(last);
-    let procedure = Procedure::sentences("start", start.loses(), sentences);
-    procedure.losing(Lost::After(last)).after_backup().released_as(start)
-}
 
 /// For a node of rqlite that cannot load its snapshots.
 pub(super) fn copy_database() -> Remedy {

@@ -1,0 +1,424 @@
+//! Collects the options for a node. Formats and servers propose them as the remedies of their findings.
+
+use std::ops::ControlFlow;
+use std::path::Path;
+use std::sync::Arc;
+
+use crate::assess::fix::rank;
+use crate::assess::{Cost, Fix, Kind, Means, Need, Request, Trial, procedures};
+use crate::backup::Foreign;
+use crate::change::{self, Change, Goal, Log, Node};
+use crate::event::Observer;
+use crate::gate::{self, Gate, Judged};
+use crate::model::change::Losses;
+use crate::model::remedy::{Advice, Disorder, Loss, Lost, Procedure, Rejoin, Remedy};
+use crate::model::{Finding, IndexRange, Rule, Severity};
+use crate::store::servers::Voters;
+use crate::store::snapshots::{corrects_state, ends_mix_up};
+use crate::store::{Format, Found, Level, Snapshots, StoreError};
+use crate::verify::{Answer, Report};
+use crate::vfs::{Clock, Fs};
+
+/// The name of an option after which a sole voter goes on without some writes. Scripts must not take it
+/// for `start`, because a backup may contain later writes.
+const CONTINUE: &str = "restore-or-continue";
+
+/// The assessment of one node, while it is made.
+pub(super) struct Assessor<'a> {
+    pub request: &'a Request,
+    pub fs: &'a Arc<dyn Fs>,
+    pub clock: &'a dyn Clock,
+    pub path: &'a Path,
+    pub observer: &'a mut dyn Observer,
+    pub trial: Option<Trial>,
+}
+
+/// Whether `report` is about files that raftlog could change.
+pub(super) fn is_node(report: &Report) -> bool {
+    let is_archive = report.archive.is_some() || matches!(report.found, Some(Found::Archive(_)));
+    let is_readable = match report.open_error().map(|error| error.other()) {
+        Some(None | Some(StoreError::NotFound { .. } | StoreError::Ambiguous { .. })) => true,
+        Some(Some(_)) => false,
+        None => report.node.is_some(),
+    };
+    is_readable && !is_archive
+}
+
+/// The way to the files in an archive. Only a saved snapshot can be fixed, by repacking it.
+pub(super) fn for_archive(report: &Report) -> Option<&Advice> {
+    let is_snapshot = matches!(report.archive.as_ref()?.foreign, Some(Foreign::Snapshot { .. }));
+    let is_local = |it: &&Advice| matches!(&it.remedy, Remedy::Procedure(it) if it.is_local);
+    match &report.start {
+        Some(start) => start.advice.as_ref(),
+        None if is_snapshot => advice_of_errors(report).find(is_local),
+        None => None,
+    }
+}
+
+/// The remedies that get the server started, in order. Without a server, that of the first error.
+pub(super) fn plan_of(report: &Report) -> Vec<&Advice> {
+    let of_start = report.start.iter().flat_map(|start| start.advice.iter().chain(&start.then));
+    let plan = Vec::from_iter(of_start);
+    if plan.is_empty() { advice_of_errors(report).take(1).collect() } else { plan }
+}
+
+fn advice_of_errors(report: &Report) -> impl Iterator<Item = &Advice> {
+    report.findings.iter().filter(|it| it.is_error()).filter_map(|it| it.advice.as_ref())
+}
+
+pub(super) fn every_advice(report: &Report) -> impl Iterator<Item = &Advice> {
+    let of_findings = report.findings.iter().filter_map(|it| it.advice.as_ref());
+    let of_problem = report.open_error().and_then(|error| error.advice());
+    plan_of(report).into_iter().chain(of_findings).chain(of_problem)
+}
+
+fn serious(report: &Report) -> impl Iterator<Item = &Finding> {
+    report.findings.iter().filter(|it| it.severity > Severity::Info)
+}
+
+pub(super) fn is_repair(advice: &Advice) -> bool {
+    matches!(advice.remedy, Remedy::Repair(_))
+}
+
+fn is_copy(advice: &Advice) -> bool {
+    matches!(advice.remedy, Remedy::Copy(_) | Remedy::RewriteTimes(..))
+}
+
+fn is_lossless_action(advice: &&Advice) -> bool {
+    !advice.remedy.actions().is_empty() && advice.remedy.losses() == Losses::NONE
+}
+
+impl<'a> Assessor<'a> {
+    /// The voters, and the ranked options.
+    pub fn options(&mut self, report: &mut Report) -> Result<(Voters, Vec<Fix>), StoreError> {
+        if let Some(found) = self.for_second_log(report)? {
+            return Ok(found);
+        }
+        if self.trial.is_none() && self.needs_trial(report) {
+            self.trial = self.try_salvage(self.request.is_sole_voter)?;
+        }
+        let voters = self.voters(report);
+        let trial = self.trial.clone();
+        let mut options = self.options_for(report, trial.as_ref(), voters)?;
+        if voters == Voters::Unknown && options.first().is_some_and(|it| it.kind == Kind::Rejoin) {
+            let is_sole_voter = true;
+            let trial = if trial.is_some() { self.try_salvage(is_sole_voter)? } else { None };
+            let mut if_alone = self.options_for(report, trial.as_ref(), Voters::Sole)?;
+            // Whatever comes after the best option of a sole voter is of no use to one.
+            let best = if_alone.first().cloned();
+            let is_useful = |(at, it): &(usize, Fix)| {
+                *at == 0
+                    || best.as_ref().is_some_and(|best| it.is_waiting() && it.improves_on(best))
+            };
+            if_alone.iter_mut().for_each(|it| it.needs.push(Need::SoleVoter));
+            let useful = if_alone.into_iter().enumerate().filter(is_useful).map(|(_, it)| it);
+            options.extend(useful.filter(Fix::changes_node));
+            rank(&mut options);
+        }
+        let server = self.description(report).and_then(|it| it.server());
+        for Fix { loss, conditions, .. } in &mut options {
+            gate::procedures::end_with_step_of(server, loss.consent, conditions);
+        }
+        Ok((voters, options))
+    }
+
+    fn description<'r>(&'r self, report: &'r Report) -> Option<&'r crate::store::Recognised> {
+        report.description().or(self.trial.as_ref().map(|it| &it.description))
+    }
+
+    /// Whether a new log may help, and nothing must happen before it.
+    fn needs_trial(&self, report: &Report) -> bool {
+        let plan = plan_of(report);
+        // A repair would build on the file of another cluster.
+        if plan.first().is_some_and(is_lossless_action)
+            || plan.iter().any(|it| ends_mix_up(&it.remedy))
+        {
+            return false;
+        }
+        // A start would leave the errors in the log.
+        let is_start = |it: &Advice| matches!(it.remedy, Remedy::Start(_));
+        self.request.format.is_some()
+            || every_advice(report).any(is_repair)
+            || (report.node.is_some() && advice_of_errors(report).any(is_start))
+    }
+
+    /// A salvage reads more of a damaged log than the check does, and knows what may be missing.
+    fn voters(&self, report: &Report) -> Voters {
+        let of_check = match &report.node {
+            Some(node) => node.voters(),
+            None => self.voters_in_snapshot().unwrap_or(Voters::Unknown),
+        };
+        let of_salvage = self.trial.as_ref().and_then(|it| Some(it.repaired.as_ref().ok()?.voters));
+        // A server may know its members from other files, and has chosen its remedy accordingly.
+        let of_remedy = match plan_of(report).first().map(|it| &it.remedy) {
+            Some(Remedy::Procedure(it)) if it.loses == Loss::LaterWrites => Voters::Sole,
+            Some(Remedy::Procedure(it)) if it.loses == Loss::OwnCopy => Voters::Several,
+            _ => Voters::Unknown,
+        };
+        let found = match of_check {
+            Voters::Several => Voters::Several,
+            Voters::Unknown => of_salvage.unwrap_or(of_remedy),
+            _ => of_salvage.unwrap_or(of_check),
+        };
+        found.with_statement(self.request.is_sole_voter)
+    }
+
+    fn voters_in_snapshot(&self) -> Option<Voters> {
+        let snapshots = Snapshots::of(self.fs, self.node()?.description()?).ok()??;
+        let newest =
+            snapshots.prove(Level::Quick, &mut |_| ControlFlow::Continue(())).ok()?.newest?;
+        let may_lack_entries = true;
+        Some(crate::node::Membership::of_snapshot(&newest)?.voters_for(None, may_lack_entries))
+    }
+
+    fn options_for(
+        &mut self,
+        report: &Report,
+        trial: Option<&Trial>,
+        voters: Voters,
+    ) -> Result<Vec<Fix>, StoreError> {
+        let plan = plan_of(report);
+        let mut options = Vec::new();
+        if self.needs_trial(report) || trial.is_some() {
+            options.extend(self.with_new_log(report, trial, voters)?);
+        }
+        if let Some(first) = plan.first().filter(|it| !is_repair(it)) {
+            let own = self.following(report, &plan, voters)?;
+            match options.first_mut() {
+                // Such a step, for example to free space, repairs nothing.
+                Some(repair) if own.as_ref().is_some_and(is_only_preparation) => {
+                    repair.remedies.push((*first).clone());
+                }
+                _ => options.extend(own),
+            }
+        }
+        if let Some(repair) = options.iter_mut().find(|it| matches!(it.means, Means::Salvage)) {
+            repair
+                .remedies
+                .extend(plan.iter().skip(1).copied().filter(|it| !is_repair(it)).cloned());
+        }
+        // A corrected snapshot may hold what the log lacks.
+        if !plan.first().is_some_and(is_lossless_action)
+            && let Some(correction) = every_advice(report).find(|it| corrects_state(&it.remedy))
+        {
+            options.extend(self.with_files(&[correction], voters)?);
+        }
+        if plan.is_empty() && options.is_empty() && report.problem.is_none() {
+            options.extend(self.without_plan(report, voters)?);
+        }
+        options.extend(unchanged(report, trial, &options, voters));
+        rank(&mut options);
+        self.add_rebuilds(trial, voters, &mut options)?;
+        rank(&mut options);
+        Ok(options)
+    }
+
+    /// The option for a node whose findings do not keep its server from starting.
+    fn without_plan(&mut self, report: &Report, voters: Voters) -> Result<Option<Fix>, StoreError> {
+        let advice = || serious(report).filter_map(|it| it.advice.as_ref());
+        if let Some(copy) = advice().find(|it| is_copy(it) && report.findings.errors() == 0) {
+            return self.following(report, &[copy], voters);
+        }
+        // A folder that was copied into itself may also be a data directory that is in order.
+        let is_certain =
+            |it: &&Advice| !matches!(it.remedy, Remedy::Rearrange(Disorder::Nested(_), _));
+        let tidying = Vec::from_iter(advice().filter(is_lossless_action).filter(is_certain));
+        let fix = self.with_files(&tidying, voters)?.map(|it| Fix { is_tidying: true, ..it });
+        Ok(fix.or_else(|| for_zeroed_sector(report, self.path)))
+    }
+
+    /// The option of following `plan`. `None` if the gate would refuse it.
+    pub fn following(
+        &mut self,
+        report: &Report,
+        plan: &[&Advice],
+        voters: Voters,
+    ) -> Result<Option<Fix>, StoreError> {
+        let [first, later @ ..] = plan else { return Ok(None) };
+        let first = &for_voters(first, voters);
+        let convert = |log: &Path, format: &str, at: Option<&Path>, time_form| {
+            let format = Format::ALL.into_iter().find(|it| it.as_str() == format)?;
+            let means =
+                Means::Convert { log: log.into(), format, at: at.map(Into::into), time_form };
+            Some(Fix::new(first.remedy.name(), means, Cost::NOTHING))
+        };
+        let fix = match &first.remedy {
+            Remedy::Copy(format) => convert(&first.subject, format, None, None),
+            Remedy::RewriteTimes(log, form) => {
+                convert(log, Format::BoltDb.as_str(), None, Some(*form))
+            }
+            Remedy::Convert { log, new, format, .. } => convert(log, format, Some(new), None),
+            Remedy::StartOnSnapshot(log, _) => self.with_empty_log(log, first),
+            Remedy::Start(_) => Some(starting(report, first)),
+            remedy if remedy.actions().is_empty() => Some(Fix::by_hand(first)),
+            _ => {
+                let lossless = later.iter().copied().filter(is_lossless_action);
+                self.with_files(&Vec::from_iter([first].into_iter().chain(lossless)), voters)?
+            }
+        };
+        let remedies = [first].into_iter().chain(later.iter().copied()).cloned().collect();
+        Ok(fix.map(|fix| Fix { remedies, ..fix }))
+    }
+
+    /// The option that carries out the actions of these remedies as one change.
+    pub fn with_files(
+        &mut self,
+        remedies: &[&Advice],
+        voters: Voters,
+    ) -> Result<Option<Fix>, StoreError> {
+        let Some(first) = remedies.first() else { return Ok(None) };
+        let mut change = Change { goal: Goal::NoNewError, ..Change::default() };
+        for Advice { remedy, .. } in remedies {
+            let mut actions = remedy.actions();
+            actions.retain(|action| !change.actions.contains(action));
+            change.actions.extend(actions);
+            change.losses = change.losses.and(remedy.losses());
+            if remedy.loses() == Loss::LaterWrites {
+                change.conditions.splice(..0, procedures::unless_grown(change.losses));
+            }
+            change.conditions.extend(procedures::conditions_of(remedy));
+            // Its later steps get the data from the other voters.
+            if remedy.loses() == Loss::OwnCopy {
+                change.goal = Goal::Any;
+            }
+        }
+        change.conditions.dedup();
+        let (judged, is_cure) = match self.judge(|gate, node, it| gate.judge(node, &change, it))? {
+            Some(Ok(judged)) => (judged.change, judged.is_cure),
+            Some(Err(gate::Error::NoStart { .. })) => return Ok(None),
+            // Whoever carries it out may have more rights, and otherwise gets the error.
+            _ => (change.clone(), false),
+        };
+        let loss = Cost::of_change(judged.losses, voters, first.lost.clone());
+        Ok(Some(Fix {
+            conditions: judged.conditions,
+            remedies: remedies.iter().copied().cloned().collect(),
+            is_cure,
+            ..Fix::new(first.remedy.name(), Means::Files(Box::new(change)), loss)
+        }))
+    }
+
+    /// Without a log the server would begin in term 1, and take its next snapshot for the oldest.
+    fn with_empty_log(&self, path: &Path, advice: &Advice) -> Option<Fix> {
+        let node = self.node()?;
+        let description = self.trial.as_ref().map(|it| &it.description).or(node.description())?;
+        let snapshots = Snapshots::of(self.fs, description).ok()??;
+        let term = snapshots.list().iter().map(|it| it.term).max()?;
+        let mut conditions = procedures::unless_grown(Losses::ALL);
+        if description.files.is_empty() {
+            conditions
+                .extend(procedures::configuration_for(description.server()?, description.format));
+        }
+        let means = Means::EmptyLog { log: Log::new(path, description.format), term };
+        let loss = Cost::of_change(Losses::ALL, Voters::Sole, advice.lost.clone());
+        Some(Fix { conditions, is_cure: true, ..Fix::new(CONTINUE, means, loss) })
+    }
+
+    pub fn node(&self) -> Option<Node> {
+        Node::at(self.fs, self.path, &self.request.check.open).ok()
+    }
+
+    pub fn gate(&self) -> Gate<'a> {
+        let Assessor { request, fs, clock, path, .. } = *self;
+        let Request { allowed, dry_run, .. } = *request;
+        Gate { fs, clock, open: &request.check.open, path, allowed, dry_run }
+    }
+
+    /// Asks the gate in advance, so that an option announces the consent that it will need.
+    pub fn judge(
+        &mut self,
+        ask: impl FnOnce(Gate<'_>, &Node, &mut dyn Observer) -> Result<Judged, gate::Error>,
+    ) -> Result<Option<Result<Judged, gate::Error>>, StoreError> {
+        let gate = Gate { dry_run: true, ..self.gate() };
+        match self.node().map(|node| ask(gate, &node, self.observer)) {
+            Some(Err(gate::Error::Change(change::Error::Store(StoreError::Stopped)))) => {
+                Err(StoreError::Stopped)
+            }
+            judged => Ok(judged),
+        }
+    }
+}
+
+fn is_only_preparation(fix: &Fix) -> bool {
+    fix.kind == Kind::Manual
+        && fix.loss.loses == Loss::Nothing
+        && !fix.remedies.iter().any(super::rebuild::is_rebuild)
+}
+
+/// `advice` without the steps that are for another kind of cluster.
+fn for_voters(advice: &Advice, voters: Voters) -> Advice {
+    let is_only_voter = voters.is_sole();
+    let mut advice = advice.clone();
+    match &mut advice.remedy {
+        Remedy::Rejoin(rejoin) => rejoin.is_only_voter = is_only_voter.or(rejoin.is_only_voter),
+        Remedy::KeepAndRejoin { survivor: None } | Remedy::StartOnSnapshot(..)
+            if voters == Voters::Several =>
+        {
+            advice = Advice::usual(Remedy::Rejoin(Rejoin::new(is_only_voter, &[])), advice.subject);
+        }
+        Remedy::KeepAndRejoin { survivor: None } if voters == Voters::Sole => {
+            advice.remedy = Remedy::Rejoin(Rejoin::new(is_only_voter, &[]));
+        }
+        _ => {}
+    }
+    advice
+}
+
+/// The option of starting a sole voter on what it has.
+fn starting(report: &Report, advice: &Advice) -> Fix {
+    let fix = Fix::by_hand(advice);
+    match &report.start {
+        Some(start) if start.answer == Answer::No => Fix { name: CONTINUE, ..fix },
+        _ => Fix { needs: Vec::new(), ..fix },
+    }
+}
+
+/// The option of starting the node unchanged, if that is safe and none of the `others` says so already.
+fn unchanged(
+    report: &Report,
+    trial: Option<&Trial>,
+    others: &[Fix],
+    voters: Voters,
+) -> Option<Fix> {
+    let (answer, starts) = report.start.as_ref().map(|it| (it.answer, it.starts)).unzip();
+    let is_torn = |it: &Finding| matches!(it.code, Rule::TORN_WRITE | Rule::OLDER_COMMIT);
+    // A database that rolls a commit back does so in any program.
+    let recovers = |it: &Finding| {
+        it.code == Rule::OLDER_COMMIT
+            || (is_torn(it) && starts == Some(Answer::Yes))
+            || !it.advice.as_ref().is_some_and(|it| is_repair(it) || is_copy(it))
+    };
+    let opens = report.problem.is_none()
+        && report.findings.errors() == 0
+        && answer != Some(Answer::No)
+        && serious(report).all(recovers)
+        && plan_of(report).into_iter().all(|it| is_repair(it) || is_copy(it));
+    // A vote that damage has destroyed may have been cast. One that a crash has interrupted was not.
+    let repaired = trial.and_then(|it| it.repaired.as_ref().ok());
+    let may_vote_twice = voters != Voters::Sole
+        && report.findings.errors() > 0
+        && repaired.is_some_and(|it| it.losses().vote);
+    let is_decided =
+        others.iter().any(|it| it.kind == Kind::Start || it.name == CONTINUE && trial.is_none());
+    if !(opens || answer == Some(Answer::Yes)) || may_vote_twice || is_decided {
+        return None;
+    }
+    let mut fix = Fix::new("start", Means::None, Cost::NOTHING);
+    if serious(report).any(is_torn) {
+        fix.loss.loses = Loss::TornWrite;
+        fix.conditions.extend((voters != Voters::Sole).then(|| procedures::TORN_END.to_owned()));
+    }
+    Some(fix)
+}
+
+/// `verify` only notes a sector of zeros, because an application may have stored them itself.
+fn for_zeroed_sector(report: &Report, path: &Path) -> Option<Fix> {
+    let snapshot = report.node.as_ref()?.logs.first()?.state.snapshot_id().map(|it| it.index);
+    let is_zeroed =
+        |it: &&Finding| (it.code, it.severity) == (Rule::DAMAGED_DATABASE, Severity::Info);
+    let indexes = report.findings.iter().filter(is_zeroed).filter_map(|it| it.index);
+    let index = indexes.filter(|index| Some(*index) > snapshot).max()?;
+    let remedy = Procedure::sentences(CONTINUE, Loss::UnprovenEntries, procedures::ZEROED_SECTOR)
+        .losing(Lost::Range(IndexRange::single(index)));
+    Some(Fix::by_hand(&Advice::usual(remedy.into(), path.into())))
+}

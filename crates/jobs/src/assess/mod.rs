@@ -1,0 +1,233 @@
+//! Decides what a node needs, and carries that out. `raftlog verify` prints the first option of an
+//! [`Assessment`], and `raftlog repair --in-place` is [`Request::repair_in_place`]:
+//!
+//! ```no_run
+//! use std::path::Path;
+//! use std::sync::Arc;
+//!
+//! use raftlog_jobs::assess::{Error, Request};
+//! use raftlog_jobs::event::Unobserved;
+//! use raftlog_jobs::vfs::Fs;
+//! use raftlog_jobs::vfs::os::{OsClock, OsFs};
+//!
+//! let fs: Arc<dyn Fs> = Arc::new(OsFs);
+//! let node = Path::new("/var/lib/consul");
+//! match Request::default().repair_in_place(&fs, &OsClock, node, &mut Unobserved) {
+//!     Ok(done) => println!("before you start the server: {:?}", done.conditions),
+//!     Err(Error::Consent(losses)) => println!("to continue, set `allowed` to {losses:?}"),
+//!     Err(error) => return Err(error.into()),
+//! }
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+
+mod candidates;
+mod carry_out;
+mod fix;
+mod new_log;
+mod procedures;
+mod rebuild;
+mod second_log;
+mod status;
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::event::Observer;
+use crate::model::change::Losses;
+use crate::model::remedy::Advice;
+use crate::model::{Finding, IoError};
+use crate::rewind::Rescue;
+use crate::store::{Format, StoreError};
+use crate::verify::{self, Problem, Report};
+use crate::vfs::{Clock, Fs};
+use candidates::Assessor;
+
+pub use crate::store::servers::Voters;
+pub use carry_out::{Error, Fixed};
+pub use fix::{Cost, Fix, Kind, Need};
+pub use status::Status;
+#[doc(hidden)]
+pub use {
+    fix::Means,
+    new_log::Trial,
+    rebuild::Rebuild,
+    status::{by_relevance, is_consequence},
+};
+
+/// What the operator knows about a node, and allows.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Request {
+    /// How the node is read and checked.
+    pub check: verify::Request,
+    /// Backups and saved snapshots that may have what the node has lost.
+    pub bases: Vec<PathBuf>,
+    /// States that the node is the sole voter. Its files need not prove that, but may contradict it.
+    pub is_sole_voter: bool,
+    /// The format of a log that is too damaged to be recognised.
+    pub format: Option<Format>,
+    /// For a repair: the name of the option to carry out instead of the first.
+    pub option: Option<String>,
+    /// For a repair: the node's id, if its files do not show it.
+    pub member: Option<String>,
+    /// For a repair: what it may lose.
+    pub allowed: Losses,
+    /// For a repair: check everything, but change nothing.
+    pub dry_run: bool,
+}
+
+/// The state of a node, and what can be done about it.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Assessment {
+    /// The verdict.
+    pub status: Status,
+    /// The finding that decides it.
+    pub cause: Option<Finding>,
+    /// Whether other voters have the node's data.
+    pub voters: Voters,
+    /// The options that are safe for the cluster, the best first. Those that wait for a base or a
+    /// statement come last. Empty if the path is no node, or if raftlog knows no fix.
+    pub options: Vec<Fix>,
+    /// All that the check has found.
+    pub report: Report,
+    /// What a new log would contain, if that was found out.
+    #[doc(hidden)]
+    pub trial: Option<Trial>,
+}
+
+/// A node that was checked, and the files that the check has seen.
+#[doc(hidden)]
+pub struct CheckedNode {
+    fs: Arc<dyn Fs>,
+    report: Report,
+}
+
+impl Request {
+    /// Assesses the node, log or archive at `path`. Nothing is changed. A healthy node is read once; a
+    /// damaged one is read again to find out what each option loses.
+    pub fn run(
+        &self,
+        fs: &Arc<dyn Fs>,
+        clock: &dyn Clock,
+        path: &Path,
+        observer: &mut dyn Observer,
+    ) -> Assessment {
+        match self.check(fs, clock, path, observer) {
+            Ok(checked) => self.conclude(checked, None, clock, path, observer),
+            Err(error) => Assessment::of_error(error),
+        }
+    }
+
+    /// The first half of [`Request::run`].
+    ///
+    /// # Errors
+    /// If a base does not exist, or the files contradict the request.
+    #[doc(hidden)]
+    pub fn check(
+        &self,
+        fs: &Arc<dyn Fs>,
+        clock: &dyn Clock,
+        path: &Path,
+        observer: &mut dyn Observer,
+    ) -> Result<CheckedNode, StoreError> {
+        for base in &self.bases {
+            fs.metadata(base).map_err(|error| IoError::new("open", base, error))?;
+        }
+        let mut fs = Arc::clone(fs);
+        let report = self.check.run_on_caught(&mut fs, clock, path, observer);
+        self.refuse_contradiction(
+            report.node.as_ref().map_or(Voters::Unknown, |it| it.voters()),
+            path,
+        )?;
+        Ok(CheckedNode { fs, report })
+    }
+
+    /// The second half, with the `trial` of a caller that has salvaged the log in between.
+    #[doc(hidden)]
+    pub fn conclude(
+        &self,
+        CheckedNode { fs, mut report }: CheckedNode,
+        trial: Option<Trial>,
+        clock: &dyn Clock,
+        path: &Path,
+        observer: &mut dyn Observer,
+    ) -> Assessment {
+        if !candidates::is_node(&report) && trial.is_none() {
+            return Assessment::of_report(report);
+        }
+        let mut assessor = Assessor { request: self, fs: &fs, clock, path, observer, trial };
+        let assessed = assessor.options(&mut report).and_then(|(voters, options)| {
+            self.refuse_contradiction(voters, path)?;
+            Ok(Assessment {
+                voters,
+                options,
+                trial: assessor.trial,
+                ..Assessment::of_report(report)
+            })
+        });
+        assessed.unwrap_or_else(Assessment::of_error)
+    }
+
+    fn refuse_contradiction(&self, voters: Voters, path: &Path) -> Result<(), StoreError> {
+        if self.is_sole_voter && voters == Voters::Several {
+            return Err(StoreError::Refused {
+                path: path.to_owned(),
+                what: "its files show other voters, so it is not the sole voter".to_owned(),
+                way_out: procedures::NOT_SOLE_VOTER.to_owned(),
+            });
+        }
+        Ok(())
+    }
+}
+
+impl Assessment {
+    fn of_error(error: StoreError) -> Assessment {
+        Assessment::of_report(Report {
+            problem: Some(Problem::Store(error.into())),
+            ..Report::default()
+        })
+    }
+
+    /// For what raftlog cannot change, such as an archive.
+    #[doc(hidden)]
+    pub fn of_report(report: Report) -> Assessment {
+        let voters = report.node.as_ref().map_or(Voters::Unknown, |it| it.voters());
+        Assessment {
+            status: Status::of(&report),
+            cause: status::cause(&report).cloned(),
+            voters,
+            options: Vec::from_iter(candidates::for_archive(&report).map(Fix::by_hand)),
+            report,
+            trial: None,
+        }
+    }
+
+    /// The option that `verify` prints, and that [`Request::repair_in_place`] carries out.
+    pub fn recommended(&self) -> Option<&Fix> {
+        self.options.first()
+    }
+
+    /// The options that keep more than the recommended one, once the operator gives what they need.
+    pub fn better_options(&self) -> impl Iterator<Item = &Fix> {
+        let is_better = |it: &&Fix| self.recommended().is_some_and(|first| it.improves_on(first));
+        self.options.iter().filter(|it| it.is_waiting()).filter(is_better)
+    }
+
+    /// Whether the options keep more than `advice`, which was chosen for a single finding.
+    #[doc(hidden)]
+    pub fn supersedes(&self, advice: &Advice) -> bool {
+        Rescue::may_improve(advice) && self.options.iter().any(|it| it.kind == Kind::Rebuild)
+    }
+
+    /// Whether the recommended option certainly leaves a node that starts with all its data.
+    #[doc(hidden)]
+    pub fn has_lossless_fix(&self) -> bool {
+        // Only a log that was read shows where it ends.
+        let is_end_known = self.report.node.is_some()
+            && !self.report.findings.iter().any(|it| it.code == crate::model::Rule::TORN_WRITE);
+        let is_lossless =
+            |it: &Fix| it.is_cure && it.changes_node() && it.loss.consent == Losses::NONE;
+        is_end_known && self.recommended().is_some_and(is_lossless)
+    }
+}

@@ -1,0 +1,82 @@
+//! What the operator must know before an option is carried out, and observe afterwards.
+
+use crate::model::change::Losses;
+use crate::model::remedy::{Lost, Obstacle, ProcedureStep, Remedy, Word};
+use crate::repair::Repaired;
+use crate::store::{Format, Owner};
+
+pub(super) const NOT_SOLE_VOTER: &str = "leave out --sole-voter. If the other voters are gone for \
+    good, `raftlog recover` forms a new cluster";
+
+pub(super) const AFTER_LEADER: &str = "start this node only after the other nodes have elected a \
+    leader, which will send it the missing entries";
+
+pub(super) const TORN_END: &str = "Unless a crash or a power cut interrupted the last write, the log \
+    may have lost acknowledged entries or a vote: if the cluster has other voters, let this node \
+    rejoin instead";
+
+pub(super) const ZEROED_SECTOR: [&str; 2] = [
+    "An entry may have a zeroed sector, and only a backup or another node can have an intact copy",
+    "If the cluster has other voters, let this node rejoin once they have elected a leader",
+];
+
+/// The condition for starting a node that goes on by itself after these `losses`.
+pub(super) fn unless_grown(losses: Losses) -> Vec<String> {
+    let condition = "The lost entries may have added servers to the cluster. If this cluster has \
+                     other voters, do NOT start this node, because it could elect itself leader \
+                     and erase their logs: let it rejoin as a new member";
+    Vec::from_iter(losses.entries.then(|| condition.to_owned()))
+}
+
+/// The sentences that follow the change in the steps of a remedy. They are about the start.
+pub(super) fn conditions_of(remedy: &Remedy) -> Vec<String> {
+    match remedy {
+        Remedy::Procedure(procedure) => {
+            let is_change = |step: &&ProcedureStep| matches!(step.command[..], [Word::Change(_)]);
+            let later = procedure.steps.iter().skip_while(|step| !is_change(step));
+            later.filter(|it| it.command.is_empty()).filter_map(|it| it.say.clone()).collect()
+        }
+        Remedy::MoveAway(Obstacle::OneOfTwoVotes, _) => {
+            vec!["start this node only after the other nodes have elected a leader".to_owned()]
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// What `server` needs to open a log in `format`, if it has a choice.
+pub(super) fn configuration_for(server: Owner, format: Format) -> Option<String> {
+    let store = server.store(format)?;
+    (server.log.stores.len() > 1).then(|| {
+        format!("the log is in the format {format}, so {} needs {}", server.name, store.configure)
+    })
+}
+
+/// What a node lacks once its new log is in place.
+pub(super) fn warnings_of(repaired: &Repaired, lost: &[Lost]) -> Vec<String> {
+    let (repair, losses) = (&repaired.repair, repaired.losses());
+    let first = Lost::last_kept(lost).and_then(|last| last.next());
+    let warning = match first {
+        _ if losses == Losses::NONE => return Vec::new(),
+        _ if !losses.entries => "The new log has every entry, but the newest vote may be lost",
+        _ if repaired.account.torn_end && !repair.misses_entries() => TORN_END,
+        Some(first) if repair.misses_entries() => {
+            return vec![
+                format!(
+                    "Installing the new log loses any writes that are missing from entry {first} \
+                     onwards"
+                ),
+                format!(
+                    "A backup contains some of those writes only if it extends to entry {first}"
+                ),
+            ];
+        }
+        _ if repair.has_older_state() => {
+            "The new log has an older state, so acknowledged writes after that state may be lost"
+        }
+        _ if repair.misses_entries() => {
+            "After the new log is installed, this node will not have the missing entries"
+        }
+        _ => "The new log has entries that could not be checked, so their writes may be wrong",
+    };
+    vec![warning.to_owned()]
+}

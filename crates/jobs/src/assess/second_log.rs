@@ -1,0 +1,127 @@
+//! The options for a node whose server has ignored a converted log, and has begun a new one at the old path.
+
+use std::path::{Path, PathBuf};
+
+use crate::assess::candidates::Assessor;
+use crate::assess::{Cost, Fix, Means, procedures};
+use crate::change::{Change, Lineage, Log, Node};
+use crate::model::change::Action;
+use crate::model::remedy::Precaution;
+use crate::model::{Finding, Place, Rule, Severity};
+use crate::node::logs::{NodeLogs, ReadLog};
+use crate::store::journal::{Recorded, Status, resolved};
+use crate::store::servers::Voters;
+use crate::store::{Level, OpenOptions, StoreError};
+use crate::verify::{Report, Start};
+
+/// A conversion that the server has not followed.
+struct Ignored {
+    change: Recorded,
+    converted: PathBuf,
+    /// The log that the server has begun.
+    second: PathBuf,
+    /// The log before the conversion, among the old files.
+    original: PathBuf,
+}
+
+impl Assessor<'_> {
+    /// `None` unless the node is in this state. If it is, that becomes the verdict of `report`.
+    pub fn for_second_log(
+        &mut self,
+        report: &mut Report,
+    ) -> Result<Option<(Voters, Vec<Fix>)>, StoreError> {
+        let logs = match (report.open_error(), report.description()) {
+            (Some(error), _) => error.candidates().to_vec(),
+            (None, Some(found)) => [vec![found.store.clone()], found.other_logs.clone()].concat(),
+            (None, None) => Vec::new(),
+        };
+        let Some(ignored) = self.ignored_conversion(&logs) else { return Ok(None) };
+        let Some(converted) = self.read(&ignored.converted, &self.request.check.open)? else {
+            return Ok(None);
+        };
+        let (server, voters) = (converted.node.server, converted.node.voters());
+        let alone = OpenOptions { alone: true, ..self.request.check.open.clone() };
+        let ends = |it: &ReadLog| Vec::from_iter(it.node.logs.iter().map(|log| log.last));
+        let original = self.read(&ignored.original, &alone)?;
+        let is_unused = original.is_some_and(|original| ends(&original) == ends(&converted));
+
+        let mut options = Vec::new();
+        // Once the server has written to the converted log, a revert would lose those writes too.
+        if is_unused {
+            let judged =
+                self.judge(|gate, node, it| gate.judge_reversal(node, &ignored.change, it))?;
+            options.extend(judged.into_iter().flatten().map(|it| ("revert", Means::Revert, it)));
+        }
+        let mut change = Change::of([Action::SetAside(ignored.second.clone())]);
+        change.lineage = Lineage::Earlier;
+        change.new_log = Some(Log::new(&ignored.converted, converted.format()));
+        change
+            .conditions
+            .extend(server.and_then(|it| procedures::configuration_for(it, converted.format())));
+        if let Some(Ok(judged)) = self.judge(|gate, node, it| gate.judge(node, &change, it))? {
+            options.push(("move-away", Means::Files(Box::new(change)), judged));
+        }
+        let options = options.into_iter().map(|(name, means, judged)| {
+            let Change { losses, conditions, .. } = judged.change;
+            let warning = format!(
+                "Whatever the server has written to {} is lost, but that log is kept with the old files",
+                ignored.second.display()
+            );
+            Fix {
+                warnings: Vec::from_iter(losses.entries.then_some(warning)),
+                conditions,
+                ..Fix::new(name, means, Cost::of_change(losses, voters, Vec::new()))
+            }
+        });
+        let options = options.collect();
+
+        let finding = finding_for(&ignored);
+        *report = Report {
+            found: report.found.take(),
+            start: Some(Start::prevented_by(&finding, server)),
+            findings: [finding.clone()].into_iter().collect(),
+            problem: Some(crate::store::OpenError::from(finding).into()),
+            ..Report::default()
+        };
+        Ok(Some((voters, options)))
+    }
+
+    fn ignored_conversion(&self, logs: &[PathBuf]) -> Option<Ignored> {
+        let [one, other] = logs else { return None };
+        let node = self.node()?;
+        let applied = node.changes().iter().rev().filter(|it| it.status == Status::Applied);
+        let real = |path: &Path| resolved(self.fs.as_ref(), path);
+        // Only a conversion changes the paths of both logs.
+        let change = applied.into_iter().find(|change| {
+            let parts = Node::parts_changed_by(change);
+            logs.iter().all(|log| parts.contains(&real(log)))
+        })?;
+        let [kept] = node.kept_logs(change, &self.request.check.open).try_into().ok()?;
+        let (second, converted) =
+            if real(one) == kept.log.path { (one, other) } else { (other, one) };
+        Some(Ignored {
+            change: change.clone(),
+            converted: converted.clone(),
+            second: second.clone(),
+            original: kept.kept,
+        })
+    }
+
+    fn read(&mut self, log: &Path, options: &OpenOptions) -> Result<Option<ReadLog>, StoreError> {
+        Ok(NodeLogs::read(self.fs, self.clock, log, options, Level::Quick, self.observer)?
+            .read
+            .pop())
+    }
+}
+
+fn finding_for(Ignored { converted, second, .. }: &Ignored) -> Finding {
+    let found = format!(
+        "the server has begun this log, instead of opening the converted log {}: its release or \
+         configuration does not support that log",
+        converted.display()
+    );
+    Finding::note(Rule::HARMFUL_START, found)
+        .as_severity(Severity::Error)
+        .at(Place { file: second.as_path().into(), offset_bytes: 0, len_bytes: 0 })
+        .with_precaution(Precaution::Refrain("delete either log"))
+}

@@ -1,0 +1,121 @@
+//! Describes a new change that undoes an earlier one. Once the server has run, the renames of the journal
+//! cannot simply be taken back, because they would leave its later files in the node.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use crate::change::discard::kept_at;
+use crate::change::files::{children, exists, files_below, kind_of};
+use crate::change::{Change, Error, Goal, Lineage, Log, Node, switch};
+use crate::model::change::Action;
+use crate::store::journal::Recorded;
+use crate::store::open::recognise;
+use crate::store::{Found, OpenOptions};
+use crate::vfs::FileKind;
+
+/// A log that a change has replaced.
+pub(crate) struct KeptLog {
+    /// Its path and format in the node.
+    pub log: Log,
+    /// Where it is now.
+    pub kept: PathBuf,
+}
+
+impl Node {
+    /// The change that installs copies of the old files of `earlier`, and removes the files that
+    /// `earlier` has added. Below the paths `cleared`, it also removes what the server has created since.
+    pub(crate) fn reversal(
+        &self,
+        earlier: &Recorded,
+        cleared: &[PathBuf],
+        options: &OpenOptions,
+    ) -> Result<Change, Error> {
+        let (fs, journal) = (self.fs.as_ref(), &earlier.journal);
+        let kept: BTreeSet<&Path> = switch::kept_files(journal).collect();
+        let is_staged = |path: &Path| journal.work_dirs.iter().any(|dir| path.starts_with(&**dir));
+        let mut actions = Vec::new();
+        let mut staying = self.untouched_by(earlier)?;
+        for swap in journal.close.iter().chain(&journal.switch) {
+            let at = swap.path.0.clone();
+            if let Some(old) = swap.outgoing.as_deref().filter(|old| kept.contains(old)) {
+                actions.push(Action::Install { new: old.to_owned(), at: at.clone() });
+            } else if let Some(origin) = swap.incoming.as_deref().filter(|it| !is_staged(it)) {
+                actions.push(Action::Move { from: at.clone(), to: origin.to_owned() });
+            } else {
+                continue;
+            }
+            staying.insert(at);
+        }
+        let mut waiting: Vec<PathBuf> = switch::changed_paths(journal).map(Into::into).collect();
+        waiting.extend_from_slice(cleared);
+        let mut leaving = BTreeSet::new();
+        while let Some(path) = waiting.pop() {
+            if path.ancestors().any(|it| staying.contains(it)) || !exists(fs, &path)? {
+                continue;
+            }
+            let next = staying.range(path.clone()..).next();
+            if !next.is_some_and(|it| it.starts_with(&path)) {
+                leaving.insert(path);
+            } else if kind_of(fs, &path)? == Some(FileKind::Dir) {
+                waiting.extend(children(fs, &path)?);
+            }
+        }
+        let is_top = |path: &&PathBuf| !path.ancestors().skip(1).any(|it| leaving.contains(it));
+        actions.extend(leaving.iter().filter(is_top).cloned().map(Action::SetAside));
+        Ok(Change {
+            new_log: self.kept_logs(earlier, options).pop().map(|it| it.log),
+            lineage: Lineage::Earlier,
+            goal: Goal::Any,
+            ..Change::of(actions)
+        })
+    }
+
+    /// The watched paths of `change` in which it has replaced anything.
+    pub(crate) fn parts_changed_by(change: &Recorded) -> Vec<PathBuf> {
+        let is_changed = |part: &PathBuf| {
+            switch::changed_paths(&change.journal).any(|path| path.starts_with(part))
+        };
+        change.journal.watched.iter().map(|it| it.0.clone()).filter(is_changed).collect()
+    }
+
+    /// The files that the node had both before and after `change`.
+    fn untouched_by(&self, change: &Recorded) -> Result<BTreeSet<PathBuf>, Error> {
+        let (fs, journal) = (self.fs.as_ref(), &change.journal);
+        if let Some(untouched) = &journal.untouched {
+            return Ok(untouched.iter().map(|it| it.0.clone()).collect());
+        }
+        // Without that list, the age of a file must tell. A state file is rewritten under its name, so
+        // age counts only in a part that was changed, and in the folder of a snapshot.
+        let written = |file: &Path| fs.metadata(file).ok().map(|found| found.modified_unix_ns);
+        let changed: BTreeSet<&Path> = switch::changed_paths(journal).collect();
+        let changed_parts = Node::parts_changed_by(change);
+        let mut untouched = BTreeSet::new();
+        for part in journal.watched.iter().map(|it| &it.0) {
+            for file in files_below(fs, [part.as_path()])? {
+                let is_in_folder = file.iter().count() > part.iter().count() + 1;
+                let is_later = (is_in_folder || changed_parts.contains(part))
+                    && written(&file) > written(&change.file());
+                if !is_later && !file.ancestors().any(|it| changed.contains(it)) {
+                    untouched.insert(file);
+                }
+            }
+        }
+        Ok(untouched)
+    }
+
+    /// The logs among the old files of `change` that can be recognised.
+    pub(crate) fn kept_logs(&self, change: &Recorded, options: &OpenOptions) -> Vec<KeptLog> {
+        let alone = OpenOptions { alone: true, format: None, ..options.clone() };
+        let kept_log = |part: PathBuf| {
+            let beside = change.kept_beside().find(|it| it.with_extension("") == part);
+            let kept = kept_at(self.fs.as_ref(), change, &part).or(beside.map(Into::into))?;
+            match recognise(&self.fs, &kept, &alone) {
+                Ok(Found::Store(found)) if found.store == kept => {
+                    Some(KeptLog { log: Log::new(part, found.format), kept })
+                }
+                _ => None,
+            }
+        };
+        Node::parts_changed_by(change).into_iter().filter_map(kept_log).collect()
+    }
+}

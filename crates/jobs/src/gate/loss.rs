@@ -1,0 +1,245 @@
+//! Compares a node before and after a change.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use crate::change::{Change, Lineage, Node};
+use crate::event::Observer;
+use crate::gate::overlap::Overlap;
+use crate::gate::{Gate, identity};
+use crate::model::change::Losses;
+use crate::model::{EntryKind, Finding, GroupId, IndexRange, LogIndex, Rule, Severity, Term};
+use crate::node::logs::{NodeLogs, ReadLog, end_of};
+use crate::node::{Log, NodeState};
+use crate::store::snapshots::mixed_up_path;
+use crate::store::{Format, StateMark, StoreError};
+use crate::verify::Report;
+use crate::vfs::Fs;
+
+/// What a node has before a change, and lacks afterwards.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Forgone {
+    /// The entries that are lost, each range with the name of its group if that has one.
+    pub entries: Vec<(Option<String>, IndexRange)>,
+    /// The newest term of the node, if that term or the vote in it is lost.
+    pub term: Option<Term>,
+    /// Whether the state file has writes that the new files lack.
+    pub state: bool,
+    /// Whether the loss of further entries or of a later vote cannot be ruled out.
+    pub is_uncertain: bool,
+    /// Whether the node has an error now.
+    pub is_node_damaged: bool,
+    /// What shows that the new files are those of another member or cluster, as a clause.
+    pub stranger: Option<String>,
+}
+
+impl Forgone {
+    pub(super) fn losses(&self) -> Losses {
+        let mut losses = Losses::NONE;
+        losses.identity = self.stranger.is_some();
+        losses.entries = self.is_uncertain || self.state || !self.entries.is_empty();
+        losses.vote = self.is_uncertain || self.term.is_some();
+        losses
+    }
+
+    /// For files that a job has derived from the node. The job accounts for what damage hides, so this
+    /// checks only that nothing readable is gone.
+    pub(super) fn by_extent(before: &NodeLogs, after: &Report) -> Forgone {
+        let mut forgone = Forgone::default();
+        let Some(after) = &after.node else { return forgone };
+        let by_group = by_group(after);
+        for own in before.read.iter().filter(|it| has_reliable_extent(&it.node)) {
+            for log in &own.node.logs {
+                // A conversion may drop the name of the only group.
+                let new = match (own.node.logs.len(), after.logs.as_slice()) {
+                    (1, [only]) => Some(only),
+                    _ => by_group.get(&log.group).copied(),
+                };
+                let held = log.recency().map(|(_, index)| index).max(log.applied);
+                forgone.add_entries(log, first_after(new), held);
+                // A sole voter cannot give its vote to two candidates.
+                let is_alone = new.is_some_and(|it| it.is_only_voter() == Some(true));
+                if !is_alone && log.state.hard.term > new.and_then(|it| it.state.hard.term) {
+                    forgone.term = forgone.term.max(log.state.hard.term);
+                }
+            }
+        }
+        forgone
+    }
+
+    fn add_entries(&mut self, log: &Log, first: Option<LogIndex>, last: Option<LogIndex>) {
+        let range = first.zip(last).and_then(|(first, last)| IndexRange::new(first, last));
+        self.entries.extend(range.map(|range| (log.group.name().map(str::to_owned), range)));
+    }
+
+    /// Adds whatever `after` is not proven to have of `own`.
+    fn add(
+        &mut self,
+        own: &ReadLog,
+        after: &ReadLog,
+        observer: &mut dyn Observer,
+    ) -> Result<(), StoreError> {
+        let findings = own.node.findings();
+        self.is_node_damaged |= findings.errors() > 0;
+        self.is_uncertain |= findings.iter().any(|it| may_hide_end(own, it));
+        let by_group = by_group(&after.node);
+        for log in &own.node.logs {
+            let new = by_group.get(&log.group).copied();
+            let overlap = match new {
+                Some(_) => Overlap::of(own, log, after, observer)?,
+                None => Overlap::default(),
+            };
+            if overlap.is_other_cluster() {
+                let count = overlap.other_commands;
+                self.stranger.get_or_insert_with(|| {
+                    format!("it is from another cluster: {count} of its entries differ")
+                });
+            }
+            let listed = self.entries.len();
+            self.add_entries(log, overlap.divergence().or(first_after(new)), Some(end_of(log)));
+            if self.entries.len() == listed {
+                // A restored cluster counts anew, so a log with a higher index may be of another history.
+                self.is_uncertain |= log.last.is_some() && !overlap.has_last;
+                self.is_uncertain |= new.is_some_and(|new| !has_snapshot(new, log, &overlap));
+                self.state |=
+                    own.node.state.is_some_and(|it| !has_state(&after.node, it, &overlap));
+            }
+            let (hard, new_hard) = (&log.state.hard, new.map(|it| &it.state.hard));
+            let [term, new_term] =
+                [hard.term, new_hard.and_then(|it| it.term)].map(Option::unwrap_or_default);
+            let has_other_vote =
+                hard.vote.is_some() && new_hard.is_none_or(|it| it.vote != hard.vote);
+            if term > new_term || (term == new_term && has_other_vote) {
+                self.term = self.term.max(hard.term);
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Gate<'_> {
+    /// For files that were not derived from the node: everything counts as lost that they are not proven
+    /// to contain.
+    pub(super) fn by_contents(
+        &self,
+        node: &Node,
+        change: &Change,
+        before: &NodeLogs,
+        after: Option<&ReadLog>,
+        observer: &mut dyn Observer,
+    ) -> Result<Forgone, StoreError> {
+        let Some(after) = after else {
+            return Ok(Forgone { is_uncertain: true, ..Forgone::default() });
+        };
+        let own = before.furthest().map(|it| &it.node);
+        // A server's own tool founds a new cluster from a state file, and counts its entries anew. The
+        // procedure that names the tool declares what that loses.
+        let is_foreign = change.lineage == Lineage::Foreign;
+        if is_foreign && !after.node.logs.iter().any(has_commands) {
+            let revision = |node: &NodeState| node.state.map(|it| it.revision);
+            let state = own.and_then(revision) > revision(&after.node);
+            return Ok(Forgone { state, ..Forgone::default() });
+        }
+        let is_unread = match own {
+            Some(_) => before.read.len() < before.paths.len(),
+            // The copy of a deleted log replaces nothing.
+            None if is_foreign => false,
+            None => has_data(self.fs.as_ref(), &node.subject(self.fs.as_ref(), self.path, None)),
+        };
+        let mut forgone = Forgone {
+            is_uncertain: is_unread,
+            is_node_damaged: is_unread,
+            stranger: identity::difference(node, own, &after.node, &change.lineage),
+            ..Forgone::default()
+        };
+        for log in &before.read {
+            let stranger = forgone.stranger.clone();
+            forgone.add(log, after, observer)?;
+            // A second log has a history of its own, which says nothing about the node's identity.
+            if !own.is_some_and(|own| std::ptr::eq(own, &log.node)) {
+                forgone.stranger = stranger;
+            }
+        }
+        if change.lineage == Lineage::Earlier {
+            forgone.stranger = None;
+        }
+        Ok(forgone)
+    }
+}
+
+pub(super) fn by_group(node: &NodeState) -> BTreeMap<&GroupId, &Log> {
+    node.logs.iter().map(|log| (&log.group, log)).collect()
+}
+
+fn first_after(log: Option<&Log>) -> Option<LogIndex> {
+    log.map(end_of).unwrap_or_default().next()
+}
+
+fn has_commands(log: &Log) -> bool {
+    let mut counts = EntryKind::ALL.iter().zip(log.by_kind);
+    counts.any(|(kind, count)| *kind == EntryKind::Command && count > 0)
+}
+
+/// Whether the last index and the term of `node` are its own. Damage can make either absurdly high, and
+/// so can the snapshot of another cluster.
+pub(super) fn has_reliable_extent(node: &NodeState) -> bool {
+    let findings = node.findings();
+    let is_wrong = |it: &Finding| {
+        it.is_error()
+            && matches!(it.code, Rule::WRONG_INDEX | Rule::UNFIT_INDEX | Rule::IMPOSSIBLE_STATE)
+    };
+    !findings.iter().any(is_wrong) && mixed_up_path(&findings).is_none()
+}
+
+/// Whether `new` has the writes in the snapshot of `log`. A snapshot that a user has restored does not
+/// follow from the entries before it.
+fn has_snapshot(new: &Log, log: &Log, overlap: &Overlap) -> bool {
+    let Some(snapshot) = log.state.snapshot_id() else { return true };
+    let is_within_log = log.last.is_some_and(|last| last.index >= snapshot.index);
+    new.state.snapshot_id() == Some(snapshot) || (is_within_log && overlap.has_last)
+}
+
+/// Whether `new`, whose log reaches far enough, has or will replay all that is in the state file `own`.
+fn has_state(new: &NodeState, own: StateMark, overlap: &Overlap) -> bool {
+    /// A state file begins with this revision.
+    const EMPTY: u64 = 1;
+    let has_common_history = overlap.same_commands > 0;
+    let Some(new) = new.state else { return has_common_history || own.revision <= EMPTY };
+    match (own.contents, new.contents) {
+        (Some((own_start, own_digest)), Some((start, digest)))
+            if (own.revision, own_start) == (new.revision, start) =>
+        {
+            own_digest == digest
+        }
+        _ => {
+            // Each entry raises the revision by at most one.
+            let replayed = own.applied.saturating_sub(new.applied);
+            let is_within_reach = own.revision <= new.revision.saturating_add(replayed);
+            own.revision <= EMPTY || (has_common_history && is_within_reach)
+        }
+    }
+}
+
+/// Whether `log` may have had later entries or a later vote than those that can be read.
+fn may_hide_end(log: &ReadLog, finding: &Finding) -> bool {
+    let is_state_lost =
+        matches!(finding.code, Rule::MISSING_TERM | Rule::LOW_TERM | Rule::IMPOSSIBLE_STATE);
+    // In a tree, the entries after a damaged page are found independently of it.
+    let last = log.node.logs.first().and_then(|log| log.last).map(|id| id.index);
+    let is_before_end =
+        log.format() == Format::BoltDb && finding.index.is_some() && finding.index < last;
+    let is_in_log = finding.file().is_none_or(|file| file.starts_with(log.path()));
+    finding.severity > Severity::Info
+        && (is_state_lost || (finding.code.hides_entries() && is_in_log && !is_before_end))
+}
+
+/// Whether a server may have written anything at `path`. A new volume has only empty or hidden
+/// directories.
+fn has_data(fs: &dyn Fs, path: &Path) -> bool {
+    let is_hidden = |path: &Path| {
+        path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"."))
+    };
+    let is_used = |path: &PathBuf| !is_hidden(path) && !fs.list(path).is_ok_and(|it| it.is_empty());
+    fs.list(path).map_or(true, |names| names.iter().any(is_used))
+}

@@ -1,0 +1,219 @@
+//! The gate that every change passes before the executor carries it out.
+//!
+//! The gate sees the node as it is and as it would be, and does not know which command has asked. It
+//! refuses a result on which the server cannot start (`start`), and finds out what the operator must allow
+//! (`loss`, `identity`). `undo` applies the same comparison to the old files of earlier changes.
+
+mod identity;
+mod loss;
+mod overlap;
+pub(crate) mod procedures;
+mod start;
+mod undo;
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::change::{self, Change, Changed, Goal, Lease, Lineage, Node, Origin, Preview};
+use crate::event::Observer;
+use crate::model::Finding;
+use crate::model::change::Losses;
+use crate::node::logs::NodeLogs;
+use crate::store::journal::resolved;
+use crate::store::open::kept_log;
+use crate::store::{Format, Level, OpenOptions, Owner, StoreError};
+use crate::verify::Answer;
+use crate::vfs::{Clock, Fs, parent_of};
+
+pub use loss::Forgone;
+pub use start::refuse_format;
+
+/// The gate of one node.
+#[derive(Clone, Copy)]
+pub struct Gate<'g> {
+    /// Shows the node and its new files.
+    pub fs: &'g Arc<dyn Fs>,
+    pub clock: &'g dyn Clock,
+    pub open: &'g OpenOptions,
+    /// The node, as the operator has named it.
+    pub path: &'g Path,
+    /// What the operator allows.
+    pub allowed: Losses,
+    pub dry_run: bool,
+}
+
+/// What the gate has found out about a change that it does not refuse outright.
+#[derive(Clone, Debug)]
+pub struct Judged {
+    /// The change, with all its losses and conditions.
+    pub change: Change,
+    pub forgone: Forgone,
+    /// If it undoes a conversion: the format to which the log can be converted back without a loss.
+    pub converts_back: Option<Format>,
+    /// Whether the server is known to start afterwards with all its data.
+    pub(crate) is_cure: bool,
+}
+
+/// Why a change has not passed.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Error {
+    #[error(transparent)]
+    Change(#[from] change::Error),
+    #[error("{} cannot read a log in the format {format}", server.name)]
+    Unreadable { server: Owner, format: Format },
+    #[error("{} could not start on the result: {why}", server.unwrap_or("the application"))]
+    NoStart { server: Option<&'static str>, why: String, cause: Option<Box<Finding>> },
+    #[error("the change would lose {}", .0.change.losses.names().join(" and "))]
+    Consent(Box<Judged>),
+    #[error("the node has errors, so it may still need its old files")]
+    Damaged,
+    #[error("the old files of change {number} ({command}) may have entries that the node lacks")]
+    NotContinued { number: u64, command: String },
+}
+
+impl From<StoreError> for Error {
+    fn from(error: StoreError) -> Error {
+        Error::Change(error.into())
+    }
+}
+
+impl Gate<'_> {
+    /// Carries out `change` if it passes. A dry run ends before the first write.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub fn execute(
+        &self,
+        lease: &mut Lease<'_>,
+        origin: &Origin,
+        change: &Change,
+        observer: &mut dyn Observer,
+    ) -> Result<(Changed, Forgone), Error> {
+        lease.refuse_unfinished()?;
+        let judged = self.judge(lease.node(), change, observer)?;
+        self.pass(lease, origin, judged, observer)
+    }
+
+    fn pass(
+        &self,
+        lease: &mut Lease<'_>,
+        origin: &Origin,
+        judged: Judged,
+        observer: &mut dyn Observer,
+    ) -> Result<(Changed, Forgone), Error> {
+        if judged.change.losses.beyond(self.allowed) != Losses::NONE {
+            return Err(Error::Consent(Box::new(judged)));
+        }
+        if self.dry_run {
+            return Ok((Changed::planned(&judged.change), judged.forgone));
+        }
+        Ok((lease.execute(origin, &judged.change, self.allowed, observer)?, judged.forgone))
+    }
+
+    /// Compares `node` with what `change` would make of it. If a dry run has not written the new files,
+    /// only the plan is judged.
+    ///
+    /// # Errors
+    /// `Unreadable` or `NoStart`, or if a file cannot be read.
+    pub fn judge(
+        &self,
+        node: &Node,
+        change: &Change,
+        observer: &mut dyn Observer,
+    ) -> Result<Judged, Error> {
+        let mut server = node.description().and_then(|it| it.server());
+        if let Some(log) = &change.new_log
+            && change.goal == Goal::Starts
+        {
+            refuse_format(server, log.format)?;
+        }
+        let mut judged = Judged {
+            change: change.clone(),
+            forgone: Forgone::default(),
+            converts_back: None,
+            is_cure: false,
+        };
+        if let Some(preview) = Preview::of(&node.seen_in(self.fs), change, self.dry_run, observer)?
+        {
+            let new_log = change.new_log_path();
+            let path = node.subject(preview.fs.as_ref(), self.path, new_log);
+            let report = self.verify(&preview.fs, &path, new_log, observer)?;
+            self.refuse_unless_it_starts(node, change.goal, &report, observer)?;
+            server = report.node.as_ref().and_then(|it| it.server).or(server);
+            judged.is_cure = report.start.as_ref().is_some_and(|it| it.answer == Answer::Yes);
+            judged.change.position = report.node.as_ref().map(|it| undo::position([it]));
+
+            let before = self.logs_at_risk(node, change, &preview, observer)?;
+            if change.lineage == Lineage::Derived {
+                judged.forgone = Forgone::by_extent(&before, &report);
+            } else {
+                let after = self.read(&preview.fs, &path, Level::Full, observer)?;
+                let after = after.furthest();
+                judged.forgone = self.by_contents(node, change, &before, after, observer)?;
+                let conditions = procedures::for_older_files(&before, after, &judged);
+                judged.change.conditions.extend(conditions);
+            }
+        }
+        judged.change.losses = change.losses.and(judged.forgone.losses());
+        let Change { conditions, losses, .. } = &mut judged.change;
+        procedures::end_with_step_of(server, *losses, conditions);
+        Ok(judged)
+    }
+
+    fn read(
+        &self,
+        fs: &Arc<dyn Fs>,
+        path: &Path,
+        level: Level,
+        observer: &mut dyn Observer,
+    ) -> Result<NodeLogs, StoreError> {
+        NodeLogs::read(fs, self.clock, path, self.open, level, observer)
+    }
+
+    /// Reads the log at `path` without the files beside it.
+    fn read_alone(&self, path: &Path, observer: &mut dyn Observer) -> Result<NodeLogs, StoreError> {
+        let alone = OpenOptions { alone: true, ..self.open.clone() };
+        NodeLogs::read(self.fs, self.clock, path, &alone, Level::Quick, observer)
+    }
+
+    /// The log of `node`, and each further log that the change replaces or removes.
+    fn logs_at_risk(
+        &self,
+        node: &Node,
+        change: &Change,
+        preview: &Preview,
+        observer: &mut dyn Observer,
+    ) -> Result<NodeLogs, StoreError> {
+        let real = |path: &Path| resolved(self.fs.as_ref(), path);
+        // The job that has derived the new files has checked the old ones.
+        let is_derived = change.lineage == Lineage::Derived;
+        let level = if is_derived { Level::Quick } else { Level::Full };
+        let path = node.subject(self.fs.as_ref(), self.path, None);
+        let mut logs = self.read(self.fs, &path, level, observer)?;
+        if logs.paths.len() > 1 {
+            logs.paths.retain(|log| preview.touches(&real(log)));
+            logs.read.retain(|log| preview.touches(&real(log.path())));
+        }
+        let Some(first) = logs.read.first().map(|it| it.opened.description.clone()) else {
+            return Ok(logs);
+        };
+        let folder = real(parent_of(&first.store));
+        let beside = preview.replaced.iter().filter(|it| !is_derived && parent_of(it) == folder);
+        // The log in use is known to continue these.
+        let continued: Vec<PathBuf> =
+            first.findings.iter().filter_map(kept_log).map(real).collect();
+        for other in first.other_logs.iter().chain(beside).map(|it| real(it)) {
+            let is_known =
+                continued.contains(&other) || logs.paths.iter().any(|it| real(it) == other);
+            if !is_known && preview.touches(&other) {
+                let found = self.read_alone(&other, observer)?.read.pop();
+                if let Some(found) = found.filter(|it| it.path() == other) {
+                    logs.read.push(found);
+                    logs.paths.push(other);
+                }
+            }
+        }
+        Ok(logs)
+    }
+}

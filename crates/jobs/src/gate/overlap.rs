@@ -1,0 +1,98 @@
+//! Compares the entries that two logs both have.
+
+use crate::event::{Meter, Observer, Phase};
+use crate::model::{Entry, EntryKind, GroupId, IndexRange, LogIndex};
+use crate::node::Log;
+use crate::node::logs::ReadLog;
+use crate::store::StoreError;
+
+/// How a log that leaves a node relates to the log that stays.
+#[derive(Default)]
+pub(super) struct Overlap {
+    /// The first entry that the staying log has with another term, or with other contents.
+    pub replaced: Option<LogIndex>,
+    /// Whether any of those has another term, which no damage to a payload explains.
+    pub has_other_term: bool,
+    /// Whether the staying log has the last entry of the leaving one.
+    pub has_last: bool,
+    /// The commands that are equal. Two young clusters begin with equal entries of other kinds.
+    pub same_commands: u64,
+    /// The commands that differ although they would be equal in one cluster.
+    pub other_commands: u64,
+}
+
+impl Overlap {
+    /// Compares `log` of `leaving` with the same group of `staying`.
+    pub fn of(
+        leaving: &ReadLog,
+        log: &Log,
+        staying: &ReadLog,
+        observer: &mut dyn Observer,
+    ) -> Result<Overlap, StoreError> {
+        let mut own = readable_entries(leaving, &log.group)?;
+        let mut others = readable_entries(staying, &log.group)?.peekable();
+        let stopped = |_| StoreError::Stopped;
+        let mut meter = Meter::start(Phase::Comparing, None, None, observer).map_err(stopped)?;
+        let begins_with_cluster = log.first.is_some_and(|it| it.index.0 <= 1);
+        let mut overlap = Overlap::default();
+        while others.peek().is_some()
+            && let Some(entry) = own.next().transpose()?
+        {
+            meter.entry(entry.payload_bytes().len() as u64, observer).map_err(stopped)?;
+            let mut same_index = None;
+            while let Some(other) =
+                others.next_if(|it| !it.as_ref().is_ok_and(|it| it.index > entry.index))
+            {
+                same_index = Some(other?).filter(|it| it.index == entry.index);
+            }
+            let Some(other) = same_index else { continue };
+            let is_equal = entry.term == other.term && has_same_contents(&entry, &other);
+            let are_commands = [entry.kind, other.kind] == [EntryKind::Command; 2];
+            overlap.has_last |= is_equal && log.last == Some(entry.id());
+            overlap.has_other_term |= entry.term != other.term;
+            if entry.term != other.term || (are_commands && !is_equal) {
+                overlap.replaced.get_or_insert(entry.index);
+            }
+            // A leader may replace the last entries of a log, but not all since the cluster began.
+            let must_be_equal =
+                entry.term == other.term || (begins_with_cluster && overlap.same_commands == 0);
+            overlap.same_commands += u64::from(are_commands && is_equal);
+            overlap.other_commands += u64::from(are_commands && must_be_equal && !is_equal);
+        }
+        meter.finish(observer).map_err(stopped)?;
+        Ok(overlap)
+    }
+
+    /// Whether the same indexes and terms name other commands. Damage changes only a few entries.
+    pub fn is_other_cluster(&self) -> bool {
+        self.other_commands > self.same_commands.max(1)
+    }
+
+    /// The first entry from which on the logs have different histories. Equal last entries show that a
+    /// single earlier difference is only a damaged payload.
+    pub fn divergence(&self) -> Option<LogIndex> {
+        let is_damage = self.has_last && !self.has_other_term && self.other_commands <= 1;
+        if is_damage { None } else { self.replaced }
+    }
+}
+
+fn readable_entries(
+    log: &ReadLog,
+    group: &GroupId,
+) -> Result<impl Iterator<Item = Result<Entry, StoreError>>, StoreError> {
+    let entries = match log.opened.store.entries(group, IndexRange::ALL) {
+        Err(StoreError::Fault(_)) => None,
+        other => Some(other?),
+    };
+    let readable =
+        entries.into_iter().flatten().filter(|it| !matches!(it, Err(StoreError::Fault(_))));
+    Ok(readable.map(|it| Ok(it?.entry)))
+}
+
+fn has_same_contents(one: &Entry, other: &Entry) -> bool {
+    let time = |entry: &Entry| {
+        entry.extra.appended_at.instant().map(|it| (it.unix_seconds, it.nanoseconds))
+    };
+    one.payload_bytes() == other.payload_bytes()
+        && time(one).zip(time(other)).is_none_or(|(a, b)| a == b)
+}

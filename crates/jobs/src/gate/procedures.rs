@@ -1,0 +1,59 @@
+//! What the operator must observe after a change, whichever command has made it.
+
+use crate::change::Lineage;
+use crate::gate::Judged;
+use crate::model::change::Losses;
+use crate::node::Log;
+use crate::node::logs::{NodeLogs, ReadLog};
+use crate::store::Owner;
+use crate::store::servers::Voters;
+
+/// When it is safe to start a node that gets files from an earlier time.
+pub(super) fn for_older_files(
+    before: &NodeLogs,
+    after: Option<&ReadLog>,
+    Judged { change, forgone, .. }: &Judged,
+) -> Vec<String> {
+    let is_backup = matches!(change.lineage, Lineage::Backup { .. });
+    let is_rollback = change.lineage == Lineage::Earlier && forgone.losses() != Losses::NONE;
+    if !is_backup && !is_rollback {
+        return Vec::new();
+    }
+    let nodes = before.read.iter().chain(after).map(|it| &it.node);
+    let has = |voters| nodes.clone().any(|it| it.voters() == voters);
+    let memberships = nodes.clone().flat_map(|it| &it.logs).filter_map(Log::last_known_membership);
+    let count = memberships.flat_map(|it| it.voter_sets()).map(|it| it.len()).max();
+    let start = match count {
+        Some(count @ 2..) => format!("This node is one of {count} voters, so start it"),
+        // The cluster may have grown in entries that cannot be read.
+        _ if has(Voters::Sole) && !forgone.is_uncertain => return Vec::new(),
+        _ => "If this node has other voters, start it".to_owned(),
+    };
+    let condition = if is_backup {
+        "no other voter has run since the backup, or if you are restoring all of them from backups \
+         of the same time"
+    } else {
+        "it has had no contact with them since the reverted change, or if you are reverting all of \
+         them"
+    };
+    vec![
+        format!("{start} only if {condition}"),
+        "Otherwise do not start it on these files, because it could vote twice or help to elect a \
+         leader that is missing acknowledged writes: let it rejoin the cluster as a new member"
+            .to_owned(),
+    ]
+}
+
+/// Ends `conditions` with what `server` needs after it has gone back to an earlier state.
+pub(crate) fn end_with_step_of(
+    server: Option<Owner>,
+    losses: Losses,
+    conditions: &mut Vec<String>,
+) {
+    if let Some(step) = server.and_then(Owner::step_after_going_back)
+        && (losses.entries || losses.identity)
+    {
+        conditions.retain(|it| it != step);
+        conditions.push(step.to_owned());
+    }
+}

@@ -1,0 +1,89 @@
+//! Refuses a result on which the server cannot start.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use crate::change::{Goal, Node};
+use crate::event::Observer;
+use crate::gate::{Error, Gate};
+use crate::store::{Format, Owner, StoreError};
+use crate::verify::{self, Answer, Report};
+use crate::vfs::Fs;
+
+/// The plan alone shows this, so a dry run gives the same answer.
+///
+/// # Errors
+/// `Unreadable` if `server` cannot read a log in `format`.
+pub fn refuse_format(server: Option<Owner>, format: Format) -> Result<(), Error> {
+    match server {
+        Some(server) if server.reads(format) == Some(false) => {
+            Err(Error::Unreadable { server, format })
+        }
+        _ => Ok(()),
+    }
+}
+
+impl Gate<'_> {
+    /// Verifies the node at `path`, or only its `log` if the directory does not show which log counts.
+    pub(super) fn verify(
+        &self,
+        fs: &Arc<dyn Fs>,
+        path: &Path,
+        log: Option<&Path>,
+        observer: &mut dyn Observer,
+    ) -> Result<Report, StoreError> {
+        let request =
+            verify::Request { open: self.open.clone(), is_preview: true, ..Default::default() };
+        let report = request.run(fs, self.clock, path, observer);
+        match log {
+            _ if report.is_stopped() => Err(StoreError::Stopped),
+            Some(log) if report.is_unchecked() && report.start.is_none() && log != path => {
+                self.verify(fs, log, None, observer)
+            }
+            _ => Ok(report),
+        }
+    }
+
+    /// `after` is the report on what a change with this `goal` would make of `node`.
+    pub(super) fn refuse_unless_it_starts(
+        &self,
+        node: &Node,
+        goal: Goal,
+        after: &Report,
+        observer: &mut dyn Observer,
+    ) -> Result<(), Error> {
+        if goal == Goal::Any || !prevents_start(after) {
+            return Ok(());
+        }
+        let mut errors = after.findings.iter().filter(|it| it.is_error());
+        if goal == Goal::NoNewError {
+            let path = node.subject(self.fs.as_ref(), self.path, None);
+            let before = self.verify(self.fs, &path, None, observer)?;
+            // A check that ends early does not show all errors.
+            let is_old = before.problem.is_some()
+                || prevents_start(&before)
+                    && errors.clone().all(|it| before.findings.with_code(it.code) > 0);
+            if is_old {
+                return Ok(());
+            }
+        }
+        let start = after.start.as_ref();
+        let cause =
+            start.and_then(|it| Some(&it.cause.as_ref()?.finding)).or_else(|| errors.next());
+        let why = cause.map(|it| format!("{} ({})", it.message_and_detail().0, it.code));
+        Err(Error::NoStart {
+            server: start.and_then(|it| it.server),
+            why: why.or_else(|| start?.reason.clone()).unwrap_or_default(),
+            cause: cause.cloned().map(Box::new),
+        })
+    }
+}
+
+/// Where raftlog does not know how the server reacts to an error, it assumes the worst.
+fn prevents_start(report: &Report) -> bool {
+    match &report.start {
+        Some(start) if start.starts == Answer::Yes => false,
+        Some(start) if start.answer == Answer::No => true,
+        _ => report.findings.errors() > 0,
+    }
+}

@@ -1,0 +1,210 @@
+//! Judges what is done with the old files of earlier changes: bringing them back, and deleting them.
+
+use std::hash::Hash;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use xxhash_rust::xxh3::Xxh3;
+
+use crate::change::{self, Changed, Effect, Lease, Node, Origin, REVERT, kept_bytes};
+use crate::event::Observer;
+use crate::gate::loss::{by_group, has_reliable_extent};
+use crate::gate::overlap::Overlap;
+use crate::gate::{Error, Forgone, Gate, Judged};
+use crate::live;
+use crate::model::change::Losses;
+use crate::node::logs::{ReadLog, end_of};
+use crate::node::{Log, NodeState};
+use crate::store::journal::{Recorded, Status, resolved};
+use crate::store::{Level, StoreError};
+use crate::verify::{self, Problem};
+
+/// A digest of how far these logs have got. A log that a server has only created does not count.
+pub(super) fn position<'n>(nodes: impl IntoIterator<Item = &'n NodeState>) -> String {
+    let mut hasher = Xxh3::new();
+    let is_used = |log: &&Log| log.last.is_some() || log.state.hard.vote.is_some();
+    for log in nodes.into_iter().flat_map(|it| &it.logs).filter(is_used) {
+        let (hard, last) = (&log.state.hard, log.last.map(|it| (it.index, it.term)));
+        (&log.group, last, log.recency(), log.payload_bytes, hard.term, &hard.vote)
+            .hash(&mut hasher);
+    }
+    format!("{:032x}", hasher.digest128())
+}
+
+impl Gate<'_> {
+    /// Undoes the change with this `number`, or else the last one. If the server has run since, that is
+    /// a new change, which keeps the files that it replaces.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub fn revert(
+        &self,
+        lease: &mut Lease<'_>,
+        number: Option<u64>,
+        observer: &mut dyn Observer,
+    ) -> Result<(Changed, Forgone), Error> {
+        let changes = lease.node().changes().to_vec();
+        let is_repetition = |last: &&Recorded| {
+            last.journal.command == REVERT
+                && number.is_none_or(|number| last.journal.request == number.to_string())
+        };
+        if let Some(last) = changes.last().filter(is_repetition) {
+            if last.status == Status::Applied {
+                return Ok((Changed::recorded(last, Effect::AlreadyDone), Forgone::default()));
+            }
+            if last.status == Status::Applying {
+                return Ok((lease.finish(self.dry_run, observer)?, Forgone::default()));
+            }
+        }
+        // A revert that was itself undone leaves the earlier change in effect.
+        let is_void =
+            |it: &&Recorded| it.journal.command == REVERT && it.status == Status::Reverted;
+        let last = lease.node().unfinished().or(changes.iter().rfind(|it| !is_void(it)));
+        let number = number.or(last.map(|it| it.number));
+        let has_run = match lease.revert(number, self.dry_run, observer) {
+            Err(error @ change::Error::HasRun { .. }) => error,
+            done => return Ok((done?, Forgone::default())),
+        };
+        let node = lease.node();
+        let earlier = node.changes().iter().find(|it| Some(it.number) == number);
+        // Later changes build on this one, unless they were undone.
+        let is_revert = |it: &&Recorded| it.journal.command == REVERT;
+        let later =
+            || changes.iter().filter(|it| Some(it.number) > number && it.status == Status::Applied);
+        let is_last = later().filter(is_revert).count() * 2 >= later().count();
+        let Some(earlier) = earlier.filter(|it| it.status == Status::Applied && is_last) else {
+            return Err(has_run.into());
+        };
+        let judged = self.judge_reversal(node, earlier, observer)?;
+        if judged.change.actions.is_empty() {
+            return Err(has_run.into());
+        }
+        let origin = Origin::new(REVERT, earlier.number.to_string());
+        let (mut changed, forgone) = self.pass(lease, &origin, judged, observer)?;
+        if changed.effect == Effect::Applied {
+            changed.effect = Effect::Reverted;
+        }
+        Ok((changed, forgone))
+    }
+
+    /// Judges the change that undoes `earlier` after the server has run.
+    pub(crate) fn judge_reversal(
+        &self,
+        node: &Node,
+        earlier: &Recorded,
+        observer: &mut dyn Observer,
+    ) -> Result<Judged, Error> {
+        let fs = self.fs.as_ref();
+        let now = self.read(self.fs, &node.subject(fs, self.path, None), Level::Quick, observer)?;
+        let changed_parts = Node::parts_changed_by(earlier);
+        let has_changed_log = now.paths.iter().any(|it| changed_parts.contains(&resolved(fs, it)));
+        let mut judge = |cleared: &[PathBuf]| {
+            self.judge(node, &node.reversal(earlier, cleared, self.open)?, observer)
+        };
+        let mut judged = if has_changed_log || now.paths.is_empty() {
+            // Later snapshots belong to the log that leaves. They stay only if the server needs them,
+            // because it has deleted the earlier ones.
+            let all: Vec<PathBuf> = earlier.journal.watched.iter().map(|it| it.0.clone()).collect();
+            let without_later = judge(&all)?;
+            if without_later.is_cure {
+                without_later
+            } else {
+                Some(judge(&changed_parts)?).filter(|it| it.is_cure).unwrap_or(without_later)
+            }
+        } else {
+            judge(&[])?
+        };
+        let is_read = !now.read.is_empty() && now.read.len() == now.paths.len();
+        let has_other_logs = now
+            .read
+            .iter()
+            .any(|it| it.node.other_logs.iter().any(|other| !now.paths.contains(other)));
+        if let ([only], Some(old)) = (now.read.as_slice(), &judged.change.new_log) {
+            judged.converts_back =
+                (only.format() != old.format && !has_other_logs).then_some(old.format);
+        }
+        let reached = position(now.read.iter().map(|it| &it.node));
+        // The server has only opened the files, so the node goes back to exactly what it had.
+        if is_read && !has_other_logs && earlier.journal.position == Some(reached) {
+            judged.forgone = Forgone::default();
+            judged.change.losses = Losses::NONE;
+            judged.change.conditions.clear();
+        }
+        Ok(judged)
+    }
+
+    /// Refuses to delete old files that may hold the only copy of an entry. The server may be running,
+    /// and is then read with the `live` options. `changes` are those whose files would go.
+    ///
+    /// # Errors
+    /// `Damaged` or `NotContinued`, or if a file cannot be read.
+    pub fn check_deletion(
+        &self,
+        node: &Node,
+        changes: &[Recorded],
+        live: &live::Options,
+        observer: &mut dyn Observer,
+    ) -> Result<(), Error> {
+        let request = verify::Request { open: self.open.clone(), ..Default::default() };
+        let report = request.run(self.fs, self.clock, self.path, observer);
+        if report.is_stopped() {
+            return Err(StoreError::Stopped.into());
+        }
+        let is_running = matches!(&report.problem, Some(Problem::Store(it)) if it.is_locked());
+        if !is_running && (report.problem.is_some() || report.findings.errors() > 0) {
+            return Err(Error::Damaged);
+        }
+        let has_old_files = |it: &&Recorded| {
+            it.status == Status::Applied
+                && kept_bytes(self.fs.as_ref(), std::slice::from_ref(it)) > 0
+        };
+        if self.allowed.entries || !changes.iter().any(|it| has_old_files(&it)) {
+            return Ok(());
+        }
+        let fs = if is_running {
+            live::catch(self.fs, self.clock, (self.path, self.open), live, observer).ok()
+        } else {
+            Some(Arc::clone(self.fs))
+        };
+        let now = fs.map(|fs| self.read(&fs, self.path, Level::Quick, observer)).transpose()?;
+        let current = now.as_ref().and_then(|it| it.furthest());
+        for change in changes.iter().filter(has_old_files) {
+            if !self.is_continued(node, change, current, observer)? {
+                let command = change.journal.command.clone();
+                return Err(Error::NotContinued { number: change.number, command });
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether `current` continues each log that `change` has replaced.
+    fn is_continued(
+        &self,
+        node: &Node,
+        change: &Recorded,
+        current: Option<&ReadLog>,
+        observer: &mut dyn Observer,
+    ) -> Result<bool, StoreError> {
+        if change.journal.loses_entries {
+            return Ok(false);
+        }
+        for kept in node.kept_logs(change, self.open) {
+            let old = self.read_alone(&kept.kept, observer)?.read.pop();
+            let Some(old) = old.filter(|it| has_reliable_extent(&it.node)) else { continue };
+            let Some(current) = current else { return Ok(false) };
+            let by_group = by_group(&current.node);
+            for log in old.node.logs.iter().filter(|log| log.last.is_some()) {
+                let Some(new) = by_group.get(&log.group) else { return Ok(false) };
+                // The server may have trimmed all entries that the two logs had in common.
+                let overlap = Overlap::of(&old, log, current, observer)?;
+                let is_behind = log.last.is_some_and(|last| last.index > end_of(new))
+                    || (!overlap.has_last && new.recency() < log.recency());
+                // A repair may have corrected a payload.
+                if is_behind || overlap.has_other_term || overlap.other_commands > 1 {
+                    return Ok(false);
+                }
+            }
+        }
+        Ok(true)
+    }
+}

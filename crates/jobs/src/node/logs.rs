@@ -1,0 +1,86 @@
+//! Reads every log of a node. A directory has two after a start with a wrong setting.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::event::Observer;
+use crate::model::{IndexRange, LogIndex};
+use crate::node::{Log, NodeState, watching};
+use crate::store::servers::Voters;
+use crate::store::{Format, Level, OpenOptions, OpenStore, StoreError};
+use crate::vfs::{Clock, Fs};
+
+/// A store that is open, and what was read of it and of the files beside it.
+pub(crate) struct ReadLog {
+    pub opened: OpenStore,
+    pub node: NodeState,
+}
+
+/// The logs on which the server of a node might start.
+#[derive(Default)]
+pub(crate) struct NodeLogs {
+    /// Those that open.
+    pub read: Vec<ReadLog>,
+    /// The paths of all, unless the only log does not open.
+    pub paths: Vec<PathBuf>,
+}
+
+impl NodeLogs {
+    /// A log that is missing or too damaged to open is no error.
+    pub fn read(
+        fs: &Arc<dyn Fs>,
+        clock: &dyn Clock,
+        path: &Path,
+        options: &OpenOptions,
+        level: Level,
+        observer: &mut dyn Observer,
+    ) -> Result<NodeLogs, StoreError> {
+        let error = match watching(observer, |it| OpenStore::open(fs, clock, path, options, it)) {
+            Ok(opened) => {
+                let node = NodeState::read((&opened).into(), level, None, None, observer)?;
+                let paths = vec![opened.description.store.clone()];
+                return Ok(NodeLogs { read: vec![ReadLog { opened, node }], paths });
+            }
+            Err(error) => error,
+        };
+        if matches!(error.other(), Some(StoreError::Stopped | StoreError::Locked { .. })) {
+            return Err(error.into());
+        }
+        let mut all = NodeLogs::default();
+        for log in error.candidates().iter().filter(|it| *it != path) {
+            all.read.extend(NodeLogs::read(fs, clock, log, options, level, observer)?.read);
+            all.paths.push(log.clone());
+        }
+        Ok(all)
+    }
+
+    /// The log that reaches furthest.
+    pub fn furthest(&self) -> Option<&ReadLog> {
+        self.read.iter().max_by_key(|it| it.node.logs.iter().map(end_of).max())
+    }
+}
+
+impl ReadLog {
+    pub fn format(&self) -> Format {
+        self.opened.description.format
+    }
+
+    pub fn path(&self) -> &Path {
+        &self.opened.description.store
+    }
+}
+
+/// The last entry that any file of the node shows.
+pub(crate) fn end_of(log: &Log) -> LogIndex {
+    let known = [log.recency().map(|(_, index)| index), log.committed_index()];
+    let listed = log.state.bounds.map(IndexRange::last);
+    known.into_iter().chain([listed]).max().flatten().unwrap_or_default()
+}
+
+impl NodeState {
+    /// Whether the node is the sole voter of all its groups.
+    pub(crate) fn voters(&self) -> Voters {
+        let own_id = self.identity.as_ref().map(|it| it.id.as_str());
+        Voters::of_groups(self.logs.iter().map(|log| log.voters(own_id)))
+    }
+}

@@ -1,0 +1,357 @@
+//! Turns the options of an assessment into steps. Which of them is best was decided by the job.
+
+use std::path::Path;
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::assess::{Assessment, Fix, Kind, Means, Need, Rebuild, Request};
+use crate::model::Rule;
+use crate::model::change::Losses;
+use crate::model::remedy::{Advice, Loss, Rejoin, Remedy};
+use crate::ui::changing::consent_flag;
+use crate::ui::location;
+use crate::ui::quote::{new_path, quoted_path};
+use crate::ui::remedy::{self, LostEntries, WordedRemedy};
+use crate::ui::step::{Rank, Step, append_remedy};
+
+/// One thing that can be done with a node.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[schemars(rename = "Option")]
+pub struct WordedOption {
+    #[serde(flatten)]
+    remedy: WordedRemedy,
+    /// What it does.
+    kind: Kind,
+    /// The values that `--allow-loss` must have.
+    consent: Vec<&'static str>,
+    /// What the operator has not given yet.
+    needs: Vec<Need>,
+    /// What the operator must observe when starting the server.
+    conditions: Vec<String>,
+}
+
+/// The recommendation for a whole node, where the JSON would otherwise show that of a single finding.
+#[derive(Clone)]
+pub struct Superseding {
+    pub advice: Advice,
+    pub remedy: WordedRemedy,
+}
+
+/// An assessment, and what its commands must repeat.
+#[derive(Clone, Copy)]
+pub struct Options<'o> {
+    pub assessment: &'o Assessment,
+    pub request: &'o Request,
+    pub path: &'o Path,
+    /// The steps that install a new log which has already been written.
+    pub installing: Option<&'o [Step]>,
+    /// Whether the operator has asked for a result outside the node.
+    pub wants_copy: bool,
+    /// Whether the reasons and warnings of a remedy stand among its steps.
+    has_remarks: bool,
+}
+
+impl<'o> Options<'o> {
+    pub fn new(assessment: &'o Assessment, request: &'o Request, path: &'o Path) -> Self {
+        Options {
+            assessment,
+            request,
+            path,
+            installing: None,
+            wants_copy: false,
+            has_remarks: true,
+        }
+    }
+
+    /// The recommended option, after those that are better if the operator can give what they need.
+    pub fn steps(self) -> Vec<Step> {
+        let Some(first) = self.assessment.recommended() else { return Vec::new() };
+        let better = Vec::from_iter(self.assessment.better_options());
+        if better.iter().any(|it| it.needs.contains(&Need::SoleVoter)) {
+            return self.for_unknown_voters(first, &better);
+        }
+        let mut steps = self.before_recommended();
+        // Whoever pastes every command must not end with an option that keeps less.
+        let is_safe_to_paste = better.is_empty() || first.kind == Kind::Rebuild;
+        steps.extend(
+            self.steps_of(first, if is_safe_to_paste { first.loss.consent } else { Losses::NONE }),
+        );
+        let others = self.assessment.options.iter().skip(1).filter(|it| !it.is_waiting());
+        for other in others.filter(|it| it.kind != Kind::Start || !it.remedies.is_empty()) {
+            let opening = Step::say("Only if the steps above do not succeed, continue as follows");
+            let own = self
+                .steps_of(other, Losses::NONE)
+                .into_iter()
+                .map(|step| if step.command.is_some() { step.for_a_person() } else { step });
+            steps.extend([opening].into_iter().chain(own).map(|it| it.ranked(Rank::Alternative)));
+        }
+        steps
+    }
+
+    /// What the operator should consider before the recommended option.
+    pub fn before_recommended(self) -> Vec<Step> {
+        let first = self.assessment.recommended();
+        let better = Vec::from_iter(self.assessment.better_options());
+        let mut steps = Vec::new();
+        if let Some(Rebuild { rescue, .. }) =
+            first.iter().chain(&better).find_map(|it| rebuild_of(it))
+            && !first.is_some_and(has_own_words)
+        {
+            // Damage can hide the entries that added other voters.
+            if !self.request.is_sole_voter {
+                steps.push(Step::say(
+                    "This node is the sole voter according to its files: if you know of other \
+                     voters, let it rejoin the cluster instead",
+                ));
+            }
+            steps.push(Step::say(format!(
+                "The last readable entry is {}: if a backup extends further, restore that backup \
+                 instead of following these steps",
+                rescue.last
+            )));
+        }
+        for fix in &better {
+            steps.extend(self.steps_of(fix, fix.loss.consent));
+            steps.push(Step::say(
+                "The remaining steps keep less, so continue only if you have no such backup",
+            ));
+        }
+        steps
+    }
+
+    /// What the operator must know before allowing the loss of `fix`.
+    pub fn reasons(self, fix: &Fix) -> Vec<Step> {
+        let mut reasons = match rebuild_of(fix) {
+            Some(Rebuild { last, .. }) => {
+                vec![format!("The rebuilt node will not contain any writes after entry {last}")]
+            }
+            None => self.steps_of(fix, Losses::NONE).into_iter().filter_map(|it| it.say).collect(),
+        };
+        reasons.retain(|it| !fix.conditions.contains(it));
+        reasons.iter().chain(&fix.conditions).map(Step::say).collect()
+    }
+
+    /// The steps for a member of a cluster, which harm no single node, and then those for a sole voter.
+    fn for_unknown_voters(self, rejoin: &Fix, if_alone: &[&Fix]) -> Vec<Step> {
+        let alone = if_alone.iter().flat_map(|fix| self.steps_of(fix, Losses::NONE));
+        let is_plain = |it: &Advice| {
+            matches!(
+                it.remedy,
+                Remedy::Rejoin(Rejoin { other_log: None, .. }) | Remedy::KeepAndRejoin { .. }
+            )
+        };
+        if !rejoin.remedies.iter().all(is_plain) {
+            return alone.chain(self.steps_of(rejoin, Losses::NONE)).collect();
+        }
+        let [restore, in_cluster] = crate::store::servers::steps_to_rejoin(None, &[]);
+        let restore = format!(
+            "{restore} only if it has more than these commands keep: a restore destroys every write \
+             made since the backup"
+        );
+        [Step::say(in_cluster)].into_iter().chain(alone).chain([Step::say(restore)]).collect()
+    }
+
+    /// The steps of one option, whose command allows these losses.
+    fn steps_of(self, fix: &Fix, consent: Losses) -> Vec<Step> {
+        let is_conditional = fix.needs.contains(&Need::SoleVoter);
+        let mut steps = Vec::new();
+        let mut remedies = fix.remedies.iter();
+        match &fix.means {
+            Means::Rebuild(rebuild) if !has_own_words(fix) => {
+                steps.extend(self.rebuilding(fix, rebuild, consent));
+                remedies.next();
+            }
+            Means::None if fix.remedies.is_empty() => steps.extend(self.starting(fix)),
+            _ if is_conditional => {
+                let say = "if this is a single-node cluster, keep what can be saved";
+                steps.push(Step::both(say, self.command(fix, consent)));
+                remedies.next();
+            }
+            means if fix.remedies.is_empty() || matches!(means, Means::Salvage) => {
+                steps.extend(fix.warnings.iter().map(Step::say));
+                match self.installing {
+                    Some(installing) if fix.kind == Kind::NewLog => {
+                        steps.extend_from_slice(installing)
+                    }
+                    _ => steps.push(Step::run(self.command(fix, consent))),
+                }
+                remedies.next();
+            }
+            Means::None => {}
+            _ => steps.extend(remedies.next().into_iter().flat_map(|it| self.words(it, consent))),
+        }
+        for advice in remedies {
+            append_remedy(&mut steps, self.words(advice, advice.remedy.losses()));
+        }
+        if !fix.changes_node() && fix.needs.contains(&Need::Base) {
+            let base = self.request.bases.last().map_or("BACKUP".to_owned(), |it| quoted_path(it));
+            let restore = location::command(&format!("restore {base}"), self.path, " --in-place");
+            steps.push(Step::both("to restore a backup that raftlog has made", restore));
+        }
+        steps
+    }
+
+    fn words(self, advice: &Advice, consent: Losses) -> Vec<Step> {
+        remedy::steps_allowing(advice, consent, self.has_remarks)
+    }
+
+    /// The command that carries out exactly `fix`.
+    fn command(self, fix: &Fix, consent: Losses) -> String {
+        if fix.kind == Kind::Revert {
+            return location::command("revert", self.path, &consent_flag(consent));
+        }
+        let mut flags = " --in-place".to_owned();
+        let is_first = self.assessment.recommended().is_some_and(|it| std::ptr::eq(it, fix));
+        if is_first || fix.is_waiting() {
+            flags += &self.base_flags(fix);
+            flags.extend(self.request.format.map(|format| format!(" --from {format}")));
+        } else {
+            flags += &format!(" --remedy {}", fix.name);
+        }
+        if self.request.is_sole_voter || fix.needs.contains(&Need::SoleVoter) {
+            flags += " --sole-voter";
+        }
+        location::command("repair", self.path, &(flags + &consent_flag(consent)))
+    }
+
+    fn base_flags(self, fix: &Fix) -> String {
+        let needed = fix.needs.contains(&Need::Base).then(|| "BACKUP".to_owned());
+        let bases = self.request.bases.iter().map(|it| quoted_path(it)).chain(needed);
+        bases.map(|base| format!(" --base {base}")).collect()
+    }
+
+    fn rebuilding(self, fix: &Fix, rebuild: &Rebuild, consent: Losses) -> Vec<Step> {
+        let Rebuild { rescue, last, .. } = rebuild;
+        let is_conditional = fix.needs.contains(&Need::SoleVoter);
+        let mut conditions =
+            Vec::from_iter(is_conditional.then(|| "this is a single-node cluster".to_owned()));
+        if let Some(needed) = rescue.backup_reaches.filter(|_| fix.needs.contains(&Need::Base)) {
+            let reach = if needed.0 > 0 {
+                format!(" that extends to entry {needed}")
+            } else {
+                String::new()
+            };
+            conditions.push(format!(
+                "BACKUP is a backup or a saved snapshot{reach}, and the cluster was not restored \
+                 since it was taken"
+            ));
+        }
+        let keep = format!("keep every entry up to {last}");
+        let say = if conditions.is_empty() {
+            keep
+        } else {
+            format!("if {}, {keep}", conditions.join(" and "))
+        };
+        let command = if self.wants_copy && !rebuild.needs_salvage && !is_conditional {
+            let out = new_path(&remedy::beside(&rescue.node), ".rebuilt");
+            let (cut, bases) = (last.0.saturating_add(1), self.base_flags(fix));
+            format!(
+                "{} --before {cut}{bases} --out {out}",
+                location::command("rewind", &rescue.node, "")
+            )
+        } else {
+            self.command(fix, consent)
+        };
+        let loss = (*last < rescue.last && !is_conditional).then(|| {
+            Step::say(format!(
+                "The next command leaves out the entries after {last}, so their writes are missing \
+                 from its result"
+            ))
+        });
+        loss.into_iter().chain([Step::both(say, command)]).collect()
+    }
+
+    /// A healthy node needs no step.
+    fn starting(self, fix: &Fix) -> Vec<Step> {
+        let findings = &self.assessment.report.findings;
+        if findings.iter().any(|it| it.is_error() && it.code == Rule::BROKEN_SNAPSHOT) {
+            return vec![
+                remedy::backup_step(self.path),
+                Step::say(
+                    "do not delete any snapshot, and start the server: no data is lost despite this \
+                     damage",
+                ),
+                Step::say(
+                    "verify again after the server has replaced the damaged snapshot with newer \
+                     snapshots",
+                ),
+            ];
+        }
+        let start = match fix.loss.loses {
+            Loss::TornWrite => "start the server as it is: it drops the incomplete write by itself",
+            _ if self.assessment.options.len() > 1 => {
+                "start the server as it is: it has all its data"
+            }
+            _ => return Vec::new(),
+        };
+        [Step::say(start)].into_iter().chain(fix.conditions.iter().map(Step::say)).collect()
+    }
+
+    /// The line that points from a long report to a rebuild among the steps below it.
+    pub fn pointer(self) -> Option<String> {
+        let first = self.assessment.recommended().filter(|it| !has_own_words(it))?;
+        let mut all = [first].into_iter().chain(self.assessment.better_options());
+        let (fix, rebuild) = all.find_map(|fix| Some((fix, rebuild_of(fix)?)))?;
+        let is_conditional = fix.needs.contains(&Need::SoleVoter);
+        let claim = match (is_conditional, fix.needs.contains(&Need::Base)) {
+            (false, false) => "this single-node cluster keeps the most data",
+            (false, true) => "if you have a backup, this single-node cluster keeps more data",
+            (true, false) => "a single-node cluster keeps the most data",
+            (true, true) => "a single-node cluster that has a backup keeps more data",
+        };
+        let is_rewind = self.wants_copy && !rebuild.needs_salvage && !is_conditional;
+        let command = if is_rewind { "rewind" } else { "repair --in-place" };
+        Some(format!("{claim} with the `raftlog {command}` command below"))
+    }
+
+    /// The recommendation as `remedy` in JSON, which is the same for every command. `None` if the server
+    /// only needs to be started.
+    pub fn remedy(self) -> Option<WordedRemedy> {
+        let first = self.assessment.recommended()?;
+        let plain = Options { installing: None, wants_copy: false, has_remarks: false, ..self };
+        let is_unneeded =
+            first.is_tidying || (first.kind == Kind::Start && first.remedies.is_empty());
+        (!is_unneeded).then(|| worded(first, plain.steps()))
+    }
+
+    pub fn in_json(self) -> Vec<WordedOption> {
+        let option = |fix: &Fix| WordedOption {
+            remedy: worded(fix, self.steps_of(fix, fix.loss.consent)),
+            kind: fix.kind,
+            consent: fix.loss.consent.names(),
+            needs: fix.needs.clone(),
+            conditions: fix.conditions.clone(),
+        };
+        self.assessment.options.iter().map(option).collect()
+    }
+
+    /// The recommendation for each of these remedies that keeps less.
+    pub fn superseding<'a>(self, all: impl Iterator<Item = &'a Advice>) -> Vec<Superseding> {
+        let mut found: Vec<Superseding> = Vec::new();
+        for advice in all.filter(|it| self.assessment.supersedes(it)) {
+            if found.iter().all(|it| it.advice != *advice) {
+                found.extend(
+                    self.remedy().map(|remedy| Superseding { advice: advice.clone(), remedy }),
+                );
+            }
+        }
+        found
+    }
+}
+
+fn worded(fix: &Fix, steps: Vec<Step>) -> WordedRemedy {
+    let lost = fix.loss.lost.iter().filter_map(LostEntries::of).collect();
+    WordedRemedy { name: fix.name, loses: fix.loss.loses.as_str(), lost, steps }
+}
+
+fn rebuild_of(fix: &Fix) -> Option<&Rebuild> {
+    if let Means::Rebuild(rebuild) = &fix.means { Some(rebuild) } else { None }
+}
+
+/// Whether a rebuild is exactly the procedure that its server has proposed.
+fn has_own_words(fix: &Fix) -> bool {
+    rebuild_of(fix).is_some_and(|it| !it.uses_bases)
+        && !fix.remedies.is_empty()
+        && fix.loss.consent == Losses::NONE
+}
