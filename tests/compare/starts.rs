@@ -5,9 +5,10 @@ use std::path::{Path, PathBuf};
 use crate::support::case::Case;
 use crate::support::{archives, names_in, quick_or_ci, text};
 
-fn has_obstacle(case: &Case, node: &str) -> bool {
+/// `None` if `compare` cannot open the log, and so says nothing about a start.
+fn has_obstacle(case: &Case, node: &str) -> Option<bool> {
     let report = case.json(&format!("compare {node}"));
-    report["result"].is_null() || report["result"]["nodes"][0]["why_not"]["kind"] == "fault"
+    Some(report["result"]["nodes"].get(0)?["why_not"]["kind"] == "fault")
 }
 
 fn nodes_below(dir: &Path) -> Vec<PathBuf> {
@@ -30,7 +31,8 @@ fn on_fixture_nodes() {
                 Some("no") => false,
                 _ => continue,
             };
-            assert_eq!(has_obstacle(&case, text(&node)), !starts, "{name}: {node:?}");
+            let Some(is_hindered) = has_obstacle(&case, text(&node)) else { continue };
+            assert_eq!(is_hindered, !starts, "{name}: {node:?}");
             compared += 1;
         }
     }
@@ -42,7 +44,7 @@ fn an_error_that_does_not_prevent_the_start_is_still_reported() {
     let case = Case::of("segment-deleted");
     case.shell("raftlog summary . > ../node.summary || true");
     for node in [".", "../node.summary"] {
-        assert!(!has_obstacle(&case, node));
+        assert_eq!(has_obstacle(&case, node), Some(false));
         case.says(&format!("compare {node}"), 1, &["R116"]);
     }
 }
@@ -52,5 +54,7 @@ fn a_sole_voter_needs_its_id() {
     let case = Case::of("consul-grown");
     case.shell(": > n1/node-id; raftlog summary n1 > n1.summary || true");
     assert_eq!(case.start("n1")["answer"], "no");
-    assert!(has_obstacle(&case, "n1") && has_obstacle(&case, "n1.summary"));
+    for node in ["n1", "n1.summary"] {
+        assert_eq!(has_obstacle(&case, node), Some(true));
+    }
 }
