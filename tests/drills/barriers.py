@@ -11,7 +11,7 @@ from collections.abc import Callable
 
 from interruption import RENAMES, calls_of, check_strace, kill_before
 from rescue import Rescue, main
-from tools import Broken, copy, digests, is_marker, is_unfinished
+from tools import Broken, copy, is_marker, is_unfinished
 
 
 def load(rescue: Rescue, name: str) -> None:
@@ -34,7 +34,7 @@ def interrupt(rescue: Rescue, command: list[str], old: list[str], new: list[str]
         if not is_unfinished(rescue.ask("verify")):
             continue
         # The operator changes the configuration as soon as the old log is gone.
-        configure(not any(it.endswith("raft.db") for it in digests(rescue.data)))
+        configure(not (rescue.data / "raft/raft.db").exists())
         try:
             outcomes[after_start(rescue, old, new) if cluster.start_all([1]) else after_failure(rescue, old, new, configure)] += 1
         except Broken as broken:
