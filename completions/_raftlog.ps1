@@ -322,6 +322,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
         'raftlog;verify' {
             [CompletionResult]::new('--group', '--group', [CompletionResultType]::ParameterName, 'Only the group with this name')
             [CompletionResult]::new('--level', '--level', [CompletionResultType]::ParameterName, 'How thoroughly to check [default: full]')
+            [CompletionResult]::new('--base', '--base', [CompletionResultType]::ParameterName, 'A backup or a saved snapshot with intact copies of the damaged entries; may be repeated')
             [CompletionResult]::new('--pause', '--pause', [CompletionResultType]::ParameterName, 'If the files change too fast, pause the server for at most this long in total: 200ms')
             [CompletionResult]::new('--reading', '--reading', [CompletionResultType]::ParameterName, 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup')
             [CompletionResult]::new('--wal-dir', '--wal-dir', [CompletionResultType]::ParameterName, 'The value of etcd''s own --wal-dir flag; repeat it for each node, in the order of the nodes')
@@ -339,6 +340,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
             [CompletionResult]::new('--unnamed', '--unnamed', [CompletionResultType]::ParameterName, 'Only the unnamed group, in a store that also has named groups')
             [CompletionResult]::new('--strict', '--strict', [CompletionResultType]::ParameterName, 'Exit with 1 instead of 3 on warnings')
             [CompletionResult]::new('--before-start', '--before-start', [CompletionResultType]::ParameterName, 'For a check before a server starts: exit with 0 on warnings, and for an empty directory')
+            [CompletionResult]::new('--sole-voter', '--sole-voter', [CompletionResultType]::ParameterName, 'State that the node is a single-node cluster, if its files do not show that')
             [CompletionResult]::new('--live', '--live', [CompletionResultType]::ParameterName, 'Work on a live copy while the server runs')
             [CompletionResult]::new('--alone', '--alone', [CompletionResultType]::ParameterName, 'Ignore snapshots and other files next to the store')
             [CompletionResult]::new('--json', '--json', [CompletionResultType]::ParameterName, 'Short for --output json')
@@ -353,6 +355,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
         'raftlog;check' {
             [CompletionResult]::new('--group', '--group', [CompletionResultType]::ParameterName, 'Only the group with this name')
             [CompletionResult]::new('--level', '--level', [CompletionResultType]::ParameterName, 'How thoroughly to check [default: full]')
+            [CompletionResult]::new('--base', '--base', [CompletionResultType]::ParameterName, 'A backup or a saved snapshot with intact copies of the damaged entries; may be repeated')
             [CompletionResult]::new('--pause', '--pause', [CompletionResultType]::ParameterName, 'If the files change too fast, pause the server for at most this long in total: 200ms')
             [CompletionResult]::new('--reading', '--reading', [CompletionResultType]::ParameterName, 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup')
             [CompletionResult]::new('--wal-dir', '--wal-dir', [CompletionResultType]::ParameterName, 'The value of etcd''s own --wal-dir flag; repeat it for each node, in the order of the nodes')
@@ -370,6 +373,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
             [CompletionResult]::new('--unnamed', '--unnamed', [CompletionResultType]::ParameterName, 'Only the unnamed group, in a store that also has named groups')
             [CompletionResult]::new('--strict', '--strict', [CompletionResultType]::ParameterName, 'Exit with 1 instead of 3 on warnings')
             [CompletionResult]::new('--before-start', '--before-start', [CompletionResultType]::ParameterName, 'For a check before a server starts: exit with 0 on warnings, and for an empty directory')
+            [CompletionResult]::new('--sole-voter', '--sole-voter', [CompletionResultType]::ParameterName, 'State that the node is a single-node cluster, if its files do not show that')
             [CompletionResult]::new('--live', '--live', [CompletionResultType]::ParameterName, 'Work on a live copy while the server runs')
             [CompletionResult]::new('--alone', '--alone', [CompletionResultType]::ParameterName, 'Ignore snapshots and other files next to the store')
             [CompletionResult]::new('--json', '--json', [CompletionResultType]::ParameterName, 'Short for --output json')
@@ -714,7 +718,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
             [CompletionResult]::new('--out', '--out', [CompletionResultType]::ParameterName, 'Store to write, in the same format; it must not exist yet')
             [CompletionResult]::new('--base', '--base', [CompletionResultType]::ParameterName, 'A backup or a saved snapshot with intact copies of the damaged entries; may be repeated')
             [CompletionResult]::new('--remedy', '--remedy', [CompletionResultType]::ParameterName, 'Apply only the fix with this name, as verify prints it')
-            [CompletionResult]::new('--member', '--member', [CompletionResultType]::ParameterName, 'The node''s id, for --remedy write-node-id in a cluster of several members')
+            [CompletionResult]::new('--member', '--member', [CompletionResultType]::ParameterName, 'The node''s id, for --remedy write-node-id or a rebuild, if its files do not show it')
             [CompletionResult]::new('--allow-loss', '--allow-loss', [CompletionResultType]::ParameterName, 'Allow the change to lose data: entries, vote, or all [default without a value: all]')
             [CompletionResult]::new('--from', '--from', [CompletionResultType]::ParameterName, 'Format of SRC, if it is too damaged to be recognised')
             [CompletionResult]::new('--wal-dir', '--wal-dir', [CompletionResultType]::ParameterName, 'The value of etcd''s own --wal-dir flag; repeat it for each node, in the order of the nodes')
@@ -730,6 +734,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
             [CompletionResult]::new('--redb-file-pattern', '--redb-file-pattern', [CompletionResultType]::ParameterName, 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group')
             [CompletionResult]::new('--color', '--color', [CompletionResultType]::ParameterName, 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)')
             [CompletionResult]::new('--in-place', '--in-place', [CompletionResultType]::ParameterName, 'Apply the fix that verify recommends; `raftlog revert` undoes it')
+            [CompletionResult]::new('--sole-voter', '--sole-voter', [CompletionResultType]::ParameterName, 'State that the node is a single-node cluster, if its files do not show that')
             [CompletionResult]::new('--dry-run', '--dry-run', [CompletionResultType]::ParameterName, 'Check everything and print the plan, but write nothing')
             [CompletionResult]::new('--yes', '--yes', [CompletionResultType]::ParameterName, 'Replace an interrupted run''s output')
             [CompletionResult]::new('--json', '--json', [CompletionResultType]::ParameterName, 'Short for --output json')
@@ -806,6 +811,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
         }
         'raftlog;revert' {
             [CompletionResult]::new('--change', '--change', [CompletionResultType]::ParameterName, 'The number of an earlier change, once the later changes are reverted; `raftlog inspect` lists them')
+            [CompletionResult]::new('--allow-loss', '--allow-loss', [CompletionResultType]::ParameterName, 'Allow the change to lose data: entries, vote, or all [default without a value: all]')
             [CompletionResult]::new('--wal-dir', '--wal-dir', [CompletionResultType]::ParameterName, 'The value of etcd''s own --wal-dir flag; repeat it for each node, in the order of the nodes')
             [CompletionResult]::new('--lock-timeout', '--lock-timeout', [CompletionResultType]::ParameterName, 'Wait this long for a store that is in use: 500ms, 5s, 2m')
             [CompletionResult]::new('--output', '--output', [CompletionResultType]::ParameterName, 'Output format (old name: --format)')
@@ -830,6 +836,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
         }
         'raftlog;discard' {
             [CompletionResult]::new('--to', '--to', [CompletionResultType]::ParameterName, 'Move the old files into this directory instead; they are copied, synced and compared first')
+            [CompletionResult]::new('--allow-loss', '--allow-loss', [CompletionResultType]::ParameterName, 'Allow the change to lose data: entries, vote, or all [default without a value: all]')
             [CompletionResult]::new('--wal-dir', '--wal-dir', [CompletionResultType]::ParameterName, 'The value of etcd''s own --wal-dir flag; repeat it for each node, in the order of the nodes')
             [CompletionResult]::new('--lock-timeout', '--lock-timeout', [CompletionResultType]::ParameterName, 'Wait this long for a store that is in use: 500ms, 5s, 2m')
             [CompletionResult]::new('--output', '--output', [CompletionResultType]::ParameterName, 'Output format (old name: --format)')

@@ -161,7 +161,7 @@ _raftlog() {
                     return 0
                     ;;
                 --allow-loss)
-                    COMPREPLY=($(compgen -W "entries vote all" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "entries vote identity all" -- "${cur}"))
                     return 0
                     ;;
                 --wal-dir)
@@ -679,7 +679,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__discard)
-            opts="-q -v -h --unfinished-snapshots --to --dry-run --wal-dir --lock-timeout --output --json --progress --quiet --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color --help"
+            opts="-q -v -h --unfinished-snapshots --to --allow-loss --dry-run --wal-dir --lock-timeout --output --json --progress --quiet --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -687,6 +687,10 @@ _raftlog() {
             case "${prev}" in
                 --to)
                     COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --allow-loss)
+                    COMPREPLY=($(compgen -W "entries vote identity all" -- "${cur}"))
                     return 0
                     ;;
                 --wal-dir)
@@ -1613,7 +1617,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__repair)
-            opts="-q -v -h --out --in-place --base --remedy --member --allow-loss --from --dry-run --yes --wal-dir --lock-timeout --output --json --progress --quiet --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color --help"
+            opts="-q -v -h --out --in-place --base --sole-voter --remedy --member --allow-loss --from --dry-run --yes --wal-dir --lock-timeout --output --json --progress --quiet --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1636,7 +1640,7 @@ _raftlog() {
                     return 0
                     ;;
                 --allow-loss)
-                    COMPREPLY=($(compgen -W "entries vote all" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "entries vote identity all" -- "${cur}"))
                     return 0
                     ;;
                 --from)
@@ -1717,7 +1721,7 @@ _raftlog() {
             fi
             case "${prev}" in
                 --allow-loss)
-                    COMPREPLY=($(compgen -W "entries vote all" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "entries vote identity all" -- "${cur}"))
                     return 0
                     ;;
                 --wal-dir)
@@ -1787,7 +1791,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__revert)
-            opts="-q -v -h --change --dry-run --wal-dir --lock-timeout --output --json --progress --quiet --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color --help"
+            opts="-q -v -h --change --allow-loss --dry-run --wal-dir --lock-timeout --output --json --progress --quiet --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1795,6 +1799,10 @@ _raftlog() {
             case "${prev}" in
                 --change)
                     COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --allow-loss)
+                    COMPREPLY=($(compgen -W "entries vote identity all" -- "${cur}"))
                     return 0
                     ;;
                 --wal-dir)
@@ -1887,7 +1895,7 @@ _raftlog() {
                     return 0
                     ;;
                 --allow-loss)
-                    COMPREPLY=($(compgen -W "entries vote all" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "entries vote identity all" -- "${cur}"))
                     return 0
                     ;;
                 --base)
@@ -2335,7 +2343,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__verify)
-            opts="-q -v -h --group --unnamed --level --strict --before-start --live --pause --alone --reading --wal-dir --lock-timeout --output --json --progress --quiet --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color --help"
+            opts="-q -v -h --group --unnamed --level --strict --before-start --base --sole-voter --live --pause --alone --reading --wal-dir --lock-timeout --output --json --progress --quiet --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2347,6 +2355,10 @@ _raftlog() {
                     ;;
                 --level)
                     COMPREPLY=($(compgen -W "quick full" -- "${cur}"))
+                    return 0
+                    ;;
+                --base)
+                    COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 --pause)

@@ -312,6 +312,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
         &'raftlog;verify'= {
             cand --group 'Only the group with this name'
             cand --level 'How thoroughly to check [default: full]'
+            cand --base 'A backup or a saved snapshot with intact copies of the damaged entries; may be repeated'
             cand --pause 'If the files change too fast, pause the server for at most this long in total: 200ms'
             cand --reading 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup'
             cand --wal-dir 'The value of etcd''s own --wal-dir flag; repeat it for each node, in the order of the nodes'
@@ -329,6 +330,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
             cand --unnamed 'Only the unnamed group, in a store that also has named groups'
             cand --strict 'Exit with 1 instead of 3 on warnings'
             cand --before-start 'For a check before a server starts: exit with 0 on warnings, and for an empty directory'
+            cand --sole-voter 'State that the node is a single-node cluster, if its files do not show that'
             cand --live 'Work on a live copy while the server runs'
             cand --alone 'Ignore snapshots and other files next to the store'
             cand --json 'Short for --output json'
@@ -342,6 +344,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
         &'raftlog;check'= {
             cand --group 'Only the group with this name'
             cand --level 'How thoroughly to check [default: full]'
+            cand --base 'A backup or a saved snapshot with intact copies of the damaged entries; may be repeated'
             cand --pause 'If the files change too fast, pause the server for at most this long in total: 200ms'
             cand --reading 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup'
             cand --wal-dir 'The value of etcd''s own --wal-dir flag; repeat it for each node, in the order of the nodes'
@@ -359,6 +362,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
             cand --unnamed 'Only the unnamed group, in a store that also has named groups'
             cand --strict 'Exit with 1 instead of 3 on warnings'
             cand --before-start 'For a check before a server starts: exit with 0 on warnings, and for an empty directory'
+            cand --sole-voter 'State that the node is a single-node cluster, if its files do not show that'
             cand --live 'Work on a live copy while the server runs'
             cand --alone 'Ignore snapshots and other files next to the store'
             cand --json 'Short for --output json'
@@ -692,7 +696,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
             cand --out 'Store to write, in the same format; it must not exist yet'
             cand --base 'A backup or a saved snapshot with intact copies of the damaged entries; may be repeated'
             cand --remedy 'Apply only the fix with this name, as verify prints it'
-            cand --member 'The node''s id, for --remedy write-node-id in a cluster of several members'
+            cand --member 'The node''s id, for --remedy write-node-id or a rebuild, if its files do not show it'
             cand --allow-loss 'Allow the change to lose data: entries, vote, or all [default without a value: all]'
             cand --from 'Format of SRC, if it is too damaged to be recognised'
             cand --wal-dir 'The value of etcd''s own --wal-dir flag; repeat it for each node, in the order of the nodes'
@@ -708,6 +712,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
             cand --redb-file-pattern 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group'
             cand --color 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)'
             cand --in-place 'Apply the fix that verify recommends; `raftlog revert` undoes it'
+            cand --sole-voter 'State that the node is a single-node cluster, if its files do not show that'
             cand --dry-run 'Check everything and print the plan, but write nothing'
             cand --yes 'Replace an interrupted run''s output'
             cand --json 'Short for --output json'
@@ -781,6 +786,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
         }
         &'raftlog;revert'= {
             cand --change 'The number of an earlier change, once the later changes are reverted; `raftlog inspect` lists them'
+            cand --allow-loss 'Allow the change to lose data: entries, vote, or all [default without a value: all]'
             cand --wal-dir 'The value of etcd''s own --wal-dir flag; repeat it for each node, in the order of the nodes'
             cand --lock-timeout 'Wait this long for a store that is in use: 500ms, 5s, 2m'
             cand --output 'Output format (old name: --format)'
@@ -804,6 +810,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
         }
         &'raftlog;discard'= {
             cand --to 'Move the old files into this directory instead; they are copied, synced and compared first'
+            cand --allow-loss 'Allow the change to lose data: entries, vote, or all [default without a value: all]'
             cand --wal-dir 'The value of etcd''s own --wal-dir flag; repeat it for each node, in the order of the nodes'
             cand --lock-timeout 'Wait this long for a store that is in use: 500ms, 5s, 2m'
             cand --output 'Output format (old name: --format)'

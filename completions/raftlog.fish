@@ -681,6 +681,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand get" -s h -l help -d 'Pr
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l group -d 'Only the group with this name' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l level -d 'How thoroughly to check [default: full]' -r -f -a "quick\t''
 full\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l base -d 'A backup or a saved snapshot with intact copies of the damaged entries; may be repeated' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
 loader\t''"
@@ -757,6 +758,7 @@ never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l strict -d 'Exit with 1 instead of 3 on warnings'
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l before-start -d 'For a check before a server starts: exit with 0 on warnings, and for an empty directory'
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l sole-voter -d 'State that the node is a single-node cluster, if its files do not show that'
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l alone -d 'Ignore snapshots and other files next to the store'
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l json -d 'Short for --output json'
@@ -766,6 +768,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -s h -l help -d 
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l group -d 'Only the group with this name' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l level -d 'How thoroughly to check [default: full]' -r -f -a "quick\t''
 full\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l base -d 'A backup or a saved snapshot with intact copies of the damaged entries; may be repeated' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
 loader\t''"
@@ -842,6 +845,7 @@ never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l strict -d 'Exit with 1 instead of 3 on warnings'
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l before-start -d 'For a check before a server starts: exit with 0 on warnings, and for an empty directory'
+complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l sole-voter -d 'State that the node is a single-node cluster, if its files do not show that'
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l alone -d 'Ignore snapshots and other files next to the store'
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l json -d 'Short for --output json'
@@ -1371,6 +1375,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -s v -l verbose 
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l allow-loss -d 'Allow the change to lose data: entries, vote, or all [default without a value: all]' -r -f -a "entries\t''
 vote\t''
+identity\t''
 all\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
@@ -1880,9 +1885,10 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -s h -l help -d
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l out -d 'Store to write, in the same format; it must not exist yet' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l base -d 'A backup or a saved snapshot with intact copies of the damaged entries; may be repeated' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l remedy -d 'Apply only the fix with this name, as verify prints it' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l member -d 'The node\'s id, for --remedy write-node-id in a cluster of several members' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l member -d 'The node\'s id, for --remedy write-node-id or a rebuild, if its files do not show it' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l allow-loss -d 'Allow the change to lose data: entries, vote, or all [default without a value: all]' -r -f -a "entries\t''
 vote\t''
+identity\t''
 all\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l from -d 'Format of SRC, if it is too damaged to be recognised' -r -f -a "redb\t''
 fastlog\t''
@@ -1968,6 +1974,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l color -d 'Whe
 always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l in-place -d 'Apply the fix that verify recommends; `raftlog revert` undoes it'
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l sole-voter -d 'State that the node is a single-node cluster, if its files do not show that'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l dry-run -d 'Check everything and print the plan, but write nothing'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l yes -d 'Replace an interrupted run\'s output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l json -d 'Short for --output json'
@@ -1980,6 +1987,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l skip -d 'Repl
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l out -d 'The new data directory' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l allow-loss -d 'Allow the change to lose data: entries, vote, or all [default without a value: all]' -r -f -a "entries\t''
 vote\t''
+identity\t''
 all\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l base -d 'A backup or a saved snapshot that provides an earlier state or entries; may be repeated' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l member -d 'Id of the node, if its files do not record it' -r
@@ -2068,6 +2076,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l set-aside -d '
 complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l keep-in -d 'Copy the old log into DIR first, if the node\'s disk has no space for both logs' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l allow-loss -d 'Allow the change to lose data: entries, vote, or all [default without a value: all]' -r -f -a "entries\t''
 vote\t''
+identity\t''
 all\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
@@ -2144,6 +2153,10 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -s q -l quiet -d 
 complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l change -d 'The number of an earlier change, once the later changes are reverted; `raftlog inspect` lists them' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l allow-loss -d 'Allow the change to lose data: entries, vote, or all [default without a value: all]' -r -f -a "entries\t''
+vote\t''
+identity\t''
+all\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
@@ -2219,6 +2232,10 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -s q -l quiet -d
 complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l to -d 'Move the old files into this directory instead; they are copied, synced and compared first' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l allow-loss -d 'Allow the change to lose data: entries, vote, or all [default without a value: all]' -r -f -a "entries\t''
+vote\t''
+identity\t''
+all\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'

@@ -297,10 +297,7 @@ fn the_suggested_command_for_a_store_without_its_log_has_no_group_option() {
     }
     let output = printed_by(1, &["verify", text(&store)]);
     assert!(output.contains(STATE_MACHINE_DIFFERS) && !output.contains("--group"), "{output}");
-    assert!(
-        output.contains(&format!("next: raftlog repair {} --in-place", store.display())),
-        "{output}"
-    );
+    assert!(output.contains("remove this store from the cluster"), "{output}");
 }
 
 #[test]

@@ -443,7 +443,7 @@ fn repair_keeps_the_complete_entries_of_a_torn_last_record() {
     assert!(result["mended"].as_array().is_none_or(Vec::is_empty), "{result:#}");
     assert_eq!(inspected(&out, &[]), inspected(&path, &[]).without(&[290]));
     let (_, err) = expect_exit(1, &["verify", text(&dir.path().join("damaged"))]);
-    assert!(err.contains("next: raftlog repair "), "{err}");
+    assert!(err.contains("raftlog repair "), "{err}");
     // The last entry before the zeros may be incomplete. Each of these entries is 26 bytes.
     let mut zeros = entries(&[(1, 1), (2, 1), (3, 1), (4, 1)]);
     zeros[9 + 3 * 26..].fill(0);

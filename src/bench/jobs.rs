@@ -165,8 +165,8 @@ impl Run<'_, '_> {
     fn make_node(&self, job: &Job, shape: &LogShape) -> Result<String, Error> {
         let Some(path) = job.node(self.dir) else { return Ok(String::new()) };
         self.fs.create_dir(parent_of(&path)).map_err(io_error("create", parent_of(&path)))?;
-        let longer = LogShape { entries: shape.entries.saturating_add(1), ..*shape };
-        write_log(self.fs, &longer, job.log, &path)?;
+        let shorter = LogShape { entries: shape.entries.saturating_sub(1).max(1), ..*shape };
+        write_log(self.fs, &shorter, job.log, &path)?;
         let options = OpenOptions::default();
         let fingerprint = Node::at(self.fs, &path, &options).and_then(|node| {
             let change = Installation::of(self.dir.join(job.log)).change(&node, &options)?;

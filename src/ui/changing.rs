@@ -450,8 +450,11 @@ pub fn failure(error: Error, context: &Context) -> Box<Failure> {
             let mut failure = errors::for_io(&error, context);
             failure.message.push_str("; nothing was changed");
             if failure.kind == Kind::NoSpace {
-                let space =
-                    "the node's disk needs enough space for both the new files and the old files";
+                let space = if context.has_flag("--keep-in") {
+                    "free about 64 KiB on the node's disk for the journal, and check the space in DIR"
+                } else {
+                    "the node's disk needs enough space for both the new files and the old files"
+                };
                 failure.hints.insert(0, Step::say(space));
                 let elsewhere = "if the log is a single file, the old log can be moved to another \
                                  disk first. DIR must survive a reboot";

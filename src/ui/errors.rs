@@ -333,7 +333,11 @@ fn not_found(mut failure: Box<Failure>, path: &Path, context: &Context) -> Box<F
     } else if let Some(step) = with_archives(&context.fs, path) {
         failure.hints([step])
     } else if without_from == context.command_line() {
-        failure.hints(with_each_table(path, context)).command("raftlog formats")
+        let has_files = context.fs.list(path).is_ok_and(|names| !names.is_empty());
+        let may_be_node = has_files && (is_repair || context.has("verify"));
+        let lost =
+            may_be_node.then(|| Step::say(format!("if this node has lost its log, {NO_LOG_LEFT}")));
+        failure.hints(with_each_table(path, context)).command("raftlog formats").hints(lost)
     } else if recognise(&context.fs, &context.path, &OpenOptions::default()).is_ok() {
         // `--from` names the wrong format.
         failure.command(without_from)
@@ -787,6 +791,7 @@ pub fn foreign_hints(path: &Path, foreign: &Foreign) -> Vec<Step> {
         Foreign::Etcd(_) => restore
             .map(Step::run)
             .chain([Step::say("with etcd 3.4 and older, use etcdctl instead of etcdutl")])
+            .chain([Step::say(crate::store::etcd_wal::AFTER_GOING_BACK)])
             .collect(),
         Foreign::Tree { .. } => {
             let new = new_path(Path::new("unpacked"), "");

@@ -38,6 +38,13 @@ pub struct Superseding {
     pub remedy: WordedRemedy,
 }
 
+/// Whether printed commands include the `--allow-loss` that they need.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Consent {
+    Given,
+    Withheld,
+}
+
 /// An assessment, and what its commands must repeat.
 #[derive(Clone, Copy)]
 pub struct Options<'o> {
@@ -75,18 +82,36 @@ impl<'o> Options<'o> {
         // Whoever pastes every command must not end with an option that keeps less.
         let is_safe_to_paste = better.is_empty() || first.kind == Kind::Rebuild;
         steps.extend(
-            self.steps_of(first, if is_safe_to_paste { first.loss.consent } else { Losses::NONE }),
+            self.steps_of(first, if is_safe_to_paste { Consent::Given } else { Consent::Withheld }),
         );
         let others = self.assessment.options.iter().skip(1).filter(|it| !it.is_waiting());
         for other in others.filter(|it| it.kind != Kind::Start || !it.remedies.is_empty()) {
             let opening = Step::say("Only if the steps above do not succeed, continue as follows");
             let own = self
-                .steps_of(other, Losses::NONE)
+                .steps_of(other, Consent::Withheld)
                 .into_iter()
                 .map(|step| if step.command.is_some() { step.for_a_person() } else { step });
             steps.extend([opening].into_iter().chain(own).map(|it| it.ranked(Rank::Alternative)));
         }
+        steps.extend(self.step_to_salvage(first));
         steps
+    }
+
+    /// How to read what is left of a log that no known server owns, and that cannot be used any more.
+    fn step_to_salvage(self, first: &Fix) -> Option<Step> {
+        let Assessment { trial, report, .. } = self.assessment;
+        let has_entries = trial.as_ref()?.repaired.as_ref().ok()?.repair.entries > 0;
+        let has_server = report.start.as_ref().is_some_and(|it| it.server.is_some());
+        let is_given_up = matches!(first.kind, Kind::Rejoin | Kind::Manual);
+        (has_entries && is_given_up && !has_server && !self.wants_copy && self.has_remarks).then(
+            || {
+                let out = format!(" --out {}", new_path(&remedy::beside(self.path), ".repaired"));
+                Step::both(
+                    "to copy the readable entries",
+                    location::command("repair", self.path, &out),
+                )
+            },
+        )
     }
 
     /// What the operator should consider before the recommended option.
@@ -112,9 +137,16 @@ impl<'o> Options<'o> {
             )));
         }
         for fix in &better {
-            steps.extend(self.steps_of(fix, fix.loss.consent));
+            // Such a copy usually is the newest backup.
+            if first.and_then(rebuild_of).is_some_and(|it| it.rescue.is_live_copy) {
+                steps
+                    .extend(self.steps_of(fix, Consent::Given).into_iter().map(Step::for_a_person));
+                continue;
+            }
+            steps.extend(self.steps_of(fix, Consent::Given));
             steps.push(Step::say(
-                "The remaining steps keep less, so continue only if you have no such backup",
+                "The remaining steps keep less, so continue only if you have no such backup. If a \
+                 backup is refused, follow the steps in the error message",
             ));
         }
         steps
@@ -126,7 +158,9 @@ impl<'o> Options<'o> {
             Some(Rebuild { last, .. }) => {
                 vec![format!("The rebuilt node will not contain any writes after entry {last}")]
             }
-            None => self.steps_of(fix, Losses::NONE).into_iter().filter_map(|it| it.say).collect(),
+            None => {
+                self.steps_of(fix, Consent::Withheld).into_iter().filter_map(|it| it.say).collect()
+            }
         };
         reasons.retain(|it| !fix.conditions.contains(it));
         reasons.iter().chain(&fix.conditions).map(Step::say).collect()
@@ -134,7 +168,7 @@ impl<'o> Options<'o> {
 
     /// The steps for a member of a cluster, which harm no single node, and then those for a sole voter.
     fn for_unknown_voters(self, rejoin: &Fix, if_alone: &[&Fix]) -> Vec<Step> {
-        let alone = if_alone.iter().flat_map(|fix| self.steps_of(fix, Losses::NONE));
+        let alone = if_alone.iter().flat_map(|fix| self.steps_of(fix, Consent::Withheld));
         let is_plain = |it: &Advice| {
             matches!(
                 it.remedy,
@@ -142,7 +176,7 @@ impl<'o> Options<'o> {
             )
         };
         if !rejoin.remedies.iter().all(is_plain) {
-            return alone.chain(self.steps_of(rejoin, Losses::NONE)).collect();
+            return alone.chain(self.steps_of(rejoin, Consent::Withheld)).collect();
         }
         let [restore, in_cluster] = crate::store::servers::steps_to_rejoin(None, &[]);
         let restore = format!(
@@ -152,8 +186,9 @@ impl<'o> Options<'o> {
         [Step::say(in_cluster)].into_iter().chain(alone).chain([Step::say(restore)]).collect()
     }
 
-    /// The steps of one option, whose command allows these losses.
-    fn steps_of(self, fix: &Fix, consent: Losses) -> Vec<Step> {
+    fn steps_of(self, fix: &Fix, in_commands: Consent) -> Vec<Step> {
+        let allowed = |losses| if in_commands == Consent::Given { losses } else { Losses::NONE };
+        let consent = allowed(fix.loss.consent);
         let is_conditional = fix.needs.contains(&Need::SoleVoter);
         let mut steps = Vec::new();
         let mut remedies = fix.remedies.iter();
@@ -182,7 +217,7 @@ impl<'o> Options<'o> {
             _ => steps.extend(remedies.next().into_iter().flat_map(|it| self.words(it, consent))),
         }
         for advice in remedies {
-            append_remedy(&mut steps, self.words(advice, advice.remedy.losses()));
+            append_remedy(&mut steps, self.words(advice, allowed(advice.remedy.losses())));
         }
         if !fix.changes_node() && fix.needs.contains(&Need::Base) {
             let base = self.request.bases.last().map_or("BACKUP".to_owned(), |it| quoted_path(it));
@@ -280,7 +315,7 @@ impl<'o> Options<'o> {
         }
         let start = match fix.loss.loses {
             Loss::TornWrite => "start the server as it is: it drops the incomplete write by itself",
-            _ if self.assessment.options.len() > 1 => {
+            _ if self.assessment.trial.is_some() => {
                 "start the server as it is: it has all its data"
             }
             _ => return Vec::new(),
@@ -317,7 +352,7 @@ impl<'o> Options<'o> {
 
     pub fn in_json(self) -> Vec<WordedOption> {
         let option = |fix: &Fix| WordedOption {
-            remedy: worded(fix, self.steps_of(fix, fix.loss.consent)),
+            remedy: worded(fix, self.steps_of(fix, Consent::Given)),
             kind: fix.kind,
             consent: fix.loss.consent.names(),
             needs: fix.needs.clone(),

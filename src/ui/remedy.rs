@@ -672,10 +672,10 @@ fn restoring(lost: LostFile, otherwise: WithoutBackup) -> (&'static str, Vec<Str
                 restore,
                 &format!(
                     "This is a single-node cluster, so you can also create a new member from the \
-                     store, with `{command}` and --skip-hash-check (in 3.5.10 and later, also \
-                     --bump-revision 1000000000 --mark-compacted): the store records that it has \
+                     store, with `{command}` and --skip-hash-check: the store records that it has \
                      applied the entries up to {applied}"
                 ),
+                crate::store::etcd_wal::AFTER_GOING_BACK,
             ],
         ),
         WithoutBackup::Nothing => (

@@ -52,14 +52,17 @@ impl Machine {
         self.outcome(&format!("raftlog verify {arguments}")).1["result"]["stores"][0].take()
     }
 
-    /// Runs the only command that `verify` prints, which must succeed.
+    /// Runs the only command that `verify` prints, after which the node must be sound.
     #[track_caller]
     fn follow_verify(&self, node: &str) -> Value {
         let (_, report) = self.outcome(&format!("raftlog verify {node}"));
         let mut all = commands(&report);
         all.retain(|it| !it.starts_with("raftlog explain"));
         assert_eq!(all.len(), 1, "{all:?}");
-        self.json(0, all[0])
+        let (code, done) = self.outcome(all[0]);
+        assert!(matches!(code, 0 | 3), "{done:#}");
+        self.run(0, &format!("raftlog verify {node}"));
+        done
     }
 
     fn zero_page(&self, file: &str, page: u64) {

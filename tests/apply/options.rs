@@ -27,7 +27,7 @@ fn a_commit_that_redb_rolls_back_needs_only_a_start() {
 fn a_sole_voter_that_has_purged_its_membership_can_say_so() {
     let machine = Machine::with_archive("repair/single-nodes");
     let node = "fastlog-purged";
-    machine.zero_page("fastlog-purged/log.fastlog/00000005.seg", 1);
+    machine.zero_page("fastlog-purged/log.fastlog/00000003.seg", 5);
     assert_eq!(machine.assessment(node)["voters"], "unknown");
     let repair = format!("raftlog repair {node} --in-place --allow-loss");
     let refused = machine.changes_nothing(12, &repair, node);

@@ -29,7 +29,7 @@ fn links_stay_and_their_targets_are_replaced() {
         );
         machine.run(0, "raftlog revert node");
         assert_eq!(machine.contents("node"), old, "{part}");
-        machine.run(0, &format!("{SKIP} && raftlog discard node && {SHOWS_SKIP}"));
+        machine.run(0, &format!("{SKIP} && raftlog discard node --allow-loss && {SHOWS_SKIP}"));
         assert_eq!(machine.run(0, "find . -name .raftlog"), "", "{part}");
     }
 }
@@ -42,7 +42,7 @@ fn the_target_of_a_link_that_is_not_the_nodes_is_never_touched() {
         "mkdir backups && echo kept > backups/a && ln -s \"$PWD/backups\" node/server/raft/backups",
     );
     machine.changes_nothing(0, SKIP, "backups");
-    machine.changes_nothing(0, "raftlog discard node", "backups");
+    machine.changes_nothing(0, "raftlog discard node --allow-loss", "backups");
 }
 
 #[test]

@@ -48,7 +48,7 @@ fn nothing_is_installed_or_reverted_after_the_server_has_written() {
     let machine = Machine::with_damaged_dkron();
     let apply = machine.prepare(0, REPAIR);
     machine.run(0, &apply);
-    machine.write_to(LOG);
+    machine.run(0, &format!("cp snaps-deleted/raft/raft.db {LOG}"));
     machine.changes_nothing(12, "raftlog revert node", "node");
     machine.changes_nothing(0, &apply, "node");
 }

@@ -87,7 +87,8 @@ fn a_restore_needs_consent_replaces_the_node_and_can_be_reverted() {
             (&change["effect"], &change["loses"][0]),
             (&"applied".into(), &"entries".into())
         );
-        assert_eq!(change["conditions"], Value::Array(Vec::new()));
+        let conditions = change["conditions"].as_array().unwrap();
+        assert!(conditions.iter().all(|it| it == raftlog::store::etcd_wal::AFTER_GOING_BACK));
         site.assert_same("old", "data");
         assert_eq!(site.restore("old.tar.zst data")["effect"], "already-done");
         site.run(0, "raftlog revert data");

@@ -372,7 +372,7 @@ fn a_log_without_its_beginning_is_repaired_and_never_called_empty() {
     bytes[..100_000].fill(0xa5);
     fs::write(&log, &bytes).expect("written");
     let (code, _, shown) = verify(&dir);
-    let repair = format!("raftlog repair {} --in-place", text(&dir));
+    let repair = format!("raftlog repair {} --out", text(&dir));
     assert!(code == 1 && shown.contains(&repair), "{shown}");
     let (code, report) = run_json(&["repair", text(&dir), "--out", text(&new)]);
     let entries = report["result"]["entries"].as_u64();

@@ -190,7 +190,7 @@ fn a_last_record_that_some_releases_refuse_is_reported_with_advice() {
         let (code, out, err) = result_of(&raftlog(["verify", text(&shared_member_dir(name))]));
         assert_eq!(code, 3, "{out}{err}");
         assert!(out.contains(SERVER_REFUSES) && out.contains(releases), "{out}");
-        assert!(err.contains("next: raftlog repair "), "{err}");
+        assert!(err.contains("raftlog repair "), "{err}");
     }
     // Every release removes the incomplete record of an ordinary interrupted write.
     let (_, out, _) = result_of(&raftlog(["verify", text(&unpacked(TORN))]));

@@ -91,7 +91,8 @@ fn snapshots_and_the_key_value_store_are_described_correctly() {
     fs::write(snap.join("db"), &db[..db.len().min(20_000)]).expect("written");
     let (_, out, err) = result_of(&raftlog(["verify", text(&data)]));
     assert!(out.contains(DAMAGED_DATABASE) && !out.contains("no server opens"), "{out}");
-    assert!(!(out + &err).contains("raftlog repair"), "{err}");
+    let repairs = crate::support::raftlog_commands(&err);
+    assert!(repairs.iter().all(|it| it.ends_with("--base BACKUP --sole-voter")), "{err}");
 }
 
 #[test]

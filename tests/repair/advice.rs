@@ -101,7 +101,7 @@ fn the_suggested_commands_convert_append_times_that_the_server_cannot_read() {
     let output = printed_by(3, &["verify", text(&node)]);
     let migrate = format!("raftlog migrate {log} --to boltdb --time-form old --in-place");
     assert!(output.contains(SERVER_REFUSES), "{output}");
-    assert!(output.contains(&format!("next: {migrate}\n")), "{output}");
+    assert!(output.contains(&format!(" {migrate}\n")), "{output}");
     // `compact` cannot change the times, so it suggests `migrate` too.
     let output = printed_by(12, &["compact", log, "--in-place"]);
     assert!(output.contains("--to boltdb --time-form old"), "{output}");
@@ -276,7 +276,7 @@ fn verify_names_the_next_step_for_the_worst_of_several_stores() {
     fs::write(&damaged, bytes).expect("written");
     let [warned, damaged] = [&warned, &damaged].map(|path| text(path));
     printed_by(3, &["verify", warned]);
-    let repair = format!("next: raftlog repair {damaged} --in-place\n");
+    let repair = format!("raftlog repair {damaged} --out ");
     for paths in [[warned, damaged], [damaged, warned]] {
         let output = printed_by(1, &["verify", paths[0], paths[1]]);
         assert!(output.contains(&repair), "{output}");

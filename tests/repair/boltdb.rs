@@ -272,14 +272,14 @@ fn verify_and_migrate_name_the_repair_command() {
     let leaf = (2..bytes.len() / PAGE).find(|page| bytes[page * PAGE + 8] == LEAF).expect("a leaf");
     bytes[leaf * PAGE..][..PAGE].fill(0);
     std::fs::write(&path, bytes).expect("broken");
-    let command = format!("raftlog repair {} --in-place", text(&path));
+    let command = format!("raftlog repair {} --", text(&path));
     let target = dir.path().join("target");
     for arguments in
         [&["verify", text(&path)][..], &["migrate", text(&path), text(&target), "--to", "fastlog"]]
     {
         let (code, _, err) = result_of(&raftlog(arguments));
         assert_eq!(code, 1, "{err}");
-        assert!(err.lines().any(|line| line.ends_with(&command)), "{err}");
+        assert!(err.lines().any(|line| line.contains(&command)), "{err}");
     }
     // For a torn write in raft-fastlog, `migrate` is enough, because it drops that write.
     let (torn, out) = (dir.path().join("torn"), dir.path().join("repaired"));

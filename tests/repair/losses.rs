@@ -147,7 +147,7 @@ fn a_last_batch_with_a_lost_sector_has_no_known_end() {
     let case = Case::at("raft-wal/wal-prefix");
     case.zero("wal-prefix/00000000000000000001-0000000000000000.wal", 49_152, 512);
     // The lost batch may have promoted the second member.
-    assert_eq!(case.partial("wal-prefix", "start-after-leader")["open_end"], true);
+    assert_eq!(case.partial("wal-prefix", "rejoin")["open_end"], true);
 }
 
 #[test]

@@ -147,7 +147,7 @@ fn the_entries_before_damage_in_the_middle_are_saved() {
     });
     let (code, _, err) = result_of(&raftlog(["verify", text(&damaged.path)]));
     assert_eq!(code, 1, "{err}");
-    let command = format!("raftlog repair {0} --in-place", text(&damaged.path));
+    let command = format!("raftlog repair {0} --in-place --sole-voter", text(&damaged.path));
     assert!(err.lines().any(|line| line.ends_with(&command)), "{err}");
     let dry = ["repair", text(&damaged.path), "--out", text(&damaged.out), "--dry-run", "--json"];
     let (dry_code, dry, _) = result_of(&raftlog(dry));

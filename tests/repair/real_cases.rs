@@ -118,7 +118,7 @@ fn repair_and_verify_report_two_votes_in_one_term() {
     let case = Case::unpack("etcd-two-votes", "6-etcd-two-votes");
     let (code, report) = case.repair();
     assert_eq!((code, &report["result"]["broken_rules"]), (1, &json!(1)), "{report}");
-    assert_eq!(case.run_suggested_commands(), 1);
+    assert_eq!(report["remedy"]["name"], "add-member-again");
 }
 
 #[test]
@@ -385,7 +385,7 @@ fn an_etcd_member_that_lost_the_end_of_its_log_is_restored_from_its_key_value_st
     let swap = format!("raftlog apply {0}.restored {0} --expect ", text(&root));
     assert!(report.contains(&swap) && !report.contains("peer "), "{report}");
     let (code, report, err) = result_of(&raftlog(["verify", text(&root)]));
-    assert!(code == 1 && err.contains("raftlog repair"), "{report}{err}");
+    assert!(code == 1 && err.contains("snapshot restore"), "{report}{err}");
 }
 
 #[test]

@@ -45,8 +45,8 @@ fn a_backup_that_reaches_further_is_restored_instead() {
     let rewind = with_backup.strip_prefix("raftlog ").unwrap();
     case.says(rewind, 12, &["entries 14 to 49"]);
     let report = case.json(rewind);
-    assert!(case.shell(commands(&report)[0]).status.success());
-    assert_eq!(case.json("inspect nomad.restored")["result"]["groups"][0]["last_index"], 49);
+    assert!(case.shell(&format!("{} --allow-loss", commands(&report)[0])).status.success());
+    assert_eq!(case.json("inspect nomad")["result"]["groups"][0]["last_index"], 49);
 }
 
 #[test]

@@ -61,7 +61,7 @@ fn without_a_backup_all_before_the_hole_is_kept_and_so_is_the_gossip_key() {
 #[test]
 fn a_lost_store_beside_a_damaged_log_is_rebuilt() {
     let case = Case::of("only-voters");
-    case.says("repair etcd --out text -v", 4, &["to continue without the missing entries"]);
+    case.says("repair etcd --out text -v", 4, &["leaves out the entries after 10"]);
     let report = case.json("repair etcd --out new");
     assert_eq!(report["result"]["left_in_source"], json!([{"first": 17, "last": 45}]));
     assert_eq!(case.rebuild("etcd", commands(&report)[0], "etcd.snap"), 45);
@@ -153,7 +153,7 @@ fn a_missing_or_low_term_forbids_a_start_until_it_is_raised() {
     edit_at(&low, "n1/raft/raft.db", b"CurrentTerm", |row| row[11 + 7] = 1);
     for (case, state) in [(missing, "lost"), (low, "commit-before")] {
         case.says("verify n1", 1, &[]);
-        assert_eq!(case.verdict("n1"), "unknown unknown repair unproven-entries");
+        assert_eq!(case.verdict("n1"), "unknown unknown repair vote");
         assert_eq!(repair_and_swap(&case, "n1")["state"], state);
         assert_eq!(case.verdict("n1"), "yes yes");
     }
@@ -172,14 +172,12 @@ fn one_of_several_voters_gets_a_term_only_for_a_recovery() {
 }
 
 #[test]
-fn a_start_on_the_snapshot_alone_comes_with_a_warning() {
+fn a_start_on_the_snapshot_alone_gets_an_empty_log() {
     let case = Case::of("only-voters");
-    case.says("repair consul --out new -v", 4, &["raises the term"]);
+    let empty = "raftlog repair consul --in-place --remedy start";
+    case.says("repair consul --out new -v", 4, &[empty]);
     case.remove("consul/raft/raft.db");
-    let text = case.says("verify consul", 1, &["raises the term"]);
-    let steps =
-        ["raftlog backup consul", "keep clients away", "Run `raftlog repair`", "Only then start"];
-    assert!(steps.map(|step| text.find(step).unwrap()).is_sorted(), "{text}");
+    case.says("verify consul", 1, &["Do not start the server yet", empty]);
 }
 
 #[test]
@@ -202,7 +200,7 @@ fn a_store_from_before_the_cut_has_no_revision_for_it() {
 fn a_log_with_a_hole_does_not_stand_in_for_a_broken_snapshot() {
     let case = Case::of("only-voters");
     case.zero("consul/raft/snapshots/2-16-1798448239464/state.bin", 0, 64);
-    for (command, name) in [("verify consul", "rejoin"), ("repair consul --out new", "rebuild")] {
+    for (command, name) in [("verify consul", "rebuild"), ("repair consul --out new", "rebuild")] {
         let report = case.json(command);
         let broken = report["findings"].as_array().unwrap().iter().find(|it| it["code"] == "R109");
         assert_eq!(broken.unwrap()["remedy"]["name"], name);

@@ -260,5 +260,8 @@ fn the_tests_reuse_the_build_of_the_program() {
 #[test]
 fn only_the_gate_calls_the_executor() {
     let calls = ["lease.execute(", "lease()?.execute("];
-    assert_eq!(Vec::from_iter(uses(|_| true, &calls)), ["crates/jobs/src/gate/mod.rs: lease.execute("]);
+    assert_eq!(
+        Vec::from_iter(uses(|_| true, &calls)),
+        ["crates/jobs/src/gate/mod.rs: lease.execute("]
+    );
 }

@@ -172,7 +172,7 @@ fn zeros_among_the_fields_of_an_inner_struct_stop_nomad() {
 fn a_log_that_is_cut_before_its_freelist_stops_consul_and_loses_nothing() {
     let case = Case::of("keyring-consul");
     case.edit(CONSUL, |bytes| bytes.truncate(10 * 4096));
-    assert_eq!(case.verdict("."), "no unknown repair unproven-entries");
+    assert_eq!(case.verdict("."), "no unknown repair nothing");
     case.says("repair . --out ../repaired.db", 0, &[]);
 }
 
@@ -190,7 +190,7 @@ fn an_only_voter_starts_without_the_bucket_of_its_term() {
             bytes[at] ^= 1;
         }
     });
-    assert_eq!(case.verdict("."), "unknown yes repair unproven-entries");
+    assert_eq!(case.verdict("."), "unknown yes repair nothing");
     assert!(case.shell("tar -cf ./02:10.tar raft serf node-id").status.success());
     let remedy = case.json("verify 02:10.tar")["findings"][0]["remedy"].take();
     assert_eq!(remedy["name"], "unpack");

@@ -140,7 +140,7 @@ fn an_unusable_snapshot_beyond_the_log_is_evidence_of_a_loss() {
 fn what_a_repair_makes_whole_is_not_sent_to_a_backup() {
     for (node, verdict) in [
         ("rsync-wal", "no unknown repair nothing"),
-        ("rsync-wal-empty", "no no repair unproven-entries"),
+        ("rsync-wal-empty", "no no repair nothing"),
         ("freelist", "no no repair unproven-entries"),
         ("segment-deleted", "yes yes start later-writes"),
     ] {
@@ -337,7 +337,7 @@ fn damage_to_applied_entries_stops_vault_only_if_it_takes_the_end_of_the_log() {
     let case = Case::of("vault-writes");
     spoil(&case, "good/raft/raft.db", b"\xa5Index\x14");
     error(&case, "good", "R122");
-    assert_eq!(case.verdict("good"), "yes yes repair unproven-entries");
+    assert_eq!(case.verdict("good"), "yes yes repair nothing");
     let last = case.json("inspect good")["result"]["groups"][0]["last_index"].as_u64().unwrap();
     spoil(
         &case,
@@ -491,7 +491,7 @@ fn other_faults_beside_a_foreign_snapshot_keep_their_remedies() {
 
     let case = with_foreign_snapshot();
     case.edit("consul/raft/raft.db", |bytes| bytes[4096..8192].fill(0));
-    assert_eq!(case.verdict("consul"), "no unknown keep-one unproven-entries");
+    assert_eq!(case.verdict("consul"), "no unknown keep-one later-writes");
     let in_json = case.start("consul")["remedy"]["steps"].to_string();
     for steps in [in_json, case.says("verify consul", 1, &[])] {
         let at = |command| steps.find(command).unwrap();

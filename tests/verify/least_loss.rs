@@ -29,12 +29,11 @@ fn the_remedy_has_only_the_commands_that_keep_most() {
         "This node is the sole voter",
         "restore that backup instead",
         rewinds[0],
-        "refuses a backup that extends beyond entry 37",
+        "If a backup is refused",
         "leaves out the entries after 37",
         rewinds[1],
-        "skip the remaining steps",
+        "Only if the steps above do not succeed",
         "destroys every write",
-        "only if no `rewind` command succeeds",
     ];
     assert!(order.map(|it| text.find(it).unwrap()).is_sorted(), "{text}");
     assert_eq!(case.rebuild("nomad", rewinds[1], ""), 37);
@@ -66,7 +65,7 @@ fn what_a_state_file_or_a_snapshot_has_is_not_lost() {
     assert_eq!(cost(&case.json("repair consul --out other")), json!(["restore-or-continue", 38]));
     let report = case.json("repair vault --out new");
     assert_eq!(cost(&report), json!(["use-new-log", 100]));
-    assert!(report["next"][0]["say"].as_str().unwrap().contains("from entry 100 on"));
+    assert!(report["next"][0]["say"].as_str().unwrap().contains("vote may be lost"));
     assert!(commands(&report).iter().all(|it| case.shell(it).status.success()));
     assert_eq!(case.verdict("vault"), "yes yes");
 }
@@ -74,7 +73,7 @@ fn what_a_state_file_or_a_snapshot_has_is_not_lost() {
 #[test]
 fn a_repair_that_saves_nothing_has_its_steps_in_json() {
     let report = Case::of("cut-logs").json("repair consul-wiped --out new");
-    assert_eq!(cost(&report), json!(["start", 38]));
+    assert_eq!(cost(&report), json!(["restore-or-continue", 38]));
     assert_eq!(report["next"], report["remedy"]["steps"]);
 }
 

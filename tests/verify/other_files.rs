@@ -11,11 +11,11 @@ fn is_sound_manager(case: &Case, node: &str) -> bool {
 }
 
 #[test]
-fn a_swarm_manager_whose_segment_was_cut_needs_a_repair() {
+fn a_swarm_manager_whose_segment_was_cut_must_rejoin() {
     let case = Case::of("swarm-one-of-three");
     let segment = "swarm/raft/wal-v3-encrypted/0000000000000000-0000000000000000.wal";
     fs::File::options().write(true).open(case.dir.join(segment)).unwrap().set_len(30_001).unwrap();
-    assert_eq!(case.verdict("swarm"), "unknown unknown repair unproven-entries");
+    assert_eq!(case.verdict("swarm"), "unknown unknown rejoin-swarm own-copy-or-later-writes");
 }
 
 #[test]

@@ -38,7 +38,7 @@ fn the_only_voter_of_a_vault_starts_on_its_state() {
     fs::copy(case.dir.join("n1/vault.db"), case.dir.join("saved.db")).unwrap();
     case.says("verify -v saved.db", 0, &["vault-state", "291 applied entries"]);
     fs::write(case.dir.join("n1/raft/raft.db"), vec![0; 1 << 20]).unwrap();
-    case.says("verify n1", 1, &["move the log aside", "only entries after 291 are lost"]);
+    case.says("verify n1", 1, &["an empty log", "only entries after 291 are lost"]);
     case.says("repair n1 --in-place --remedy start", 12, &["--allow-loss entries,vote"]);
 }
 
@@ -55,7 +55,7 @@ fn a_vault_without_its_state_must_join_again() {
 #[test]
 fn a_raft_wal_that_ends_before_the_state_is_repaired() {
     let case = Case::of("wal-behind-state-no-repair-hint");
-    case.says("verify n1", 1, &["next: raftlog repair n1"]);
+    case.says("verify n1", 1, &["raftlog repair n1 --in-place"]);
     Case::of("vault-2-sealed-segment").says("runbook vault-wal", 0, &["Vault through 2.0.1"]);
 }
 
@@ -116,7 +116,7 @@ fn etcds_entries_behind_damage_are_listed_and_shown() {
     let case = Case::of("etcd-only-member-intact-tail");
     let report = case.json("repair n1 --out r");
     assert_eq!(report["result"]["left_in_source"], json!([{"first": 614, "last": 650}]));
-    assert_eq!(report["remedy"]["lost"], json!([{"first": 651, "last": null}]));
+    assert_eq!(report["remedy"]["loses"], "nothing");
     case.says("inspect n1 --entries --key k644", 1, &["k644.k644"]);
 }
 

@@ -463,6 +463,11 @@ impl Fs for Overlay {
         self.sync_dir(dir).map(|()| None)
     }
 
+    /// Such a file has no name, so nothing below changes.
+    fn scratch_file(&self, dir: &Path) -> io::Result<Box<dyn VfsFile>> {
+        self.below.scratch_file(dir)
+    }
+
     fn probe_lock(&self, path: &Path) -> io::Result<LockState> {
         let resolved = self.resolve_link(path)?;
         let file = self.file(&mut self.state(), &resolved, ADD_TO_CHANGES)?;

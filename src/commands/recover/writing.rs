@@ -42,7 +42,7 @@ pub(super) fn write(session: &Session, nodes: &[Given], files: &[(PathBuf, Strin
         let mut change =
             Change::of(own.cloned().map(|(file, text)| Action::Write { file, bytes: text.into() }));
         // The later steps of the recovery complete the change.
-        change.goal = Goal::NoNewError;
+        change.goal = Goal::Any;
         changes.extend((!change.actions.is_empty()).then_some((node, change)));
     }
     execute(session, "--write", &changes).map(drop)

@@ -91,7 +91,7 @@ fn show_repaired(
 fn report_unchanged(session: &Session, options: Options<'_>, answer: &mut Answer<Outcome>) {
     let Assessment { report, status, .. } = options.assessment;
     let (node, paint) = (words::path(options.path), session.out);
-    let why = if report.findings.is_sound() {
+    let why = if report.findings.is_sound() || options.steps().is_empty() {
         "there is nothing to repair"
     } else {
         "no repair keeps more than a start"

@@ -20,7 +20,7 @@ use crate::ui::remedy::backup_step;
 use crate::ui::report::repaired::{Heading, Outcome};
 use crate::ui::report::{Exit, Sources, repaired, words};
 use crate::ui::session::{Answer, Session};
-use crate::ui::step::Step;
+use crate::ui::step::{Rank, Step};
 
 pub(super) fn write(
     session: &Session,
@@ -82,8 +82,14 @@ pub(super) fn write(
         return Ok(());
     }
     answer.chown = session.chown_hint(&description.store, out);
-    answer.next.extend(command_for_lost_entries(session, arguments, repair));
-    answer.next.steps(next_steps(session, options, &trial, out, advice.is_some())?);
+    let mut steps = next_steps(session, options, &trial, out, advice.is_some())?;
+    // The entries must be read before the new log is installed, but a rebuild may keep them.
+    let at = if pointer.is_some() { steps.len() } else { 0 };
+    let rank =
+        if first.is_some_and(|it| it.kind == Kind::Rebuild) { Rank::Reference } else { Rank::Main };
+    let show = command_for_lost_entries(session, arguments, repair);
+    steps.splice(at..at, show.map(|it| Step::run(it).ranked(rank)));
+    answer.next.steps(steps);
     Ok(())
 }
 
@@ -118,8 +124,8 @@ fn next_steps(
     if place.is_some_and(|it| resolved(fs, it) == resolved(fs, out)) {
         return Ok(vec![verify_node]);
     }
-    if !repair.is_needed() && repair.beside.is_empty() {
-        return Ok(Vec::new());
+    if !repair.is_needed() && options.pointer().is_none() {
+        return Ok(Vec::from_iter((!repair.beside.is_empty()).then_some(verify_node)));
     }
     let has_better = assessment.better_options().count() > 0;
     if let Some(fix) = assessment.options.iter().find(|it| is_new_log(it)) {

@@ -5,23 +5,23 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::assess::fix::rank;
-use crate::assess::{Cost, Fix, Kind, Means, Need, Request, Trial, procedures};
+use crate::assess::{Cost, Fix, Kind, Means, Need, Request, Trial, procedures, unchanged};
 use crate::backup::Foreign;
 use crate::change::{self, Change, Goal, Log, Node};
 use crate::event::Observer;
 use crate::gate::{self, Gate, Judged};
 use crate::model::change::Losses;
-use crate::model::remedy::{Advice, Disorder, Loss, Lost, Procedure, Rejoin, Remedy};
-use crate::model::{Finding, IndexRange, Rule, Severity};
+use crate::model::remedy::{Advice, Disorder, Loss, Rejoin, Remedy};
+use crate::model::{Finding, Severity};
 use crate::store::servers::Voters;
 use crate::store::snapshots::{corrects_state, ends_mix_up};
 use crate::store::{Format, Found, Level, Snapshots, StoreError};
-use crate::verify::{Answer, Report};
+use crate::verify::Report;
 use crate::vfs::{Clock, Fs};
 
 /// The name of an option after which a sole voter goes on without some writes. Scripts must not take it
 /// for `start`, because a backup may contain later writes.
-const CONTINUE: &str = "restore-or-continue";
+pub(super) const CONTINUE: &str = "restore-or-continue";
 
 /// The assessment of one node, while it is made.
 pub(super) struct Assessor<'a> {
@@ -58,8 +58,15 @@ pub(super) fn for_archive(report: &Report) -> Option<&Advice> {
 /// The remedies that get the server started, in order. Without a server, that of the first error.
 pub(super) fn plan_of(report: &Report) -> Vec<&Advice> {
     let of_start = report.start.iter().flat_map(|start| start.advice.iter().chain(&start.then));
-    let plan = Vec::from_iter(of_start);
-    if plan.is_empty() { advice_of_errors(report).take(1).collect() } else { plan }
+    let mut plan = Vec::from_iter(of_start);
+    if plan.is_empty() {
+        plan.extend(advice_of_errors(report).next());
+    }
+    // A copy is no help while the log has errors that it would keep.
+    if report.findings.errors() == 0 && !plan.iter().any(|it| is_copy(it) || is_repair(it)) {
+        plan.extend(serious(report).filter_map(|it| it.advice.as_ref()).find(|it| is_copy(it)));
+    }
+    plan
 }
 
 fn advice_of_errors(report: &Report) -> impl Iterator<Item = &Advice> {
@@ -72,7 +79,7 @@ pub(super) fn every_advice(report: &Report) -> impl Iterator<Item = &Advice> {
     plan_of(report).into_iter().chain(of_findings).chain(of_problem)
 }
 
-fn serious(report: &Report) -> impl Iterator<Item = &Finding> {
+pub(super) fn serious(report: &Report) -> impl Iterator<Item = &Finding> {
     report.findings.iter().filter(|it| it.severity > Severity::Info)
 }
 
@@ -80,7 +87,7 @@ pub(super) fn is_repair(advice: &Advice) -> bool {
     matches!(advice.remedy, Remedy::Repair(_))
 }
 
-fn is_copy(advice: &Advice) -> bool {
+pub(super) fn is_copy(advice: &Advice) -> bool {
     matches!(advice.remedy, Remedy::Copy(_) | Remedy::RewriteTimes(..))
 }
 
@@ -116,7 +123,11 @@ impl<'a> Assessor<'a> {
             rank(&mut options);
         }
         let server = self.description(report).and_then(|it| it.server());
-        for Fix { loss, conditions, .. } in &mut options {
+        for Fix { kind, loss, conditions, .. } in &mut options {
+            // A server's procedure may have steps both for a cluster and for a single node.
+            if *kind == Kind::Rejoin && voters == Voters::Sole {
+                *kind = Kind::Manual;
+            }
             gate::procedures::end_with_step_of(server, loss.consent, conditions);
         }
         Ok((voters, options))
@@ -187,7 +198,7 @@ impl<'a> Assessor<'a> {
             match options.first_mut() {
                 // Such a step, for example to free space, repairs nothing.
                 Some(repair) if own.as_ref().is_some_and(is_only_preparation) => {
-                    repair.remedies.push((*first).clone());
+                    repair.remedies.extend(repair.changes_node().then(|| (*first).clone()));
                 }
                 _ => options.extend(own),
             }
@@ -204,9 +215,14 @@ impl<'a> Assessor<'a> {
             options.extend(self.with_files(&[correction], voters)?);
         }
         if plan.is_empty() && options.is_empty() && report.problem.is_none() {
-            options.extend(self.without_plan(report, voters)?);
+            options.extend(self.tidying(report, voters)?);
         }
-        options.extend(unchanged(report, trial, &options, voters));
+        if options.iter().all(|it| it.kind != Kind::Start) {
+            let start = unchanged::option(report, trial, voters, self.path);
+            options.extend(
+                start.map(|it| unchanged::despite_zeroed_sector(report, self.path).unwrap_or(it)),
+            );
+        }
         rank(&mut options);
         self.add_rebuilds(trial, voters, &mut options)?;
         rank(&mut options);
@@ -214,17 +230,13 @@ impl<'a> Assessor<'a> {
     }
 
     /// The option for a node whose findings do not keep its server from starting.
-    fn without_plan(&mut self, report: &Report, voters: Voters) -> Result<Option<Fix>, StoreError> {
-        let advice = || serious(report).filter_map(|it| it.advice.as_ref());
-        if let Some(copy) = advice().find(|it| is_copy(it) && report.findings.errors() == 0) {
-            return self.following(report, &[copy], voters);
-        }
+    fn tidying(&mut self, report: &Report, voters: Voters) -> Result<Option<Fix>, StoreError> {
+        let advice = serious(report).filter_map(|it| it.advice.as_ref());
         // A folder that was copied into itself may also be a data directory that is in order.
         let is_certain =
             |it: &&Advice| !matches!(it.remedy, Remedy::Rearrange(Disorder::Nested(_), _));
-        let tidying = Vec::from_iter(advice().filter(is_lossless_action).filter(is_certain));
-        let fix = self.with_files(&tidying, voters)?.map(|it| Fix { is_tidying: true, ..it });
-        Ok(fix.or_else(|| for_zeroed_sector(report, self.path)))
+        let tidying = Vec::from_iter(advice.filter(is_lossless_action).filter(is_certain));
+        Ok(self.with_files(&tidying, voters)?.map(|it| Fix { is_tidying: true, ..it }))
     }
 
     /// The option of following `plan`. `None` if the gate would refuse it.
@@ -249,7 +261,7 @@ impl<'a> Assessor<'a> {
             }
             Remedy::Convert { log, new, format, .. } => convert(log, format, Some(new), None),
             Remedy::StartOnSnapshot(log, _) => self.with_empty_log(log, first),
-            Remedy::Start(_) => Some(starting(report, first)),
+            Remedy::Start(_) => Some(unchanged::as_advised(report, first)),
             remedy if remedy.actions().is_empty() => Some(Fix::by_hand(first)),
             _ => {
                 let lossless = later.iter().copied().filter(is_lossless_action);
@@ -277,8 +289,9 @@ impl<'a> Assessor<'a> {
                 change.conditions.splice(..0, procedures::unless_grown(change.losses));
             }
             change.conditions.extend(procedures::conditions_of(remedy));
-            // Its later steps get the data from the other voters.
-            if remedy.loses() == Loss::OwnCopy {
+            // Later steps get the data from the other voters. Files that come back into their place
+            // can show errors that were hidden until then.
+            if remedy.loses() == Loss::OwnCopy || matches!(remedy, Remedy::Rearrange(..)) {
                 change.goal = Goal::Any;
             }
         }
@@ -362,63 +375,4 @@ fn for_voters(advice: &Advice, voters: Voters) -> Advice {
         _ => {}
     }
     advice
-}
-
-/// The option of starting a sole voter on what it has.
-fn starting(report: &Report, advice: &Advice) -> Fix {
-    let fix = Fix::by_hand(advice);
-    match &report.start {
-        Some(start) if start.answer == Answer::No => Fix { name: CONTINUE, ..fix },
-        _ => Fix { needs: Vec::new(), ..fix },
-    }
-}
-
-/// The option of starting the node unchanged, if that is safe and none of the `others` says so already.
-fn unchanged(
-    report: &Report,
-    trial: Option<&Trial>,
-    others: &[Fix],
-    voters: Voters,
-) -> Option<Fix> {
-    let (answer, starts) = report.start.as_ref().map(|it| (it.answer, it.starts)).unzip();
-    let is_torn = |it: &Finding| matches!(it.code, Rule::TORN_WRITE | Rule::OLDER_COMMIT);
-    // A database that rolls a commit back does so in any program.
-    let recovers = |it: &Finding| {
-        it.code == Rule::OLDER_COMMIT
-            || (is_torn(it) && starts == Some(Answer::Yes))
-            || !it.advice.as_ref().is_some_and(|it| is_repair(it) || is_copy(it))
-    };
-    let opens = report.problem.is_none()
-        && report.findings.errors() == 0
-        && answer != Some(Answer::No)
-        && serious(report).all(recovers)
-        && plan_of(report).into_iter().all(|it| is_repair(it) || is_copy(it));
-    // A vote that damage has destroyed may have been cast. One that a crash has interrupted was not.
-    let repaired = trial.and_then(|it| it.repaired.as_ref().ok());
-    let may_vote_twice = voters != Voters::Sole
-        && report.findings.errors() > 0
-        && repaired.is_some_and(|it| it.losses().vote);
-    let is_decided =
-        others.iter().any(|it| it.kind == Kind::Start || it.name == CONTINUE && trial.is_none());
-    if !(opens || answer == Some(Answer::Yes)) || may_vote_twice || is_decided {
-        return None;
-    }
-    let mut fix = Fix::new("start", Means::None, Cost::NOTHING);
-    if serious(report).any(is_torn) {
-        fix.loss.loses = Loss::TornWrite;
-        fix.conditions.extend((voters != Voters::Sole).then(|| procedures::TORN_END.to_owned()));
-    }
-    Some(fix)
-}
-
-/// `verify` only notes a sector of zeros, because an application may have stored them itself.
-fn for_zeroed_sector(report: &Report, path: &Path) -> Option<Fix> {
-    let snapshot = report.node.as_ref()?.logs.first()?.state.snapshot_id().map(|it| it.index);
-    let is_zeroed =
-        |it: &&Finding| (it.code, it.severity) == (Rule::DAMAGED_DATABASE, Severity::Info);
-    let indexes = report.findings.iter().filter(is_zeroed).filter_map(|it| it.index);
-    let index = indexes.filter(|index| Some(*index) > snapshot).max()?;
-    let remedy = Procedure::sentences(CONTINUE, Loss::UnprovenEntries, procedures::ZEROED_SECTOR)
-        .losing(Lost::Range(IndexRange::single(index)));
-    Some(Fix::by_hand(&Advice::usual(remedy.into(), path.into())))
 }

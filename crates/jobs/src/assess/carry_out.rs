@@ -154,7 +154,10 @@ impl Request {
         {
             return Err(Error::Unchecked(Box::new(problem)));
         }
-        chosen.ok_or(Error::NoOption)
+        // A command may be repeated, and not every warning has a fix.
+        let has_no_error = assessment.report.findings.errors() == 0;
+        let nothing = has_no_error.then(|| Fix::new("start", Means::None, super::Cost::NOTHING));
+        chosen.or(nothing).ok_or(Error::NoOption)
     }
 
     /// Carries out `fix` on the node of `lease`, which the operator has named `path`.
@@ -226,11 +229,7 @@ impl Assessor<'_> {
             .iter_mut()
             .try_for_each(|advice| keep_member(advice, self.request.member.as_ref()))?;
         named.retain(|it| !it.remedy.actions().is_empty());
-        let fix = self.with_files(&Vec::from_iter(&named), assessment.voters)?.or(option.cloned());
-        // The command may be repeated, or follow a better one.
-        let is_unneeded =
-            assessment.report.problem.is_none() && assessment.report.findings.errors() == 0;
-        Ok(fix.or(is_unneeded.then(|| Fix::new("start", Means::None, super::Cost::NOTHING))))
+        Ok(self.with_files(&Vec::from_iter(&named), assessment.voters)?.or(option.cloned()))
     }
 
     /// The remedies for wasted space, which `inspect` reports and `verify` does not.

@@ -28,6 +28,7 @@ mod procedures;
 mod rebuild;
 mod second_log;
 mod status;
+mod unchanged;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -171,7 +171,10 @@ impl Assessor<'_> {
         if lost.is_empty() && repair.groups.len() == 1 {
             lost.extend(repair.last_index.max(repair.holes_covered_to).map(Lost::After));
         }
-        let loss = Cost::of_change(repaired.losses(), voters, lost);
+        let mut loss = Cost::of_change(repaired.losses(), voters, lost);
+        if loss.loses == Loss::LaterWrites {
+            loss.loses = Loss::UnprovenEntries;
+        }
         let conditions = match advice.as_ref().map(|it| &it.remedy) {
             Some(Remedy::StartAfterLeader { .. }) => vec![procedures::AFTER_LEADER.to_owned()],
             _ if voters == Voters::Several => Vec::new(),

@@ -9,6 +9,7 @@ use crate::rewind::{self, Cut, Refusal, Rescue, Rewound};
 use crate::store::StoreError;
 use crate::store::etcd_wal::RESTORE_FILE;
 use crate::store::servers::Voters;
+use crate::store::snapshots::ends_mix_up;
 
 /// A rewind that replaces a node.
 #[derive(Clone, Debug)]
@@ -48,6 +49,8 @@ impl Assessor<'_> {
         let Some(advice) = advice.cloned() else { return Ok(()) };
         let has_bases = !self.request.bases.is_empty();
         let may_keep_more = voters == Voters::Sole
+            // A rebuild might use the file of the other cluster.
+            && !ends_mix_up(&advice.remedy)
             && !matches!(rival.loss.loses, Loss::Nothing | Loss::Vote)
             && (has_bases || Rescue::may_improve(&advice));
         if proposed.is_none() && !may_keep_more {

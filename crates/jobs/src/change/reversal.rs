@@ -47,7 +47,8 @@ impl Node {
             staying.insert(at);
         }
         let mut waiting: Vec<PathBuf> = switch::changed_paths(journal).map(Into::into).collect();
-        waiting.extend_from_slice(cleared);
+        let is_empty_dir = |path: &&PathBuf| fs.list(path).is_ok_and(|it| it.is_empty());
+        waiting.extend(cleared.iter().filter(|it| !is_empty_dir(it)).cloned());
         let mut leaving = BTreeSet::new();
         while let Some(path) = waiting.pop() {
             if path.ancestors().any(|it| staying.contains(it)) || !exists(fs, &path)? {

@@ -50,17 +50,21 @@ impl Forgone {
         let Some(after) = &after.node else { return forgone };
         let by_group = by_group(after);
         for own in before.read.iter().filter(|it| has_reliable_extent(&it.node)) {
+            let has_intact_state = own.node.findings().with_code(Rule::DAMAGED_DATABASE) == 0;
             for log in &own.node.logs {
                 // A conversion may drop the name of the only group.
                 let new = match (own.node.logs.len(), after.logs.as_slice()) {
                     (1, [only]) => Some(only),
                     _ => by_group.get(&log.group).copied(),
                 };
-                let held = log.recency().map(|(_, index)| index).max(log.applied);
+                let applied = if has_intact_state { log.applied } else { None };
+                let held = log.recency().map(|(_, index)| index).max(applied);
                 forgone.add_entries(log, first_after(new), held);
                 // A sole voter cannot give its vote to two candidates.
                 let is_alone = new.is_some_and(|it| it.is_only_voter() == Some(true));
-                if !is_alone && log.state.hard.term > new.and_then(|it| it.state.hard.term) {
+                // raftlog cannot read the term in every encoding that it writes.
+                let new_term = new.map_or(Some(Term::default()), |it| it.state.hard.term);
+                if !is_alone && new_term.is_some() && log.state.hard.term > new_term {
                     forgone.term = forgone.term.max(log.state.hard.term);
                 }
             }

@@ -123,11 +123,11 @@ impl Gate<'_> {
         observer: &mut dyn Observer,
     ) -> Result<Judged, Error> {
         let mut server = node.description().and_then(|it| it.server());
-        if let Some(log) = &change.new_log
-            && change.goal == Goal::Starts
-        {
-            refuse_format(server, log.format)?;
-        }
+        let check_format = |server| match &change.new_log {
+            Some(log) if change.goal == Goal::Starts => refuse_format(server, log.format),
+            _ => Ok(()),
+        };
+        check_format(server)?;
         let mut judged = Judged {
             change: change.clone(),
             forgone: Forgone::default(),
@@ -139,8 +139,10 @@ impl Gate<'_> {
             let new_log = change.new_log_path();
             let path = node.subject(preview.fs.as_ref(), self.path, new_log);
             let report = self.verify(&preview.fs, &path, new_log, observer)?;
-            self.refuse_unless_it_starts(node, change.goal, &report, observer)?;
+            // Some servers are recognised only by their entries.
             server = report.node.as_ref().and_then(|it| it.server).or(server);
+            check_format(server)?;
+            self.refuse_unless_it_starts(node, change.goal, &report, observer)?;
             judged.is_cure = report.start.as_ref().is_some_and(|it| it.answer == Answer::Yes);
             judged.change.position = report.node.as_ref().map(|it| undo::position([it]));
 
@@ -186,9 +188,10 @@ impl Gate<'_> {
         observer: &mut dyn Observer,
     ) -> Result<NodeLogs, StoreError> {
         let real = |path: &Path| resolved(self.fs.as_ref(), path);
-        // The job that has derived the new files has checked the old ones.
+        // The job that has derived a new log has checked the old one.
         let is_derived = change.lineage == Lineage::Derived;
-        let level = if is_derived { Level::Quick } else { Level::Full };
+        let is_checked = is_derived && change.new_log.is_some();
+        let level = if is_checked { Level::Quick } else { Level::Full };
         let path = node.subject(self.fs.as_ref(), self.path, None);
         let mut logs = self.read(self.fs, &path, level, observer)?;
         if logs.paths.len() > 1 {

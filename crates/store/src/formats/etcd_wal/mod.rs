@@ -54,7 +54,7 @@ pub use member::etcd_restore;
 pub(crate) use member::{REFUSALS, is_cut_segment, reads_snap_files};
 pub(crate) use misplaced::misplaced_leaves;
 pub(crate) use past::version_in;
-pub(crate) use procedures::AFTER_GOING_BACK;
+pub use procedures::AFTER_GOING_BACK;
 #[doc(hidden)]
 pub use procedures::{BEFORE_UPGRADE, RESTORE_FILE, START_FROM_COPY};
 pub use read::EtcdWalStore;

@@ -16,7 +16,7 @@ pub const START_FROM_COPY: &str = "start-from-copy";
 /// The name of the procedure for data with which the next release does not start.
 pub const BEFORE_UPGRADE: &str = "before-upgrade";
 /// The last step of everything that takes a cluster back to an earlier state.
-pub(crate) const AFTER_GOING_BACK: &str = "if the cluster goes back to an earlier state, restart all \
+pub const AFTER_GOING_BACK: &str = "if the cluster goes back to an earlier state, restart all \
     its clients, including Kubernetes API servers: etcd reuses revisions, so they would keep stale \
     data and miss changes. Alternatively, raise the revision by running `etcdutl snapshot restore` \
     (3.5.10 and later) with --bump-revision 1000000000 --mark-compacted";
