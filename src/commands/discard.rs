@@ -134,11 +134,11 @@ fn check_deletion(session: &Session, arguments: &Discard, node: &Node) -> Result
     Err(match error {
         gate::Error::Damaged => Failure::new(Kind::Refused, message)
             .hints([Step::both("to see what is wrong", context.on_path("verify")), elsewhere]),
-        gate::Error::NotContinued { .. } => Failure::new(Kind::Loss, message).hints([
+        gate::Error::NotContinued { number, .. } => Failure::new(Kind::Loss, message).hints([
             elsewhere,
             Step::both(
                 "if the node is missing data, go back to the old files",
-                context.on_path("revert"),
+                format!("{} --change {number}", context.on_path("revert")),
             ),
             step_to_accept(Losses::ENTRIES, &context),
         ]),

@@ -60,12 +60,12 @@ pub struct Rewind {
 }
 
 impl Rewind {
-    /// For the hints of `repair --in-place`: the rewind that keeps the entries of `node` up to `last`.
-    pub(super) fn rebuilding(node: &Path, last: LogIndex, base: &[PathBuf]) -> Rewind {
+    /// For the hints of `repair --in-place`.
+    pub(super) fn rebuilding(node: &Path, base: &[PathBuf]) -> Rewind {
         let (until, skip, out, loss, member, live, store) = Default::default();
         Rewind {
             node: node.to_owned(),
-            before: Some(last.0.saturating_add(1)),
+            before: None,
             base: base.to_vec(),
             in_place: true,
             target_args: TargetArgs { dry_run: false, yes: false },

@@ -152,7 +152,12 @@ impl Session {
 
 /// The command that installs in `node` a `result` that another program is yet to write. For a node that
 /// cannot be read, it is the command that says why.
-pub fn command_to_apply_later(result: &Path, node: &Path, losses: Losses) -> String {
+pub fn command_to_apply_later(
+    result: &Path,
+    node: &Path,
+    losses: Losses,
+    consent: Losses,
+) -> String {
     let mut fs: Arc<dyn Fs> = Arc::new(OsFs);
     let wal_dir = location::wal_dir_of(node).zip(usual_place_of_log(&OsFs, node));
     if let Some(graft) =
@@ -169,7 +174,7 @@ pub fn command_to_apply_later(result: &Path, node: &Path, losses: Losses) -> Str
     Installation::of(result).command(node, fingerprint)
         + &wal_flag.unwrap_or_default()
         + &location::redb_flags()
-        + &consent_flag(losses)
+        + &consent_flag(consent)
 }
 
 fn absolute(path: &Path) -> PathBuf {
@@ -304,10 +309,15 @@ impl InPlace<'_> {
                 // A revert succeeds even if the old files are damaged.
                 let exit = answer.exit;
                 self.verify(path, None, answer);
-                answer.exit = exit;
+                if self.origin.command == "revert" {
+                    answer.exit = exit;
+                }
             }
             // A repair that has finished a `revert` leaves the node as it was, perhaps damaged.
             Effect::Reverted if self.origin.command != "revert" => self.verify(path, None, answer),
+            Effect::AlreadyDone if self.origin.command == "repair" => {
+                self.verify(path, new_log, answer);
+            }
             _ => {}
         }
         answer.change = Some(changed);
@@ -419,6 +429,9 @@ fn for_consent(
         failure
             .hints
             .push(Step::both("to keep those writes, convert the log back instead", convert));
+    }
+    if change.lineage == Lineage::Earlier {
+        failure.hints.extend(change.conditions.iter().map(Step::say));
     }
     failure.hints([accept])
 }

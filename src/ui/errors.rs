@@ -335,9 +335,14 @@ fn not_found(mut failure: Box<Failure>, path: &Path, context: &Context) -> Box<F
     } else if without_from == context.command_line() {
         let has_files = context.fs.list(path).is_ok_and(|names| !names.is_empty());
         let may_be_node = has_files && (is_repair || context.has("verify"));
-        let lost =
-            may_be_node.then(|| Step::say(format!("if this node has lost its log, {NO_LOG_LEFT}")));
-        failure.hints(with_each_table(path, context)).command("raftlog formats").hints(lost)
+        let if_lost = [
+            "If this node has lost its log and there are other voters, let it rejoin the cluster",
+            "A sole voter may still have a snapshot: start its application on a copy of the directory, \
+             and restore a backup only if that has more data",
+        ];
+        let if_lost = if may_be_node { &if_lost[..] } else { &[] };
+        let failure = failure.hints(with_each_table(path, context)).command("raftlog formats");
+        failure.hints(if_lost.iter().copied().map(Step::say))
     } else if recognise(&context.fs, &context.path, &OpenOptions::default()).is_ok() {
         // `--from` names the wrong format.
         failure.command(without_from)

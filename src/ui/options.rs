@@ -118,7 +118,7 @@ impl<'o> Options<'o> {
     pub fn before_recommended(self) -> Vec<Step> {
         let first = self.assessment.recommended();
         let better = Vec::from_iter(self.assessment.better_options());
-        let mut steps = Vec::new();
+        let mut steps = Vec::from_iter(self.note_on_bases());
         if let Some(Rebuild { rescue, .. }) =
             first.iter().chain(&better).find_map(|it| rebuild_of(it))
             && !first.is_some_and(has_own_words)
@@ -150,6 +150,20 @@ impl<'o> Options<'o> {
             ));
         }
         steps
+    }
+
+    /// Says so if the recommended option does without the bases that the operator has given.
+    fn note_on_bases(self) -> Option<Step> {
+        if let Some(error) = &self.assessment.refused_base {
+            return Some(Step::say(format!("--base cannot be used: {error}")));
+        }
+        let first = self.assessment.recommended()?;
+        let is_used =
+            first.needs.contains(&Need::Base) || rebuild_of(first).is_some_and(|it| it.uses_bases);
+        let would_help = !self.request.bases.is_empty() && first.loss.consent.entries;
+        (would_help && !is_used).then(|| {
+            Step::say("--base is not used: raftlog cannot take the missing entries from it")
+        })
     }
 
     /// What the operator must know before allowing the loss of `fix`.
@@ -220,7 +234,7 @@ impl<'o> Options<'o> {
             append_remedy(&mut steps, self.words(advice, allowed(advice.remedy.losses())));
         }
         if !fix.changes_node() && fix.needs.contains(&Need::Base) {
-            let base = self.request.bases.last().map_or("BACKUP".to_owned(), |it| quoted_path(it));
+            let base = fix.backup.as_deref().map_or("BACKUP".to_owned(), quoted_path);
             let restore = location::command(&format!("restore {base}"), self.path, " --in-place");
             steps.push(Step::both("to restore a backup that raftlog has made", restore));
         }
@@ -233,8 +247,12 @@ impl<'o> Options<'o> {
 
     /// The command that carries out exactly `fix`.
     fn command(self, fix: &Fix, consent: Losses) -> String {
-        if fix.kind == Kind::Revert {
-            return location::command("revert", self.path, &consent_flag(consent));
+        if let Means::Revert(number) = fix.means {
+            return location::command(
+                "revert",
+                self.path,
+                &format!(" --change {number}{}", consent_flag(consent)),
+            );
         }
         let mut flags = " --in-place".to_owned();
         let is_first = self.assessment.recommended().is_some_and(|it| std::ptr::eq(it, fix));
@@ -252,7 +270,10 @@ impl<'o> Options<'o> {
 
     fn base_flags(self, fix: &Fix) -> String {
         let needed = fix.needs.contains(&Need::Base).then(|| "BACKUP".to_owned());
-        let bases = self.request.bases.iter().map(|it| quoted_path(it)).chain(needed);
+        let uses_bases = rebuild_of(fix).is_some_and(|it| it.uses_bases)
+            && self.assessment.refused_base.is_none();
+        let given = if uses_bases { self.request.bases.as_slice() } else { &[] };
+        let bases = given.iter().map(|it| quoted_path(it)).chain(needed);
         bases.map(|base| format!(" --base {base}")).collect()
     }
 

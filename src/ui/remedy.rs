@@ -177,7 +177,7 @@ fn words_allowing(advice: &Advice, consent: Losses) -> Words {
     match remedy {
         Remedy::Procedure(procedure) => {
             let Procedure { ending, steps, needs_backup, .. } = &**procedure;
-            let steps = procedure_steps(steps, subject, name, consent);
+            let steps = procedure_steps(steps, subject, name, remedy.losses(), consent);
             Words { needs_backup: *needs_backup, ..Words::new(ending, steps) }
         }
         Remedy::KeepOne => Words::sentences(&[
@@ -348,24 +348,25 @@ fn starting(last: LogIndex) -> [String; 2] {
 /// Steps for `subject` that belong to no remedy, with free names for the files that they make.
 pub fn steps_of(steps: &[ProcedureStep], subject: &Path) -> Vec<Step> {
     // Nothing says what a result of these steps would lose.
-    procedure_steps(steps, subject, "", Losses::ALL)
+    procedure_steps(steps, subject, "", Losses::ALL, Losses::ALL)
 }
 
-/// The steps of the procedure `name`, whose changes have these `losses`.
+/// The steps of the procedure `name`, whose changes have these `losses`. Its commands give this `consent`.
 fn procedure_steps(
     steps: &[ProcedureStep],
     subject: &Path,
     name: &str,
     losses: Losses,
+    consent: Losses,
 ) -> Vec<Step> {
     let word = |word: &Word| match word {
         Word::Shell(text) => text.clone(),
         Word::Unused(path, suffix) => new_path(&beside(path), suffix),
         Word::Node(node) => quoted_path(node) + &location::flags(&[node]),
-        Word::Change(_) => command_to_carry_out(subject, name, losses),
+        Word::Change(_) => command_to_carry_out(subject, name, consent),
         Word::Apply { result, suffix, node } => {
             let unused = suffix.map(|suffix| unused_name(&OsFs, &beside(result), suffix));
-            command_to_apply_later(unused.as_ref().unwrap_or(result), node, losses)
+            command_to_apply_later(unused.as_ref().unwrap_or(result), node, losses, consent)
         }
         _ => new_path(&subject_name(subject), ".aside"),
     };
@@ -645,7 +646,10 @@ fn saving_open_files(pid: u32, file: Option<&(PathBuf, PathBuf)>, node: &Path) -
         ),
         Step::say("Terminating the process destroys the deleted log, and leaves only your copy"),
         Step::both("Terminate the process", format!("cmp {open} {saved} && kill -KILL {pid}")),
-        Step::both("install the copy", command_to_apply_later(&copy, node, Losses::NONE)),
+        Step::both(
+            "install the copy",
+            command_to_apply_later(&copy, node, Losses::NONE, Losses::NONE),
+        ),
     ]
 }
 

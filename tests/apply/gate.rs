@@ -175,3 +175,50 @@ fn discard_needs_no_consent_after_the_server_has_continued_the_log() {
     machine.run(0, "cp consul/raft/raft.db consul-earlier/raft");
     assert_eq!(machine.follow_verify("consul-earlier")["result"]["changes"], json!([1]));
 }
+
+#[test]
+fn a_revert_needs_consent_for_a_state_file_that_is_ahead_of_the_log() {
+    let machine = Machine::with_archive(RESCUED);
+    machine.run(0, "mv etcd-earlier e && raftlog backup e b.tar && rm e/member/snap/db");
+    machine.run(
+        0,
+        "raftlog restore b.tar e --in-place --allow-loss && cp etcd/member/snap/db e/member/snap",
+    );
+    assert!(
+        asked_for(&machine.changes_nothing(12, "raftlog revert e", "e")).starts_with("entries")
+    );
+}
+
+#[test]
+fn a_change_is_reverted_only_once_and_only_after_later_ones() {
+    let machine = Machine::with_archive(RESCUED);
+    for writes in 1..=2 {
+        machine.run(0, "raftlog migrate consul --to boltdb --in-place");
+        for _ in 0..writes {
+            machine.write_to("consul/raft/raft.db");
+        }
+    }
+    machine.changes_nothing(12, "raftlog revert consul --change 1 --allow-loss", "consul");
+    machine.run(0, "raftlog revert consul && raftlog revert consul --change 1");
+    machine.run(0, "raftlog migrate consul --to raft-wal --in-place");
+    machine.changes_nothing(0, "raftlog revert consul --change 1", "consul");
+}
+
+#[test]
+fn the_conversion_of_a_node_that_cannot_start_is_refused_also_in_a_dry_run() {
+    let machine = Machine::with("vault-db-deleted-sound");
+    for flag in ["", "--dry-run"] {
+        machine.changes_nothing(
+            12,
+            &format!("raftlog migrate n2 --to raft-wal --in-place {flag}"),
+            ".",
+        );
+    }
+}
+
+#[test]
+fn discard_needs_consent_for_tables_that_a_conversion_has_left_out() {
+    let machine = Machine::with("1-shared-file");
+    machine.outcome("raftlog migrate . --to fastlog --in-place --allow-loss other-tables");
+    assert_eq!(asked_for(&machine.json(12, "raftlog discard .")), "entries");
+}

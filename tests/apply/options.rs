@@ -148,3 +148,39 @@ fn one_call_of_the_library_does_what_the_command_does() {
     machine.run(0, "raftlog verify consul && raftlog revert consul");
     assert_eq!(machine.contents("consul"), damaged);
 }
+
+#[test]
+fn a_base_that_cannot_help_promises_nothing() {
+    let machine = Machine::with_archive(RESCUED);
+    machine.run(0, "echo text > junk && raftlog backup etcd foreign.tar && raftlog backup consul-earlier old.tar");
+    machine.zero_page("consul/raft/raft.db", 27);
+    let alone = machine.assessment("consul")["options"][0].take();
+    for base in ["junk", "foreign.tar", "old.tar"] {
+        assert_eq!(
+            machine.assessment(&format!("consul --base {base}"))["options"][0],
+            alone,
+            "{base}"
+        );
+    }
+    machine.changes_nothing(
+        12,
+        "raftlog repair consul --in-place --base foreign.tar --allow-loss",
+        ".",
+    );
+    machine.run(0, "raftlog repair consul --in-place --base old.tar --allow-loss");
+}
+
+#[test]
+fn a_base_with_more_than_a_repair_keeps_is_restored() {
+    let machine = Machine::with_archive("repair/single-nodes");
+    let last = machine.last_index("fastlog");
+    machine.run(0, "raftlog backup fastlog b.tar");
+    machine.zero_page("fastlog/log.fastlog/00000001.seg", 7);
+    let refused = machine.changes_nothing(
+        12,
+        "raftlog repair fastlog --in-place --base b.tar --allow-loss",
+        ".",
+    );
+    machine.run(0, &format!("{} --allow-loss", commands(&refused)[0]));
+    assert_eq!(machine.last_index("fastlog"), last);
+}

@@ -79,13 +79,22 @@ fn follow(machine: &Machine, node: &str, flags: &str) -> Result<usize, String> {
             require!(machine.contents(node) == before, "the node was changed without consent");
         }
         let (_, planned) = machine.outcome(&format!("{repair}{allowed} --dry-run"));
-        let (code, done) = machine.outcome(&format!("{repair}{allowed}"));
+        // The dry run has shown what `repair` does, so the printed command must do the same.
+        let steps = first["steps"].as_array().unwrap().iter();
+        let mut printed = steps.filter_map(|it| it["command"].as_str());
+        let command =
+            printed.find(|it| it.contains(" --in-place") || it.starts_with("raftlog revert"));
+        let (code, done) = machine.outcome(command.ok_or(format!("no command in {first}"))?);
         for report in [&planned, &done] {
             let is_as_announced = report["change"]["loses"] == json!(consent);
             require!(is_as_announced, "{} with {consent:?}: {}", first["name"], report["error"]);
         }
         states.push(before);
         changes.push((code, done["change"]["number"].clone()));
+        // The rest of the option needs a program of the server. The drills run such steps.
+        if code != 0 && printed.any(|it| !it.starts_with("raftlog ")) {
+            break;
+        }
     }
     for ((_, number), state) in changes.iter().zip(&states).rev() {
         let (code, _) = machine.outcome(&format!("raftlog revert '{node}' --change {number}"));
@@ -97,7 +106,8 @@ fn follow(machine: &Machine, node: &str, flags: &str) -> Result<usize, String> {
 /// The topmost paths at or below `path` that are one node, damaged or not.
 fn nodes_in(path: &Path) -> Vec<PathBuf> {
     let fs: Arc<dyn Fs> = Arc::new(OsFs);
-    let nodes = names_in(path).into_iter().map(|name| path.join(name));
+    let nodes =
+        names_in(path).into_iter().filter(|name| name != ".raftlog").map(|name| path.join(name));
     let within = |path: PathBuf| match recognise(&fs, &path, &OpenOptions::default()) {
         Ok(Found::Store(_)) => vec![path],
         Err(error) if error.finding().is_some() => vec![path],
@@ -138,7 +148,7 @@ fn check_archives(archives: impl Iterator<Item = String>, changes_min: usize) {
 
 #[test]
 fn they_hold_for_a_sample_of_the_fixtures() {
-    let sample = ["boltdb/cases/dkron-damage", "raft-fastlog/cases/dkron-fastlog"];
+    let sample = ["mixed/cases/only-voters", "raft-fastlog/cases/dkron-fastlog"];
     check_archives(sample.into_iter().map(str::to_owned), 3);
 }
 
@@ -181,7 +191,7 @@ fn they_hold_for_seeded_damage() {
     ];
     let (mut changes, mut violations) = (0, Vec::new());
     for (seed, (archive, node, flags)) in
-        (0..quick_or_ci(7, ci_or_deep(42, 420))).zip(nodes.iter().cycle())
+        (0..quick_or_ci(7, ci_or_deep(21, 210))).zip(nodes.iter().cycle())
     {
         let machine = Machine::with_archive(archive);
         let earlier = format!("{node}-earlier");

@@ -3,6 +3,7 @@
 import json
 import math
 import re
+import shutil
 import subprocess
 from enum import Enum
 
@@ -170,12 +171,27 @@ class Follower(Operator):
             return End.START
         if not self.scene.is_alone:
             return End.REJOIN if gives_up or "rejoin" in said else None
+        if "on a copy of the directory" in said and self.copy_beats_backup():
+            self.note_announced([report], is_lossy=True)
+            return End.START
         asks_for_backup = any("BACKUP" in (it["command"] or "") for it in steps)
         if not self.has_backup:
             return End.NO_BACKUP if gives_up or asks_for_backup or RESTORE.search(said) else None
         if gives_up or RESTORE.search(said):
             return self.pursue(f"raftlog restore {BACKUP} {self.path} --in-place", reports)
         return None
+
+    def copy_beats_backup(self) -> bool:
+        """Starts the server, counts its writes, and puts its files back."""
+        cluster, scene = self.cluster, self.scene
+        saved = shutil.copytree(cluster.data(1), scene.stage / "before-trial")
+        works = cluster.start_all([1]) and cluster.takes_writes(1, 8)
+        served = cluster.contents(1, scene.acknowledged) if works else []
+        cluster.kill()
+        shutil.rmtree(cluster.data(1))
+        saved.rename(cluster.data(1))
+        self.note(f"a copy serves {len(served)} writes")
+        return any(not self.has_backup or scene.index_of[key] > scene.backup_end for key in served)
 
     def note_change(self, command: str, earlier: list[dict]) -> None:
         words = command.split()

@@ -68,8 +68,7 @@ def right_setting(rescue: Rescue) -> None:
 SERVERS = ["consul", "nomad", "vault"]
 DRILLS = [
     *(("wrong setting", it, 1, wrong_setting) for it in SERVERS),
-    # Vault writes to vault.db before it fails to open its log.
-    *(("revert", it, 1, reverting) for it in SERVERS if it != "vault"),
+    *(("revert", it, 1, reverting) for it in SERVERS),
     ("right setting", "vault", 1, right_setting),
 ]
 

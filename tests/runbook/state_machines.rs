@@ -342,7 +342,7 @@ fn the_scripts_of_the_page_check_their_settings_before_they_stop_the_program() {
     run(10, 1, ("LOG", "wrong"));
     run(2, 1, ("BACKUPS", "missing"));
     run(2, 1, ("LAYOUT", "missing"));
-    run(2, 1, ("START", "missing"));
+    run(2, 1, ("START", "/missing/start"));
     run(12, 1, ("STATE", LOG.1));
     run(12, 1, ("BACKUPS", "."));
     run(10, 1, ("DATA", "../n2"));

@@ -141,8 +141,8 @@ fn what_a_repair_makes_whole_is_not_sent_to_a_backup() {
     for (node, verdict) in [
         ("rsync-wal", "no unknown repair nothing"),
         ("rsync-wal-empty", "no no repair nothing"),
-        ("freelist", "no no repair unproven-entries"),
-        ("segment-deleted", "yes yes start later-writes"),
+        ("freelist", "no no repair nothing"),
+        ("segment-deleted", "yes yes repair nothing"),
     ] {
         let case = beside(node);
         assert_eq!(case.verdict(node), verdict, "{node}");
@@ -349,9 +349,9 @@ fn damage_to_applied_entries_stops_vault_only_if_it_takes_the_end_of_the_log() {
     let segment = "raft/wal/00000000000000000001-0000000000000000.wal";
     // Inside the value of entry 55, and then over the frames of the entries from 64 on.
     case.zero(segment, 50_000, 8);
-    assert_eq!(case.verdict("."), "yes yes repair unproven-entries");
+    assert_eq!(case.verdict("."), "yes yes repair nothing");
     case.zero(segment, 73_728, 4096);
-    assert_eq!(case.verdict("."), "no unknown repair unproven-entries");
+    assert_eq!(case.verdict("."), "no unknown repair nothing");
 }
 
 #[test]

@@ -33,7 +33,6 @@ fn the_remedy_has_only_the_commands_that_keep_most() {
         "leaves out the entries after 37",
         rewinds[1],
         "Only if the steps above do not succeed",
-        "destroys every write",
     ];
     assert!(order.map(|it| text.find(it).unwrap()).is_sorted(), "{text}");
     assert_eq!(case.rebuild("nomad", rewinds[1], ""), 37);
@@ -105,7 +104,7 @@ fn a_member_stays_if_its_restore_fails() {
 }
 
 #[test]
-fn repair_leaves_the_start_to_verify() {
+fn repair_prints_the_option_for_an_error_outside_the_log() {
     let case = Case::of("only-voters");
     let report = case.json("repair etcd --out new");
     case.rebuild("etcd", commands(&report)[0], "etcd.snap");
@@ -113,7 +112,7 @@ fn repair_leaves_the_start_to_verify() {
     case.says(
         "repair etcd --out again -v",
         1,
-        &["there is an error outside the log", "raftlog verify etcd"],
+        &["there is an error outside the log", "raftlog rewind etcd"],
     );
 }
 

@@ -81,9 +81,9 @@ pub(super) fn in_place(
     if own.format == arguments.to || !arguments.consent.accept.is_empty() {
         change.goal = Goal::NoNewError;
     }
-    // The copy has refused every loss but those that the operator has allowed by their own names.
-    let allowed = if arguments.consent.allow_loss.is_empty() { Losses::NONE } else { Losses::ALL };
-    let carried_out = node.carry_out(&change, allowed, answer);
+    // The operator has allowed these by the names that `migrate` has for them.
+    change.losses = answer.result.as_ref().map_or(Losses::NONE, |it| it.plan.losses_of_node());
+    let carried_out = node.carry_out(&change, change.losses, answer);
     carried_out.inspect_err(|_| forget_copy(answer))
 }
 

@@ -10,6 +10,7 @@ use crate::rewind::Rewound;
 use crate::ui::changing::{self, InPlace};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
+use crate::ui::finding_parts::without_planned;
 use crate::ui::opening::{source_at, source_found};
 use crate::ui::options::Options;
 use crate::ui::report::repaired::{self, Heading, Outcome};
@@ -100,7 +101,8 @@ fn report_unchanged(session: &Session, options: Options<'_>, answer: &mut Answer
     answer.exit = exit_for_severity(report.findings.worst(), false);
     answer.is_plan = options.request.dry_run;
     if answer.exit != Exit::Ok {
-        answer.text += &findings::text(&report.findings, paint);
+        answer.text +=
+            &findings::text(&without_planned(options.assessment, &options.steps()), paint);
     }
     let may_lose =
         options.assessment.recommended().is_some_and(|it| it.loss.loses != Loss::Nothing);
@@ -138,18 +140,11 @@ fn failure(
 ) -> Box<Failure> {
     let (context, node) = (session.context(options.path), words::path(options.path));
     let refusal = |why: &str| Failure::new(Kind::Refused, format!("{node} was not changed: {why}"));
-    let rebuild =
-        fix.and_then(|fix| if let Means::Rebuild(it) = &fix.means { Some(it) } else { None });
-    let uses_bases = rebuild.is_some_and(|it| it.uses_bases);
-    let unused_base = (!arguments.known.base.is_empty() && !uses_bases).then(|| {
-        Step::say("--base is not used: raftlog cannot take entries from it for this node")
-    });
     let mut failure = match error {
         Error::Unchecked(problem) => failure_of(*problem, None, &context),
         Error::Consent(losses) => {
             let reasons = fix.into_iter().flat_map(|fix| options.reasons(fix));
             changing::loss_failure(losses, &context)
-                .hints(unused_base)
                 .hints(options.before_recommended())
                 .hints(reasons)
                 .hints([changing::step_to_accept(losses, &context)])
@@ -165,7 +160,7 @@ fn failure(
                 _ if needs(Need::Base) => "it can be rebuilt only with a backup",
                 _ => "the fix requires your decision, a backup or another program",
             };
-            refusal(why).hints(unused_base).hints(options.steps().into_iter().filter(Step::is_main))
+            refusal(why).hints(options.steps().into_iter().filter(Step::is_main))
         }
         Error::NoOption => {
             let what = match &arguments.remedy {
@@ -187,9 +182,8 @@ fn failure(
         Error::Open(error) => opening::failure(session, arguments, *error),
         Error::Repair(error) => errors::for_repair(error, &context),
         Error::Convert(error) => errors::for_migrate(error, &context).0,
-        Error::Rewind(error) if let Some(rebuild) = rebuild => {
-            let given =
-                Rewind::rebuilding(&rebuild.rescue.node, rebuild.last, &arguments.known.base);
+        Error::Rewind(error) => {
+            let given = Rewind::rebuilding(options.path, &arguments.known.base);
             rewind::failure(session, &given, error)
         }
         Error::Change(error) => changing::refusal(error, &context),

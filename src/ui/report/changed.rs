@@ -88,14 +88,16 @@ pub fn lost_words(forgone: &Forgone) -> Vec<String> {
     let more = forgone.entries.len().saturating_sub(GROUPS_SHOWN) as u64;
     let more = (more > 0)
         .then(|| format!("entries of {}", words::count(more, "more group", "more groups")));
+    let earlier = forgone
+        .may_begin_earlier
+        .then(|| "possibly earlier entries (the two logs have no entry in common)".to_owned());
     let term = forgone.term.map(|term| format!("the vote of term {term}"));
     let state = forgone.state.then(|| "writes that only the node's state file has".to_owned());
     let unread = if forgone.is_node_damaged {
         "any later entries and votes (the node is damaged, so raftlog cannot list them)"
     } else {
-        "all writes of the node if the new files have diverged from the node, which raftlog cannot \
-         rule out"
+        "possibly any of its writes (raftlog cannot confirm that they are in the other files)"
     };
     let unread = forgone.is_uncertain.then(|| unread.to_owned());
-    entries.chain(more).chain(term).chain(state).chain(unread).collect()
+    entries.chain(more).chain(earlier).chain(term).chain(state).chain(unread).collect()
 }

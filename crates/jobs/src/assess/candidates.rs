@@ -31,6 +31,9 @@ pub(super) struct Assessor<'a> {
     pub path: &'a Path,
     pub observer: &'a mut dyn Observer,
     pub trial: Option<Trial>,
+    pub refused_base: Option<crate::rewind::Error>,
+    /// Whether a base has shown other voters.
+    pub shows_other_voters: bool,
 }
 
 /// Whether `report` is about files that raftlog could change.
@@ -96,6 +99,25 @@ fn is_lossless_action(advice: &&Advice) -> bool {
 }
 
 impl<'a> Assessor<'a> {
+    pub fn new(
+        request: &'a Request,
+        fs: &'a Arc<dyn Fs>,
+        clock: &'a dyn Clock,
+        path: &'a Path,
+        observer: &'a mut dyn Observer,
+    ) -> Self {
+        Assessor {
+            request,
+            fs,
+            clock,
+            path,
+            observer,
+            trial: None,
+            refused_base: None,
+            shows_other_voters: false,
+        }
+    }
+
     /// The voters, and the ranked options.
     pub fn options(&mut self, report: &mut Report) -> Result<(Voters, Vec<Fix>), StoreError> {
         if let Some(found) = self.for_second_log(report)? {
@@ -122,11 +144,19 @@ impl<'a> Assessor<'a> {
             options.extend(useful.filter(Fix::changes_node));
             rank(&mut options);
         }
+        if self.shows_other_voters {
+            let rejoin =
+                self.description(report).map(|it| super::new_log::rejoin(it, Voters::Several));
+            return Ok((Voters::Several, rejoin.iter().map(Fix::by_hand).collect()));
+        }
         let server = self.description(report).and_then(|it| it.server());
         for Fix { kind, loss, conditions, .. } in &mut options {
             // A server's procedure may have steps both for a cluster and for a single node.
             if *kind == Kind::Rejoin && voters == Voters::Sole {
                 *kind = Kind::Manual;
+            }
+            if self.request.is_sole_voter {
+                conditions.retain(|it| it != procedures::UNLESS_GROWN);
             }
             gate::procedures::end_with_step_of(server, loss.consent, conditions);
         }
@@ -226,6 +256,12 @@ impl<'a> Assessor<'a> {
         rank(&mut options);
         self.add_rebuilds(trial, voters, &mut options)?;
         rank(&mut options);
+        if voters == Voters::Sole
+            && let Some(best) = options.first()
+        {
+            options.extend(self.restoring_base(best));
+            rank(&mut options);
+        }
         Ok(options)
     }
 

@@ -9,13 +9,12 @@ use crate::change::{self, Change, Changed, Goal, Installation, Lease, Node, Orig
 use crate::event::Observer;
 use crate::model::change::{Action, Losses};
 use crate::model::remedy::{Advice, Remedy};
-use crate::model::{IoError, Rule, Severity};
+use crate::model::{Rule, Severity};
 use crate::repair::{self, Repaired};
 use crate::rewind::{self, Rewound};
 use crate::store::target::Target;
 use crate::store::{OpenError, OpenStore, StoreError, unwatched};
 use crate::verify::Problem;
-use crate::vfs::graft::Graft;
 use crate::vfs::{Clock, Fs};
 use crate::{gate, migrate};
 
@@ -140,7 +139,11 @@ impl Request {
         path: &Path,
         observer: &mut dyn Observer,
     ) -> Result<Fix, Error> {
-        let mut assessor = Assessor { request: self, fs, clock, path, observer, trial: None };
+        let mut assessor = Assessor::new(self, fs, clock, path, observer);
+        // The operator counts on that base, so no option that keeps less is carried out instead.
+        if let Some(error) = assessment.refused_base.take() {
+            return Err(error.into());
+        }
         let report = &assessment.report;
         let chosen = match &self.option {
             _ if !super::candidates::is_node(report) => None,
@@ -183,18 +186,15 @@ impl Request {
         if fix.is_waiting() || (!fix.changes_node() && !fix.needs.is_empty()) {
             return Err(Error::Needs(Box::new(fix.clone())));
         }
-        // A rebuild without a plan may be refused for its base, and consent would not change that.
-        let is_planned =
-            !matches!(&fix.means, Means::Rebuild(it) if uses_bases && it.planned.is_none());
-        if is_planned && fix.loss.consent.beyond(self.allowed) != Losses::NONE {
+        if fix.loss.consent.beyond(self.allowed) != Losses::NONE {
             return Err(Error::Consent(fix.loss.consent));
         }
         let (fs, clock) = (&lease.fs(), lease.clock());
-        let mut assessor = Assessor { request: self, fs, clock, path, observer, trial: None };
+        let mut assessor = Assessor::new(self, fs, clock, path, observer);
         let gate = assessor.gate();
         let (changed, _) = match &fix.means {
             Means::None => return Ok(fixed),
-            Means::Revert => gate.revert(lease, None, assessor.observer)?,
+            Means::Revert(number) => gate.revert(lease, Some(*number), assessor.observer)?,
             Means::Files(change) => gate.execute(lease, origin, change, assessor.observer)?,
             means => {
                 let mut change = assessor.write(means, lease, &mut fixed)?;
@@ -293,9 +293,7 @@ impl Assessor<'_> {
             if dry_run {
                 return Ok(Installation::of(scratch));
             }
-            let log = self.salvage(Some(scratch), self.request.is_sole_voter)?.description.store;
-            let graft = Graft::new(fs, &log, scratch);
-            fs = Arc::new(graft.map_err(|it| StoreError::from(IoError::new("access", &log, it)))?);
+            fs = self.with_salvaged_log(scratch)?;
             result = lease.scratch(dry_run)?;
         }
         let mut rewound = if dry_run {

@@ -35,6 +35,9 @@ pub struct Fix {
     pub warnings: Vec<String>,
     #[doc(hidden)]
     pub means: Means,
+    /// The base that is to be restored.
+    #[doc(hidden)]
+    pub backup: Option<PathBuf>,
     /// Whether the server would also start without it.
     #[doc(hidden)]
     pub is_tidying: bool,
@@ -111,7 +114,8 @@ pub enum Means {
         term: Term,
     },
     Rebuild(Box<Rebuild>),
-    Revert,
+    /// It undoes the change with this number.
+    Revert(u64),
 }
 
 impl Cost {
@@ -157,7 +161,7 @@ impl Fix {
             Means::Files(_) => Kind::Files,
             Means::Convert { .. } | Means::Salvage | Means::EmptyLog { .. } => Kind::NewLog,
             Means::Rebuild(_) => Kind::Rebuild,
-            Means::Revert => Kind::Revert,
+            Means::Revert(_) => Kind::Revert,
         };
         Fix {
             name,
@@ -168,6 +172,7 @@ impl Fix {
             conditions: Vec::new(),
             remedies: Vec::new(),
             warnings: Vec::new(),
+            backup: None,
             is_tidying: false,
             is_cure: false,
         }
@@ -205,7 +210,8 @@ impl Fix {
 
     pub(super) fn improves_on(&self, other: &Fix) -> bool {
         // Whatever a change keeps is more than a restore or a new directory keeps of the node.
-        let replaces_all = other.kind == Kind::Rejoin || other.needs.contains(&Need::Base);
+        let replaces_all = other.kind == Kind::Rejoin
+            || (other.needs.contains(&Need::Base) && other.backup.is_none());
         replaces_all || self.loss.weight() < other.loss.weight()
     }
 }

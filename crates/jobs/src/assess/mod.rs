@@ -37,7 +37,7 @@ use crate::event::Observer;
 use crate::model::change::Losses;
 use crate::model::remedy::Advice;
 use crate::model::{Finding, IoError};
-use crate::rewind::Rescue;
+use crate::rewind::{self, Rescue};
 use crate::store::{Format, StoreError};
 use crate::verify::{self, Problem, Report};
 use crate::vfs::{Clock, Fs};
@@ -92,6 +92,8 @@ pub struct Assessment {
     pub options: Vec<Fix>,
     /// All that the check has found.
     pub report: Report,
+    /// Why the bases cannot be used, if one is unreadable, is of another history, or is ahead of the node.
+    pub refused_base: Option<rewind::Error>,
     /// What a new log would contain, if that was found out.
     #[doc(hidden)]
     pub trial: Option<Trial>,
@@ -157,13 +159,14 @@ impl Request {
         if !candidates::is_node(&report) && trial.is_none() {
             return Assessment::of_report(report);
         }
-        let mut assessor = Assessor { request: self, fs: &fs, clock, path, observer, trial };
+        let mut assessor = Assessor { trial, ..Assessor::new(self, &fs, clock, path, observer) };
         let assessed = assessor.options(&mut report).and_then(|(voters, options)| {
             self.refuse_contradiction(voters, path)?;
             Ok(Assessment {
                 voters,
                 options,
                 trial: assessor.trial,
+                refused_base: assessor.refused_base,
                 ..Assessment::of_report(report)
             })
         });
@@ -200,6 +203,7 @@ impl Assessment {
             voters,
             options: Vec::from_iter(candidates::for_archive(&report).map(Fix::by_hand)),
             report,
+            refused_base: None,
             trial: None,
         }
     }

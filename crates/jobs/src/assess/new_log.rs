@@ -7,6 +7,7 @@ use crate::assess::candidates::{Assessor, every_advice, is_repair, plan_of};
 use crate::assess::{Cost, Error, Fix, Means, Need, procedures};
 use crate::change::{Goal, Installation};
 use crate::event::Observer;
+use crate::model::IoError;
 use crate::model::change::Losses;
 use crate::model::remedy::{Advice, Loss, Lost, Rejoin, Remedy, RepairEffect};
 use crate::node::watching;
@@ -16,8 +17,12 @@ use crate::store::servers::{Advisor, Voters};
 use crate::store::target::Target;
 use crate::store::{DamagedStore, Format, OpenOptions, Recognised, StoreError};
 use crate::verify::{Answer, Report};
+use crate::vfs::graft::Graft;
 use crate::vfs::overlay::Overlay;
 use crate::vfs::{Clock, Fs};
+
+/// The path of a new log that exists only in an overlay.
+pub(super) const IN_MEMORY: &str = "/raftlog-trial";
 
 /// What a salvage of the log has found.
 #[derive(Clone, Debug)]
@@ -89,10 +94,17 @@ impl Assessor<'_> {
             // Even a dry run takes a target, but a check must not need a directory to write in.
             None => {
                 let in_memory = Arc::new(Overlay::new(Arc::clone(fs)));
-                Target::check(in_memory, "/raftlog-trial".as_ref(), replace_partial)?
+                Target::check(in_memory, IN_MEMORY.as_ref(), replace_partial)?
             }
         };
         Ok(Trial::run(&request, &damaged, fs, clock, target, self.observer)?.0)
+    }
+
+    /// Writes the salvaged log to `result`, and shows it in the place of the node's log.
+    pub fn with_salvaged_log(&mut self, result: &Path) -> Result<Arc<dyn Fs>, Error> {
+        let log = self.salvage(Some(result), self.request.is_sole_voter)?.description.store;
+        let graft = Graft::new(Arc::clone(self.fs), &log, result);
+        Ok(Arc::new(graft.map_err(|error| StoreError::from(IoError::new("access", &log, error)))?))
     }
 
     /// `None` if not even a salvage can read the log.
@@ -221,7 +233,7 @@ fn obstacle_beside<'r>(
     beside.filter_map(|it| it.advice.as_ref()).find(replaces_node)
 }
 
-fn rejoin(node: &Recognised, voters: Voters) -> Advice {
+pub(super) fn rejoin(node: &Recognised, voters: Voters) -> Advice {
     let is_only_voter = voters.is_sole();
     let remedy = Remedy::Rejoin(Rejoin::new(is_only_voter, &node.other_logs));
     Advisor::of(node).for_node(remedy, Lack::Other)

@@ -1,7 +1,10 @@
 //! What the operator must know before an option is carried out, and observe afterwards.
 
+use std::path::Path;
+
+use crate::model::LogIndex;
 use crate::model::change::Losses;
-use crate::model::remedy::{Lost, Obstacle, ProcedureStep, Remedy, Word};
+use crate::model::remedy::{Loss, Lost, Obstacle, Procedure, ProcedureStep, Remedy, Word};
 use crate::repair::Repaired;
 use crate::store::{Format, Owner};
 
@@ -20,12 +23,23 @@ pub(super) const ZEROED_SECTOR: [&str; 2] = [
     "If the cluster has other voters, let this node rejoin once they have elected a leader",
 ];
 
+pub(super) const UNLESS_GROWN: &str = "The lost entries may have added servers to the cluster. If \
+    this cluster has other voters, do NOT start this node, because it could elect itself leader \
+    and erase their logs: let it rejoin as a new member";
+
+/// For a sole voter whose `base` reaches the entry `last`.
+pub(super) fn restore(base: &Path, last: LogIndex) -> Remedy {
+    let say = format!(
+        "Restore {}: it extends to entry {last}, which is more than a repair keeps. That loses every \
+         later write",
+        base.display()
+    );
+    Procedure::sentence("restore-backup", Loss::LaterWrites, &say).losing(Lost::After(last)).into()
+}
+
 /// The condition for starting a node that goes on by itself after these `losses`.
 pub(super) fn unless_grown(losses: Losses) -> Vec<String> {
-    let condition = "The lost entries may have added servers to the cluster. If this cluster has \
-                     other voters, do NOT start this node, because it could elect itself leader \
-                     and erase their logs: let it rejoin as a new member";
-    Vec::from_iter(losses.entries.then(|| condition.to_owned()))
+    Vec::from_iter(losses.entries.then(|| UNLESS_GROWN.to_owned()))
 }
 
 /// The sentences that follow the change in the steps of a remedy. They are about the start.
@@ -57,14 +71,11 @@ pub(super) fn warnings_of(repaired: &Repaired, lost: &[Lost]) -> Vec<String> {
     let first = Lost::last_kept(lost).and_then(|last| last.next());
     let warning = match first {
         _ if losses == Losses::NONE => return Vec::new(),
-        _ if !losses.entries => "The new log has every entry, but the newest vote may be lost",
+        _ if !losses.entries => "The node keeps all its data, but the newest vote may be lost",
         _ if repaired.account.torn_end && !repair.misses_entries() => TORN_END,
         Some(first) if repair.misses_entries() => {
             return vec![
-                format!(
-                    "Installing the new log loses any writes that are missing from entry {first} \
-                     onwards"
-                ),
+                format!("Installing the new log loses any writes from entry {first} onwards"),
                 format!(
                     "A backup contains some of those writes only if it extends to entry {first}"
                 ),

@@ -1,15 +1,21 @@
 //! The options of rebuilding a sole voter from an earlier state and the entries after it.
 
+use std::sync::Arc;
+
 use crate::assess::candidates::Assessor;
+use crate::assess::new_log::IN_MEMORY;
 use crate::assess::{Cost, Fix, Means, Need, Trial, procedures};
 use crate::model::LogIndex;
 use crate::model::change::Losses;
 use crate::model::remedy::{Advice, Loss, Lost, Remedy};
+use crate::rewind::input::{Input, Opening};
 use crate::rewind::{self, Cut, Refusal, Rescue, Rewound};
-use crate::store::StoreError;
 use crate::store::etcd_wal::RESTORE_FILE;
 use crate::store::servers::Voters;
 use crate::store::snapshots::ends_mix_up;
+use crate::store::{Level, StoreError};
+use crate::vfs::Fs;
+use crate::vfs::overlay::Overlay;
 
 /// A rewind that replaces a node.
 #[derive(Clone, Debug)]
@@ -72,9 +78,12 @@ impl Assessor<'_> {
         }
         if has_bases {
             // Even a base that adds nothing is compared with the node, because it may extend further.
-            found.splice(..0, self.rebuilding(whole, hidden)?);
-        } else if whole.rescue.backup_reaches.is_some() && (proposed.is_none() || !found.is_empty())
-        {
+            found.splice(..0, self.rebuilding(whole.clone(), hidden)?);
+        }
+        let keeps_all = |it: &Fix| matches!(&it.means, Means::Rebuild(it) if it.last == last);
+        let needs_base = whole.rescue.backup_reaches.is_some() && !found.iter().any(keeps_all);
+        // A proposed rebuild has its own step with a base.
+        if needs_base && (proposed.is_none() || !found.is_empty()) {
             found.push(Fix { needs: vec![Need::Base], ..fix_of(whole, hidden) });
         }
         if let Some(proposed) = proposed
@@ -111,12 +120,16 @@ impl Assessor<'_> {
         mut rebuild: Rebuild,
         hidden: Losses,
     ) -> Result<Option<Fix>, StoreError> {
-        if rebuild.needs_salvage {
-            return Ok(Some(fix_of(rebuild, hidden)));
-        }
+        let Some(fs) = self.files_for(&rebuild) else {
+            // Nothing shows yet that the bases have the entries.
+            return Ok(Some(fix_of(rebuild, hidden.and(Losses::ENTRIES))));
+        };
         let request = self.rewind_for(&rebuild);
-        match request.dry_run(self.fs, self.clock, &rebuild.rescue.node, self.observer) {
-            Ok(planned) if planned.has_other_voters => return Ok(None),
+        match request.dry_run(&fs, self.clock, &rebuild.rescue.node, self.observer) {
+            Ok(planned) if planned.has_other_voters => {
+                self.shows_other_voters |= rebuild.uses_bases;
+                return Ok(None);
+            }
             Ok(planned) => rebuild.planned = Some(planned),
             Err(rewind::Error::Store(StoreError::Stopped)) => return Err(StoreError::Stopped),
             // The bases fill only the beginning of a hole.
@@ -128,12 +141,58 @@ impl Assessor<'_> {
             {
                 return self.rebuilding(Rebuild { last, ..rebuild }, hidden);
             }
-            // The operator must learn why a base is refused, or that the node's id is needed.
+            // Carrying it out asks for the node's id.
             Err(rewind::Error::Refused(Refusal::UnknownMember(_))) => {}
-            Err(_) if rebuild.uses_bases => {}
+            Err(error) if rebuild.uses_bases && !is_too_old(&error) => {
+                self.refused_base = Some(error);
+                return Ok(None);
+            }
             Err(_) => return Ok(None),
         }
         Ok(Some(fix_of(rebuild, hidden)))
+    }
+
+    /// The files that the dry run of `rebuild` reads. `None` if its salvaged log is too large for memory.
+    fn files_for(&mut self, rebuild: &Rebuild) -> Option<Arc<dyn Fs>> {
+        const IN_MEMORY_BYTES_MAX: u64 = 64 << 20;
+        if !rebuild.needs_salvage {
+            return Some(Arc::clone(self.fs));
+        }
+        let files = &self.trial.as_ref()?.description.files;
+        if files.iter().map(|it| it.size_bytes).fold(0, u64::saturating_add) > IN_MEMORY_BYTES_MAX {
+            return None;
+        }
+        let overlay: Arc<dyn Fs> = Arc::new(Overlay::new(Arc::clone(self.fs)));
+        let mut in_memory =
+            Assessor::new(self.request, &overlay, self.clock, self.path, self.observer);
+        in_memory.with_salvaged_log(IN_MEMORY.as_ref()).ok()
+    }
+
+    /// The option of restoring the base that reaches furthest, if it has more than `best` keeps.
+    pub fn restoring_base(&mut self, best: &Fix) -> Option<Fix> {
+        let is_usable = self
+            .refused_base
+            .as_ref()
+            .is_none_or(|error| matches!(error, rewind::Error::Refused(Refusal::BaseAhead { .. })));
+        let loses_end = best.needs.contains(&Need::Base)
+            || (best.changes_node() && best.loss.last_kept().is_some());
+        if !is_usable || !loses_end {
+            return None;
+        }
+        let check = &self.request.check;
+        let opening =
+            Opening { options: &check.open, scratch: &check.scratch, database_level: Level::Quick };
+        let mut ends = Vec::new();
+        for base in &self.request.bases {
+            match Input::open(self.fs, self.clock, base, opening, self.observer) {
+                Ok(input) => ends.push((input.last(), base)),
+                Err(error) => self.refused_base = Some(error),
+            }
+        }
+        let kept = best.loss.last_kept().unwrap_or_default();
+        let (last, base) = ends.into_iter().max().filter(|(last, _)| *last > kept)?;
+        let advice = Advice::usual(procedures::restore(base, last), self.path.into());
+        Some(Fix { needs: vec![Need::Base], backup: Some(base.clone()), ..Fix::by_hand(&advice) })
     }
 
     pub fn rewind_for(&self, rebuild: &Rebuild) -> rewind::Request {
@@ -149,6 +208,16 @@ impl Assessor<'_> {
             ..rewind::Request::new(Cut::Before(LogIndex(rebuild.last.0.saturating_add(1))))
         }
     }
+}
+
+/// Whether nothing is wrong with the bases, except that they do not reach the entries that are needed.
+fn is_too_old(error: &rewind::Error) -> bool {
+    matches!(
+        error,
+        rewind::Error::Refused(
+            Refusal::Missing { .. } | Refusal::NoState { .. } | Refusal::Undecodable { .. }
+        )
+    )
 }
 
 /// `hidden` is what only the salvage has shown to be lost.

@@ -32,8 +32,11 @@ impl Assessor<'_> {
     ) -> Result<Option<(Voters, Vec<Fix>)>, StoreError> {
         let logs = match (report.open_error(), report.description()) {
             (Some(error), _) => error.candidates().to_vec(),
-            (None, Some(found)) => [vec![found.store.clone()], found.other_logs.clone()].concat(),
-            (None, None) => Vec::new(),
+            // An operator who names one of the logs asks about that log.
+            (None, Some(found)) if found.path != found.store => {
+                [vec![found.store.clone()], found.other_logs.clone()].concat()
+            }
+            (None, _) => Vec::new(),
         };
         let Some(ignored) = self.ignored_conversion(&logs) else { return Ok(None) };
         let Some(converted) = self.read(&ignored.converted, &self.request.check.open)? else {
@@ -47,10 +50,15 @@ impl Assessor<'_> {
 
         let mut options = Vec::new();
         // Once the server has written to the converted log, a revert would lose those writes too.
-        if is_unused {
+        if is_unused && self.node().is_some_and(|it| it.is_last_in_effect(&ignored.change)) {
             let judged =
                 self.judge(|gate, node, it| gate.judge_reversal(node, &ignored.change, it))?;
-            options.extend(judged.into_iter().flatten().map(|it| ("revert", Means::Revert, it)));
+            options.extend(
+                judged
+                    .into_iter()
+                    .flatten()
+                    .map(|it| ("revert", Means::Revert(ignored.change.number), it)),
+            );
         }
         let mut change = Change::of([Action::SetAside(ignored.second.clone())]);
         change.lineage = Lineage::Earlier;

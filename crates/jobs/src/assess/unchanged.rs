@@ -31,9 +31,8 @@ pub(super) fn option(
         return None;
     }
     let repaired = trial.and_then(|it| it.repaired.as_ref().ok());
-    // Without a known server, only a salvage that the operator has asked for may show what is missing.
-    let has_server = report.start.as_ref().is_some_and(|it| it.server.is_some());
-    let is_unforeseen = !has_server && !every_advice(report).any(is_repair);
+    // A salvage that the operator has asked for may show a loss that the check could not see.
+    let is_unforeseen = !has_all_data && !every_advice(report).any(is_repair);
     if is_unforeseen && repaired.is_some_and(|it| it.advice.is_some()) {
         return None;
     }

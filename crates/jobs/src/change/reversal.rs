@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 
 use crate::change::discard::kept_at;
 use crate::change::files::{children, exists, files_below, kind_of};
-use crate::change::{Change, Error, Goal, Lineage, Log, Node, switch};
+use crate::change::{Change, Error, Goal, Lineage, Log, Node, REVERT, switch};
 use crate::model::change::Action;
-use crate::store::journal::Recorded;
+use crate::store::journal::{Recorded, Status};
 use crate::store::open::recognise;
 use crate::store::{Found, OpenOptions};
 use crate::vfs::FileKind;
@@ -21,7 +21,45 @@ pub(crate) struct KeptLog {
     pub kept: PathBuf,
 }
 
+/// The number of the change that `change` undoes, if it is a revert.
+fn reverted_by(change: &Recorded) -> Option<u64> {
+    if change.journal.command == REVERT { change.journal.request.parse().ok() } else { None }
+}
+
 impl Node {
+    /// The change with this `number`, or else the one that was interrupted, or the last one.
+    pub(crate) fn change_to_revert(&self, number: Option<u64>) -> Option<&Recorded> {
+        // A revert that was taken back leaves the earlier change in effect.
+        let is_void =
+            |it: &&Recorded| it.journal.command == REVERT && it.status == Status::Reverted;
+        match number {
+            Some(number) => self.changes.iter().find(|it| it.number == number),
+            None => self.unfinished().or(self.changes.iter().rfind(|it| !is_void(it))),
+        }
+    }
+
+    /// The later change that has undone `change`, unless that was undone too.
+    pub(crate) fn undoing(&self, change: &Recorded) -> Option<&Recorded> {
+        let mut later = self.applied_after(change);
+        let revert = later.rfind(|it| reverted_by(it) == Some(change.number))?;
+        self.undoing(revert).is_none().then_some(revert)
+    }
+
+    /// Whether no later change builds on `change`.
+    pub(crate) fn is_last_in_effect(&self, change: &Recorded) -> bool {
+        let is_cancelled =
+            |it: &Recorded| self.undoing(it).is_some() || reverted_by(it) > Some(change.number);
+        change.status == Status::Applied && self.applied_after(change).all(is_cancelled)
+    }
+
+    fn applied_after(
+        &self,
+        change: &Recorded,
+    ) -> impl DoubleEndedIterator<Item = &Recorded> + use<'_> {
+        let number = change.number;
+        self.changes.iter().filter(move |it| it.number > number && it.status == Status::Applied)
+    }
+
     /// The change that installs copies of the old files of `earlier`, and removes the files that
     /// `earlier` has added. Below the paths `cleared`, it also removes what the server has created since.
     pub(crate) fn reversal(

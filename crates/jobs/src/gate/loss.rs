@@ -22,6 +22,8 @@ use crate::vfs::Fs;
 pub struct Forgone {
     /// The entries that are lost, each range with the name of its group if that has one.
     pub entries: Vec<(Option<String>, IndexRange)>,
+    /// Whether the logs may part before these ranges, in entries that only a snapshot has now.
+    pub may_begin_earlier: bool,
     /// The newest term of the node, if that term or the vote in it is lost.
     pub term: Option<Term>,
     /// Whether the state file has writes that the new files lack.
@@ -102,7 +104,9 @@ impl Forgone {
             }
             let listed = self.entries.len();
             self.add_entries(log, overlap.divergence().or(first_after(new)), Some(end_of(log)));
-            if self.entries.len() == listed {
+            if let Some((_, range)) = self.entries.get(listed) {
+                self.may_begin_earlier |= range.first().0 > 1 && !overlap.has_common_start;
+            } else {
                 // A restored cluster counts anew, so a log with a higher index may be of another history.
                 self.is_uncertain |= log.last.is_some() && !overlap.has_last;
                 self.is_uncertain |= new.is_some_and(|new| !has_snapshot(new, log, &overlap));
@@ -137,13 +141,17 @@ impl Gate<'_> {
             return Ok(Forgone { is_uncertain: true, ..Forgone::default() });
         };
         let own = before.furthest().map(|it| &it.node);
-        // A server's own tool founds a new cluster from a state file, and counts its entries anew. The
-        // procedure that names the tool declares what that loses.
+        // A server's own tool founds a new cluster from a state file, and counts its entries anew.
         let is_foreign = change.lineage == Lineage::Foreign;
         if is_foreign && !after.node.logs.iter().any(has_commands) {
             let revision = |node: &NodeState| node.state.map(|it| it.revision);
             let state = own.and_then(revision) > revision(&after.node);
-            return Ok(Forgone { state, ..Forgone::default() });
+            let mut forgone = Forgone { state, ..Forgone::default() };
+            for log in own.iter().flat_map(|it| &it.logs).filter(|it| has_commands(it)) {
+                let unapplied = log.applied.unwrap_or_default().next();
+                forgone.add_entries(log, unapplied, log.last.map(|it| it.index));
+            }
+            return Ok(forgone);
         }
         let is_unread = match own {
             Some(_) => before.read.len() < before.paths.len(),

@@ -143,6 +143,9 @@ impl Gate<'_> {
             server = report.node.as_ref().and_then(|it| it.server).or(server);
             check_format(server)?;
             self.refuse_unless_it_starts(node, change.goal, &report, observer)?;
+            if change.lineage == Lineage::Earlier && report.findings.errors() > 0 {
+                judged.change.conditions.push(procedures::STILL_DAMAGED.to_owned());
+            }
             judged.is_cure = report.start.as_ref().is_some_and(|it| it.answer == Answer::Yes);
             judged.change.position = report.node.as_ref().map(|it| undo::position([it]));
 
@@ -156,6 +159,10 @@ impl Gate<'_> {
                 let conditions = procedures::for_older_files(&before, after, &judged);
                 judged.change.conditions.extend(conditions);
             }
+        } else if change.goal == Goal::Starts
+            && let Some(log) = &change.new_log
+        {
+            self.refuse_hopeless_conversion(node, log.format, observer)?;
         }
         judged.change.losses = change.losses.and(judged.forgone.losses());
         let Change { conditions, losses, .. } = &mut judged.change;

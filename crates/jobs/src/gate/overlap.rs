@@ -11,7 +11,9 @@ use crate::store::StoreError;
 pub(super) struct Overlap {
     /// The first entry that the staying log has with another term, or with other contents.
     pub replaced: Option<LogIndex>,
-    /// Whether any of those has another term, which no damage to a payload explains.
+    /// Whether an equal entry before it shows that all earlier entries are equal.
+    pub has_common_start: bool,
+    /// Whether any entry has another term, which no damage to a payload explains.
     pub has_other_term: bool,
     /// Whether the staying log has the last entry of the leaving one.
     pub has_last: bool,
@@ -48,6 +50,7 @@ impl Overlap {
             let Some(other) = same_index else { continue };
             let is_equal = entry.term == other.term && has_same_contents(&entry, &other);
             let are_commands = [entry.kind, other.kind] == [EntryKind::Command; 2];
+            overlap.has_common_start |= is_equal && overlap.replaced.is_none();
             overlap.has_last |= is_equal && log.last == Some(entry.id());
             overlap.has_other_term |= entry.term != other.term;
             if entry.term != other.term || (are_commands && !is_equal) {

@@ -8,6 +8,9 @@ use crate::node::logs::{NodeLogs, ReadLog};
 use crate::store::Owner;
 use crate::store::servers::Voters;
 
+pub(super) const STILL_DAMAGED: &str = "With these files the node has errors, and its server may not \
+    start: `raftlog verify` then prints the next step";
+
 /// When it is safe to start a node that gets files from an earlier time.
 pub(super) fn for_older_files(
     before: &NodeLogs,

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use crate::change::{Goal, Node};
 use crate::event::Observer;
 use crate::gate::{Error, Gate};
+use crate::model::{Finding, Remedy};
 use crate::store::{Format, Owner, StoreError};
 use crate::verify::{self, Answer, Report};
 use crate::vfs::Fs;
@@ -42,6 +43,29 @@ impl Gate<'_> {
             }
             _ => Ok(report),
         }
+    }
+
+    /// For a dry run. A conversion to `format` keeps every error that is not about the format.
+    pub(super) fn refuse_hopeless_conversion(
+        &self,
+        node: &Node,
+        format: Format,
+        observer: &mut dyn Observer,
+    ) -> Result<(), Error> {
+        let path = node.subject(self.fs.as_ref(), self.path, None);
+        let now = self.verify(self.fs, &path, None, observer)?;
+        let Some(own) = now.description().filter(|it| it.format != format && now.node.is_some())
+        else {
+            return Ok(());
+        };
+        let is_cured = |it: &Finding| {
+            own.format.is_cured_by_copy(it.code.into())
+                || matches!(it.remedy(), Some(Remedy::Convert { .. } | Remedy::RewriteTimes(..)))
+        };
+        if now.findings.iter().any(|it| it.is_error() && is_cured(it)) {
+            return Ok(());
+        }
+        self.refuse_unless_it_starts(node, Goal::Starts, &now, observer)
     }
 
     /// `after` is the report on what a change with this `goal` would make of `node`.

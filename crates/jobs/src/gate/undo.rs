@@ -19,16 +19,19 @@ use crate::store::journal::{Recorded, Status, resolved};
 use crate::store::{Level, StoreError};
 use crate::verify::{self, Problem};
 
-/// A digest of how far these logs have got. A log that a server has only created does not count.
+/// A digest of how far these logs and their state files have got. A log that a server has only created does not count.
 pub(super) fn position<'n>(nodes: impl IntoIterator<Item = &'n NodeState>) -> String {
     let mut hasher = Xxh3::new();
     let is_used = |log: &&Log| log.last.is_some() || log.state.hard.vote.is_some();
     for log in nodes.into_iter().flat_map(|it| &it.logs).filter(is_used) {
         let (hard, last) = (&log.state.hard, log.last.map(|it| (it.index, it.term)));
-        (&log.group, last, log.recency(), log.payload_bytes, hard.term, &hard.vote)
-            .hash(&mut hasher);
+        (&log.group, last, end_of(log), log.payload_bytes, hard.term, &hard.vote).hash(&mut hasher);
     }
     format!("{:032x}", hasher.digest128())
+}
+
+fn already_done(revert: &Recorded) -> (Changed, Forgone) {
+    (Changed::recorded(revert, Effect::AlreadyDone), Forgone::default())
 }
 
 impl Gate<'_> {
@@ -43,44 +46,35 @@ impl Gate<'_> {
         number: Option<u64>,
         observer: &mut dyn Observer,
     ) -> Result<(Changed, Forgone), Error> {
-        let changes = lease.node().changes().to_vec();
-        let is_repetition = |last: &&Recorded| {
-            last.journal.command == REVERT
-                && number.is_none_or(|number| last.journal.request == number.to_string())
-        };
-        if let Some(last) = changes.last().filter(is_repetition) {
-            if last.status == Status::Applied {
-                return Ok((Changed::recorded(last, Effect::AlreadyDone), Forgone::default()));
-            }
-            if last.status == Status::Applying {
-                return Ok((lease.finish(self.dry_run, observer)?, Forgone::default()));
+        let node = &lease.node().clone();
+        let earlier = node.change_to_revert(number).ok_or(change::Error::NoChange)?;
+        if earlier.journal.command == REVERT && number.is_none() {
+            // The same command again must not undo its own work.
+            match earlier.status {
+                Status::Applying => {
+                    return Ok((lease.finish(self.dry_run, observer)?, Forgone::default()));
+                }
+                Status::Applied => return Ok(already_done(earlier)),
+                _ => {}
             }
         }
-        // A revert that was itself undone leaves the earlier change in effect.
-        let is_void =
-            |it: &&Recorded| it.journal.command == REVERT && it.status == Status::Reverted;
-        let last = lease.node().unfinished().or(changes.iter().rfind(|it| !is_void(it)));
-        let number = number.or(last.map(|it| it.number));
-        let has_run = match lease.revert(number, self.dry_run, observer) {
+        if let Some(revert) = node.undoing(earlier) {
+            return Ok(already_done(revert));
+        }
+        let has_run = match lease.revert(Some(earlier.number), self.dry_run, observer) {
             Err(error @ change::Error::HasRun { .. }) => error,
             done => return Ok((done?, Forgone::default())),
         };
-        let node = lease.node();
-        let earlier = node.changes().iter().find(|it| Some(it.number) == number);
-        // Later changes build on this one, unless they were undone.
-        let is_revert = |it: &&Recorded| it.journal.command == REVERT;
-        let later =
-            || changes.iter().filter(|it| Some(it.number) > number && it.status == Status::Applied);
-        let is_last = later().filter(is_revert).count() * 2 >= later().count();
-        let Some(earlier) = earlier.filter(|it| it.status == Status::Applied && is_last) else {
+        if !node.is_last_in_effect(earlier) {
             return Err(has_run.into());
-        };
+        }
         let judged = self.judge_reversal(node, earlier, observer)?;
         if judged.change.actions.is_empty() {
             return Err(has_run.into());
         }
         let origin = Origin::new(REVERT, earlier.number.to_string());
         let (mut changed, forgone) = self.pass(lease, &origin, judged, observer)?;
+        changed.is_revert = true;
         if changed.effect == Effect::Applied {
             changed.effect = Effect::Reverted;
         }
@@ -114,7 +108,9 @@ impl Gate<'_> {
         } else {
             judge(&[])?
         };
-        let is_read = !now.read.is_empty() && now.read.len() == now.paths.len();
+        let is_read = !now.read.is_empty()
+            && now.read.len() == now.paths.len()
+            && now.read.iter().all(|it| it.node.findings().errors() == 0);
         let has_other_logs = now
             .read
             .iter()
@@ -125,7 +121,11 @@ impl Gate<'_> {
         }
         let reached = position(now.read.iter().map(|it| &it.node));
         // The server has only opened the files, so the node goes back to exactly what it had.
-        if is_read && !has_other_logs && earlier.journal.position == Some(reached) {
+        if is_read
+            && !has_other_logs
+            && !judged.forgone.state
+            && earlier.journal.position == Some(reached)
+        {
             judged.forgone = Forgone::default();
             judged.change.losses = Losses::NONE;
             judged.change.conditions.clear();
@@ -168,7 +168,7 @@ impl Gate<'_> {
         };
         let now = fs.map(|fs| self.read(&fs, self.path, Level::Quick, observer)).transpose()?;
         let current = now.as_ref().and_then(|it| it.furthest());
-        for change in changes.iter().filter(has_old_files) {
+        for change in changes.iter().rev().filter(has_old_files) {
             if !self.is_continued(node, change, current, observer)? {
                 let command = change.journal.command.clone();
                 return Err(Error::NotContinued { number: change.number, command });
@@ -185,7 +185,7 @@ impl Gate<'_> {
         current: Option<&ReadLog>,
         observer: &mut dyn Observer,
     ) -> Result<bool, StoreError> {
-        if change.journal.loses_entries {
+        if change.journal.loses_entries && node.undoing(change).is_none() {
             return Ok(false);
         }
         for kept in node.kept_logs(change, self.open) {

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use crate::migrate::LossName;
+use crate::model::change::Losses;
 
 /// Something that not every format can hold. Later releases know more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -73,5 +74,19 @@ impl fmt::Display for LossKind {
 impl From<LossKind> for LossName {
     fn from(kind: LossKind) -> LossName {
         kind.released
+    }
+}
+
+impl super::Plan {
+    /// What a node gives up if the copy replaces its log.
+    #[doc(hidden)]
+    pub fn losses_of_node(&self) -> Losses {
+        use LossName::*;
+        let of_name = |name| match name {
+            Hole | Payloads | OtherTables | StateMachine | StaleStateMachine => Losses::ENTRIES,
+            Term => Losses::VOTE,
+            _ => Losses::NONE,
+        };
+        self.losses.iter().map(|loss| of_name(loss.name)).fold(Losses::NONE, Losses::and)
     }
 }

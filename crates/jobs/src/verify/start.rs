@@ -9,7 +9,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::model::remedy::{Advice, Loss, Procedure, Remedy};
-use crate::model::{AppendInstant, Finding, Findings, LogIndex, Rule, Severity};
+use crate::model::{AppendInstant, Finding, Findings, LogIndex, Rule};
 use crate::node::files::log_folder;
 use crate::node::{LOST_ID, Log, NodeState};
 use crate::store::servers::is_uuid;
