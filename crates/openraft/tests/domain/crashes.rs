@@ -23,6 +23,11 @@ pub fn programs() -> [Box<dyn AnyProgram>; 2] {
     ]
 }
 
+/// From openraft 0.10.2 on, a restarted leader always holds an election.
+fn resuming_programs() -> Vec<Box<dyn AnyProgram>> {
+    programs().into_iter().filter(|program| program.resumes()).collect()
+}
+
 fn at(index: u64) -> At {
     At { term: 1, node: 1, index }
 }
@@ -105,7 +110,7 @@ fn lead(program: &dyn AnyProgram, mode: Mode, random: &mut Rng) -> usize {
 #[test]
 fn a_leader_resumes_wherever_it_must_and_only_with_all_that_it_had() {
     let mut random = Rng::with_seed(1);
-    for program in programs() {
+    for program in resuming_programs() {
         for level in [Durability::High, Durability::Low].map(Some) {
             for syncs_commits in [false, true] {
                 let taken = lead(&*program, Mode { level, syncs_commits }, &mut random);
@@ -134,7 +139,8 @@ fn a_leader_that_is_killed_right_after_its_start_resumes() {
 
 #[test]
 fn a_copy_that_is_put_back_without_a_reboot_does_not_resume() {
-    for (program, has_restarted) in programs().iter().flat_map(|it| [(&**it, false), (&**it, true)])
+    for (program, has_restarted) in
+        resuming_programs().iter().flat_map(|it| [(&**it, false), (&**it, true)])
     {
         let (fs, mut log) = leader(program, Mode::default());
         let copy = after_kill(&fs);
@@ -150,7 +156,7 @@ fn a_copy_that_is_put_back_without_a_reboot_does_not_resume() {
 
 #[test]
 fn a_copy_from_a_time_when_all_was_synced_does_not_resume_either() {
-    for program in programs() {
+    for program in resuming_programs() {
         let (fs, log) = leader(&*program, Mode::default());
         drop(log);
         drop(open(&*program, &fs, Mode::default()));
@@ -166,7 +172,7 @@ fn a_copy_from_a_time_when_all_was_synced_does_not_resume_either() {
 
 #[test]
 fn the_backup_of_a_stopped_leader_does_not_resume() {
-    for program in programs() {
+    for program in resuming_programs() {
         let (fs, mut log) = leader(&*program, Mode::default());
         log.call(&Call::Commit(at(3)));
         drop(log);
@@ -186,7 +192,7 @@ fn the_backup_of_a_stopped_leader_does_not_resume() {
 
 #[test]
 fn the_copy_of_an_idle_leader_does_not_resume_without_a_witness() {
-    for program in programs() {
+    for program in resuming_programs() {
         let (fs, mut log) = leader(&*program, Mode::default());
         log.call(&Call::Commit(at(3)));
         let copy = after_kill(&fs);
@@ -215,7 +221,7 @@ fn the_witness_of_another_log_at_the_same_path_is_ignored() {
 
 #[test]
 fn a_log_that_lost_power_in_another_machine_does_not_resume() {
-    for program in programs() {
+    for program in resuming_programs() {
         let (first, _killed) = leader(&*program, Mode::default());
         let second = after_kill(&first);
         let mut log = open(&*program, &second, Mode::default());
@@ -252,4 +258,13 @@ fn an_export_after_a_kill_gives_the_vote_unchanged_and_leaves_no_memo() {
         assert_eq!(program.plain(own).read(ALL), log.read(ALL));
         assert!((0..4).all(|slot| memo.read(slot) == [0; 4]));
     }
+}
+
+#[test]
+fn a_release_that_never_resumes_keeps_its_granted_vote_over_a_power_cut() {
+    let program = v0_10::Program::<Many, Postcard>::default();
+    let (fs, mut log) = leader(&program, Mode::default());
+    log.call(&Call::Commit(at(3)));
+    let mut restarted = open(&program, &after_power_cut(&fs), Mode::default());
+    assert_eq!(restarted.read(ALL).0.vote, log.read(ALL).0.vote);
 }

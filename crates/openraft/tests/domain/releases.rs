@@ -107,6 +107,8 @@ impl Node {
 }
 
 pub trait AnyProgram {
+    /// Whether a restarted leader goes on without an election.
+    fn resumes(&self) -> bool;
     fn plain(&self, contents: Arc<Shared>) -> Box<dyn Log>;
     fn import_redb(&self, node: &Node) -> Result<Box<dyn Log>, Error>;
     fn import(&self, node: &Node) -> Result<Box<dyn Log>, Error>;
@@ -207,6 +209,10 @@ macro_rules! program {
         }
 
         impl<C: $($bounds)*, K: Codec> AnyProgram for Program<C, K> {
+            fn resumes(&self) -> bool {
+                RESUMES
+            }
+
             fn plain(&self, contents: Arc<Shared>) -> Box<dyn Log> {
                 Box::new(Driven::<_, C, K>(Plain::<C, K>(contents, PhantomData), PhantomData))
             }
@@ -253,6 +259,8 @@ pub mod v0_9 {
     type LogId<C> = openraft::LogId<<C as RaftTypeConfig>::NodeId>;
     type Vote<C> = openraft::Vote<<C as RaftTypeConfig>::NodeId>;
     type Outcome<C, T> = Result<T, StorageError<<C as RaftTypeConfig>::NodeId>>;
+
+    const RESUMES: bool = true;
 
     program!(RaftTypeConfig<Entry = Entry<C>, D = Command, Node = Peer, NodeId: Id>);
 
@@ -360,7 +368,19 @@ pub mod v0_10 {
 
     use super::*;
 
-    program!(RaftTypeConfig<D = Command, Node = Peer, NodeId: Id, Term = u64>);
+    const RESUMES: bool = false;
+
+    program!(RaftTypeConfig<D = Command, Node = Peer, NodeId: Id, Term = u64, Membership: Members>);
+
+    pub trait Members {
+        fn sample() -> Self;
+    }
+
+    impl<N: Id + openraft10::NodeId> Members for Membership<N, Peer> {
+        fn sample() -> Self {
+            Membership::new(members().0, members::<N>().1).unwrap()
+        }
+    }
 
     fn id_of<C: RaftTypeConfig>(entry: &C::Entry) -> LogId<C> {
         entry.log_id()
@@ -374,15 +394,14 @@ pub mod v0_10 {
         Vote::<C>::from_leader_id(C::LeaderId::new(at.term, C::NodeId::nth(at.node)), is_granted)
     }
 
-    fn entry<C: RaftTypeConfig<D = Command, Node = Peer, NodeId: Id, Term = u64>>(
+    fn entry<
+        C: RaftTypeConfig<D = Command, Node = Peer, NodeId: Id, Term = u64, Membership: Members>,
+    >(
         at: At,
         kind: u64,
     ) -> C::Entry {
         match kind {
-            0 => C::Entry::new_membership(
-                log_id::<C>(at),
-                Membership::new(members().0, members::<C::NodeId>().1).unwrap(),
-            ),
+            0 => C::Entry::new_membership(log_id::<C>(at), C::Membership::sample()),
             1 => C::Entry::new_blank(log_id::<C>(at)),
             _ => C::Entry::new_normal(log_id::<C>(at), command(at.index)),
         }

@@ -153,7 +153,8 @@ impl Story<'_> {
 
     /// After a crash, the vote is no longer granted if the leader could miss something otherwise.
     fn after_crash(&mut self, is_unchanged: bool) {
-        assert!(!(is_unchanged && self.raft.may_have_committed_more()), "a leader would resume");
+        let resumes = is_unchanged && self.program.resumes();
+        assert!(!(resumes && self.raft.may_have_committed_more()), "a leader would resume");
         if !is_unchanged {
             self.raft.vote.1 = false;
             self.plain.call(&Call::Vote(self.raft.vote.0, false));
@@ -190,7 +191,7 @@ impl Story<'_> {
         let expected = self.in_redb();
         // raftlog cannot write the newest commit index in types that it does not read.
         if has_crashed && found.committed != expected.committed {
-            assert!(!self.raft.vote.1, "a leader would resume");
+            assert!(!(self.raft.vote.1 && self.program.resumes()), "a leader would resume");
             assert_eq!(Contents { committed: expected.committed.clone(), ..found }, expected);
             return expected.write_redb(&self.node.old(), keys);
         }

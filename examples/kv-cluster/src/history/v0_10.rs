@@ -7,7 +7,7 @@ use anyhow::Result;
 use openraft10::async_runtime::WatchReceiver;
 use openraft10::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft10::network::{Backoff, RPCOption, RaftNetworkFactory, RaftNetworkV2};
-use openraft10::raft::{AppendEntriesRequest, AppendEntriesResponse};
+use openraft10::raft::{AppendEntriesRequest, AppendResult};
 use openraft10::raft::{SnapshotResponse, VoteRequest, VoteResponse};
 use openraft10::type_config::alias::{SnapshotOf, VoteOf};
 use openraft10::{Config, EmptyNode, EntryPayload, Raft, ReadPolicy, SnapshotPolicy};
@@ -108,7 +108,7 @@ impl RaftNetworkV2<Types> for Peer<Member> {
         &mut self,
         request: AppendEntriesRequest<Types>,
         _: RPCOption,
-    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
+    ) -> Result<AppendResult<Types>, RPCError<Types>> {
         let voters = request.entries.iter().rev().find_map(|entry| match &entry.payload {
             EntryPayload::Membership(members) => Some(members.get_joint_config().as_slice()),
             _ => None,
