@@ -15,6 +15,7 @@ use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{LossArgs, StoreArgs};
 use crate::ui::opening::source_at;
 use crate::ui::quote::new_path;
+use crate::ui::report::changed::imported_words;
 use crate::ui::report::table::detail;
 use crate::ui::report::{Exit, Paint, Sources, words};
 use crate::ui::session::{Answer, Session};
@@ -59,7 +60,17 @@ pub fn run(session: &Session, arguments: &Discard) -> Result<Exit> {
         answer.text = text(arguments, &discarded, session.out);
         answer.is_plan = *dry_run;
         answer.next.extend(dry_run.then(|| session.context(path).without_dry_run()));
-        if let Some(log) = unproven.iter().find(|it| session.fs.metadata(it).is_ok() && !dry_run) {
+        let imported = &discarded.imported_stores;
+        answer.text.extend(imported.iter().map(|it| detail("imported", &imported_words(it))));
+        if to.is_some() && imported.iter().any(|store| store.exists) {
+            answer.text +=
+                &detail("note", "--to moves the imported store: put it back before a rollback");
+        }
+        let is_unexplained = |log: &&PathBuf| {
+            session.fs.metadata(log).is_ok()
+                && !imported.iter().any(|it| Path::new(&it.path).file_name() == log.file_name())
+        };
+        if !dry_run && let Some(log) = unproven.iter().find(is_unexplained) {
             let say = format!(
                 "raftlog cannot confirm that the node no longer needs {}, so that log can only be \
                  moved, not deleted",
@@ -169,7 +180,8 @@ fn text(arguments: &Discard, discarded: &Discarded, paint: Paint) -> String {
     let files = format!("the old files{of}, {}", words::size(discarded.bytes));
     let what = match (arguments.dry_run, &arguments.to) {
         _ if discarded.changes.is_empty() && discarded.bytes == 0 => {
-            "no old files are kept".to_owned()
+            let keeps_store = discarded.imported_stores.iter().any(|store| store.exists);
+            if keeps_store { "nothing to discard" } else { "no old files are kept" }.to_owned()
         }
         (true, _) => format!("would discard {files}"),
         (false, Some(_)) => format!("moved {files}"),

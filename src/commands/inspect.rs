@@ -322,8 +322,10 @@ fn show_overview(
             overview::text_with_gaps(view, &source, shown, &findings, session.out, is_verbose)
         }
     };
-    let changes = session.node(path).ok().filter(|_| reached.backup.is_none());
-    let changes = changes.map(|node| node.kept_changes()).unwrap_or_default();
+    let node = if reached.backup.is_none() { session.node(path).ok() } else { None };
+    let changes = node.as_ref().map(|node| node.kept_changes()).unwrap_or_default();
+    let imported_stores = node.map(|node| node.imported_stores()).unwrap_or_default();
+    answer.text += &crate::ui::report::changed::imported_text(&imported_stores, session.out);
     answer.text += &crate::ui::report::changed::kept_text(&changes, session.out);
     let is_strict = false;
     answer.exit = exit_for_severity(findings.worst(), is_strict);
@@ -344,7 +346,7 @@ fn show_overview(
     answer.next.extend(layout_file::suggestion(opened.store.as_ref(), &context));
     answer.next.explain(&findings);
     answer.sources = Sources::One(source);
-    answer.result = Some(Inspected { overview, contents, state: None, changes });
+    answer.result = Some(Inspected { overview, contents, state: None, changes, imported_stores });
     answer.findings = findings;
     Ok(())
 }

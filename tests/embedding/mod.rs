@@ -3,10 +3,12 @@
 
 mod adapter;
 mod field;
+mod guessed_codec;
 mod guide;
 mod import;
 mod keys;
 mod own_raft;
+mod own_store;
 mod restart;
 mod rollback;
 mod stale_log;

@@ -257,8 +257,14 @@ impl Settings {
         Ok(log)
     }
 
+    /// Opens the log for an import or an export, which reads the entries in order and needs no cache.
+    pub(crate) fn open_for_copy(mut self) -> Result<Arc<Log>, Error> {
+        self.options.memory = Memory::Index;
+        self.open_as_it_is()
+    }
+
     /// Opens or creates the log, whatever lies beside it.
-    pub(crate) fn open_as_it_is(self) -> Result<Arc<Log>, Error> {
+    fn open_as_it_is(self) -> Result<Arc<Log>, Error> {
         let new_group = self.new_group()?;
         let options = Options { strategy: Some(Strategy::MemFirst), ..self.options };
         let vfs: Arc<dyn Vfs> = Arc::<dyn Fs>::clone(&self.fs);

@@ -11,6 +11,7 @@ mod builder;
 mod error;
 mod group;
 mod groups;
+mod guessed_codec;
 mod import;
 mod keys;
 mod neighbours;

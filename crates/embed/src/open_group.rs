@@ -8,7 +8,7 @@ use crate::import::own_store::note_state_store;
 use crate::keys::Key;
 use crate::records::{Change, Records, has_grant};
 use crate::witness::{Witness, last_index};
-use crate::{Error, Types, Value};
+use crate::{Error, Types, Value, guessed_codec};
 use raftlog_fastlog::format::GroupNo;
 use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{Batch, FastLog, REDB_LAYOUT_KEY};
@@ -41,6 +41,7 @@ pub(crate) fn open(
     let is_by_layout = by_layout.is_some();
     let state = by_layout.or_else(|| GroupLayout::empty_in(&stored, settings.program.codec));
     let state = state.unwrap_or_else(|| stored.clone());
+    let state = guessed_codec::corrected(settings, engine, number, &state)?.unwrap_or(state);
     let mut group = Opening { settings, engine, number, state };
     let may_lack_records = is_by_layout || group.layout()?.may_lack_records(&group.state);
     if stored.schema.is_none() {

@@ -109,25 +109,16 @@ impl Program {
         }
     }
 
-    /// Postcard and bincode 2 encode numbers below 128 alike.
-    fn may_be_taken_for(&self, codec: ValueCodec) -> bool {
-        let is_alike = |encoding| matches!(encoding, Encoding::Postcard | Encoding::Bincode2);
-        self.encoding.is_some_and(is_alike)
-            && matches!(codec, ValueCodec::Openraft(encoding, _) if is_alike(encoding))
-    }
-
     /// The layout of a group, unless the group records another codec.
     pub(crate) fn layout(&self, path: &Path, state: &LogState) -> Result<GroupLayout, Error> {
         let Some(schema) = &state.schema else { return Ok(GroupLayout::in_codec(self.codec)) };
-        let found = match (GroupLayout::own_codec(state), GroupLayout::of(state)) {
+        let noted = GroupLayout::program_codec(state);
+        let name = GroupLayout::own_codec(state).or(noted.as_deref());
+        let found = match (name, GroupLayout::of(state)) {
             (Some(name), _) if name != self.name => format!("a log in {name}"),
-            (_, Some(layout)) if self.may_read(layout.codec()) => return Ok(layout),
-            (_, Some(layout)) if self.may_be_taken_for(layout.codec()) => format!(
-                "a log in {}. A short log looks the same in both codecs: if this log was \
-                 converted, convert it again with `--redb-codec {}`",
-                layout.codec().as_str(),
-                self.codec.as_str()
-            ),
+            (_, Some(layout)) if name.is_some() || self.may_read(layout.codec()) => {
+                return Ok(layout);
+            }
             (_, Some(layout)) => format!("a log in {}", layout.codec().as_str()),
             (_, None) if schema == SCHEMA_NAME => {
                 "a log whose vote or last purged entry is only part of a record, in a codec that \

@@ -3,6 +3,8 @@
 
 #[cfg(feature = "lean-v0_9")]
 mod adaptor;
+#[cfg(any(feature = "lean-v0_9", feature = "lean-v0_10"))]
+mod catch_up;
 mod codec;
 #[cfg(any(feature = "lean-v0_9", feature = "lean-v0_10"))]
 mod store;

@@ -120,13 +120,19 @@ impl<T: Types, K: Codec> Store<T, K> {
         range: Option<IndexRange>,
         is_limited: bool,
     ) -> Result<Vec<T::Entry>, Error> {
+        self.entries_up_to(range, if is_limited { LIMITED_READ_BYTES } else { usize::MAX }).await
+    }
+
+    /// The entries of `range`. A read from the disk ends once it has `bytes_max` bytes.
+    pub(crate) async fn entries_up_to(
+        &self,
+        range: Option<IndexRange>,
+        bytes_max: usize,
+    ) -> Result<Vec<T::Entry>, Error> {
         let Some(range) = range else { return Ok(Vec::new()) };
         let entries = match self.group.engine().entries_in_memory(self.group.number(), range) {
             Some(entries) => entries,
-            None => {
-                let bytes_max = if is_limited { LIMITED_READ_BYTES } else { usize::MAX };
-                self.off_runtime(move |group| read_from_disk(group, range, bytes_max)).await?
-            }
+            None => self.off_runtime(move |group| read_from_disk(group, range, bytes_max)).await?,
         };
         let decode = |entry: &Entry| {
             K::decode(&self.group.row(entry)?).map_err(|why| {

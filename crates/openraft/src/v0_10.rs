@@ -15,8 +15,9 @@ use openraft10::vote::{RaftLeaderId, RaftTerm, RaftVote};
 use openraft10::{OptionalSend, RaftLogReader, RaftTypeConfig};
 use serde::{Deserialize, Serialize};
 
+use crate::catch_up::{Calls, Ends};
 use crate::store::{Store, indexes, log_store};
-use crate::switch::{Calls, Ends, switch};
+use crate::switch::switch;
 use crate::types::Types;
 use crate::{Builder, Codec, Error};
 use raftlog_fastlog::Ticket;
@@ -120,7 +121,7 @@ impl<C: RaftTypeConfig> Types for Release<C> {
 }
 
 log_store!(Release);
-switch!(Release);
+switch!(Release, LogIdOf<C>);
 
 impl<C: RaftTypeConfig, K: Codec> RaftLogReader<C> for LogStore<C, K> {
     async fn try_get_log_entries<R: RangeBounds<u64> + Clone + Debug + OptionalSend>(
@@ -217,12 +218,12 @@ impl<C: RaftTypeConfig, S: RaftLogStorage<C>> Calls<S> for Release<C> {
         store.blocking_append(entries).await.map_err(text)
     }
 
-    async fn clear(
+    async fn truncate(
         store: &mut S,
-        purged: Option<Self::LogId>,
+        kept: Option<Self::LogId>,
         _: Self::LogId,
     ) -> Result<(), String> {
-        store.truncate_after(purged).await.map_err(text)
+        store.truncate_after(kept).await.map_err(text)
     }
 
     async fn purge(store: &mut S, last: Self::LogId) -> Result<(), String> {

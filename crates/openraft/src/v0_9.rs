@@ -12,8 +12,9 @@ use openraft::{
     Vote,
 };
 
+use crate::catch_up::{Calls, Ends};
 use crate::store::{Store, indexes, log_store};
-use crate::switch::{Calls, Ends, switch};
+use crate::switch::switch;
 use crate::types::Types;
 use crate::{Builder, Codec, Error};
 use raftlog_model::{GroupId, LogIndex, Term};
@@ -51,7 +52,7 @@ impl<C: RaftTypeConfig> Types for Release<C> {
 }
 
 log_store!(Release);
-switch!(Release);
+switch!(Release, LogId<C::NodeId>);
 
 pub(crate) type Outcome<C, T> = Result<T, StorageError<<C as RaftTypeConfig>::NodeId>>;
 
@@ -154,7 +155,7 @@ impl<C: RaftTypeConfig, S: RaftLogStorage<C>> Calls<S> for Release<C> {
         store.blocking_append(entries).await.map_err(text)
     }
 
-    async fn clear(
+    async fn truncate(
         store: &mut S,
         _: Option<Self::LogId>,
         first: Self::LogId,

@@ -15,7 +15,7 @@ use raftlog_fastlog::Batch;
 use raftlog_model::GroupId;
 
 /// How many entries, and about how many bytes, are read at once.
-const AT_ONCE: (u64, u64) = (4096, 4 << 20);
+const AT_ONCE: (u64, u64) = (4096, 1 << 20);
 
 /// The writes that an export needs, for which raft-rs has no trait. Each means what the function of
 /// `MemStorageCore` with its name does.
@@ -44,6 +44,13 @@ pub trait WritableStorage: Storage {
     /// Only a store that forgets that term when it compacts, as `MemStorage` does, needs this. Returns
     /// whether it has done so.
     fn begin_with(&mut self, _first: &Entry) -> Result<bool, Self::Error> {
+        Ok(false)
+    }
+
+    /// Removes the entries before `first`, and returns true. The export tests for this function with the
+    /// store's own first index, which removes nothing. A store without it gets `apply_snapshot` instead,
+    /// even below its commit index, and then the remaining entries again.
+    fn compact_to(&mut self, _first: u64) -> Result<bool, Self::Error> {
         Ok(false)
     }
 }
@@ -94,7 +101,6 @@ fn failed<E: Display>(path: &Path, action: &'static str) -> impl Fn(E) -> Error 
 }
 
 /// Everything in a log but its entries and its snapshot.
-#[derive(PartialEq)]
 struct Outline {
     hard: HardState,
     members: ConfState,
@@ -168,44 +174,100 @@ fn copy_in((from, path): (&impl Storage, &Path), to: &LogStore) -> Result<(), Er
     to.set_hardstate(&outline.hard)
 }
 
-/// Makes the log `to` equal to the log `from`. It may hold an older state of that log.
-fn copy_out(from: &LogStore, (to, path): (&mut impl WritableStorage, &Path)) -> Result<(), Error> {
-    let own = from.group.path();
-    let outline = Outline::of(from).map_err(failed(own, "read the state"))?;
-    let stored = from.stored_snapshot()?;
-    let (stored_index, mut left) = (stored.get_metadata().index, outline.indexes.clone());
-    let mut is_saved = false;
-    let begins_early = to.first_index().map_err(failed(path, "read the first index"))? < left.start;
-    if let Some(term) = outline.base_term.filter(|_| begins_early) {
+/// The first index of `range` at which the two logs have different entries.
+fn first_mismatch(
+    log: &LogStore,
+    (store, path): (&impl Storage, &Path),
+    mut range: Range<u64>,
+) -> Result<Option<u64>, Error> {
+    while !range.is_empty() {
+        // FastLog chooses the length of the batch, because a store may ignore the limit in bytes.
+        let start = range.start;
+        let ours =
+            next_entries(log, &mut range).map_err(failed(log.group.path(), "read entries"))?;
+        let (mut batch, mut theirs) = (start..range.start, Vec::new());
+        while !batch.is_empty() {
+            theirs.extend(next_entries(store, &mut batch).map_err(failed(path, "read entries"))?);
+        }
+        if let Some((entry, _)) = ours.iter().zip(&theirs).find(|(one, other)| one != other) {
+            return Ok(Some(entry.index));
+        }
+    }
+    Ok(None)
+}
+
+/// Removes all entries of `to`, and lets it begin where `from` does. Returns the next index to append.
+fn restart_log(
+    from: &LogStore,
+    outline: &Outline,
+    stored: &Snapshot,
+    (to, path): (&mut impl WritableStorage, &Path),
+) -> Result<u64, Error> {
+    let start = outline.indexes.start;
+    if let Some(term) = outline.base_term {
         let mut bare = Snapshot::default();
         let metadata = bare.mut_metadata();
         (metadata.index, metadata.term) = (outline.base(), term);
         metadata.set_conf_state(outline.members.clone());
-        is_saved = stored_index == outline.base();
-        to.apply_snapshot(if is_saved { &stored } else { &bare })
-            .map_err(failed(path, "apply the snapshot"))?;
-    } else if begins_early {
-        // A snapshot needs a term, and raft-rs would take an invented one for true.
-        let first = next_entries(from, &mut (left.start..left.start.saturating_add(1)));
-        for first in first.map_err(failed(own, "read entries"))? {
-            if !to.begin_with(&first).map_err(failed(path, "write the first entry"))? {
-                return Err(failed(path, "initialise the log")(
-                    "the old store did not record the term before the first entry. Implement \
-                     `WritableStorage::begin_with`, or call `compact` on the FastLog once",
-                ));
-            }
-            left.start += 1;
+        let snapshot = if stored.get_metadata().index == outline.base() { stored } else { &bare };
+        to.apply_snapshot(snapshot).map_err(failed(path, "apply the snapshot"))?;
+        return Ok(start);
+    }
+    // A snapshot needs a term, and raft-rs would take an invented one for true.
+    let mut range = start..start.saturating_add(1);
+    for first in
+        next_entries(from, &mut range).map_err(failed(from.group.path(), "read entries"))?
+    {
+        if !to.begin_with(&first).map_err(failed(path, "write the first entry"))? {
+            return Err(failed(path, "initialise the log")(
+                "the old store did not record the term before the first entry. Implement \
+                 `WritableStorage::begin_with`, or call `compact` on the FastLog once",
+            ));
         }
     }
+    Ok(range.end)
+}
+
+/// Makes the log `to`, which is empty or an earlier state of `from`, equal to `from`. It gets the writes
+/// of a follower, because a store may refuse any others.
+fn catch_up(from: &LogStore, (to, path): (&mut impl WritableStorage, &Path)) -> Result<(), Error> {
+    let own = from.group.path();
+    let ours = Outline::of(from).map_err(failed(own, "read the state"))?;
+    let theirs = Outline::of(to).map_err(failed(path, "read the state"))?;
+    let (stored, Range { start, end }) = (from.stored_snapshot()?, ours.indexes.clone());
+    let is_longer = theirs.indexes.end > end;
+    // Only an append or a snapshot removes entries from the end.
+    let compacts = theirs.indexes.contains(&ours.base())
+        && !(is_longer && ours.indexes.is_empty())
+        && Some(to.term(ours.base()).map_err(failed(path, "read a term"))?) == ours.base_term
+        && to.compact_to(theirs.indexes.start).map_err(failed(path, "compact the log"))?;
+    let restarts = theirs.indexes.start < start && !compacts;
+    let next = if restarts {
+        restart_log(from, &ours, &stored, (to, path))?
+    } else {
+        let common_end = if is_longer { end - 1 } else { theirs.indexes.end };
+        let common = start.max(theirs.indexes.start)..common_end;
+        first_mismatch(from, (&*to, path), common)?.unwrap_or(common_end).max(start)
+    };
+    let mut left = next..end;
     while !left.is_empty() {
         let entries = next_entries(from, &mut left).map_err(failed(own, "read entries"))?;
         to.append(&entries).map_err(failed(path, "append entries"))?;
     }
-    if !is_saved && !stored.data.is_empty() {
+    // A node commits entries before it takes a snapshot, and takes the snapshot before it compacts.
+    to.set_hardstate(&ours.hard).map_err(failed(path, "save the HardState"))?;
+    let is_applied = restarts && stored.get_metadata().index == ours.base();
+    // Some stores fail if they have no snapshot. The comparison reports an error that lasts.
+    let has_snapshot = || snapshot_of(to, &ours).is_ok_and(|it| it.as_ref() == Some(&stored));
+    if !stored.data.is_empty() && !is_applied && !has_snapshot() {
         to.save_snapshot(&stored).map_err(failed(path, "save the snapshot"))?;
     }
-    to.set_conf_state(&outline.members).map_err(failed(path, "save the members"))?;
-    to.set_hardstate(&outline.hard).map_err(failed(path, "save the HardState"))
+    if compacts {
+        to.compact_to(start).map_err(failed(path, "compact the log"))?;
+    }
+    // A store may have taken its members and its commit index from the snapshot.
+    to.set_conf_state(&ours.members).map_err(failed(path, "save the members"))?;
+    to.set_hardstate(&ours.hard).map_err(failed(path, "save the HardState"))
 }
 
 /// The first thing in which the FastLog `log` differs from the program's store.
@@ -216,10 +278,13 @@ fn difference(
     let own = log.group.path();
     let ours = Outline::of(log).map_err(failed(own, "read the state"))?;
     let theirs = Outline::of(store).map_err(failed(path, "read the state"))?;
+    // Like `MemStorage`, a store may forget the term before its first entry when it compacts.
+    let forgets_term = theirs.base_term.is_none() && !theirs.indexes.is_empty();
     let checks = [
         (ours.hard == theirs.hard, "the HardState"),
         (ours.members == theirs.members, "the members"),
-        (ours == theirs, "the ends of the log"),
+        (ours.indexes == theirs.indexes, "the ends of the log"),
+        (ours.base_term == theirs.base_term || forgets_term, "the term before the first entry"),
     ];
     if let Some((_, what)) = checks.into_iter().find(|(is_same, _)| !is_same) {
         return Ok(Some(what.to_owned()));
@@ -233,19 +298,7 @@ fn difference(
     {
         return Ok(Some("the snapshot".to_owned()));
     }
-    let mut left = ours.indexes;
-    while !left.is_empty() {
-        let mut range = left.clone();
-        let found = next_entries(store, &mut left).map_err(failed(path, "read entries"))?;
-        range.end = left.start;
-        let entries = log.entries(range.start, range.end, None, GetEntriesContext::empty(false));
-        let entries = entries.map_err(failed(own, "read entries"))?;
-        if let Some((index, _)) = range.zip(0..).find(|(_, at)| entries.get(*at) != found.get(*at))
-        {
-            return Ok(Some(format!("entry {index}")));
-        }
-    }
-    Ok(None)
+    Ok(first_mismatch(log, (store, path), ours.indexes)?.map(|index| format!("entry {index}")))
 }
 
 fn in_group(id: &GroupId, difference: &str) -> String {
@@ -280,23 +333,33 @@ fn import<S: Storage, E: Display>(
 
 fn export<S: WritableStorage, E: Display>(
     builder: Builder<LogStore>,
-    (old, is_single): (PathBuf, bool),
+    old: PathBuf,
+    is_single: bool,
     mut open: impl FnMut(PathBuf, Vec<String>) -> Result<Vec<S>, E>,
 ) -> Result<(), Error> {
-    let export = Export::begin(builder, old)?;
-    let (groups, path) = (export.groups(is_single)?, export.store());
+    let mut export = Export::begin(builder, old)?;
+    let groups = export.groups(is_single)?;
     let names: Vec<String> =
         groups.iter().map(|(id, _)| id.name().unwrap_or_default().to_owned()).collect();
+    if let Some(path) = export.shared_store() {
+        drop(open(path.to_owned(), names.clone()).map_err(failed(path, "open the store"))?);
+    }
     // The store is opened again for the comparison, so that it answers from its files.
     for &work in export.work().steps() {
-        let mut stores =
-            open(path.to_owned(), names.clone()).map_err(failed(path, "open the store"))?;
+        export.prepare(work)?;
+        let mut stores = loop {
+            match open(export.store().to_owned(), names.clone()) {
+                Ok(stores) => break stores,
+                Err(why) => export.after_failed_open(work, format!("{why:#}"))?,
+            }
+        };
+        let path = export.store();
         if stores.len() != groups.len() {
             return Err(export.differ("the number of groups"));
         }
         for ((id, log), store) in groups.iter().zip(&mut stores) {
             if work == Work::Copy {
-                copy_out(log, (store, path))?;
+                catch_up(log, (store, path))?;
             } else if let Some(found) = difference(log, (store, path))? {
                 return Err(export.differ(&in_group(id, &found)));
             }
@@ -335,10 +398,13 @@ pub trait Switch {
         open: impl FnOnce(PathBuf) -> Result<Vec<(String, S)>, E>,
     ) -> Result<Groups<LogStore>, Error>;
 
-    /// The way back. Writes the log into a new store, or into the one at the path of `other_tables_to`,
-    /// and compares the two. That store then takes the place of the placeholder at `old`, and the FastLog
-    /// is renamed to `NAME.exported`. Does nothing if there is no FastLog, so a program may call it at
-    /// every start. After a power cut, call it again.
+    /// Rolls back. A copy of the imported store, or of the store at the path of `other_tables_to`,
+    /// catches up like a follower, and is reopened and compared. The copy then replaces the
+    /// placeholder at `old`, and the FastLog is renamed to `NAME.exported`. Does nothing if there is
+    /// no FastLog, so a program may call it at every start. After a power cut, call it again.
+    ///
+    /// Without an imported store, the result has only the log. A warning on standard error, or
+    /// an event with the feature `tracing`, says so.
     ///
     /// # Errors
     /// `OwnStore` if the store fails; `Import` if it does not return what it was given.
@@ -349,7 +415,7 @@ pub trait Switch {
     ) -> Result<(), Error>;
 
     /// Like [`Switch::export_to`], for many groups. `open` returns a log for each of the names, in their
-    /// order.
+    /// order. It must delete any other group from the store, because that group was removed.
     ///
     /// # Errors
     /// As [`Switch::export_to`].
@@ -384,7 +450,7 @@ impl Switch for Builder<LogStore> {
         old: impl Into<PathBuf>,
         mut open: impl FnMut(PathBuf) -> Result<S, E>,
     ) -> Result<(), Error> {
-        export(self, (old.into(), true), |path, _| open(path).map(|log| vec![log]))
+        export(self, old.into(), true, |path, _| open(path).map(|log| vec![log]))
     }
 
     fn export_groups_to<S: WritableStorage, E: Display>(
@@ -392,6 +458,6 @@ impl Switch for Builder<LogStore> {
         old: impl Into<PathBuf>,
         open: impl FnMut(PathBuf, Vec<String>) -> Result<Vec<S>, E>,
     ) -> Result<(), Error> {
-        export(self, (old.into(), false), open)
+        export(self, old.into(), false, open)
     }
 }

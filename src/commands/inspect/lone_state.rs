@@ -84,7 +84,13 @@ pub fn describe(
     let space = SpaceView { file_bytes, live_bytes, free_bytes: None };
     let overview =
         Overview { groups: Vec::new(), space, other_contents: BTreeMap::new(), stats: None };
-    answer.result = Some(Inspected { overview, contents, state: Some(state), changes: Vec::new() });
+    answer.result = Some(Inspected {
+        overview,
+        contents,
+        state: Some(state),
+        changes: Vec::new(),
+        imported_stores: Vec::new(),
+    });
     answer.findings = findings;
     Ok(())
 }

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use jiff::Timestamp;
 
-use crate::change::{Changed, Effect, Kept};
+use crate::change::{Changed, Effect, ImportedStore, Kept};
 use crate::gate::Forgone;
 use crate::ui::report::overview::LABEL_COLUMNS;
 use crate::ui::report::table::{detail, labelled};
@@ -76,6 +76,27 @@ pub fn kept_text(kept: &[Kept], paint: Paint) -> String {
         labelled(paint, "old files", LABEL_COLUMNS, &what)
     };
     kept.iter().map(line).collect()
+}
+
+/// What an imported store is for, or what a rollback lacks without it.
+pub fn imported_words(store: &ImportedStore) -> String {
+    let name = words::path(Path::new(&store.path).file_name().unwrap_or_default().as_ref());
+    if store.exists {
+        format!(
+            "{name}, {}: a rollback with `export_to` needs this store",
+            words::size(store.bytes)
+        )
+    } else {
+        format!("{name} is missing: a rollback restores the log, but no other keys or tables")
+    }
+}
+
+/// The lines of `inspect` about imported stores.
+pub fn imported_text(stores: &[ImportedStore], paint: Paint) -> String {
+    stores
+        .iter()
+        .map(|it| labelled(paint, "imported", LABEL_COLUMNS, &imported_words(it)))
+        .collect()
 }
 
 /// What the node loses, as the objects of a sentence.

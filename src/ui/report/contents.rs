@@ -31,6 +31,9 @@ pub struct Inspected {
     /// The changes to the node whose old files are kept; absent if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub changes: Vec<crate::change::Kept>,
+    /// The stores that a rollback from FastLog needs; absent if the node has imported none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub imported_stores: Vec<crate::change::ImportedStore>,
 }
 
 struct Row<'r> {

@@ -9,7 +9,9 @@ use std::time::Duration;
 
 use crate::Error;
 use crate::import::files::{Files, failed};
+use crate::neighbours::SQLITE;
 use raftlog_store_core::io::lock::lock_shared;
+use raftlog_store_core::io::shell::with_suffix;
 use raftlog_vfs::{Clock, FileKind, Held, Metadata, Writers};
 
 /// A store may have thousands of files, and a process only so many descriptors.
@@ -63,6 +65,13 @@ impl<'s> ClosedStore<'s> {
         let (listing, mut locks) = (list(files, old)?, Vec::new());
         for path in busiest(old, &listing).take(LOCKED_MAX) {
             locks.extend(lock_shared(files.0.as_ref(), clock, &path, PATIENCE)?);
+        }
+        // SQLite keeps recent writes there until it is closed, and a rename would leave them behind.
+        let journal = with_suffix(old, "-wal");
+        if files.begins_with(old, SQLITE) && files.holds_data(&journal)? {
+            let what = "expected a closed SQLite database, found its write-ahead log. Make sure \
+                that dropping the store closes every connection";
+            return Err(Error::Import { path: journal, what: what.to_owned() });
         }
         Ok(ClosedStore { files, old, listing, _locks: locks })
     }
@@ -130,7 +139,7 @@ mod tests {
                     }
                     closed.check(store)
                 };
-                let retired = Files(&fs).retire(old, Path::new("/log"), None, &check);
+                let retired = Files(&fs).retire(old, Path::new("/log"), None, true, &check);
                 assert!(matches!(retired, Err(Error::Import { .. })), "{retired:?}");
                 assert_eq!(Files(&fs).old_log(old).unwrap(), OldLog::Present);
                 assert_eq!(fs.list(Path::new("/")).unwrap(), [old]);

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use crate::builder::Settings;
 use crate::import::redb_log::{open_checked, refuse_damage, unstopped};
+use crate::import::warn;
 use crate::keys::NAME_IT;
 use crate::records::Records;
 use crate::{Error, Types};
@@ -244,15 +245,7 @@ impl<'s> Source<'s> {
                     `.redb_optional_key_of(…)` to the application"
                 )
             });
-            let warning = format!("{}: {gap}{line}", self.path.display());
-            #[cfg(feature = "tracing")]
-            tracing::warn!("{warning}");
-            // This happens once in the life of a node, and a closed stream must not stop the import.
-            #[cfg(not(feature = "tracing"))]
-            let _ = std::io::Write::write_all(
-                &mut std::io::stderr(),
-                format!("raftlog: {warning}\n").as_bytes(),
-            );
+            warn(self.path, &format!("{gap}{line}"));
         }
         Ok(())
     }
@@ -287,7 +280,8 @@ impl<'s> Source<'s> {
                 let key = old.layout.key_note(record).cloned().unwrap_or_default();
                 state.note = GroupLayout::note_with_key(&state.note, record, key);
             }
-            let layout = program.layout(path, &state)?;
+            let layout =
+                GroupLayout::guessed(&state).map_or_else(|| program.layout(path, &state), Ok)?;
             let lookup =
                 |index| Some(copy.entries(id, IndexRange::single(index)).ok()?.next()?.ok()?.entry);
             for record in program.records() {

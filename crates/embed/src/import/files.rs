@@ -1,7 +1,7 @@
 //! The names that an import creates, swaps and removes. Each step is durable when it returns.
 
 use std::io::{self, ErrorKind};
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
 use crate::Error;
@@ -9,13 +9,15 @@ use raftlog_model::IoError;
 use raftlog_store_core::api::StoreError;
 use raftlog_store_core::formats::redb::placeholder;
 use raftlog_store_core::io::shell::with_suffix;
-use raftlog_store_core::target::{Target, remove_tree};
-use raftlog_vfs::{FileKind, Fs, Held, LockError, LockMode, OpenMode, create_dirs, parent_of};
+use raftlog_store_core::target::{Target, imported, remove_tree};
+use raftlog_vfs::{
+    FileKind, Fs, Held, LockError, LockMode, OpenMode, VfsFile, create_dirs, parent_of,
+};
 
 /// Ends the name of a copy that is complete and compared, but not in use yet.
 pub(crate) const IMPORTING: &str = ".importing";
 /// Ends the name of the old log after the import.
-pub(crate) const IMPORTED: &str = ".imported";
+pub(crate) const IMPORTED: &str = imported::SUFFIX;
 /// Ends the name of the FastLog after an export.
 pub(crate) const EXPORTED: &str = ".exported";
 const COPIED_AT_ONCE_BYTES: usize = 1 << 20;
@@ -48,6 +50,22 @@ impl ImportLock {
 
 pub(super) fn failed(action: &'static str, path: &Path) -> impl Fn(io::Error) -> Error {
     move |error| IoError::new(action, path, error).into()
+}
+
+fn stays_inside(link_target: &Path) -> bool {
+    link_target.components().all(|part| matches!(part, Component::Normal(_) | Component::CurDir))
+}
+
+fn copy_bytes(from: &dyn VfsFile, to: &dyn VfsFile) -> io::Result<()> {
+    let (mut bytes, mut at) = (vec![0; COPIED_AT_ONCE_BYTES], 0);
+    loop {
+        let len = from.read_at(at, &mut bytes)?;
+        if len == 0 {
+            return Ok(());
+        }
+        to.write_at(at, bytes.get(..len).unwrap_or_default())?;
+        at += len as u64;
+    }
 }
 
 impl Files<'_> {
@@ -185,23 +203,47 @@ impl Files<'_> {
 
     /// `path` with `suffix`, and with a number if an earlier move has kept a log under that name.
     pub(crate) fn name_to_keep(self, path: &Path, suffix: &str) -> Result<PathBuf, Error> {
-        Ok(self.kept_names(path, suffix)?.1)
-    }
-
-    /// The name under which the newest move has kept a log.
-    pub(crate) fn last_kept(self, path: &Path, suffix: &str) -> Result<Option<PathBuf>, Error> {
-        Ok(self.kept_names(path, suffix)?.0)
-    }
-
-    /// The last name that is taken, and the first that is free.
-    fn kept_names(self, path: &Path, suffix: &str) -> Result<(Option<PathBuf>, PathBuf), Error> {
-        let (mut taken, mut next, mut number) = (None, with_suffix(path, suffix), 1);
+        let (mut next, mut number) = (with_suffix(path, suffix), 1);
         while self.old_log(&next)? == OldLog::Present {
             number += 1;
-            taken = Some(next);
             next = with_suffix(path, &format!("{suffix}.{number}"));
         }
-        Ok((taken, next))
+        Ok(next)
+    }
+
+    /// Copies a file or a directory, with owners and modes. The copy is not synced. Links that may lead
+    /// out of a directory are followed, so that a write to the copy never changes the original.
+    pub(crate) fn copy_tree(self, from: &Path, to: &Path) -> Result<(), Error> {
+        let found = self.0.metadata(from).map_err(failed("access", from))?;
+        match found.kind {
+            FileKind::File => {
+                let source = self.0.open(from, OpenMode::Read).map_err(failed("open", from))?;
+                let copy = self.0.open(to, OpenMode::CreateNew).map_err(failed("create", to))?;
+                copy_bytes(source.as_ref(), copy.as_ref()).map_err(failed("copy", from))?;
+            }
+            FileKind::Dir => {
+                self.0.create_dir(to).map_err(failed("create", to))?;
+                for path in self.0.list(from).map_err(failed("list", from))? {
+                    let copy = to.join(path.file_name().unwrap_or_default());
+                    match self.0.read_link(&path) {
+                        Ok(target) if stays_inside(&target) => {
+                            let created = self.0.symlink(&copy, &target, found.owner);
+                            created.map_err(failed("create", &copy))?;
+                        }
+                        _ => self.copy_tree(&path, &copy)?,
+                    }
+                }
+            }
+            FileKind::Link | FileKind::Other => return Ok(()),
+        }
+        self.copy_permissions(from, to)
+    }
+
+    fn copy_permissions(self, from: &Path, to: &Path) -> Result<(), Error> {
+        let found = self.0.metadata(from).map_err(failed("access", from))?;
+        // Only root can give a file away. Otherwise the copy stays private, as it was created.
+        let _was_set = self.0.hand_over(to, found.owner, found.mode);
+        Ok(())
     }
 
     /// Where the copy for `path` is written, with the permissions of `old`.
@@ -237,7 +279,7 @@ impl Files<'_> {
     fn replace(
         self,
         path: &Path,
-        write: impl FnOnce(&dyn raftlog_vfs::VfsFile) -> io::Result<()>,
+        write: impl FnOnce(&dyn VfsFile) -> io::Result<()>,
     ) -> Result<(), Error> {
         let partial = with_suffix(path, ".partial");
         remove_tree(self.0.as_ref(), &partial)?;
@@ -253,13 +295,18 @@ impl Files<'_> {
         path: &Path,
         old: &Path,
         new: &Path,
+        import_number: Option<u64>,
     ) -> Result<(), Error> {
         let dir =
             |path| self.0.canonicalize(parent_of(path)).map_err(failed("resolve", parent_of(path)));
         let (from, to, name) =
             (dir(old)?, dir(new)?, Path::new(new.file_name().unwrap_or_default()));
         let new = to.join(name);
-        let bytes = placeholder::bytes(new.strip_prefix(from).unwrap_or(&new));
+        let new = new.strip_prefix(from).unwrap_or(&new);
+        let bytes = match import_number {
+            Some(number) => placeholder::bytes_after_import(new, number),
+            None => placeholder::bytes(new),
+        };
         self.replace(path, |file| file.write_at(0, &bytes))
     }
 
@@ -271,12 +318,14 @@ impl Files<'_> {
         old: &Path,
         new: &Path,
         state: Option<&Path>,
+        is_own_store: bool,
         check: &dyn Fn(&Path) -> Result<(), Error>,
     ) -> Result<(), Error> {
         let kept =
             state.map_or_else(|| self.name_to_keep(old, IMPORTED), |kept| Ok(kept.to_owned()))?;
         self.discard_empty_dir(&kept)?;
-        self.write_placeholder(&kept, old, new)?;
+        let number = if is_own_store { imported::number(old, &kept) } else { None };
+        self.write_placeholder(&kept, old, new, number)?;
         check(old).or_else(|used| self.discard(&kept).and(Err(used)))?;
         if self.exchange(old, &kept)? {
             return check(&kept).or_else(|used| {
@@ -289,16 +338,9 @@ impl Files<'_> {
         // as that of the log does.
         let copy = if state.is_some() { with_suffix(&kept, IMPORTING) } else { kept };
         let source = self.0.open(old, OpenMode::Read).map_err(failed("open", old))?;
-        self.replace(&copy, |file| {
-            let (mut bytes, mut at) = (vec![0; COPIED_AT_ONCE_BYTES], 0);
-            loop {
-                let len = source.read_at(at, &mut bytes)?;
-                let Some(read) = bytes.get(..len).filter(|_| len > 0) else { return Ok(()) };
-                file.write_at(at, read)?;
-                at += len as u64;
-            }
-        })?;
+        self.replace(&copy, |file| copy_bytes(source.as_ref(), file))?;
+        self.copy_permissions(old, &copy)?;
         check(old).or_else(|used| self.discard(&copy).and(Err(used)))?;
-        self.write_placeholder(old, old, new)
+        self.write_placeholder(old, old, new, number)
     }
 }

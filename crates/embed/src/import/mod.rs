@@ -65,7 +65,7 @@ pub(crate) fn occupy(settings: &Settings, old: &Path) -> Result<(), Error> {
             files.create_parent(old)?;
             // A file cannot take the place of an empty directory in one step.
             files.discard_empty_dir(old)?;
-            files.write_placeholder(old, old, &settings.path)
+            files.write_placeholder(old, old, &settings.path, None)
         }
         OldLog::Present | OldLog::Placeholder => Ok(()),
     }
@@ -133,7 +133,7 @@ fn import(settings: &Settings, old: &Path) -> Result<(), Error> {
         if let Some(path) = unsplit {
             source.copy_other_tables(files.target(path, old)?)?;
         }
-        files.retire(old, new, None, &|_| Ok(()))?;
+        files.retire(old, new, None, settings.has_own_store, &|_| Ok(()))?;
     }
     lock.release()
 }
@@ -147,4 +147,16 @@ fn two_logs(old: &Path, new: &Path, difference: &str) -> Error {
         new.display()
     );
     Error::Import { path: old.to_owned(), what }
+}
+
+/// Tells the operator about something that does not stop an import or an export.
+fn warn(path: &Path, what: &str) {
+    #[cfg(feature = "tracing")]
+    tracing::warn!("{}: {what}", path.display());
+    // This happens once in the life of a node, and a closed stream must not stop the node.
+    #[cfg(not(feature = "tracing"))]
+    let _ = std::io::Write::write_all(
+        &mut std::io::stderr(),
+        format!("raftlog: {}: {what}\n", path.display()).as_bytes(),
+    );
 }

@@ -8,13 +8,13 @@ use std::sync::{Arc, Mutex, PoisonError};
 use crate::builder::{Settings, normalised};
 use crate::groups::Log;
 use crate::import::closed::ClosedStore;
-use crate::import::files::{Files, IMPORTED, IMPORTING, ImportLock, OldLog};
+use crate::import::files::{Files, IMPORTING, ImportLock, OldLog};
 use crate::import::two_logs;
 use crate::{Adapter, Builder, Error};
 use raftlog_model::{GroupId, LogState};
 use raftlog_store_core::formats::redb::other_tables::set_file_of_other_tables;
 use raftlog_store_core::io::shell::with_suffix;
-use raftlog_store_core::target::Target;
+use raftlog_store_core::target::{Target, imported};
 use raftlog_vfs::{FileKind, parent_of};
 
 /// What an adapter has to do with the two logs.
@@ -105,7 +105,10 @@ fn refuse_state_left_behind(settings: &Settings, old: &Path) -> Result<(), Error
     {
         return Ok(());
     }
-    let Some(kept) = files.last_kept(old, IMPORTED)? else { return Ok(()) };
+    let Some(kept) = imported::store_of(settings.fs.as_ref(), old)? else { return Ok(()) };
+    if files.old_log(&kept)? != OldLog::Present {
+        return Ok(());
+    }
     let what = format!(
         "expected the store of the state machine, found nothing. The log was imported without \
          `other_tables_to`, and its store is now {}. If the state machine is in it, rename it to \
@@ -182,7 +185,7 @@ impl<A: Adapter> Import<A> {
     pub fn copies(&self, ids: &[GroupId]) -> Result<Vec<A>, Error> {
         let new = &self.settings.path;
         let path = if self.work == Work::Copy { with_suffix(new, IMPORTING) } else { new.clone() };
-        let log = Settings { path, ..self.settings.clone() }.open_as_it_is()?;
+        let log = Settings { path, ..self.settings.clone() }.open_for_copy()?;
         let found = stores(&log, ids, self.work == Work::Copy)?;
         found.ok_or_else(|| self.differ("their groups"))
     }
@@ -208,10 +211,16 @@ impl<A: Adapter> Import<A> {
             if self.work == Work::Copy {
                 files.sync_parent(new)?;
             }
-            // The state machine goes on with this store.
+            // The state machine goes on with this store, or an export starts from it.
+            files.sync_tree(&self.old)?;
             let kept = state_machine_of(&self.settings, &self.old);
-            kept.as_ref().map(|_| files.sync_tree(&self.old)).transpose()?;
-            files.retire(&self.old, new, kept.as_deref(), &|path| closed.check(path))?;
+            files.retire(
+                &self.old,
+                new,
+                kept.as_deref(),
+                self.settings.has_own_store,
+                &|path| closed.check(path),
+            )?;
         }
         let lock = self.lock.lock().unwrap_or_else(PoisonError::into_inner).take();
         lock.map(ImportLock::release).transpose()?;

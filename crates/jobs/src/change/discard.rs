@@ -8,7 +8,7 @@ use serde::Serialize;
 use crate::change::files::{Unsynced, duplicate, exists, failed, files_below, moved, tree};
 use crate::change::resume::{check_trust, other_unfinished};
 use crate::change::work_dirs::{OLD, remove_work_dir, suffix_of};
-use crate::change::{Error, Node, switch};
+use crate::change::{Error, ImportedStore, Node, switch};
 use crate::event::Observer;
 use crate::store::journal::{Recorded, Status, parse_name, resolved};
 use crate::store::target::{CHANGES_FOLDER, remove_tree};
@@ -31,6 +31,10 @@ pub struct Discarded {
     /// The unfinished snapshots that stay, because the running server may be writing them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub in_use: Vec<String>,
+    /// The stores that a rollback from FastLog needs, as they were before this command. They are never
+    /// deleted, but `--to` moves them. Absent if there were none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub imported_stores: Vec<ImportedStore>,
 }
 
 /// The directories and files that hold what `change` has replaced.
@@ -153,6 +157,14 @@ impl Node {
         self.changes.iter().try_for_each(|change| check_trust(fs, change))?;
         let mut kept: Vec<PathBuf> = self.changes.iter().flat_map(old_files).collect();
         let mut beside: Vec<PathBuf> = beside.iter().map(|path| resolved(fs, path)).collect();
+        let imported_stores = self.imported_stores();
+        for store in imported_stores.iter().filter(|store| store.exists) {
+            let path = resolved(fs, store.path.as_ref());
+            beside.retain(|other| *other != path);
+            if to.is_some() {
+                beside.push(path);
+            }
+        }
         beside.retain(|path| !kept.contains(path));
         kept.extend(beside.iter().cloned());
         if let Some((path, holder)) =
@@ -164,6 +176,7 @@ impl Node {
         let mut discarded = Discarded {
             changes: live.clone().map(|change| change.number).collect(),
             bytes: size_of(fs, &kept),
+            imported_stores,
             ..Discarded::default()
         };
         if dry_run {

@@ -9,6 +9,7 @@ mod discard;
 mod error;
 mod execute;
 mod files;
+mod imported;
 mod installation;
 mod inventory;
 mod lease;
@@ -33,6 +34,7 @@ use crate::store::journal::{Recorded, Status};
 
 pub use discard::{Discarded, Kept, kept_at, kept_bytes, may_be_needed};
 pub use error::Error;
+pub use imported::ImportedStore;
 pub use installation::{Fingerprint, Installation};
 pub use lease::Lease;
 pub use node::{Log, Node};

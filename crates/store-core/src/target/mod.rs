@@ -5,6 +5,8 @@
 //! the target with the source. If they are equal, [`Sealed::publish`] gives the target its final
 //! name. Otherwise the target is kept as `<name>.failed`.
 
+#[doc(hidden)]
+pub mod imported;
 mod name;
 mod ownership;
 #[doc(hidden)]

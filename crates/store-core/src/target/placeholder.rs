@@ -9,7 +9,8 @@
 //! | 9 | bytes 0xff |
 //! | 512 | three lines of UTF-8: a fixed one, the path of the FastLog, and a sentence for people |
 //!
-//! Newlines pad the file to 4096 bytes.
+//! After `import_from`, a fourth line has the number of the imported store. Newlines pad the file to
+//! 4096 bytes.
 
 use std::path::{Path, PathBuf};
 
@@ -25,6 +26,7 @@ pub(crate) const MAGIC: [u8; 9] = *b"redb\x1a\x0a\xa9\x0d\x0a";
 pub const BYTES: usize = 4096;
 const TEXT_AT: usize = 512;
 const FIRST_LINE: &str = "raftlog: this log has moved to FastLog\n";
+const IMPORT_LINE: &str = "Number of the imported store: ";
 const LAST_LINE: &str = "This file keeps the old program from starting with an empty log. Do not \
                          delete it; converting the log back to redb replaces it.\n";
 
@@ -32,6 +34,18 @@ const LAST_LINE: &str = "This file keeps the old program from starting with an e
 /// directory of the placeholder, and so stays right if that directory is moved or copied.
 pub fn bytes(fastlog: &Path) -> Vec<u8> {
     refused_file(&format!("{FIRST_LINE}{}\n{LAST_LINE}", fastlog.display()))
+}
+
+/// Like [`bytes`], for an import that keeps the old store under this `number`.
+#[doc(hidden)]
+pub fn bytes_after_import(fastlog: &Path, number: u64) -> Vec<u8> {
+    refused_file(&format!("{FIRST_LINE}{}\n{LAST_LINE}{IMPORT_LINE}{number}\n", fastlog.display()))
+}
+
+/// The number that [`bytes_after_import`] was given.
+pub(super) fn import_number(head: &[u8]) -> Option<u64> {
+    let text = String::from_utf8_lossy(head.get(TEXT_AT..)?);
+    text.lines().nth(3)?.strip_prefix(IMPORT_LINE)?.parse().ok()
 }
 
 /// The contents of a file that redb refuses, with `text` for the people who look at it.

@@ -105,7 +105,9 @@ pub fn kept_beside(fs: &Arc<dyn Fs>, log: &Recognised) -> Vec<PathBuf> {
     let imported = |path: &Path| {
         let (name, _) = path.file_name()?.to_str()?.split_once(".imported")?;
         let original = path.with_file_name(name);
-        let is_moved = placeholder::read(fs.as_ref(), &original).is_ok_and(|it| it.is_some());
+        // The other placeholders in the directory belong to other shards.
+        let moved_to = placeholder::read(fs.as_ref(), &original).ok().flatten();
+        let is_moved = moved_to.is_some_and(|it| it.file_name() == log.store.file_name());
         (is_moved || original == log.store).then_some(Format::Redb)
     };
     let alone = OpenOptions { alone: true, ..OpenOptions::default() };

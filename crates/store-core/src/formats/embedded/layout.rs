@@ -142,18 +142,46 @@ impl GroupLayout {
         let is_empty =
             state.bounds.is_none() && state.stable.is_empty() && state.hard.term.is_none();
         let own = GroupLayout::of(state).filter(|own| is_empty && own.opaque.is_none())?;
-        let (schema, mut note) = (schemas::of_codec(codec), RedbNote::read(&state.note));
         if own.codec() == codec
             || [own.codec(), codec].contains(&ValueCodec::Raw)
-            || note.tables_unknown
+            || RedbNote::read(&state.note).tables_unknown
         {
             return None;
         }
-        let format = note.format(own.schema);
-        note.layout = Some(own.tables);
-        let (note, schema) =
-            (note.with_format(schema, format).write(), Some(schema.name().to_owned()));
-        Some(LogState { schema, note, ..state.clone() })
+        Some(own.with_codec(state, codec))
+    }
+
+    /// `state` with another codec, but the same tables and file format.
+    fn with_codec(&self, state: &LogState, codec: ValueCodec) -> LogState {
+        let (schema, mut note) = (schemas::of_codec(codec), RedbNote::read(&state.note));
+        let format = note.format(self.schema);
+        note.layout = Some(self.tables.clone());
+        let note = note.with_format(schema, format).write();
+        LogState { schema: Some(schema.name().to_owned()), note, ..state.clone() }
+    }
+
+    /// The layout of a converted group of openraft that no program has opened yet.
+    #[doc(hidden)]
+    pub fn guessed(state: &LogState) -> Option<GroupLayout> {
+        GroupLayout::of(state).filter(|it| it.opaque.is_none() && it.codec().is_of_openraft())
+    }
+
+    /// The `state` of a group with this guessed layout, for a program whose codec has this `name`.
+    #[doc(hidden)]
+    pub fn for_program(&self, state: &LogState, name: &str, codec: ValueCodec) -> LogState {
+        let mut note = RedbNote::read(&state.note);
+        if codec.is_of_openraft() && !note.tables_unknown {
+            return self.with_codec(state, codec);
+        }
+        // The entries are stored in parts, which only the guessed codec joins.
+        note.program_codec = Some(name.to_owned());
+        LogState { note: note.write(), ..state.clone() }
+    }
+
+    /// The name that [`GroupLayout::for_program`] has recorded beside a guessed codec.
+    #[doc(hidden)]
+    pub fn program_codec(state: &LogState) -> Option<String> {
+        RedbNote::read(&state.note).program_codec
     }
 
     /// The codec of the rows. [`ValueCodec::Raw`] stands for one that raftlog cannot read.

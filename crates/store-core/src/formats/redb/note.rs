@@ -49,6 +49,9 @@ pub struct RedbNote {
     /// until an adapter has looked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub opaque: Option<bool>,
+    /// The name of the program's codec, if the schema has only the codec that a conversion guessed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub program_codec: Option<String>,
     /// A random number for the run of the program that has the group open.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub run: Option<u64>,
@@ -164,9 +167,27 @@ impl RedbNote {
     /// Returns the note with what `other` says about keys and values, which holds in any tables.
     pub fn with_facts_of(self, other: RedbNote) -> RedbNote {
         let RedbNote {
-            keys, opaque, left_with, left_terms, in_fastlog, obstacles, unrelated, ..
+            keys,
+            opaque,
+            program_codec,
+            left_with,
+            left_terms,
+            in_fastlog,
+            obstacles,
+            unrelated,
+            ..
         } = other;
-        RedbNote { keys, opaque, left_with, left_terms, in_fastlog, obstacles, unrelated, ..self }
+        RedbNote {
+            keys,
+            opaque,
+            program_codec,
+            left_with,
+            left_terms,
+            in_fastlog,
+            obstacles,
+            unrelated,
+            ..self
+        }
     }
 
     /// [`shows_commit`] for the log as it left redb.

@@ -17,7 +17,7 @@ use crate::open::detect::redb_files::{is_copy_beside, is_database};
 use crate::open::detect::walk::{Candidate, DirectoryContents, directory_store};
 use crate::open::{OpenError, reads};
 use crate::servers::Recognised;
-use crate::target::placeholder;
+use crate::target::{imported, placeholder};
 use raftlog_model::remedy::{Precaution, Remedy};
 use raftlog_model::{Finding, Rule};
 use raftlog_vfs::{Fs, parent_of};
@@ -145,10 +145,10 @@ pub(super) fn note_stale_logs(shared: &Arc<dyn Fs>, store: &mut Recognised) {
     }
 }
 
-/// Whether this is a redb file named `NAME.imported`, `NAME.imported.2` and so on.
+/// Whether this is a store named `NAME.imported`, `NAME.imported.2` and so on, or a file of that store.
 pub(super) fn is_imported(log: &Candidate) -> bool {
-    let name = log.path.file_name().unwrap_or_default().to_string_lossy();
-    log.format == Format::Redb && name.contains(".imported")
+    let mut names = log.path.iter().rev().take(2);
+    log.format != Format::FastLog && names.any(|it| it.to_string_lossy().contains(imported::SUFFIX))
 }
 
 /// 1 for a FastLog named `NAME.exported`, 2 for `NAME.exported.2` and so on.

@@ -1,0 +1,159 @@
+//! `import_from` and `export_to`. `tests/helpers/own-stores` runs the same application on other databases.
+
+mod application;
+mod power_cuts;
+mod stores;
+
+use std::fs;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::Arc;
+
+use raftlog_openraft::{Error, Switch};
+use raftlog_vfs::Fs;
+use redb::{ReadableDatabase, TableDefinition};
+
+use crate::support::{json, names_in, printed_by, text};
+use application::{
+    Application, FIRST, LIBRARIES, Library, Open, SECOND, assert_exact_rollbacks, block_on, mode_of,
+};
+use stores::{CLUSTER_ID, Database, OwnStore, Row};
+
+fn definition(table: &str) -> TableDefinition<'_, &'static [u8], &'static [u8]> {
+    TableDefinition::new(table)
+}
+
+impl Database for redb::Database {
+    fn rows(&self, table: &str, keys: Range<u64>) -> Vec<Row> {
+        let Ok(table) = self.begin_read().unwrap().open_table(definition(table)) else {
+            return Vec::new();
+        };
+        let [start, end] = [keys.start, keys.end].map(u64::to_be_bytes);
+        let rows =
+            redb::ReadableTable::range(&table, &start[..]..&end[..]).unwrap().map(Result::unwrap);
+        rows.map(|(key, row)| {
+            (u64::from_be_bytes(key.value().try_into().unwrap()), row.value().to_vec())
+        })
+        .collect()
+    }
+
+    fn write(&self, table: &str, removed: Range<u64>, rows: Vec<Row>) {
+        let write = self.begin_write().unwrap();
+        let mut table = write.open_table(definition(table)).unwrap();
+        let [start, end] = [removed.start, removed.end].map(u64::to_be_bytes);
+        table.retain_in(&start[..]..&end[..], |_, _| false).unwrap();
+        for (key, row) in rows {
+            table.insert(&key.to_be_bytes()[..], &*row).unwrap();
+        }
+        drop(table);
+        write.commit().unwrap();
+    }
+}
+
+fn open_redb(_: &Arc<dyn Fs>, path: &Path) -> Result<OwnStore, String> {
+    Ok(OwnStore(Arc::new(redb::Database::create(path).map_err(|error| error.to_string())?)))
+}
+
+/// A node that has imported its store, and has purged its log since.
+fn on_fastlog(library: Library, open: Open, old: PathBuf) -> Application {
+    let node = Application::new(library, open, old);
+    node.run_on_old_store(&FIRST);
+    node.write_other_rows(&node.old);
+    node.run_on_fastlog(&[SECOND]);
+    node
+}
+
+#[test]
+fn an_application_on_openraft_gets_every_row_back() {
+    assert_exact_rollbacks(Library::Openraft, open_redb);
+}
+
+#[test]
+fn an_application_on_raft_rs_gets_every_row_back() {
+    assert_exact_rollbacks(Library::RaftRs, open_redb);
+}
+
+#[test]
+fn a_refused_export_changes_nothing_and_leaves_no_copy() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = &on_fastlog(Library::Openraft, open_redb, dir.path().join("raft.db"));
+    let files = || (names_in(dir.path()), fs::read(dir.path().join("raft.db.imported")).unwrap());
+    let before = files();
+    fs::write(dir.path().join("raft.db.exporting-wal"), "of an interrupted export").unwrap();
+    let open = |path: PathBuf| async move { node.store(&path) };
+    let error = block_on(node.openraft().export_to(&node.old, open)).unwrap_err();
+    assert!(matches!(error, Error::OwnStore { action: "purge the log", .. }), "{error}");
+    assert!(error.to_string().contains("export_with_snapshot_to"), "{error}");
+    let other_kind = Application { open: power_cuts::open, ..node.clone() };
+    assert!(matches!(
+        other_kind.roll_back(),
+        Err(Error::OwnStore { action: "open the store", .. })
+    ));
+    assert!(files() == before);
+    node.roll_back().unwrap();
+}
+
+#[test]
+fn an_export_starts_from_the_store_of_the_last_import() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = on_fastlog(Library::RaftRs, power_cuts::open, dir.path().join("db"));
+    node.roll_back().unwrap();
+    for cycle in [2, 3] {
+        node.store(&node.old).unwrap().put(CLUSTER_ID, vec![cycle]);
+        node.run_on_fastlog(&[]);
+        node.roll_back().unwrap();
+        assert_eq!(node.store(&node.old).unwrap().get(CLUSTER_ID), Some(vec![cycle]));
+        // The next import takes this name again, although `db.imported.2` exists.
+        fs::remove_dir_all(dir.path().join("db.imported")).unwrap();
+    }
+}
+
+#[test]
+fn an_export_without_the_imported_store_says_what_is_missing() {
+    // The warning goes to standard error, so a second process runs the export.
+    const OLD: &str = "RAFTLOG_TEST_OLD_STORE";
+    if let Some(old) = std::env::var_os(OLD) {
+        return Application::new(Library::Openraft, open_redb, old.into()).roll_back().unwrap();
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let node = on_fastlog(Library::Openraft, open_redb, dir.path().join("raft.db"));
+    fs::remove_file(dir.path().join("raft.db.imported")).unwrap();
+    let report = json(0, &["inspect", "--json", text(dir.path())]);
+    assert_eq!(report["result"]["imported_stores"][0]["exists"], false, "{report:#}");
+
+    let mut export = Command::new(std::env::current_exe().unwrap());
+    export.args(["--exact", std::thread::current().name().unwrap()]).env(OLD, &node.old);
+    let said = String::from_utf8(export.output().unwrap().stderr).unwrap();
+    assert!(said.contains("raft.db.imported") && said.contains("other keys and tables"), "{said}");
+    let store = node.store(&node.old).unwrap();
+    assert_eq!((store.all_rows()[0].len(), store.get(CLUSTER_ID)), (10, None));
+    assert_eq!(mode_of(&node.old), 0o600);
+}
+
+#[test]
+fn inspect_and_discard_report_the_imported_store_and_keep_it() {
+    for (library, open) in LIBRARIES.into_iter().zip([open_redb as Open, power_cuts::open]) {
+        let dir = tempfile::tempdir().unwrap();
+        let data = dir.path().canonicalize().unwrap().join("data");
+        fs::create_dir(&data).unwrap();
+        on_fastlog(library, open, data.join("shard-1.db"));
+        let imported = data.join("shard-1.db.imported");
+        let assert_reported = |path: &Path| {
+            for command in ["inspect", "discard"] {
+                let stores =
+                    json(0, &[command, "--json", text(path)])["result"]["imported_stores"].take();
+                assert_eq!(stores.as_array().map(Vec::len), Some(1), "{command}: {stores}");
+                assert_eq!(stores[0]["path"], text(&imported));
+                assert!(printed_by(0, &[command, text(path)]).contains("rollback"));
+                assert!(imported.exists());
+            }
+        };
+        assert_reported(&data);
+        on_fastlog(library, open, data.join("shard-2.db"));
+        let log = data.join("shard-1.fastlog");
+        assert_reported(&log);
+        printed_by(0, &["discard", text(&log), "--to", text(&dir.path().join("old"))]);
+        assert!(!imported.exists() && data.join("shard-2.db.imported").exists());
+    }
+}

@@ -1,0 +1,89 @@
+//! Power cuts during the export to a store that is a directory, and that never syncs.
+
+use std::collections::HashSet;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use raftlog_openraft::{Codec, Postcard};
+use raftlog_simulate::moments_of_job;
+use raftlog_vfs::sim::{Choice, ImageNo, ImageSampling, Profile, SimFs};
+use raftlog_vfs::{Fs, OpenMode, Vfs};
+
+use super::application::{Application, FIRST, LIBRARIES, SECOND};
+use super::stores::{ALL_KEYS, Database, OwnStore, Row, TABLES};
+
+/// Has a file for each table.
+struct TableFiles {
+    fs: Arc<dyn Fs>,
+    dir: PathBuf,
+}
+
+pub fn open(fs: &Arc<dyn Fs>, dir: &Path) -> Result<OwnStore, String> {
+    if fs.list(dir).is_err() {
+        fs.create_dir(dir).map_err(|error| error.to_string())?;
+    }
+    Ok(OwnStore(Arc::new(TableFiles { fs: Arc::clone(fs), dir: dir.to_owned() })))
+}
+
+impl Database for TableFiles {
+    fn rows(&self, table: &str, keys: Range<u64>) -> Vec<Row> {
+        let Ok(file) = self.fs.open(&self.dir.join(table), OpenMode::Read) else { return vec![] };
+        let mut bytes = vec![0; file.size().unwrap() as usize];
+        file.read_at(0, &mut bytes).unwrap();
+        let mut rows: Vec<Row> = Postcard::decode(&bytes).unwrap();
+        rows.retain(|(key, _)| keys.contains(key));
+        rows
+    }
+
+    fn write(&self, table: &str, removed: Range<u64>, rows: Vec<Row>) {
+        let (mut all, path) = (self.rows(table, ALL_KEYS), self.dir.join(table));
+        all.retain(|(key, _)| !removed.contains(key) && rows.iter().all(|(new, _)| new != key));
+        all.extend(rows);
+        all.sort();
+        _ = self.fs.remove(&path);
+        let file = self.fs.open(&path, OpenMode::CreateNew).unwrap();
+        file.write_at(0, &Postcard::encode(&all).unwrap()).unwrap();
+    }
+}
+
+#[test]
+fn a_power_cut_at_any_call_leaves_one_usable_log() {
+    for (library, is_shared) in LIBRARIES.into_iter().flat_map(|it| [(it, false), (it, true)]) {
+        let (fs, old) = (SimFs::new(Profile::StrictPosix), Path::new("/old"));
+        let on = |fs: &SimFs| {
+            fs.set_exchange(true);
+            Application { library, open, fs: Arc::new(fs.clone()), old: old.into(), is_shared }
+        };
+        on(&fs).run_on_old_store(&FIRST);
+        on(&fs).write_other_rows(old);
+        on(&fs).run_on_fastlog(&[SECOND]);
+        let moments = moments_of_job(&fs, &|fs| on(fs).roll_back()).unwrap();
+        let expected = on(&fs).store(old).unwrap().all_rows();
+        assert_eq!(expected.iter().filter(|rows| !rows.is_empty()).count(), TABLES.len());
+        let (mut seen, mut outcomes) = (HashSet::new(), HashSet::new());
+        for moment in moments {
+            let mut images = moment.disk.images(ImageSampling { samples: 4, ..Default::default() });
+            let mut choice = Choice::default();
+            for number in (0..images.len()).map(ImageNo) {
+                images.choose(number, &mut choice);
+                let fs = SimFs::on(images.build(&choice));
+                let node = on(&fs);
+                let found = node.store(old).ok().map(|store| store.all_rows());
+                assert!(found.iter().all(|rows| *rows == expected), "before {}", moment.before);
+                outcomes.insert(found.is_some());
+                let names = fs.list(Path::new("/")).unwrap();
+                if !seen.insert((names, found.is_some(), images.digest(&choice) % 4)) {
+                    continue;
+                }
+                // The operator may also decide to stay on FastLog.
+                if seen.len() % 2 == 0 {
+                    node.run_on_fastlog(&[]);
+                }
+                node.roll_back().unwrap();
+                assert_eq!(node.store(old).unwrap().all_rows(), expected, "{}", moment.before);
+            }
+        }
+        assert_eq!(outcomes.len(), 2);
+    }
+}
