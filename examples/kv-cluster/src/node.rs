@@ -8,7 +8,7 @@ use std::sync::Arc;
 use anyhow::{Result, bail};
 use openraft::storage::RaftLogStorage;
 use openraft::{Config, LogIdOptionExt, SnapshotPolicy};
-use raftlog_openraft::{LogStore, Postcard};
+use raftlog_openraft::{Builder, LogStore, Postcard, Switch};
 use redb::Database;
 use tokio::sync::oneshot;
 
@@ -20,8 +20,12 @@ use crate::types::{Raft, Types};
 
 #[derive(Clone, Copy, clap::ValueEnum)]
 enum Store {
+    /// The old application
     Redb,
+    /// Imports the redb log at the first start
     Fastlog,
+    /// Exports the FastLog, if there is one, and runs on redb
+    Rollback,
 }
 
 #[derive(clap::Args)]
@@ -32,27 +36,36 @@ pub struct Options {
     dir: PathBuf,
 }
 
-/// These two arms are all that differs between a node on redb and a node on FastLog.
+/// These arms are all that differs between a node on redb and a node on FastLog.
 pub async fn run(options: Options) -> Result<()> {
-    let dir = &options.dir;
+    let old = options.dir.join("log.redb");
+    let builder = LogStore::<Types, Postcard>::builder(options.dir.join("log.fastlog"));
     match options.store {
-        Store::Redb => {
-            let database = Database::create(dir.join("log.redb"))?;
-            let log = RedbLog::new(Arc::new(database), "logs", "meta")?;
+        Store::Redb => run_on(open_redb(old).await?, &options).await,
+        Store::Fastlog => {
+            let log = with_redb_names(builder).import_from(old, open_redb).await?;
             run_on(log, &options).await
         }
-        Store::Fastlog => {
-            let log = LogStore::<Types, Postcard>::builder(dir.join("log.fastlog"))
-                .redb_tables("logs", "meta") // for the way back of a log that was born here
-                .redb_key("vote") // a rollback writes no key that nothing has shown
-                .redb_key("committed")
-                .redb_key("last_purged")
-                .import_redb(dir.join("log.redb")) // first start only: copy, compare, rename
-                .open()
-                .await?;
-            run_on(log, &options).await
+        Store::Rollback => {
+            builder.export_to(&old, open_redb).await?;
+            run_on(open_redb(old).await?, &options).await
         }
     }
+}
+
+async fn open_redb(path: PathBuf) -> Result<RedbLog> {
+    RedbLog::new(Arc::new(Database::create(path)?), "logs", "meta")
+}
+
+/// Optional: with these names, `raftlog migrate --to redb` can roll back too.
+fn with_redb_names(
+    builder: Builder<LogStore<Types, Postcard>>,
+) -> Builder<LogStore<Types, Postcard>> {
+    builder
+        .redb_tables("logs", "meta")
+        .redb_key("vote")
+        .redb_key("committed")
+        .redb_key("last_purged")
 }
 
 async fn run_on(mut log: impl RaftLogStorage<Types> + Clone, options: &Options) -> Result<()> {

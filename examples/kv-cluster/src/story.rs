@@ -1,7 +1,6 @@
 //! From redb to FastLog and back, node by node, while clients write.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::process::Stdio;
 
 use anyhow::{Context, Result, ensure};
@@ -15,6 +14,7 @@ use crate::wire::Request;
 
 const REDB: &[&str] = &["node", "redb"];
 const FASTLOG: &[&str] = &["node", "fastlog"];
+const ROLLBACK: &[&str] = &["node", "rollback"];
 
 pub async fn run() -> Result<()> {
     let raftlog = Raftlog::find().await?;
@@ -35,7 +35,7 @@ pub async fn run() -> Result<()> {
     let mut story = Story { load, client, cluster, raftlog };
     println!("2. One by one, they switch to FastLog.");
     for id in 1..=3 {
-        story.switch_to_fastlog(id, id == 1).await?;
+        story.switch_to_fastlog(id).await?;
     }
     println!("3. The leader gets kill -9.");
     story.kill_the_leader().await?;
@@ -57,14 +57,9 @@ struct Story {
 }
 
 impl Story {
-    async fn switch_to_fastlog(&mut self, id: u64, by_hand: bool) -> Result<()> {
+    async fn switch_to_fastlog(&mut self, id: u64) -> Result<()> {
         let left = self.stop(id).await?;
-        if by_hand {
-            let migrate = "migrate log.redb log.fastlog --to fastlog";
-            self.raftlog.run(&self.cluster.dir(id), migrate).await?;
-        } else {
-            println!("     it imports log.redb when it starts");
-        }
+        println!("     it imports log.redb when it starts");
         self.restart(id, FASTLOG, &left).await?;
         println!("     on FastLog it finds the same, and catches up");
 
@@ -108,12 +103,12 @@ impl Story {
         let left = self.stop(id).await?;
         let dir = self.cluster.dir(id);
         self.raftlog.run(&dir, "verify log.fastlog").await?;
-        self.raftlog.run(&dir, "migrate log.fastlog log.redb --to redb").await?;
-        println!("     $ mv log.fastlog ../node{id}.fastlog");
-        fs::rename(dir.join("log.fastlog"), dir.with_extension("fastlog"))?;
+        println!("     it exports log.fastlog when it starts");
+        self.restart(id, ROLLBACK, &left).await?;
+        let left = self.cluster.stop(id).await?;
         self.raftlog.run(&dir, "verify log.redb").await?;
         self.restart(id, REDB, &left).await?;
-        println!("     on redb it finds the same, and catches up");
+        println!("     the old application finds the same, and catches up");
         Ok(())
     }
 
