@@ -11,7 +11,7 @@ use crate::commands::migrate::installing::{forget_copy, steps_to_replace};
 use crate::commands::migrate::{Destination, Migrate, copy};
 use crate::compact::{self, Saving, Unfit};
 use crate::inspect::segments_of;
-use crate::migrate::Migration;
+use crate::migrate::LossName;
 use crate::model::Severity;
 use crate::model::change::Losses;
 use crate::node::NodeState;
@@ -25,12 +25,14 @@ use crate::ui::flags::*;
 use crate::ui::location;
 use crate::ui::opening::source_at;
 use crate::ui::quote::{new_path, quoted_path};
+use crate::ui::report::migration::Migrated;
 use crate::ui::report::{Exit, Sources, migration, space, words};
 use crate::ui::session::{Answer, Session};
 use crate::ui::step::Step;
 
 /// `--in-place` keeps the old file under its name with this suffix.
 const OLD_SUFFIX: &str = ".old";
+const USE_REDB: &str = "use redb's own compact() in the application that uses the file";
 
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("where").args(["out", "in_place"]).required(true))]
@@ -56,10 +58,18 @@ pub struct Compact {
 }
 
 pub fn run(session: &Session, arguments: &Compact) -> Result<Exit> {
-    session.run("compact", |answer| compact(session, arguments, answer))
+    session.run("compact", |answer| {
+        compact(session, arguments, answer).map_err(|mut failure| {
+            let mut losses = answer.result.iter().flat_map(|it| &it.migration.plan.losses);
+            if failure.kind == Kind::Loss && losses.any(|it| it.name == LossName::OtherTables) {
+                failure.hints = vec![Step::say(USE_REDB)];
+            }
+            failure
+        })
+    })
 }
 
-fn compact(session: &Session, arguments: &Compact, answer: &mut Answer<Migration>) -> Result<()> {
+fn compact(session: &Session, arguments: &Compact, answer: &mut Answer<Migrated>) -> Result<()> {
     let path = arguments.source.as_path();
     answer.sources = Sources::One(source_at(path));
     let dry_run = arguments.target_args.dry_run;
@@ -90,8 +100,8 @@ fn compact(session: &Session, arguments: &Compact, answer: &mut Answer<Migration
 
 /// Adds the size of the log and of its copy to the text, and returns whether the copy is smaller.
 /// `None` after a dry run.
-fn report_size(size_bytes: u64, answer: &mut Answer<Migration>) -> Option<bool> {
-    let bytes = answer.result.as_ref()?.copied.as_ref()?.bytes;
+fn report_size(size_bytes: u64, answer: &mut Answer<Migrated>) -> Option<bool> {
+    let bytes = answer.result.as_ref()?.migration.copied.as_ref()?.bytes;
     let (before, now) = (words::size(size_bytes), words::size(bytes));
     let effect = if bytes < size_bytes { "" } else { ": no space is saved" };
     answer.text.push_str(&format!("size  {before} before, {now} now{effect}\n"));
@@ -100,6 +110,9 @@ fn report_size(size_bytes: u64, answer: &mut Answer<Migration>) -> Option<bool> 
 
 /// The equivalent `migrate` arguments. `compact` is a migration to the same format.
 fn as_migrate(arguments: &Compact, format: Format) -> Migrate {
+    // With this consent, a migration would leave out the whole state machine.
+    let mut consent = arguments.consent.clone();
+    consent.allow_loss.retain(|name| *name != LossName::OtherTables);
     Migrate {
         other_tables_to: None,
         other_tables_from: None,
@@ -110,7 +123,7 @@ fn as_migrate(arguments: &Compact, format: Format) -> Migrate {
         from: None,
         to: format,
         group: Default::default(),
-        consent: arguments.consent.clone(),
+        consent,
         durability: None,
         redb_key: Vec::new(),
         to_redb_schema: None,
@@ -131,7 +144,7 @@ fn refuse_unfit(opened: &OpenStore) -> Result<()> {
         let failure = Failure::new(Kind::Refused, format!("{} {why}", words::path(path)));
         match format {
             Format::BoltDb => failure.command(format!("bbolt compact -o {new} {old}")),
-            _ => failure.hint("use redb's own compact() in the application that uses the file"),
+            _ => failure.hint(USE_REDB),
         }
     };
     Err(match unfit {
@@ -188,7 +201,7 @@ fn replace_in_place(
     session: &Session,
     (mut node, opened, size_bytes): (InPlace<'_>, &OpenStore, u64),
     migrate: &Migrate,
-    answer: &mut Answer<Migration>,
+    answer: &mut Answer<Migrated>,
 ) -> Result<()> {
     let Recognised { path, store, .. } = &opened.description;
     let store = compact::resolve_link(session.fs.as_ref(), store)
@@ -206,8 +219,8 @@ fn replace_in_place(
         answer,
     )?;
     if let Some(planned) = answer.result.as_mut().filter(|_| migrate.target_args.dry_run) {
-        planned.plan.notes.push(format!("the old file is kept as {}", old.display()));
-        answer.text = migration::plan_text(&planned.plan, &answer.findings, session.out);
+        planned.migration.plan.notes.push(format!("the old file is kept as {}", old.display()));
+        answer.text = migration::plan_text(&planned.migration.plan, &answer.findings, session.out);
     }
     // A script that moves the old file away must find it after every run.
     if report_size(size_bytes, answer) == Some(false) {

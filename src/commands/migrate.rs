@@ -15,7 +15,7 @@ use clap::Args;
 use clap::builder::PossibleValuesParser;
 
 use crate::migrate::Request;
-use crate::migrate::{Error, Migration, Outcome, Plan, RealTargets};
+use crate::migrate::{Error, Outcome, Plan, RealTargets, Unconfirmed};
 use crate::model::{Durability, GroupId, TimeForm};
 use crate::store::codec::ValueCodec;
 use crate::store::embedded::{KeyRole, NamedKey};
@@ -29,6 +29,7 @@ use crate::ui::location;
 use crate::ui::opening::source_of;
 use crate::ui::quote::{new_path, quoted_path, redb_flags};
 use crate::ui::remedy;
+use crate::ui::report::migration::Migrated;
 use crate::ui::report::{Exit, findings, migration};
 use crate::ui::session::{Answer, Session};
 use crate::ui::step::Step;
@@ -164,7 +165,7 @@ fn open(
     session: &Session,
     arguments: &Migrate,
     source: &Path,
-    answer: &mut Answer<Migration>,
+    answer: &mut Answer<Migrated>,
 ) -> Result<OpenStore> {
     let options = session.reading_options(arguments.reading);
     let options = OpenOptions { format: arguments.from, ..options };
@@ -248,7 +249,7 @@ pub fn copy(
     arguments: &Migrate,
     opened: &OpenStore,
     (path, destination): (&Path, Destination<'_>),
-    answer: &mut Answer<Migration>,
+    answer: &mut Answer<Migrated>,
 ) -> Result<()> {
     session.print_evidence(&source_of(&opened.description));
     let (request, target_path) = (request(session, arguments), destination.log);
@@ -262,8 +263,8 @@ pub fn copy(
     })?;
     let targets = RealTargets { fs: &session.fs, clock: &session.clock };
     let file = other_tables::chosen(session, arguments, destination.other_tables)?;
-    let migrated = request.run_on(opened.into(), target, file, &targets, &mut session.watch());
-    let mut outcome = migrated.map_err(|error| {
+    let migrated = request.run_listing(opened.into(), target, file, &targets, &mut session.watch());
+    let (mut outcome, unconfirmed) = migrated.map_err(|error| {
         let context = match other_tables::path_of_error(&error, arguments) {
             Some(file) => session.context(file),
             None => session.context(path).of(&opened.description),
@@ -280,7 +281,7 @@ pub fn copy(
                     .splice(..0, unread::rollback_hints(&context, (opened, &request), plan));
                 failure.hints.splice(..0, other_tables::hints(&context, (opened, arguments), plan));
             }
-            report(session, arguments, *outcome, Some(&failure), answer);
+            report(session, arguments, *outcome, Vec::new(), Some(&failure), answer);
         }
         if is_unfit {
             unfit::lead_to_mend(&mut failure, &context, answer);
@@ -294,7 +295,7 @@ pub fn copy(
     table_names::add_lost(plan, session.fs.as_ref(), opened);
     table_names::add_written(plan, session.fs.as_ref(), (arguments.to, &options.sink), target_path);
     destination.name_in(plan, arguments);
-    report(session, arguments, outcome, None, answer);
+    report(session, arguments, outcome, unconfirmed, None, answer);
     if arguments.target_args.dry_run {
         answer.next.extend((!arguments.in_place).then(|| session.context(path).without_dry_run()));
     } else {
@@ -371,8 +372,9 @@ fn report(
     session: &Session,
     arguments: &Migrate,
     outcome: Outcome,
+    unconfirmed: Vec<Unconfirmed>,
     failure: Option<&Failure>,
-    answer: &mut Answer<Migration>,
+    answer: &mut Answer<Migrated>,
 ) {
     let Outcome { mut migration, findings } = outcome;
     if let (Format::RaftFastlog, Some(level)) = (arguments.to, arguments.durability) {
@@ -382,7 +384,8 @@ fn report(
         ));
     }
     answer.is_plan = arguments.target_args.dry_run;
-    answer.text = match failure.map(|failure| failure.kind.exit()) {
+    answer.text = migration::unconfirmed_text(&unconfirmed, arguments.in_place, session.out);
+    answer.text += &match failure.map(|failure| failure.kind.exit()) {
         None => migration::done_text(&migration, &findings, session.elapsed_ms(), session.out),
         Some(_) if answer.is_plan => migration::plan_text(&migration.plan, &findings, session.out),
         Some(Exit::Findings) => findings::text(&findings, session.out),
@@ -390,6 +393,6 @@ fn report(
     };
     answer.exit =
         if request(session, arguments).has_warning(&findings) { Exit::Warnings } else { Exit::Ok };
-    answer.result = Some(migration);
+    answer.result = Some(Migrated { migration, unconfirmed });
     answer.findings = findings;
 }

@@ -318,7 +318,8 @@ pub fn payload_mode() -> impl TypedValueParser<Value = PayloadMode> {
                  but without passwords"
             }
             PayloadMode::Auto => {
-                "decoded if raftlog recognises the application, else base64; for etcd only the \
+                "decoded if raftlog recognises the application, else base64 (text output shows \
+                 JSON and text as such); for etcd only the \
                  method, the key and the size of the value; includes the secrets of Consul and \
                  Nomad"
             }

@@ -284,17 +284,43 @@ fn a_copy_that_is_not_smaller_does_not_replace_the_log() {
     assert_eq!(raftlog_commands(&err), [""; 0]);
 }
 
-/// A copy would lack the application's other tables, or would be a format 3 file that redb 2 cannot
-/// open.
+#[test]
+fn the_other_tables_of_a_redb_file_are_never_left_out() {
+    use crate::support::redb_builder::{openraft_json, openraft_vote, remove_record, write_redb};
+    use redb::{ReadableDatabase, ReadableTable};
+
+    let temp = tempfile::tempdir().expect("directory");
+    let file = temp.path().join("shared.redb");
+    let state = vec![("kept", b"value".to_vec()), ("removed", vec![7; 2 << 20])];
+    let tables = [("raft_meta", vec![("vote", openraft_vote(3, 1))]), ("kv", state)];
+    write_redb(&file, &[("raft_log", openraft_json(40))], &tables);
+    remove_record(&file, "kv", "removed");
+    let compact = ["compact", text(&file), "--in-place", "--allow-loss", "other-tables"];
+    crate::support::succeed(&compact);
+    assert!(fs::metadata(&file).expect("file").len() < 1 << 20);
+    fs::remove_file(temp.path().join("shared.redb.old")).expect("removed");
+
+    let database = redb::Database::open(&file).expect("opened");
+    let table = database
+        .begin_read()
+        .expect("read")
+        .open_table(redb::TableDefinition::<&str, &[u8]>::new("kv"));
+    assert_eq!(table.expect("table").get("kept").expect("read").expect("row").value(), b"value");
+    // raftlog cannot write a multimap.
+    let write = database.begin_write().expect("write");
+    let tags = redb::MultimapTableDefinition::<u64, u64>::new("tags");
+    write.open_multimap_table(tags).expect("table").insert(1, 2).expect("row");
+    write.commit().expect("committed");
+    drop(database);
+    assert!(crate::support::printed_by(12, &compact).contains("redb's own compact()"));
+}
+
+/// A copy would be a format 3 file that redb 2 cannot open.
 #[test]
 fn files_that_only_redb_can_compact_are_refused() {
     let temp = tempfile::tempdir().expect("directory");
     let file = temp.path().join("a.redb");
-    for (archive, name) in [
-        ("redb-schema", "schema-tuple"),
-        ("redb-basic", "redb2-format-v3"),
-        ("redb-basic", "upgraded"),
-    ] {
+    for (archive, name) in [("redb-basic", "redb2-format-v3"), ("redb-basic", "upgraded")] {
         fs::copy(crate::support::redb(archive, name), &file).expect("copied");
         let before = fs::read(&file).expect("read");
         for flags in [&["--in-place"][..], &["--in-place", "--allow-loss", "other-tables"]] {

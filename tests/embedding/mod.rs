@@ -11,6 +11,7 @@ mod restart;
 mod rollback;
 mod stale_log;
 mod tool;
+mod unconfirmed;
 mod unreadable;
 mod young_nodes;
 

@@ -1,6 +1,7 @@
 //! Tests of redb logs whose layout raftlog does not know by name.
 
 mod decoys;
+mod faults;
 mod field;
 mod generator;
 mod hints;

@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use crate::model::Finding;
-use crate::store::{Input, StoreFile};
+use crate::store::{Format, Input, StoreFile};
 use crate::vfs::{FileKind, Fs, OpenMode, parent_of};
 
 pub use crate::compat::compact::{Error, InPlace};
@@ -33,9 +33,10 @@ pub fn check_fit(opened: Input<'_>) -> Result<(), Unfit> {
         return Err(Unfit::NotSmaller(why));
     }
     match opened.store.other_contents().into_iter().next() {
-        Some((name, _)) => Err(Unfit::OtherContents(name)),
-        None if opened.store.is_of_redb_2_in_format_3() => Err(Unfit::OfRedb2InFormat3),
-        None => Ok(()),
+        // A migration copies the other tables of a redb file.
+        Some((name, _)) if opened.store.format() != Format::Redb => Err(Unfit::OtherContents(name)),
+        _ if opened.store.is_of_redb_2_in_format_3() => Err(Unfit::OfRedb2InFormat3),
+        _ => Ok(()),
     }
 }
 

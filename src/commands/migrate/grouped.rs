@@ -9,12 +9,13 @@ use std::path::{Path, PathBuf};
 use crate::commands::compare::first_duplicate;
 use crate::commands::migrate::{Migrate, report, request, unfit};
 use crate::migrate::Joined;
-use crate::migrate::{self, Migration, RealTargets};
+use crate::migrate::{self, RealTargets};
 use crate::model::GroupId;
 use crate::store::StoreError;
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::opening::source_at;
+use crate::ui::report::migration::Migrated;
 use crate::ui::report::{Source, Sources};
 use crate::ui::session::{Answer, Session};
 
@@ -24,7 +25,7 @@ type Input = (GroupId, PathBuf);
 pub(super) fn migrate(
     session: &Session,
     arguments: &Migrate,
-    answer: &mut Answer<Migration>,
+    answer: &mut Answer<Migrated>,
 ) -> Result<()> {
     let (inputs, target_path) = inputs(arguments)?;
     let mut sources: Vec<Source> = inputs.iter().map(|(_, path)| source_at(path)).collect();
@@ -45,14 +46,14 @@ pub(super) fn migrate(
         let is_unfit = matches!(error, migrate::Error::Unfit { .. });
         let (mut failure, outcome) = errors::for_migrate(error, &context);
         if let Some(outcome) = outcome {
-            report(session, arguments, *outcome, Some(&failure), answer);
+            report(session, arguments, *outcome, Vec::new(), Some(&failure), answer);
         }
         if is_unfit {
             unfit::lead_to_mend(&mut failure, &context, answer);
         }
         failure
     })?;
-    report(session, arguments, outcome, None, answer);
+    report(session, arguments, outcome, Vec::new(), None, answer);
     if arguments.target_args.dry_run {
         answer.next.push(session.context(&target_path).without_dry_run());
     } else {

@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 use crate::change::{Change, Goal, Installation, Log, Node};
 use crate::commands::migrate::{Destination, Migrate, copy, open};
 use crate::gate;
-use crate::migrate::Migration;
 use crate::model::change::{Action, Losses};
 use crate::store::journal::resolved;
 use crate::store::releases::Releases;
@@ -14,6 +13,7 @@ use crate::store::{Format, OpenStore, Recognised, unused_name};
 use crate::ui::failure::Result;
 use crate::ui::opening::source_at;
 use crate::ui::report::Sources;
+use crate::ui::report::migration::Migrated;
 use crate::ui::session::{Answer, Session};
 use crate::ui::step::Step;
 use crate::ui::{errors, location};
@@ -24,7 +24,7 @@ pub(super) fn in_place(
     session: &Session,
     arguments: &Migrate,
     path: &Path,
-    answer: &mut Answer<Migration>,
+    answer: &mut Answer<Migrated>,
 ) -> Result<()> {
     let (fs, dry_run) = (session.fs.as_ref(), arguments.target_args.dry_run);
     answer.sources = Sources::One(source_at(path));
@@ -88,7 +88,7 @@ pub(super) fn in_place(
 }
 
 /// Drops the report of a copy that was made, but could not be installed.
-pub fn forget_copy(answer: &mut Answer<Migration>) {
+pub fn forget_copy(answer: &mut Answer<Migrated>) {
     *answer = Answer::new(std::mem::take(&mut answer.sources));
 }
 

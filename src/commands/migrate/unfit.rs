@@ -1,9 +1,10 @@
 //! The answer to a target that cannot hold the log, whatever losses are accepted.
 
-use crate::migrate::{GroupPlan, Migration};
+use crate::migrate::GroupPlan;
 use crate::model::LogIndex;
 use crate::store::Format;
 use crate::ui::failure::{Context, Failure};
+use crate::ui::report::migration::Migrated;
 use crate::ui::session::Answer;
 use crate::ui::step::Step;
 
@@ -23,15 +24,15 @@ const TARGET_FLAGS: [&str; 6] = [
 pub(super) fn lead_to_mend(
     failure: &mut Failure,
     context: &Context,
-    answer: &mut Answer<Migration>,
+    answer: &mut Answer<Migrated>,
 ) {
     if !answer.is_plan {
         answer.text.clear();
     }
-    let begins_at_zero = |it: &Migration| {
+    let begins_at_zero = |it: &Migrated| {
         let is_zero = |group: &GroupPlan| group.first_index == Some(LogIndex(0));
-        matches!(&it.plan.groups[..], [group] if is_zero(group))
-            && it.plan.to != Format::FastLog.as_str()
+        matches!(&it.migration.plan.groups[..], [group] if is_zero(group))
+            && it.migration.plan.to != Format::FastLog.as_str()
     };
     // `compact` has no `--to`.
     if !answer.result.as_ref().is_some_and(begins_at_zero) || !context.has_flag("--to") {

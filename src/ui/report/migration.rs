@@ -1,9 +1,45 @@
 //! Shows the plan and the result of `migrate` as text.
 
-use crate::migrate::{GroupPlan, Migration, Plan};
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::migrate::{GroupPlan, Migration, Plan, Unconfirmed};
 use crate::model::{Findings, IndexRange, Rule};
 use crate::ui::report::table::detail;
 use crate::ui::report::{Paint, findings, words};
+
+/// The `result` field in the JSON output of `migrate`.
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct Migrated {
+    #[serde(flatten)]
+    pub migration: Migration,
+    /// The tables and records that a rollback to redb writes without having seen an example; absent
+    /// if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unconfirmed: Vec<Unconfirmed>,
+}
+
+/// The lines that precede the result of a rollback, if the application may be unable to read it.
+pub(crate) fn unconfirmed_text(
+    unconfirmed: &[Unconfirmed],
+    is_in_place: bool,
+    paint: Paint,
+) -> String {
+    if unconfirmed.is_empty() {
+        return String::new();
+    }
+    let names = Vec::from_iter(unconfirmed.iter().map(ToString::to_string)).join(", ");
+    let advice = if is_in_place {
+        "If the application then fails to start, `raftlog revert` restores the FastLog."
+    } else {
+        "Keep the FastLog until the application has started."
+    };
+    format!(
+        "{}  {}\n      Written as declared: raftlog has seen no example from the application.\n      {advice}\n",
+        paint.warning("unconfirmed"),
+        words::escaped_except_backslashes(&names)
+    )
+}
 
 /// The plan of a dry run as text.
 pub fn plan_text(plan: &Plan, found: &Findings, paint: Paint) -> String {

@@ -8,7 +8,7 @@ use crate::ui::report::start::VerdictsWithStart;
 use crate::ui::report::{
     Advised, AdvisedEnvelope, Envelope, Formats, ShownLine, SourceLine, SummaryLine,
 };
-use crate::{backup, bench, compare, inspect, migrate, simulate};
+use crate::{backup, bench, compare, inspect, simulate};
 
 /// Commands that print JSON.
 pub(crate) const ALL_NAMES: [&str; 22] = [
@@ -97,7 +97,7 @@ pub fn of(command: &str) -> Option<Schema> {
         "inspect" => schema_for!(Inspect),
         "dump" => schema_for!(Dump),
         "verify" => schema_for!(AdvisedEnvelope<VerdictsWithStart>),
-        "migrate" | "compact" => schema_for!(AdvisedEnvelope<migrate::Migration>),
+        "migrate" | "compact" => schema_for!(AdvisedEnvelope<super::migration::Migrated>),
         "backup" => schema_for!(AdvisedEnvelope<backup::BackupResult>),
         "restore" => schema_for!(AdvisedEnvelope<backup::RestoreResult>),
         "diff" => schema_for!(AdvisedEnvelope<compare::Difference>),

@@ -491,7 +491,7 @@ fn entry_cells(entry: &EntryLine, text: &mut Text, store: Option<&dyn Store>) ->
     if let Items::Entries(payload) = text.items
         && payload != PayloadMode::None
     {
-        let data = payload_text(&entry.payload);
+        let data = payload_text(&entry.payload, payload);
         // Only automatically decoded data is shortened to fit the line. Bytes that the user asked
         // for explicitly are printed in full.
         cells.push(match text.paint.width {
@@ -546,7 +546,24 @@ fn shorten(text: &str, columns: usize) -> String {
     format!("{kept}…")
 }
 
-fn payload_text(payload: &PayloadView) -> String {
+/// A payload that is JSON or printable text, on one line.
+fn plain_text(bytes: &[u8]) -> Option<String> {
+    let text = str::from_utf8(bytes).ok()?;
+    if text.is_empty() || text.chars().any(|it| it.is_control() && !it.is_ascii_whitespace()) {
+        return None;
+    }
+    let shown = words::escaped_except_backslashes(text);
+    let is_json =
+        text.starts_with(['{', '[']) && serde_json::from_str::<serde::de::IgnoredAny>(text).is_ok();
+    Some(if is_json { format!("json {shown}") } else { format!("\"{shown}\"") })
+}
+
+fn payload_text(payload: &PayloadView, mode: PayloadMode) -> String {
+    if let (PayloadMode::Auto, Some(Some(Base64(bytes)))) = (mode, &payload.data_b64)
+        && let Some(text) = plain_text(bytes)
+    {
+        return text;
+    }
     let hex = |Hex(bytes): &Hex| data_encoding::HEXLOWER.encode(bytes);
     // Without the label, base64 could be mistaken for text.
     let base64 = |Base64(bytes): &Base64| format!("base64:{}", data_encoding::BASE64.encode(bytes));

@@ -19,6 +19,7 @@ mod plan;
 mod prepare;
 mod request;
 mod state_machine;
+mod unconfirmed;
 mod unread;
 
 use std::path::{Path, PathBuf};
@@ -48,6 +49,8 @@ pub use plan::{Compared, Copied, GroupPlan};
 pub use plan::{Loss, Migration, Plan};
 pub use request::Request;
 pub(crate) use request::server_of;
+#[doc(hidden)]
+pub use unconfirmed::Unconfirmed;
 
 pub use crate::compat::losses::LossName;
 #[doc(hidden)]

@@ -58,7 +58,6 @@ pub(super) fn prepare(
         maker.refuse_group(options, target.path(), written)?;
     }
     planner.read(observer)?;
-    unread::refuse_misfit(source, &planner.findings)?;
     sharing.add_to_plan(&mut planner.plan, target);
     planner.finish().check(options, server, target)
 }

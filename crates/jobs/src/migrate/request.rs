@@ -6,7 +6,8 @@ use std::sync::Arc;
 use crate::event::Observer;
 use crate::migrate::other_tables::{SecondFile, split_or_join};
 use crate::migrate::{
-    Error, LossName, Options, OtherTables, Outcome, RealTargets, Source, Task, layout_file,
+    Error, LossName, Options, OtherTables, Outcome, RealTargets, Source, Task, Unconfirmed,
+    layout_file,
 };
 use crate::model::remedy::{Wording, facts_only};
 use crate::model::{Code, Durability, Finding, Findings, GroupId, Severity, TimeForm};
@@ -112,6 +113,29 @@ impl Request {
         targets: &RealTargets<'_>,
         observer: &mut dyn Observer,
     ) -> Result<Outcome, Error> {
+        let (mut outcome, unconfirmed) =
+            self.run_listing(opened, target, other_tables, targets, observer)?;
+        outcome
+            .migration
+            .plan
+            .notes
+            .extend(unconfirmed.iter().map(|it| format!("unconfirmed: {it}")));
+        Ok(outcome)
+    }
+
+    /// Like [`Request::run_on`], but lists what is unconfirmed instead of adding notes.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    #[doc(hidden)]
+    pub fn run_listing(
+        &self,
+        opened: Input<'_>,
+        target: Target,
+        other_tables: Option<OtherTables<'_>>,
+        targets: &RealTargets<'_>,
+        observer: &mut dyn Observer,
+    ) -> Result<(Outcome, Vec<Unconfirmed>), Error> {
         if let Some(what) = self.lacking_backend(opened.description) {
             let way_out = "leave the log unchanged, or convert a copy of it".to_owned();
             return Err(StoreError::Refused {
@@ -132,6 +156,7 @@ impl Request {
         let rollback = &Instructions { file, ..self.instructions(source)? };
         let (options, server) = (self.options_with(opened, rollback)?, server_of(opened));
         let task = Task { source, options: &options, server, maker: targets, clock, rollback };
+        let unconfirmed = task.unconfirmed(targets.fs.as_ref())?;
         let mut migrated = match other_tables {
             None => task.run(target, observer),
             Some(file) => split_or_join(task, target, file, observer),
@@ -146,7 +171,7 @@ impl Request {
             .plan
             .notes
             .extend(self.notes_about_rollback(targets.fs.as_ref(), source.store)?);
-        Ok(outcome)
+        Ok((outcome, unconfirmed))
     }
 
     /// What the request and the program say about a rollback of `source`.

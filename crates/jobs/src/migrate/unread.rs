@@ -3,8 +3,8 @@
 use crate::migrate::decoded::refuse_rows;
 use crate::migrate::other_tables::Sharing;
 use crate::migrate::{Error, LossKind, Options, Source};
-use crate::model::{Findings, LogState, Rule, Severity};
-use crate::store::redb::described::{Obstacle, SCHEMA_NAME, obstacles};
+use crate::model::LogState;
+use crate::store::redb::described::{Obstacle, obstacles};
 use crate::store::{Format, Store, StoreError};
 
 fn refusal(source: Source<'_>, what: String) -> Error {
@@ -29,16 +29,6 @@ pub(super) fn refuse_doubts(source: Source<'_>, options: &Options) -> Result<(),
         refuse_rows(source, options)
     } else {
         Err(refusal(source, format!("{lead}: {}", doubts.join("; "))))
-    }
-}
-
-/// Refuses a layout that one of the rows has refuted. Only a sample was read when it was found.
-pub(super) fn refuse_misfit(source: Source<'_>, findings: &Findings) -> Result<(), Error> {
-    let mut warnings = findings.iter().filter(|it| it.severity == Severity::Warning);
-    let misfit = warnings.find(|it| it.code == Rule::UNDECODABLE && it.index.is_some());
-    match misfit.filter(|_| source.store.profile().schema == SCHEMA_NAME) {
-        Some(misfit) => Err(refusal(source, misfit.facts.to_string())),
-        None => Ok(()),
     }
 }
 

@@ -6,7 +6,7 @@ use crate::formats::redb::layout::{KeyForm, RecordTables, ValueForm};
 use crate::formats::redb::note::{KeyNote, RedbNote};
 use crate::formats::redb::other_tables::StateFile;
 use crate::formats::redb::schemas;
-use raftlog_model::{LogState, SharedBytes};
+use raftlog_model::{LogId, LogState, SharedBytes};
 
 /// What a key of a program's redb store holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -146,6 +146,14 @@ impl NamedKey {
                 let noted = layout.key_note(record).map(|key| key.option);
                 let option = noted.or(layout.wraps(state, record)).unwrap_or_default();
                 let bare = layout.whole_record(state, record).filter(|_| *is_option && !option);
+                let was_bare = !option && note.seen.iter().any(|it| it.role == record.role());
+                let replaced = state.stable.get(&key).map(|it| &*it.bytes);
+                if *is_option && was_bare && layout.shows_options()
+                    || key != layout.key(state, record)
+                        && replaced.is_some_and(|old| !layout.was_record(record, old, &note))
+                {
+                    return Err(not_reproduced(&key));
+                }
                 let wrapped = bare.map(|bare| layout.in_option(bare)).transpose()?;
                 if let Some(value) = state.stable.remove(&layout.key(state, record)) {
                     state.stable.insert(key.clone(), wrapped.unwrap_or(value));
@@ -162,7 +170,25 @@ impl NamedKey {
     }
 }
 
+pub(super) fn not_reproduced(key: &[u8]) -> String {
+    format!("raftlog's encoder does not reproduce the original record \"{}\"", key.escape_ascii())
+}
+
 impl GroupLayout {
+    /// Whether raftlog would have written `old` as this log id at the conversion.
+    fn was_record(&self, record: Record, old: &[u8], note: &RedbNote) -> bool {
+        let ((first, last), (term, _)) =
+            note.left_with.zip(note.left_terms).unwrap_or(((0, u64::MAX), (u64::MAX, 0)));
+        let was_in_log =
+            |id: LogId| id.term.0 <= term && (first.saturating_sub(1)..=last).contains(&id.index.0);
+        let is_id =
+            matches!(record, Record::Committed | Record::Purged) && self.codec().is_of_openraft();
+        !is_id
+            || self.opaque == Some(true)
+            || self.reproduces(record, old)
+                && self.codec().log_id(old).flatten().is_none_or(was_in_log)
+    }
+
     /// The stable key for a `name` of the form `TABLE/KEY`. A table that only `file` has becomes one of
     /// the log, in `note`. `None` if the name does not begin with a table.
     fn key_in_table(

@@ -11,6 +11,7 @@ mod gaps;
 mod guesses;
 mod keys;
 mod layout;
+mod places;
 mod records;
 mod restart;
 mod rows;
@@ -23,6 +24,8 @@ pub use crate::formats::redb::note::KeyNote;
 pub use gaps::{RollbackGap, rollback_gaps};
 pub use keys::{KeyRole, NamedKey};
 pub use layout::{GroupLayout, Record, RedbTables};
+#[doc(hidden)]
+pub use places::RedbPlace;
 pub(crate) use records::current_candidate;
 pub use records::fold_records;
 #[doc(hidden)]

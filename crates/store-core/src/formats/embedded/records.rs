@@ -13,7 +13,7 @@ use crate::codec::openraft::write::Writer;
 use crate::codec::raft_protobuf::write_hard_state;
 use crate::codec::{Encoding, ValueCodec};
 use crate::formats::embedded::rows::entry_at;
-use crate::formats::embedded::{GroupLayout, Record};
+use crate::formats::embedded::{GroupLayout, Record, RedbPlace};
 use crate::formats::redb::described::{RecordedLayout, holds_number};
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::{applied, other_keys, record_ends};
@@ -156,6 +156,14 @@ impl GroupLayout {
             _ => self.codec().log_id(bytes) == Some(Some(id)),
         };
         is_same && self.rest_of(record, bytes).is_some()
+    }
+
+    /// Whether raftlog's encoder gives the `bytes` of a record from the values in them.
+    pub(super) fn reproduces(&self, record: Record, bytes: &[u8]) -> bool {
+        let Some(rest) = self.rest_of(record, bytes) else { return false };
+        let hard = self.codec().hard_state(bytes).flatten().unwrap_or_default();
+        let built = self.build(&LogState { hard, ..LogState::default() }, record, &rest, &|_| None);
+        !self.is_protobuf() || built.unwrap_or_default() == bytes
     }
 
     /// Brings the fields of `state` up to date with the whole records in its keys.
@@ -450,7 +458,7 @@ fn may_repeat_ends(state: &LogState) -> bool {
         || RecordedLayout::of(state).is_some()
 }
 
-/// Records the ends and the terms with which a log leaves redb, because other rows may repeat them.
+/// Records the ends, terms, tables and records with which a log leaves redb, for its rollback.
 ///
 /// # Errors
 /// If the last entry cannot be read for a reason other than damage.
@@ -460,20 +468,23 @@ pub fn record_departure(
     store: &dyn LogSource,
     group: &GroupId,
 ) -> Result<(), StoreError> {
-    let Some(bounds) = state.bounds.filter(|_| may_repeat_ends(state)) else { return Ok(()) };
+    let is_foreign = !state.note.is_empty() && RedbNote::read(&state.note) == RedbNote::default();
+    if is_foreign || !may_repeat_ends(state) {
+        return Ok(());
+    }
     record_ends(state);
-    let last = store
-        .entries(group, IndexRange::single(bounds.last()))
-        .and_then(|mut it| it.next().transpose());
-    let last = match last {
-        Err(StoreError::Fault(_)) => None,
-        last => last?,
+    let read = |bounds: IndexRange| {
+        store.entries(group, IndexRange::single(bounds.last()))?.next().transpose()
+    };
+    let last = match state.bounds.map(read) {
+        None => state.compacted,
+        Some(Err(StoreError::Fault(_))) => None,
+        Some(last) => last?.map(|it| it.entry.id()),
     };
     let mut note = RedbNote::read(&state.note);
-    if let Some((last, term)) = last.zip(state.hard.term).filter(|_| note.left_with.is_some()) {
-        note.left_terms = Some((last.entry.term.0, term.0));
-        state.note = note.write();
-    }
+    note.left_terms = last.zip(state.hard.term).map(|(last, term)| (last.term.0, term.0));
+    note.seen = RedbPlace::all_of(state);
+    state.note = note.write();
     Ok(())
 }
 

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::api::{Names, RedbFormat};
+use crate::formats::embedded::RedbPlace;
 use crate::formats::redb::described::{Obstacle, RecordedLayout};
 use crate::formats::redb::layout::{KeyForm, Layout, RecordTables};
 use crate::formats::redb::map_style::MapStyle;
@@ -58,6 +59,9 @@ pub struct RedbNote {
     /// The term of the last entry and the current term at that time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub left_terms: Option<(u64, u64)>,
+    /// The tables and records that the log had at that time.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub seen: Vec<RedbPlace>,
     /// During a rollback: what the FastLog knows, because a reader of the redb file may not find it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub in_fastlog: Option<InFastLog>,
@@ -111,6 +115,12 @@ pub struct KeyNote {
     pub assumed: bool,
 }
 
+/// The first and the last index of a log. After a purge of all entries, the first follows the last.
+pub fn ends_of(state: &LogState, purged: Option<u64>) -> Option<(u64, u64)> {
+    let of_entries = state.bounds.map(|bounds| (bounds.first().0, bounds.last().0));
+    of_entries.or(purged.map(|last| (last.saturating_add(1), last)))
+}
+
 /// Whether a program that stores a commit index has done so when its log has this `last` index.
 pub fn shows_commit(last: Option<u64>) -> bool {
     /// A follower learns the commit index with the next append.
@@ -140,6 +150,7 @@ impl RedbNote {
         // A redb file has no place for these facts.
         (self.other_tables, self.other_tables_file, self.tables_unknown) = (None, None, false);
         (self.split_tables, self.split_was_empty, self.run) = (Vec::new(), false, None);
+        self.seen.clear();
         self = self.with_facts_of(RedbNote::default());
         if let Some(description) = self.described.take() {
             return RedbNote { described: Some(description.into_redb()), ..self };

@@ -3,6 +3,7 @@
 use crate::codec::raft_protobuf::write_snapshot_metadata;
 use crate::codec::{Flavor, ValueCodec, stable_to_store, stable_value};
 use crate::formats::embedded::guesses::SNAPSHOT_METADATA;
+use crate::formats::embedded::keys::not_reproduced;
 use crate::formats::embedded::records::{Lookup, current_candidate};
 use crate::formats::embedded::{GroupLayout, Record, RestartVote};
 use crate::formats::redb::described::{self, Obstacle, with_number};
@@ -36,7 +37,14 @@ impl GroupLayout {
         let mut stable = state.stable.clone();
         for record in Record::ALL {
             let key = self.key(state, record);
+            let is_inexact = |new: &[u8]| {
+                let old = self.whole_record(state, record);
+                old.is_some_and(|old| old != new && !self.reproduces(record, old))
+            };
             match self.record(state, record, lookup)? {
+                // An old commit index is a loss that the user may accept.
+                Some(bytes) if is_inexact(&bytes) && record == Record::Committed => continue,
+                Some(bytes) if is_inexact(&bytes) => return Err(not_reproduced(&key)),
                 Some(bytes) => stable.insert(key, StableValue::bytes(&bytes)),
                 None => stable.remove(&key),
             };

@@ -1,5 +1,5 @@
-//! Holds a layout against rows and records. What does not fit is a doubt about the layout, and never
-//! damage: the checksums say that the program wrote it this way.
+//! Reads rows and records with a layout, and notices a layout that belongs to another file. Raft's rules
+//! are not checked here: the values go through the same checks as those of any other log.
 
 use crate::codec::ValueCodec;
 use crate::formats::redb::described::field::{Field, Step, Value};
@@ -8,7 +8,7 @@ use crate::formats::redb::described::reading::{Doubt, Subject};
 use crate::formats::redb::described::records::{Records, value_words};
 use crate::formats::redb::described::rows::Sampled;
 use crate::formats::redb::types::Type;
-use raftlog_model::{Entry, EntryKind, IndexRange, LogIndex, SharedBytes, Term};
+use raftlog_model::{Code, Entry, EntryKind, IndexRange, LogIndex, SharedBytes, Term};
 
 /// The first bytes of compressed data, and the name of its format.
 const COMPRESSIONS: [(&[u8], &str); 4] = [
@@ -18,53 +18,63 @@ const COMPRESSIONS: [(&[u8], &str); 4] = [
     (b"\xff\x06\0\0sNaPpY", "snappy"),
 ];
 
-/// Reads the entries of one group, in order.
+/// Why a row is not the entry that its key says.
+pub struct BadRow {
+    pub code: Code,
+    pub why: String,
+}
+
 pub struct EntryReader<'l> {
     layout: &'l LogLayout,
     value: Type,
     codec: Option<ValueCodec>,
-    /// The highest term that an entry can have.
-    current: Option<Term>,
-    previous: Term,
 }
 
 impl<'l> EntryReader<'l> {
-    pub fn new(layout: &'l LogLayout, value: Type, current: Option<Term>) -> EntryReader<'l> {
-        EntryReader { layout, value, codec: layout.codec(), current, previous: Term(0) }
+    pub fn new(layout: &'l LogLayout, value: Type) -> EntryReader<'l> {
+        EntryReader { layout, value, codec: layout.codec() }
     }
 
-    /// The term of the next row, or why the layout does not fit it. A term with a name is what it
-    /// says, and the rules of Raft judge it. One at a position is only the term if it behaves as one.
-    pub fn term(&mut self, index: LogIndex, row: &[u8]) -> Result<Term, String> {
+    /// The term in a row, or 0 if the layout has none.
+    pub fn term(&self, index: LogIndex, row: &[u8]) -> Result<Term, BadRow> {
         let read = |what: &str, field: &Field| {
-            let number = field.number(&self.value, row);
-            number.ok_or_else(|| format!("has no {what} at `{field}`{}", compression_words(row)))
+            field.number(&self.value, row).ok_or_else(|| BadRow {
+                code: Code::UNDECODABLE,
+                why: format!("has no {what} at `{field}`{}", compression_words(row)),
+            })
         };
+        let term = self.layout.log.term.as_ref().map_or(Ok(0), |field| read("term", field))?;
         if let Some(field) = &self.layout.log.index {
             let found = read("index", field)?;
             if found != index.0 {
-                return Err(format!("has {found} at `{field}`, which is not its index"));
+                let why = format!("has {found} at `{field}`, which is not its index");
+                return Err(BadRow { code: Code::WRONG_INDEX, why });
             }
         }
-        let Some(field) = &self.layout.log.term else { return Ok(Term(0)) };
-        let term = Term(read("term", field)?);
-        if !field.is_named() && term < self.previous {
-            return Err(format!("has {term} at `{field}`, after the term {}", self.previous));
-        }
-        if let Some(current) = self.current.filter(|current| !field.is_named() && term > *current) {
-            return Err(format!("has {term} at `{field}`, above the current term {current}"));
-        }
-        self.previous = term;
-        Ok(term)
+        Ok(Term(term))
     }
 
-    /// The entry whose payload is the whole row. If that does not fit, it gets the term before it.
-    pub fn entry(&mut self, index: LogIndex, row: SharedBytes) -> (Entry, Option<String>) {
-        let misfit = self.term(index, &row).err();
+    /// The entry whose payload is the whole row.
+    pub fn entry(&self, index: LogIndex, row: SharedBytes) -> Result<Entry, BadRow> {
+        let (term, extra) = (self.term(index, &row)?, Default::default());
         let head = self.codec.and_then(|codec| codec.head_in(&row, 0..row.len(), index).ok());
         let kind = head.map_or(EntryKind::Command, |decoded| decoded.head.kind);
-        let (term, extra) = (self.previous, Default::default());
-        (Entry { index, term, kind, kind_code: None, payload: Some(row), extra }, misfit)
+        Ok(Entry { index, term, kind, kind_code: None, payload: Some(row), extra })
+    }
+
+    /// The terms at the ends of a sample. A layout that fails on most rows is not that of this file.
+    pub fn terms_of(&self, sample: &[Sampled]) -> Result<Option<(Term, Term)>, Doubt> {
+        let (mut ends, mut bad_rows) = (None, 0);
+        for (index, row) in sample {
+            match self.term(*index, row) {
+                Ok(term) => ends = Some((ends.map_or(term, |(first, _)| first), term)),
+                Err(_) if bad_rows < sample.len() / 2 => bad_rows += 1,
+                Err(BadRow { why, .. }) => {
+                    return Err(Doubt::misfit(Subject::Terms, format!("entry {index} {why}")));
+                }
+            }
+        }
+        Ok(self.layout.log.term.as_ref().and(ends))
     }
 }
 
@@ -101,31 +111,13 @@ impl Ends {
         }
     }
 
-    /// Why a field with this role cannot hold `number`, if it cannot.
+    /// Why a field cannot have this role, in which a rollback would overwrite it.
     fn contradiction(self, role: Role, number: u64) -> Option<String> {
-        let (last, terms) = (self.bounds?.last().0, self.terms);
-        let (expected, is_met) = match role {
-            Role::CurrentTerm => terms.map(|(_, it)| (format!("at least {it}"), number >= it.0))?,
-            Role::PurgedTerm => terms.map(|(_, it)| (format!("at most {it}"), number <= it.0))?,
-            Role::Commit | Role::Purged => (format!("at most {last}"), number <= last),
-            _ => self.follower(role).map(|wanted| (wanted.to_string(), number == wanted))?,
-        };
-        (!is_met).then(|| format!("is {number}, but the entries need {expected}"))
+        let last = self.bounds?.last().0;
+        let is_other = self.follower(role).is_some_and(|wanted| number != wanted);
+        (is_other || role == Role::Purged && number > last)
+            .then(|| format!("is {number}, but the log has {} entries up to {last}", self.rows))
     }
-}
-
-/// The terms at the ends of a sample, or the first row that does not fit.
-pub fn terms_of(
-    mut reader: EntryReader<'_>,
-    sample: &[Sampled],
-) -> Result<Option<(Term, Term)>, Doubt> {
-    let mut ends = None;
-    for (index, row) in sample {
-        let misfit = |why| Doubt::misfit(Subject::Terms, format!("entry {index} {why}"));
-        let term = reader.term(*index, row).map_err(misfit)?;
-        ends = Some((ends.map_or(term, |(first, _)| first), term));
-    }
-    Ok(ends.filter(|_| reader.layout.log.term.is_some()))
 }
 
 /// Why the current term cannot be absent from `record`. A node stores a term before it accepts an
@@ -140,8 +132,6 @@ fn lost_term(records: Records<'_>, record: &Record, ends: Ends) -> Option<String
 /// The doubts about the records of a group.
 pub fn misfits(records: Records<'_>, ends: Ends) -> Vec<Doubt> {
     let of_field = |record: &Record, role: Role, field: &Field| {
-        // The rules of Raft judge a term or a commit index that has a name.
-        let is_evident = field.is_named() && matches!(role, Role::CurrentTerm | Role::Commit);
         let why = match records.read(record, field) {
             None if field.is_unknown() && !role.is_term_or_vote() => None,
             None if field.steps.contains(&Step::Some) => Some(
@@ -155,7 +145,7 @@ pub fn misfits(records: Records<'_>, ends: Ends) -> Vec<Doubt> {
             Some(_) if role.is_node() => None,
             Some(value) => match value.as_u64() {
                 None => Some(format!("is {}, which is not a number", value_words(&value))),
-                Some(number) => ends.contradiction(role, number).filter(|_| !is_evident),
+                Some(number) => ends.contradiction(role, number),
             },
         };
         let subject = if role.is_term_or_vote() {

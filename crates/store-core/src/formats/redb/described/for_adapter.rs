@@ -2,12 +2,12 @@
 //! a layout. An adapter keeps each record whole, in the program's own type. A layout says where that
 //! record, or each of its numbers, stands in the redb file.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::api::{Names, RedbFormat};
 use crate::codec::{LeaderIdForm, ValueCodec};
-use crate::formats::embedded::{GroupLayout, Record as AdapterRecord};
-use crate::formats::redb::described::field::{Field, Step};
+use crate::formats::embedded::{GroupLayout, Record as AdapterRecord, RedbPlace};
+use crate::formats::redb::described::field::{Field, Step, Value};
 use crate::formats::redb::described::key::{GROUP, KeyPattern};
 use crate::formats::redb::described::layout::{Record, Role};
 use crate::formats::redb::described::recorded::RecordedLayout;
@@ -85,6 +85,46 @@ impl RecordedLayout {
         let format = note.format(schemas::described(true));
         let (schema, note) = (Some(schema.name().to_owned()), note.with_format(schema, format));
         Some(LogState { stable, schema, note: note.write(), ..state.clone() })
+    }
+
+    /// See [`RedbPlace::all_of`]. Roles have the names that an adapter gives them.
+    pub(in crate::formats) fn places(&self, stable: &StableMap) -> Vec<RedbPlace> {
+        let (records, mut places) = (Records { description: self, stable }, Vec::new());
+        for (name, TableTypes { key, value }) in &self.types {
+            let is_log = *name == self.layout.log.table;
+            places.push(RedbPlace::table(
+                name.replace(GROUP, "{}"),
+                is_log,
+                &key.name,
+                &value.name,
+            ));
+        }
+        for record in self
+            .layout
+            .records
+            .iter()
+            .filter(|it| self.keeps(it) && stable.contains_key(&it.stable_key()))
+        {
+            let filled = record
+                .fields
+                .iter()
+                .filter(|(_, it)| records.read(record, it) != Some(Value::None));
+            let word = |role: Role| {
+                let own = AdapterRecord::ALL.into_iter().find(|it| role_of(*it) == Some(role));
+                own.map_or(role.as_str(), AdapterRecord::role)
+            };
+            let mut roles = BTreeSet::from_iter(filled.map(|(role, _)| word(role.family())));
+            if record.fields.is_empty() {
+                roles.extend(AdapterRecord::named(&record.key).map(AdapterRecord::role));
+            }
+            places.extend(roles.into_iter().map(|role| RedbPlace {
+                table: record.table.replace(GROUP, "{}"),
+                key: Some(record.key.trim_start_matches("{group},").to_owned()),
+                role: role.to_owned(),
+                form: None,
+            }));
+        }
+        places
     }
 
     /// The record that has the numbers of a record of an adapter, or else its name.

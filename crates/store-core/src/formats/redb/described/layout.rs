@@ -311,7 +311,7 @@ impl LogLayout {
 
     /// The layout as a file.
     pub fn printed(&self) -> PrintedLayout {
-        print(self, Vec::new(), &|_| Vec::new())
+        print(self, self, Vec::new(), &|_| Vec::new())
     }
 
     /// The name of the file, if `schema` is the result of [`LogLayout::as_schema`].
@@ -350,6 +350,7 @@ impl LogLayout {
     /// log (`None`) or a record.
     pub(super) fn text(
         &self,
+        plausible: &LogLayout,
         head: &[String],
         comment: &dyn Fn(Option<&Record>) -> Vec<String>,
     ) -> String {
@@ -367,21 +368,30 @@ impl LogLayout {
         let values = [
             ("table", Some(table.clone())),
             ("key", Some(key.clone())),
-            ("term", shown(term)),
+            ("term", shown(&plausible.log.term)),
             ("index", shown(index)),
             ("leader", shown(leader)),
             ("codec", codec.clone()),
         ];
         let values = values.into_iter().filter_map(|(name, value)| Some((name, value?)));
         add_section(&mut text, &comment(None), "[log]", values);
-        for record in &self.records {
+        if let (Some(field), None) = (term, &plausible.log.term) {
+            add_implausible(&mut text, "term", field);
+        }
+        for (record, kept) in self.records.iter().zip(&plausible.records) {
             let place = [("table", record.table.clone()), ("key", record.key.clone())];
-            let fields = record.fields.iter().map(|(role, it)| (role.as_str(), it.to_string()));
+            let fields = kept.fields.iter().map(|(role, it)| (role.as_str(), it.to_string()));
             let values = place.into_iter().chain(fields);
             add_section(&mut text, &comment(Some(record)), "[[record]]", values);
+            let others = record.fields.iter().filter(|(role, _)| !kept.fields.contains_key(role));
+            others.for_each(|(role, field)| add_implausible(&mut text, role.as_str(), field));
         }
         text
     }
+}
+
+fn add_implausible(text: &mut String, name: &str, field: &Field) {
+    _ = writeln!(text, "# {name} = \"{}\"  # implausible", escaped(&field.to_string(), true));
 }
 
 fn add_section(

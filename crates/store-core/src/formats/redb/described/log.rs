@@ -10,7 +10,7 @@ use crate::formats::redb::described::field::Value;
 use crate::formats::redb::described::find::{
     Hint, Lacks, find, place_of_purge_mark, places_of_vote,
 };
-use crate::formats::redb::described::fit::{Ends, EntryReader, misfits, terms_of};
+use crate::formats::redb::described::fit::{BadRow, Ends, EntryReader, misfits};
 use crate::formats::redb::described::layout::{Record, Role};
 use crate::formats::redb::described::reading::{Doubt, Reading, Subject, print};
 use crate::formats::redb::described::recorded::{RecordedLayout, SCHEMA_NAME};
@@ -74,8 +74,8 @@ impl DescribedLog {
             }
             let mut doubts = Vec::new();
             if let Some(rows) = group.rows.as_ref().filter(|_| number < SAMPLED_GROUPS_MAX) {
-                let reader = EntryReader::new(&description.layout, rows.log.value.clone(), None);
-                match terms_of(reader, &sample(pages, rows)?) {
+                let reader = EntryReader::new(&description.layout, rows.log.value.clone());
+                match reader.terms_of(&sample(pages, rows)?) {
                     Ok(terms) => ends.terms = terms,
                     Err(doubt) => doubts.push(doubt),
                 }
@@ -235,10 +235,8 @@ impl DescribedLog {
         state
     }
 
-    fn reader(&self, group: &Group, rows: &GroupRows) -> EntryReader<'_> {
-        let records = Records { description: &self.description, stable: &group.stable };
-        let current = records.number(Role::CurrentTerm).map(Term);
-        EntryReader::new(&self.description.layout, rows.log.value.clone(), current)
+    fn reader(&self, rows: &GroupRows) -> EntryReader<'_> {
+        EntryReader::new(&self.description.layout, rows.log.value.clone())
     }
 
     pub fn entries<'s>(
@@ -248,24 +246,14 @@ impl DescribedLog {
         range: IndexRange,
     ) -> Entries<'s> {
         let Some(rows) = &group.rows else { return Box::new(std::iter::empty()) };
-        let (mut reader, mut has_warned) = (self.reader(group, rows), false);
+        let reader = self.reader(rows);
         Box::new(rows.rows(pages, range).map(move |row| {
             let Row { index, value, place } = row?;
-            let (entry, misfit) = reader.entry(index, value);
-            // One row is enough to refute the layout.
-            let misfit = misfit.filter(|_| !std::mem::replace(&mut has_warned, true));
-            let fault = |why| {
-                let fault = warning(
-                    Code::UNDECODABLE,
-                    format!("the layout does not match the file: the entry {why}"),
-                );
+            let entry = reader.entry(index, value).map_err(|BadRow { code, why }| {
+                let fault = fault_with_message(code, format!("the entry {why}"));
                 fault.at(place.clone()).in_group(&rows.group).at_index(index)
-            };
-            Ok(Located {
-                faults: misfit.map(fault).into_iter().collect(),
-                entry,
-                place: Some(place),
-            })
+            })?;
+            Ok(Located { entry, place: Some(place), faults: Vec::new() })
         }))
     }
 
@@ -279,14 +267,14 @@ impl DescribedLog {
                 .rows
                 .as_ref()
                 .filter(|it| it.log.key.is_ordered() && !it.log.key.has_group())?;
-            let (mut reader, log) = (self.reader(group, rows), &rows.log);
+            let (reader, log) = (self.reader(rows), &rows.log);
             let read: LeafReader<'l> = Box::new(move |leaf, runs| {
                 (0..leaf.row_count()).all(|row| {
                     let Some((_, index)) = log.entry_key(leaf.key(row)) else { return true };
                     let Row { value, place, .. } = log.row(pages, (leaf, row), index);
-                    let (entry, misfit) = reader.entry(index, value);
+                    let Ok(entry) = reader.entry(index, value) else { return false };
                     add_to_runs(runs, &entry.head(None), place.len_bytes);
-                    misfit.is_none()
+                    true
                 })
             });
             Some((&*log.table.name, &rows.group, read))
@@ -309,7 +297,7 @@ impl DescribedLog {
             self.reading.doubts.iter().map(|it| it.words.clone()).collect();
         let (layout, mut count, mut terms) = (&self.reading.layout, 0u64, None::<(Term, Term)>);
         for rows in self.found.groups.values().filter_map(|group| group.rows.as_ref()) {
-            let mut reader = EntryReader::new(layout, rows.log.value.clone(), None);
+            let reader = EntryReader::new(layout, rows.log.value.clone());
             for row in rows.rows(pages, IndexRange::ALL) {
                 let row = row?;
                 match reader.term(row.index, &row.value) {
@@ -319,7 +307,7 @@ impl DescribedLog {
                                 (term.min(low), term.max(high))
                             }))
                     }
-                    Err(why) if doubts.is_empty() => {
+                    Err(BadRow { why, .. }) if doubts.is_empty() => {
                         doubts.push(format!("entry {} {why}", row.index))
                     }
                     Err(_) => continue,
@@ -357,7 +345,7 @@ impl DescribedLog {
             .max();
         doubts.extend(whole.doubt_about_varints(last, groups.clone().map(|group| &group.stable)));
         let layout = whole.with_file_section((format, last), groups.map(|group| &group.stable));
-        Ok(print(&layout, doubts, &evidence))
+        Ok(print(&layout, &self.reading.plausible(), doubts, &evidence))
     }
 
     /// The bytes of a record in the first group that has it, and what is read in them.

@@ -64,15 +64,17 @@ pub struct Doubt {
     pub words: String,
     /// Whether the layout is a guess that the user can confirm. Otherwise it does not fit the file.
     pub is_guess: bool,
+    /// Whether the guess gives a value that hardly any node has.
+    pub is_implausible: bool,
 }
 
 impl Doubt {
     pub fn guess(subject: Subject, words: String) -> Doubt {
-        Doubt { subject, words, is_guess: true }
+        Doubt { subject, words, is_guess: true, is_implausible: false }
     }
 
     pub fn misfit(subject: Subject, words: String) -> Doubt {
-        Doubt { subject, words, is_guess: false }
+        Doubt { subject, words, is_guess: false, is_implausible: false }
     }
 }
 
@@ -117,8 +119,17 @@ impl Reading {
 
     /// The layout without what is in doubt. A guess is never shown as a fact.
     pub(super) fn proven(&self) -> LogLayout {
+        self.without(self.doubts.iter())
+    }
+
+    /// The layout without the guesses that nobody should confirm by accident.
+    pub(super) fn plausible(&self) -> LogLayout {
+        self.without(self.doubts.iter().filter(|doubt| doubt.is_implausible))
+    }
+
+    fn without<'d>(&self, doubts: impl Iterator<Item = &'d Doubt>) -> LogLayout {
         let mut layout = self.layout.clone();
-        for Doubt { subject, .. } in &self.doubts {
+        for Doubt { subject, .. } in doubts {
             if *subject == Subject::Terms {
                 (layout.log.term, layout.log.index, layout.log.codec) = (None, None, None);
             }
@@ -139,9 +150,11 @@ impl Reading {
     }
 }
 
-/// `evidence` gives the comment for the log (`None`) or a record.
+/// `evidence` gives the comment for the log (`None`) or a record. Fields that `plausible` lacks are
+/// commented out.
 pub(super) fn print(
     layout: &LogLayout,
+    plausible: &LogLayout,
     doubts: Vec<String>,
     evidence: &dyn Fn(Option<&Record>) -> Vec<String>,
 ) -> PrintedLayout {
@@ -156,5 +169,5 @@ pub(super) fn print(
         );
         head.extend(doubts.iter().map(|doubt| format!("- {doubt}")));
     }
-    PrintedLayout { text: layout.text(&head, evidence), doubts }
+    PrintedLayout { text: layout.text(plausible, &head, evidence), doubts }
 }

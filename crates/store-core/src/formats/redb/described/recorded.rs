@@ -84,7 +84,7 @@ impl RecordedLayout {
         let description = note.described?;
         let doubts = description.doubt_about_varints(last, [&state.stable]).into_iter().collect();
         let layout = description.with_file_section((format, last), [&state.stable]);
-        Some(print(&layout, doubts, &|_| Vec::new()))
+        Some(print(&layout, &layout, doubts, &|_| Vec::new()))
     }
 
     /// What the user must check if the log up to `last` and the records of its `groups` have shown no

@@ -56,6 +56,7 @@ impl DescribedSalvage {
                         (last, is_after_damage) = (Some(index), false);
                     }
                     Err(StoreError::Fault(fault)) => {
+                        found.open_begin |= last.is_none() && fault.index.is_some();
                         found.add_dropped(*fault);
                         is_after_damage = true;
                     }
@@ -63,8 +64,10 @@ impl DescribedSalvage {
                 }
             }
             let open = open_ends(&pages, &log, id)?;
-            found.open_begin = open.before.is_some();
-            found.open_end = (open.after.is_some() || !has_last_commit).then_some(last);
+            found.open_begin |= open.before.is_some();
+            let lacks_last_row = group.rows.as_ref().map(|rows| rows.span.range.last()) > last;
+            found.open_end =
+                (open.after.is_some() || lacks_last_row || !has_last_commit).then_some(last);
             for fault in open.before.into_iter().chain(open.after) {
                 if found.dropped.iter().all(|known| known.place != fault.place) {
                     found.add_dropped(fault);

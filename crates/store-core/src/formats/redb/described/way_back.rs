@@ -117,8 +117,8 @@ impl Returning {
         let Some(value) = description.value_type(&own.log.table) else { return };
         let last = self.state.bounds.and_then(|bounds| lookup(bounds.last()));
         let fits = |layout: &LogLayout| {
-            let mut reader = EntryReader::new(layout, value.clone(), None);
-            last.as_ref().is_none_or(|last| check(&mut reader, layout, last).is_ok())
+            let reader = EntryReader::new(layout, value.clone());
+            last.as_ref().is_none_or(|last| check(&reader, layout, last).is_ok())
         };
         let with_term = |term| {
             let mut layout = own.clone();
@@ -259,25 +259,23 @@ impl Returning {
                     entry.index
                 ));
             }
-            let found = check(&mut EntryReader::new(&layout, value.clone(), None), &layout, entry)?;
+            let found = check(&EntryReader::new(&layout, value.clone()), &layout, entry)?;
             Ok(Entry { extra: entry.extra.clone(), ..found })
         }
     }
 }
 
 /// The entry that is read from the row of `entry`, if that has its index and its term.
-fn check(reader: &mut EntryReader<'_>, layout: &LogLayout, entry: &Entry) -> Result<Entry, String> {
+fn check(reader: &EntryReader<'_>, layout: &LogLayout, entry: &Entry) -> Result<Entry, String> {
     let (index, term) = (entry.index, entry.term);
     match reader.entry(index, entry.payload.clone().unwrap_or_default()) {
-        (_, Some(why)) => Err(format!("the payload of entry {index} {why}")),
+        Err(row) => Err(format!("the payload of entry {index} {}", row.why)),
         // A log that was converted without its terms has the term 0.
-        (found, None) if layout.log.term.is_some() && found.term != term && term.0 > 0 => {
-            Err(format!(
-                "entry {index} has the term {term}, but its payload has the term {}",
-                found.term
-            ))
-        }
-        (found, None) => Ok(found),
+        Ok(found) if layout.log.term.is_some() && found.term != term && term.0 > 0 => Err(format!(
+            "entry {index} has the term {term}, but its payload has the term {}",
+            found.term
+        )),
+        Ok(found) => Ok(found),
     }
 }
 

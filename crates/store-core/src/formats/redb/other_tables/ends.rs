@@ -84,8 +84,8 @@ pub(crate) fn refresh_after(
     elsewhere.iter().find(is_stale).map_or(Ok(()), |row| Err(Stale::new(&row.name(), Fix::Layout)))
 }
 
-/// The current index of an `end` in the encoding of the `old` number. Unless the user `is_certain`,
-/// the number must have been that end at the conversion, because a name alone proves nothing.
+/// The current index of an `end` in the encoding that gives `old` for that end at the conversion. The
+/// user's word (`is_certain`) counts only if the log had no ends then.
 fn end_like(old: &[u8], change: &Change, end: Topic, is_certain: bool) -> Option<Vec<u8>> {
     /// No log gets this far, so a larger number is in another byte order.
     const INDEX_MAX: u64 = 1 << 40;
@@ -95,8 +95,9 @@ fn end_like(old: &[u8], change: &Change, end: Topic, is_certain: bool) -> Option
         return Some(old.to_vec());
     }
     let was_end = |number| Some(number) == left || number == now;
-    with_number(old, &was_end, now)
-        .or_else(|| with_number(old, &|number| is_certain && number < INDEX_MAX, now))
+    with_number(old, &was_end, now).or_else(|| {
+        with_number(old, &|number| is_certain && left.is_none() && number < INDEX_MAX, now)
+    })
 }
 
 /// Like [`end_like`], for the log id of the last entry.
@@ -108,7 +109,13 @@ fn last_id_like(
     state: &LogState,
 ) -> Option<Vec<u8>> {
     let layout = GroupLayout::of(state)?;
-    let index = layout.codec().log_id(old)?.map(|id| id.index.0);
-    (is_certain || index.is_some() && index == change.left.map(|(_, last)| last))
-        .then(|| layout.last_id_like(old, state, &|index| entry_at(store, group, index)))?
+    let new = layout.last_id_like(old, state, &|index| entry_at(store, group, index))?;
+    // Numbers without names decode in any order, so they have to be the original ones.
+    let is_original = match (layout.codec().log_id(old)?, change.left) {
+        (Some(id), Some((_, last))) => {
+            id.index.0 == last && change.left_term.is_none_or(|term| term == id.term.0)
+        }
+        (id, left) => is_certain && left.is_none() && id.map(|id| id.term) <= state.hard.term,
+    };
+    (is_original || new == old).then_some(new)
 }

@@ -7,7 +7,7 @@ use crate::api::{Store, StoreError};
 use crate::codec::{Encoding, Flavor, LeaderIdForm, ValueCodec};
 use crate::formats::redb::described::RecordedLayout;
 use crate::formats::redb::layout::{KeyForm, Layout, RecordTables};
-use crate::formats::redb::note::RedbNote;
+use crate::formats::redb::note::{InFastLog, RedbNote, ends_of};
 use crate::formats::redb::schemas::{self, Schema};
 use crate::formats::redb::stable::StateRecord;
 use crate::formats::redb::words::plain;
@@ -201,7 +201,7 @@ pub fn set_file_of_other_tables(state: &mut LogState, file: &str) {
 pub(crate) fn record_ends(state: &mut LogState) {
     let mut note = RedbNote::read(&state.note);
     if note.left_with.is_none() && (state.note.is_empty() || note != RedbNote::default()) {
-        note.left_with = state.bounds.map(|bounds| (bounds.first().0, bounds.last().0));
+        note.left_with = ends_of(state, InFastLog::of(state).purged);
         state.note = note.write();
     }
 }

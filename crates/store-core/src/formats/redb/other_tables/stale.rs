@@ -6,7 +6,7 @@ use std::path::Path;
 
 use crate::api::StoreError;
 use crate::formats::redb::described::Part;
-use crate::formats::redb::note::{InFastLog, RedbNote};
+use crate::formats::redb::note::{InFastLog, RedbNote, ends_of};
 use crate::formats::redb::other_tables::applied::Row;
 use crate::formats::redb::words::{self, Topic, Words, may_name_mark, may_name_position};
 use crate::io::shell::quoted;
@@ -73,7 +73,7 @@ pub(crate) struct Change {
     /// These indexes now, as raft-rs counts them in an empty log.
     pub(super) now: (u64, u64),
     /// The term of the last entry at the conversion.
-    left_term: Option<u64>,
+    pub(super) left_term: Option<u64>,
     has_new_last_entry: bool,
     /// The current term, unless it is known to be that of the conversion.
     new_term: Option<u64>,
@@ -82,15 +82,14 @@ pub(crate) struct Change {
 
 impl Change {
     /// `None` if nothing has changed.
-    pub(super) fn of(
+    pub(crate) fn of(
         state: &LogState,
         lookup: &dyn Fn(LogIndex) -> Option<Entry>,
     ) -> Option<Change> {
         let RedbNote { left_with: left, left_terms, in_fastlog, .. } = RedbNote::read(&state.note);
         let InFastLog { purged: dropped, term: current, commit } =
             in_fastlog.unwrap_or(InFastLog::of(state));
-        let of_entries = state.bounds.map(|bounds| (bounds.first().0, bounds.last().0));
-        let now = of_entries.or(dropped.map(|last| (last.saturating_add(1), last)))?;
+        let now = ends_of(state, dropped)?;
         let (left_term, left_current) = left_terms.unzip();
         // A reader that decodes nothing finds the term 0.
         let term = left_term.and_then(|_| lookup(LogIndex(now.1))).map(|it| it.term.0);

@@ -13,7 +13,7 @@ use crate::formats::redb::salvage::{RedbSalvage, commits, correct};
 use crate::formats::redb::search::{Log, search};
 use crate::formats::redb::tables::{Table, read_tables};
 use crate::salvage::Salvage;
-use raftlog_model::{Fault, Place, Severity};
+use raftlog_model::{Fault, IndexRange, Place, Severity};
 use raftlog_vfs::{Fs, Held, OpenMode};
 
 /// A file in which single wrong bytes have been corrected.
@@ -120,7 +120,12 @@ pub fn open_salvage(
     };
     if let Some((log, newest)) = log.zip(commits.first()) {
         let is_understood = log.unread() == Unread::default();
-        if !is_understood && remains.is_intact(newest)? {
+        let has_bad_row = || {
+            let rows = |group| log.entries(&remains.pages, &group, IndexRange::ALL);
+            let is_certain = !log.has_doubts() && log.unread().places_of_vote.is_empty();
+            is_certain && log.groups().into_iter().filter_map(rows).flatten().any(|it| it.is_err())
+        };
+        if !is_understood && remains.is_intact(newest)? && !has_bad_row() {
             return Err(nothing_to_repair(path, log.has_doubts()));
         }
         // A guess may come from the damage. The user's layout holds for what is left.

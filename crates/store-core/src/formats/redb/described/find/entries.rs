@@ -2,7 +2,8 @@
 //!
 //! The index is the field that equals the key in every row. The term is another small number that
 //! never falls and stays at or below the current term. If several numbers behave like that, a name or a
-//! known codec decides. Otherwise the result is a guess.
+//! known codec decides. Otherwise the result is a guess. A few rows that break these rules are left out
+//! of the search, so that the checks of the log report them.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -19,11 +20,12 @@ use crate::formats::redb::described::reading::{Doubt, Subject};
 use crate::formats::redb::described::rows::Sampled;
 use crate::formats::redb::types::Type;
 use crate::formats::redb::words::Words;
+use raftlog_model::LogIndex;
 
 /// Terms stay far below this, and times in seconds above it.
 pub const TERM_END: u64 = 1 << 30;
 /// A higher number at a position has more likely taken a byte of its neighbour.
-const USUAL_TERM_END: u64 = 1 << 24;
+pub const USUAL_TERM_END: u64 = 1 << 24;
 /// In a shorter log, too many numbers equal the index by chance.
 const INDEX_ROWS_MIN: usize = 3;
 /// In a shorter log, any small number may seem to be the length of a text.
@@ -32,6 +34,8 @@ const TEXT_ROWS_MIN: usize = 8;
 const KINDS_END: u64 = 8;
 /// Most places are ruled out by this many rows from all over the sample.
 const PROBED_ROWS: usize = 12;
+/// A field may fail in one of this many rows.
+const ROWS_PER_OUTLIER: usize = 10;
 /// How many other places of the term a converted log remembers.
 const LOOK_ALIKES_MAX: usize = 8;
 
@@ -64,6 +68,30 @@ impl Rows<'_> {
         let of_group =
             |rows: &&[Sampled]| rows.iter().map(|(_, row)| field.number(self.of, row)).collect();
         self.groups.iter().map(of_group).collect()
+    }
+
+    /// The rows without which `field` is a term up to `max` that never falls, and how often it then rises.
+    fn out_of_order(&self, field: &Field, max: u64) -> (Vec<LogIndex>, usize) {
+        let term = |(_, row): &Sampled| field.number(self.of, row).filter(|term| *term <= max);
+        let (mut outliers, mut rises) = (Vec::new(), 0);
+        for group in &self.groups {
+            let mut kept: Vec<(Option<u64>, &[Sampled])> = Vec::new();
+            for run in group.chunk_by(|one, next| term(one) == term(next)) {
+                let own = run.first().and_then(term);
+                // Where the term falls, the shorter run is the wrong one.
+                while let Some((_, rows)) = kept.pop_if(|it| it.0 > own && it.1.len() < run.len()) {
+                    outliers.extend(rows);
+                }
+                if own > Some(0) && kept.last().is_none_or(|(before, _)| *before <= own) {
+                    kept.push((own, run));
+                } else {
+                    outliers.extend(run);
+                }
+            }
+            kept.dedup_by_key(|(term, _)| *term);
+            rises += kept.len().saturating_sub(1);
+        }
+        (outliers.into_iter().map(|(index, _)| *index).collect(), rises)
     }
 
     /// Whether `codec` decodes every row as the entry with its index.
@@ -170,6 +198,8 @@ fn last_name(field: &Field) -> Option<Words> {
 
 /// What the rows show before the current term is known.
 pub struct Numbers {
+    /// Every field that holds a number.
+    all: BTreeSet<Field>,
     /// The fields that hold the index, the likeliest first.
     indexes: Vec<Field>,
     candidates: Vec<Candidate>,
@@ -183,6 +213,8 @@ pub struct Located {
     pub leader: Option<Field>,
     pub look_alikes: Vec<Field>,
     pub doubt: Option<Doubt>,
+    /// Whether the term has that name, or rises as only a term does.
+    pub is_evident: bool,
 }
 
 impl Located {
@@ -256,7 +288,49 @@ impl Numbers {
         candidates.sort_by_cached_key(|it| {
             (!it.field.is_named() && !is_like_index(&it.field), rank(&it.field))
         });
-        Numbers { candidates, indexes }
+        Numbers { all, candidates, indexes }
+    }
+
+    /// The few rows that may have hidden the index or the term from `located`.
+    pub fn outliers(
+        &self,
+        rows: &Rows<'_>,
+        located: &Located,
+        current: Option<u64>,
+    ) -> Vec<LogIndex> {
+        let (probes, mut outliers) = (rows.probes(), Vec::new());
+        let are_few =
+            |found: &[LogIndex]| (1..=rows.len() / ROWS_PER_OUTLIER).contains(&found.len());
+        let fields = |has_name: fn(&Words) -> bool, fits: &dyn Fn(&Field, &Sampled) -> bool| {
+            let named = self.all.iter().filter(|it| last_name(it).as_ref().is_none_or(has_name));
+            let misses = |field| probes.iter().filter(move |row| !fits(field, row));
+            Vec::from_iter(named.filter(|it| misses(*it).nth(PROBED_ROWS / 3).is_none()))
+        };
+        if self.indexes.is_empty() {
+            let misses = |field| {
+                rows.all()
+                    .filter(|row| !rows.is_index(field, row))
+                    .map(|row| row.0)
+                    .collect::<Vec<_>>()
+            };
+            let all = fields(Words::says_index, &|field, row| rows.is_index(field, row));
+            let fewest = all.into_iter().map(misses).min_by_key(Vec::len);
+            outliers = fewest.filter(|it| are_few(it)).unwrap_or_default();
+        }
+        let last = probes.first().and_then(|(_, row)| located.term.as_ref()?.number(rows.of, row));
+        let is_confirmed = located.doubt.is_none() && last == current;
+        if !located.is_evident && !is_confirmed {
+            let max = current.unwrap_or(USUAL_TERM_END);
+            let all = fields(Words::says_term, &|field, (_, row)| {
+                field.number(rows.of, row).is_some_and(|term| (1..=max).contains(&term))
+            });
+            let all = all.into_iter().map(|field| rows.out_of_order(field, max));
+            let all =
+                all.filter(|(it, rises)| are_few(it) && (*rises > 0 || located.term.is_none()));
+            let best = all.min_by_key(|(it, rises)| (*rises == 0, it.len()));
+            outliers.extend(best.into_iter().flat_map(|(it, _)| it));
+        }
+        outliers
     }
 
     /// The highest number that may be the term of the last entry.
@@ -282,14 +356,20 @@ impl Numbers {
             return Located::default();
         };
         let is_named = |it: &Candidate| last_name(&it.field).is_some_and(|name| name.says_term());
-        let is_possible =
-            |it: &&Candidate| is_named(it) || current.is_none_or(|current| it.last() <= current);
-        let mut possible = without_shifted(self.candidates.iter().filter(is_possible).collect());
         let by_codec = |it: &&Candidate| {
             let terms =
                 rows.all().map(|(index, row)| Some(codec?.term_if_index_matches(row, *index)?.0));
             terms.eq(it.all().map(Some))
         };
+        let is_possible = |it: &&Candidate| {
+            is_named(it) || current.is_none_or(|current| it.last() <= current) || by_codec(it)
+        };
+        let mut possible = without_shifted(self.candidates.iter().filter(is_possible).collect());
+        if possible.is_empty() {
+            // The current term may be too low, which the checks of the log report.
+            possible = without_shifted(self.candidates.iter().collect());
+            possible.retain(|it| it.clearly_rises(rows));
+        }
         if possible.iter().any(by_codec) {
             possible.retain(by_codec);
             // While the node 1 leads in term 1, its id fits too.
@@ -362,10 +442,9 @@ impl Numbers {
                 }
                 None => "that number never changes, so it may be something else".to_owned(),
             };
-            Doubt::guess(
-                Subject::Terms,
-                format!("raftlog reads term {term} at `{field}` in entry {last_index}, but {why}"),
-            )
+            let words =
+                format!("raftlog reads term {term} at `{field}` in entry {last_index}, but {why}");
+            Doubt { is_implausible: term >= USUAL_TERM_END, ..Doubt::guess(Subject::Terms, words) }
         });
         let fits_term = |index: &&Field| {
             **index != best.field && !overlap(&range_of(index, last_row), &best.range)
@@ -385,6 +464,7 @@ impl Numbers {
             leader: leader(&best.field, index.as_ref(), rows),
             look_alikes: elsewhere.take(LOOK_ALIKES_MAX).map(|it| it.field.clone()).collect(),
             term: Some(best.field.clone()),
+            is_evident: is_named(best) || best.clearly_rises(rows),
             index,
             doubt,
         }

@@ -1,8 +1,8 @@
 //! Finds the records that point into the log: the commit index, the purge mark, and keys that repeat
-//! where the log begins or ends. A reading counts only if the entries confirm it.
+//! where the log begins or ends. A reading counts if the entries confirm it, or if names leave no doubt.
 
 use crate::formats::redb::described::field::{Field, Form, Number, Step, Syntax, Value};
-use crate::formats::redb::described::find::entries::Located;
+use crate::formats::redb::described::find::entries::{Located, TERM_END};
 use crate::formats::redb::described::find::gather::Small;
 use crate::formats::redb::described::find::parts::{
     Family, Item, Leaf, named_leaves, parses, with_step,
@@ -42,6 +42,9 @@ type Fields = Vec<(Role, Field)>;
 const PURGED: [Option<Role>; 3] =
     [Some(Role::Purged), Some(Role::PurgedTerm), Some(Role::PurgedLeader)];
 
+const COMMITTED: [Option<Role>; 3] =
+    [Some(Role::Commit), Some(Role::CommitTerm), Some(Role::CommitLeader)];
+
 fn unknown(role: Role) -> Fields {
     vec![(role, Field::unknown())]
 }
@@ -54,6 +57,15 @@ impl Id {
             .zip(fields)
             .filter_map(|(role, it)| role.zip(it))
             .collect()
+    }
+
+    /// The fields of an id whose `name` says what it is, even if the entries contradict its value.
+    fn trusted(self, name: &Words) -> Option<Fields> {
+        match self.numbers() {
+            [Some(..TERM_END), _] if name.is_commit_index() => Some(self.fields(COMMITTED)),
+            [Some(_), Some(_)] if name.says_purged() => Some(self.fields(PURGED)),
+            _ => None,
+        }
     }
 
     fn numbers(&self) -> [Option<u64>; 2] {
@@ -84,9 +96,7 @@ impl Log<'_> {
                 return id.term.map(|(field, _)| vec![(role, field)]).filter(|_| is_lone);
             }
             Topic::Purge if is_purged || index == Some(0) => PURGED,
-            Topic::Commit if is_any => {
-                [Role::Commit, Role::CommitTerm, Role::CommitLeader].map(Some)
-            }
+            Topic::Commit if is_any => COMMITTED,
             Topic::Snapshot if is_any => [Some(Role::Snapshot), Some(Role::SnapshotTerm), None],
             Topic::Applied if is_any => [Some(Role::Applied), None, None],
             Topic::Last if index == last && has_own_term || last.is_none() => {
@@ -134,7 +144,20 @@ impl Log<'_> {
                     self.by_position(row, Topic::Last)
                         .filter(|_| topic == Topic::Purge && self.ends.bounds.is_some())
                 };
-                self.by_position(row, topic).or_else(as_last).unwrap_or_else(|| unconfirmed(topic))
+                let by_name = || {
+                    let is_plain = |it: &Item| {
+                        let is_like_entries = Family::of(&it.field) == self.context.family;
+                        it.width() == Some(8)
+                            || !row.is_encoded_by_program()
+                            || is_like_entries && it.counter() > Some(0)
+                    };
+                    lone_items(row, self.context, is_plain).into_iter().find_map(|item| {
+                        let index = Some((item.field.clone(), item.counter()?));
+                        Id { index, ..Id::default() }.trusted(&Words::of(row.name.as_bytes()))
+                    })
+                };
+                let found = self.by_position(row, topic).or_else(as_last).or_else(by_name);
+                found.unwrap_or_else(|| unconfirmed(topic))
             }
         }
     }
@@ -181,8 +204,12 @@ impl Log<'_> {
                 fields.extend(terms.first().map(|it| (Role::PurgedTerm, it.field.clone())));
                 Some(fields)
             };
-            let confirmed = self.confirm(topic, self.id_among(own, Some(topic)));
-            confirmed
+            let id = self.id_among(own, Some(topic));
+            let names = own.iter().flat_map(|it| &it.path).chain([&row.name]);
+            let mut names =
+                names.map(|it| Words::of(it.as_bytes())).filter(|it| it.topic() == Some(topic));
+            self.confirm(topic, id.clone())
+                .or_else(|| names.find_map(|name| id.clone().trusted(&name)))
                 .or_else(|| null().filter(|_| topic == Topic::Purge))
                 .unwrap_or_else(|| unconfirmed(topic))
         };

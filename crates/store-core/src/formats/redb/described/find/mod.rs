@@ -40,7 +40,7 @@ use crate::formats::redb::search::several_logs;
 use crate::formats::redb::tables::{LOG_PAGE_NAME, Table};
 use crate::formats::redb::types::{TableTypes, Type};
 use crate::formats::redb::words::{Topic, Words, topic};
-use raftlog_model::{GroupId, IndexRange, Term};
+use raftlog_model::{GroupId, IndexRange, LogIndex, Term};
 
 pub use unread::{Lacks, place_of_purge_mark, places_of_vote, unread_by};
 pub use vote::USUAL_ID_MAX;
@@ -102,6 +102,8 @@ struct Signs {
     has_index: bool,
     /// The terms are no guess.
     has_proven_terms: bool,
+    /// The terms have that name, or they rise and the file holds nothing else.
+    has_evident_terms: bool,
     /// A row has the name of a term or a vote.
     has_named_vote: bool,
     /// A record holds a current term that fits the entries.
@@ -128,8 +130,10 @@ impl Signs {
             && self.has_current_term
             && self.has_sequence
             && (has_raft_rows || self.says_raft && self.has_terms);
+        let by_entries = self.says_log && self.has_index && self.has_evident_terms;
         // An empty table shows nothing, so its name must.
-        (by_name || by_contents) && (self.has_entries || self.has_named_vote || self.is_alone)
+        (by_name || by_contents || by_entries)
+            && (self.has_entries || self.has_named_vote || self.is_alone)
     }
 
     /// The score by which candidates are ordered. Contents weigh more than names, because programs also
@@ -160,6 +164,8 @@ struct Scored {
     reading: Reading,
     signs: Signs,
     bounds: Option<IndexRange>,
+    /// See [`Numbers::outliers`].
+    outliers: Vec<LogIndex>,
 }
 
 impl Scored {
@@ -186,7 +192,12 @@ fn ranked(
 ) -> Result<Vec<Scored>, StoreError> {
     let mut found = Vec::new();
     for candidate in candidates(pages, tables, rows, hint)? {
-        let scored = examine((pages, tables), &candidate, rows, hint.codec)?;
+        let without =
+            |skipped: &[_]| examine((pages, tables), &candidate, rows, hint.codec, skipped);
+        let mut scored = without(&[])?;
+        if let Some(first) = scored.as_ref().filter(|it| !it.outliers.is_empty()) {
+            scored = without(&first.outliers)?.filter(|it| it.signs.has_proven_terms).or(scored);
+        }
         found.extend(scored.filter(|it| takes_unproven || it.signs.prove_log()));
     }
     found.sort_by_key(|it| std::cmp::Reverse(it.signs.score()));
@@ -267,10 +278,10 @@ pub fn possible_logs(pages: &Pages, tables: &[Table]) -> Result<Vec<String>, Sto
 /// # Errors
 /// `Ambiguous` if two tables are logs.
 pub fn find(pages: &Pages, tables: &[Table], hint: &Hint) -> Result<Option<Reading>, StoreError> {
-    let says_raft = |table: &Table| Words::of(table.name.as_bytes()).says_raft();
+    let mut names = tables.iter().map(|table| Words::of(table.name.as_bytes()));
     let rows = gather(pages, tables)?;
     let may_have_vote = rows.iter().any(|row| row.is_named_for_vote() || row.is_unexplained());
-    if !may_have_vote && hint.logs.is_none() && !tables.iter().any(says_raft) {
+    if !may_have_vote && hint.logs.is_none() && !names.any(|it| it.says_raft() || it.says_log()) {
         return Ok(None);
     }
     let found = ranked((pages, tables), &rows, (hint, hint.logs.is_some()))?;
@@ -300,12 +311,13 @@ impl Shown<'_> {
 }
 
 /// Reads the file as if `candidate` were its log. `None` if its keys do not fit, or its entries are
-/// not in the codec that the user has `given`.
+/// not in the codec that the user has `given`. The entries `skipped` have no say in the layout.
 fn examine(
     (pages, tables): (&Pages, &[Table]),
     candidate: &Candidate,
     all_rows: &[Small<'_>],
     given: Option<ValueCodec>,
+    skipped: &[LogIndex],
 ) -> Result<Option<Scored>, StoreError> {
     let (table, key) = (candidate.table.clone(), candidate.key.clone());
     let log = Log { table, key, term: None, index: None, leader: None, codec: None };
@@ -326,7 +338,8 @@ fn examine(
         return Ok(None);
     };
     let of = description.value_type(&candidate.table).unwrap_or(Type::Bytes(None));
-    let groups = shown_groups(pages, (candidate, &key), &found, all_rows)?;
+    let mut groups = shown_groups(pages, (candidate, &key), &found, all_rows)?;
+    groups.iter_mut().for_each(|it| it.sample.retain(|(index, _)| !skipped.contains(index)));
     let Some(first) = groups.first() else { return Ok(None) };
     let entries = Rows {
         of: &of,
@@ -371,10 +384,13 @@ fn examine(
         return Ok(None);
     }
     let located = numbers.locate(&entries, votes.first().and_then(Votes::term), codec);
+    let outliers = numbers.outliers(&entries, &located, votes.iter().filter_map(Votes::term).max());
 
     let (says_log, says_raft) = candidate.names();
     let has_current_term = votes.iter().any(|votes| votes.term().is_some());
     let own_table = tables.iter().find(|table| table.name == candidate.table);
+    let is_alone = found.others.iter().all(|(_, rows)| *rows == 0);
+    let is_term_named = located.term.as_ref().is_some_and(Field::is_named);
     let signs = Signs {
         says_log,
         says_raft,
@@ -389,7 +405,8 @@ fn examine(
             .any(|(row, _)| row.is_named_for_vote()),
         has_current_term,
         has_groups: candidate.has_groups() && (has_current_term || found.groups.len() > 1),
-        is_alone: found.others.iter().all(|(_, rows)| *rows == 0),
+        is_alone,
+        has_evident_terms: located.is_evident && (is_term_named || is_alone),
         is_only_for_entries: has_entries || own_table.is_none_or(|it| it.definition.rows == 0),
         has_known_keys: !candidate.is_guess,
         has_plain_name: has_entries || Words::of(candidate.table.as_bytes()).names_entries(),
@@ -425,7 +442,7 @@ fn examine(
     layout.log =
         Log { term, index, leader, codec: codec.map(|it| it.as_str().to_owned()), ..layout.log };
     let reading = Reading { layout, doubts, look_alikes, types: None };
-    Ok(Some(Scored { reading, signs, bounds: first.ends.bounds }))
+    Ok(Some(Scored { reading, signs, bounds: first.ends.bounds, outliers }))
 }
 
 /// The first groups of a log, with their records.

@@ -8,7 +8,7 @@ mod shaped;
 
 use crate::codec::ValueCodec;
 use crate::formats::redb::described::field::{Field, Form, Step, Syntax, Value};
-use crate::formats::redb::described::find::entries::TERM_END;
+use crate::formats::redb::described::find::entries::{TERM_END, USUAL_TERM_END};
 use crate::formats::redb::described::find::gather::Small;
 use crate::formats::redb::described::find::parts::{
     Family, Item, Parse, is_binary_id, is_text, parses,
@@ -90,6 +90,11 @@ impl Claim {
     fn with(mut self, role: Role, field: &Field) -> Claim {
         self.fields.push((role, field.clone()));
         self
+    }
+
+    fn is_implausible(&self, context: Context) -> bool {
+        let is_far = |term| term >= USUAL_TERM_END || !context.may_have_reached(term);
+        self.doubt.is_some() && self.term.is_some_and(is_far)
     }
 
     fn has_names(&self) -> bool {
@@ -176,10 +181,9 @@ impl Votes {
         let guess = votes.claims.iter().find_map(|(at, claim)| {
             let (words, place, why) =
                 (claim.words(), rows().nth(*at)?.1.words(), claim.doubt.as_ref()?);
-            Some(Doubt::guess(
-                Subject::Vote,
-                format!("raftlog reads {words} in {place}, but {why}"),
-            ))
+            let words = format!("raftlog reads {words} in {place}, but {why}");
+            let is_implausible = claim.is_implausible(context);
+            Some(Doubt { is_implausible, ..Doubt::guess(Subject::Vote, words) })
         });
         Votes { doubt: votes.doubt.take().or(guess), ..votes }
     }
@@ -282,6 +286,12 @@ fn term_rows<'r>(
 /// The position of the row with the current term, and its reading.
 fn current_term(rows: &[&Small<'_>], context: Context) -> Option<(usize, Claim)> {
     let mut found = term_rows(rows, context, |row| row.is_named_for_vote());
+    if found.iter().all(|it| it.claim.is_implausible(context)) {
+        // A term that is too low for the log is wrong, but still the term.
+        let low = term_rows(rows, Context { term_min: 1, ..context }, |it| it.is_named_for_vote());
+        found.splice(..0, low.into_iter().filter(|it| it.claim.doubt.is_none()));
+        found.dedup_by_key(|it| it.at);
+    }
     if found.iter().all(|it| it.row.may_be_data()) {
         let mut unnamed = term_rows(rows, context, |row| row.is_unexplained() && !row.is_blank());
         for TermRow { claim, .. } in &mut unnamed {

@@ -9,7 +9,8 @@ use crate::formats::redb::described::parts::Part;
 use crate::formats::redb::described::recorded::RecordedLayout;
 use crate::formats::redb::described::records::{Records, value_of, value_words};
 use crate::formats::redb::described::way_back::{Lookup, Obstacle, Returning};
-use crate::formats::redb::note::RedbNote;
+use crate::formats::redb::note::{RedbNote, ends_of};
+use crate::formats::redb::other_tables::stale::Change;
 use crate::formats::redb::types::Type;
 use raftlog_model::{Entry, HardState, LogId, LogIndex, LogState, StableMap, StableValue, Term};
 
@@ -54,6 +55,15 @@ impl<'u> Update<'u> {
     /// Writes the records, and compares what the layout then reads in them with the FastLog. A commit
     /// index that cannot be written is an obstacle that the user may accept.
     pub(super) fn run(&mut self, note: &RedbNote) -> Result<Option<Obstacle>, String> {
+        // An unchanged log gets its original records back, whatever raftlog could write.
+        let has_same_ends =
+            note.left_with.is_some() && Change::of(self.state, self.lookup).is_none();
+        if has_same_ends
+            && !self.description.is_corrected
+            && self.records().hard_state() == self.state.hard
+        {
+            return Ok(None);
+        }
         self.write_vote()?;
         self.write_purge_mark(note.left_with)?;
         self.write_ends(note.left_with)?;
@@ -180,7 +190,7 @@ impl<'u> Update<'u> {
         for role in [Role::FirstIndex, Role::NextIndex, Role::Entries] {
             changes.push((role, number(ends.follower(role).unwrap_or(next))));
         }
-        let now = bounds.map(|bounds| (bounds.first().0, bounds.last().0));
+        let now = ends_of(self.state, compacted.map(|id| id.index.0));
         let has_moved = |role: Role| match role {
             Role::FirstIndex => now.map(|(first, _)| first) != left.map(|(first, _)| first),
             Role::Entries => now != left,
@@ -315,6 +325,32 @@ impl<'u> Update<'u> {
         }
     }
 
+    /// Whether the layout reads ids in the stored `record` that the log has had, and turns the `new`
+    /// bytes back into the stored ones with the stored values.
+    fn reproduces(&self, record: &Record, new: &[u8]) -> bool {
+        let (records, key) = (self.records(), record.stable_key());
+        let read = |role: Role| records.read(record, record.fields.get(&role)?);
+        let (first, last) = RedbNote::read(&self.state.note).left_with.unwrap_or_default();
+        let is_impossible = |[role, term, _]: IdRoles| {
+            let [index, term] = [role, term].map(|it| read(it)?.as_u64());
+            let index_min = if role == Role::LastIndex { last } else { first.saturating_sub(1) };
+            term.map(Term) > self.state.hard.term
+                || role != Role::Commit && index.is_some_and(|it| (1..index_min).contains(&it))
+        };
+        // The conversion has compared the recorded layout with the log.
+        if self.description.is_corrected && [COMMITTED, PURGED, LAST].into_iter().any(is_impossible)
+        {
+            return false;
+        }
+        let values: Changes<'_> =
+            record.fields.keys().filter_map(|it| Some((*it, read(*it)?))).collect();
+        let stable = &StableMap::from([(key.clone(), StableValue::bytes(new))]);
+        // An absent value is no example.
+        values.iter().any(|(_, value)| *value == Value::None)
+            || Records { stable, ..records }.written(record, &values, None).as_deref()
+                == self.stable.get(&key).map(|old| &*old.bytes)
+    }
+
     /// The bytes of a record after the changes; `None` if its row goes away.
     fn written(
         &self,
@@ -365,6 +401,9 @@ impl<'u> Update<'u> {
         let is_whole =
             record.fields.values().all(|it| it.is_unknown() || it.read(&of, &bytes).is_some());
         match (own.iter().all(is_read), is_whole) {
+            (true, true) if !self.reproduces(record, &bytes) => {
+                Err("the layout does not reproduce its original bytes from the original values")
+            }
             (true, true) => Ok(Some(bytes)),
             (false, _) => Err(
                 "the layout gives that field two meanings, which now differ; remove the one that \

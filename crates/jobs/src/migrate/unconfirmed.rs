@@ -1,0 +1,141 @@
+//! Compares what a rollback writes with what the application is known to have written. Reading the new
+//! file back proves nothing about that, because raftlog's reader shares the assumptions of its writer.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::migrate::Task;
+use crate::model::{GroupId, IndexRange, LogIndex, LogState};
+use crate::store::codec::ValueCodec;
+use crate::store::embedded::{GroupLayout, RedbPlace, StateStore};
+use crate::store::redb::{RedbStore, placeholder};
+use crate::store::{LogSource, RedbSchema, StoreError, with_suffix};
+use crate::vfs::{Fs, parent_of};
+
+/// A table or a record that is written as declared, because raftlog has seen no example of it.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
+#[non_exhaustive]
+pub struct Unconfirmed {
+    /// The name of the table. `{}` stands for the group.
+    pub table: String,
+    /// The key of the record; null for the table itself.
+    pub key: Option<String>,
+}
+
+impl fmt::Display for Unconfirmed {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.key {
+            Some(key) => write!(f, "record {}/{key}", self.table),
+            None => write!(f, "table {}", self.table),
+        }
+    }
+}
+
+impl Unconfirmed {
+    fn at(place: &RedbPlace) -> Unconfirmed {
+        Unconfirmed { table: place.table.clone(), key: place.key.clone() }
+    }
+}
+
+impl Task<'_> {
+    /// What a rollback writes without an example. Refuses one that contradicts the imported store.
+    pub(super) fn unconfirmed(&self, fs: &dyn Fs) -> Result<Vec<Unconfirmed>, StoreError> {
+        let Some(way_back) = self.way_back() else { return Ok(Vec::new()) };
+        let (mut written, mut seen, mut imported) = (BTreeSet::new(), BTreeSet::new(), None);
+        let with_role = |place: &RedbPlace| (Unconfirmed::at(place), place.role.clone());
+        for group in self.options.group.clone().map_or(way_back.groups()?, |only| vec![only]) {
+            // The plan reports a state that cannot be read or written.
+            let (Ok(own), Ok(new)) = (self.source.store.state(&group), way_back.state(&group))
+            else {
+                continue;
+            };
+            if GroupLayout::of(&own).is_some_and(|it| it.codec() == ValueCodec::RaftLog) {
+                continue;
+            }
+            let places = RedbPlace::all_of(&new);
+            let mut examples = RedbPlace::seen(&own, &places);
+            if examples.is_empty()
+                && let Some(store) = imported.get_or_insert_with(|| self.imported_store(fs, &own))
+                && let Ok(old) = store.state(&group)
+            {
+                examples = RedbPlace::all_of(&old);
+                let rows = self.other_encoding(store, &group, &old, &own);
+                if let Some(what) = rows.or_else(|| contradiction(&places, &examples)) {
+                    return Err(StoreError::Refused {
+                        path: self.source.path.to_owned(),
+                        what: format!(
+                            "the application could not read the result: its imported store {what}"
+                        ),
+                        way_out: "let the application write its own store, with `export_to`"
+                            .to_owned(),
+                    });
+                }
+            }
+            written.extend(places.iter().map(with_role));
+            seen.extend(examples.iter().map(with_role));
+        }
+        let mut unconfirmed = Vec::from_iter(written.difference(&seen).map(|(it, _)| it.clone()));
+        unconfirmed.dedup();
+        Ok(unconfirmed)
+    }
+
+    /// The redb file that the application's own code has imported, if raftlog can read it.
+    fn imported_store(&self, fs: &dyn Fs, state: &LogState) -> Option<RedbStore> {
+        let log = fs.canonicalize(self.source.path).ok()?;
+        let dir = parent_of(&log);
+        let path = match StateStore::of(state) {
+            Some(StateStore::At(path)) => dir.join(path),
+            _ => fs.list(dir).ok()?.into_iter().map(|name| dir.join(name)).find_map(|old| {
+                let kept = with_suffix(&old, ".imported");
+                fs.metadata(&kept).ok()?;
+                let moved_to = placeholder::read(fs, &old).ok()??;
+                (fs.canonicalize(&moved_to).ok()? == log).then_some(kept)
+            })?,
+        };
+        RedbStore::open(fs, &path, &RedbSchema::default(), None).ok()
+    }
+
+    /// Compares the last row of the `imported` store with the encoding of the FastLog.
+    fn other_encoding(
+        &self,
+        imported: &RedbStore,
+        group: &GroupId,
+        old: &LogState,
+        own: &LogState,
+    ) -> Option<String> {
+        let row_in = |store: &dyn LogSource, state, index: LogIndex| {
+            let entry = store.entries(group, IndexRange::single(index)).ok()?.next()?.ok()?.entry;
+            let row = GroupLayout::of(state).and_then(|layout| layout.row(&entry, None));
+            Some((entry.term, row.as_deref().unwrap_or(entry.payload_bytes()).to_vec()))
+        };
+        let (layout, last) = (GroupLayout::of(own)?, old.bounds?.last());
+        let (term, row) = row_in(imported, old, last)?;
+        let differs = if layout.codec() == ValueCodec::Raw || layout.is_opaque() == Some(true) {
+            // The members of a hash map have no fixed order, so only the length has to be the same.
+            let (own_term, own_row) = row_in(self.source.store, own, last)?;
+            own_term == term && own_row.len() != row.len()
+        } else {
+            layout.codec().term_if_index_matches(&row, last).is_none()
+        };
+        differs.then(|| format!("has entry {last} in another encoding than the FastLog"))
+    }
+}
+
+/// Describes an example that the rollback would write in another place or another form.
+fn contradiction(written: &[RedbPlace], examples: &[RedbPlace]) -> Option<String> {
+    examples.iter().find_map(|example| {
+        let place = Unconfirmed::at(example);
+        let Some(same) = written.iter().find(|it| Unconfirmed::at(it) == place) else {
+            let moved = written
+                .iter()
+                .find(|it| it.role == example.role && it.role != RedbPlace::RECORDS)?;
+            return Some(format!("has the {place}, not the {}", Unconfirmed::at(moved)));
+        };
+        let (old, new) = example.form.as_ref().zip(same.form.as_ref())?;
+        (old != new)
+            .then(|| format!("has the {place} ({old}), which would be written differently ({new})"))
+    })
+}

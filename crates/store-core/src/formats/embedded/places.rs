@@ -1,0 +1,81 @@
+//! Lists the tables and records of a redb log, so that a rollback can tell which of those that it writes
+//! the application has written too.
+
+use serde::{Deserialize, Serialize};
+
+use crate::formats::embedded::{GroupLayout, Record};
+use crate::formats::redb::described::RecordedLayout;
+use crate::formats::redb::layout::{KeyForm, ValueForm};
+use crate::formats::redb::note::RedbNote;
+use raftlog_model::LogState;
+
+/// A table, or a record that has a value.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RedbPlace {
+    /// The name of the table. `{}` stands for the group.
+    pub table: String,
+    /// The key of a record.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key: Option<String>,
+    /// `entries` or `records` for a table, and otherwise the role of the record.
+    pub role: String,
+    /// The types of a table, or whether a record is in an `Option`.
+    #[serde(skip)]
+    pub form: Option<String>,
+}
+
+impl RedbPlace {
+    /// The role of a table without entries.
+    pub const RECORDS: &str = "records";
+
+    pub(crate) fn table(table: String, is_log: bool, key: &str, value: &str) -> RedbPlace {
+        let role = if is_log { "entries" } else { RedbPlace::RECORDS }.to_owned();
+        RedbPlace { table, key: None, role, form: Some(format!("{key} -> {value}")) }
+    }
+
+    /// The places of a group with this `state` in redb.
+    pub fn all_of(state: &LogState) -> Vec<RedbPlace> {
+        let mut state = state.clone();
+        // An absent `Option` does not show how a value is written.
+        state.stable.retain(|_, it| !matches!(&*it.bytes, b"null" | [0 | 0xc0 | 0xf6]));
+        match RecordedLayout::of(&state) {
+            Some(description) => description.places(&state.stable),
+            None => GroupLayout::of(&state).map(|it| it.places(&state)).unwrap_or_default(),
+        }
+    }
+
+    /// The places that a group in FastLog had at its conversion, which is now to be `written`.
+    pub fn seen(state: &LogState, written: &[RedbPlace]) -> Vec<RedbPlace> {
+        let RedbNote { seen, left_with, .. } = RedbNote::read(&state.note);
+        let (Some((first, _)), []) = (left_with, &seen[..]) else { return seen };
+        // Earlier releases recorded only the ends of the log.
+        let marks = [Record::Purged, Record::Snapshot].map(Record::role);
+        written.iter().filter(|it| first > 1 || !marks.contains(&&*it.role)).cloned().collect()
+    }
+}
+
+impl GroupLayout {
+    fn places(&self, state: &LogState) -> Vec<RedbPlace> {
+        let table = |name, is_log, key: KeyForm, value: ValueForm| {
+            RedbPlace::table(name, is_log, key.redb_type().0, value.redb_type())
+        };
+        let record = |key: &Vec<u8>| {
+            let record = self.record_of(key)?;
+            let (own, row) =
+                self.tables.confs.iter().find_map(|it| Some((it, it.row_key(key)?)))?;
+            let wraps = if self.shows_options() { self.wraps(state, record) } else { None };
+            Some(RedbPlace {
+                table: own.names.pattern(),
+                key: Some(String::from_utf8_lossy(row).into_owned()),
+                role: record.role().to_owned(),
+                form: wraps
+                    .map(|it| if it { "in an Option" } else { "without an Option" }.to_owned()),
+            })
+        };
+        let (logs, confs) = (&self.tables.logs, self.tables.confs.iter());
+        let mut places = vec![table(logs.names.pattern(), true, logs.key, logs.value)];
+        places.extend(confs.map(|it| table(it.names.pattern(), false, it.key, it.value)));
+        places.extend(state.stable.keys().filter_map(record));
+        places
+    }
+}
