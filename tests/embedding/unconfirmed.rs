@@ -62,11 +62,33 @@ fn run_on_fastlog<K: Codec>(dir: &Path) -> Contents {
     contents
 }
 
+/// A version byte before JSON, which raftlog cannot read.
+struct Versioned;
+
+type CodecResult<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
+
+impl Codec for Versioned {
+    const NAME: &'static str = "versioned";
+
+    fn encode<V: serde::Serialize>(value: &V) -> CodecResult<Vec<u8>> {
+        Ok([vec![1], Json::encode(value)?].concat())
+    }
+
+    fn decode<V: serde::de::DeserializeOwned>(bytes: &[u8]) -> CodecResult<V> {
+        Json::decode(bytes.strip_prefix(&[1]).ok_or("no version byte")?)
+    }
+}
+
 #[test]
 fn a_joined_node_is_unconfirmed_and_reverts_after_a_failed_start() {
+    join_roll_back_and_revert::<Postcard>();
+    join_roll_back_and_revert::<Versioned>();
+}
+
+fn join_roll_back_and_revert<K: Codec>() {
     let temp = tempfile::tempdir().unwrap();
     let dir = temp.path();
-    let contents = run_on_fastlog::<Postcard>(dir);
+    let contents = run_on_fastlog::<K>(dir);
     assert!(run(dir, 0, &format!("{BACK} --dry-run")).starts_with("unconfirmed"));
     let expected = json!([
         { "table": "logs", "key": null },
@@ -87,7 +109,7 @@ fn a_joined_node_is_unconfirmed_and_reverts_after_a_failed_start() {
 
     run(dir, 0, "revert .");
     assert!(redb::Database::open(dir.join(OLD)).is_err());
-    assert_eq!(Contents::of_store(&mut open::<Postcard>(dir)), contents);
+    assert_eq!(Contents::of_store(&mut open::<K>(dir)), contents);
 }
 
 #[test]
