@@ -13,6 +13,7 @@ mod restart;
 mod rollback;
 mod stale_log;
 mod tool;
+mod unconfirmed;
 mod unreadable;
 mod young_nodes;
 
