@@ -152,7 +152,7 @@ def twice(rescue: Rescue) -> None:
     expect_exit(rescue, command, SUCCESS)
     files = digests(rescue.data)
     expect_exit(rescue, command, SUCCESS)
-    rescue.ask("discard")
+    rescue.ask("discard", "--allow-loss")
     (rescue.stage / "result").unlink()
     expect_exit(rescue, command, (REFUSED,))
     if digests(rescue.data) != files:
