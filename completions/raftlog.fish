@@ -86,7 +86,7 @@ digest\t'the SHA-256'
 hex\t'all bytes in hexadecimal'
 base64\t'all bytes in base64'
 utf8\t'as text, or base64 if it is not text; etcd requests are decoded, with values but without passwords'
-auto\t'decoded if raftlog recognises the application, else base64; for etcd only the method, the key and the size of the value; includes the secrets of Consul and Nomad'
+auto\t'decoded if raftlog recognises the application, else base64 (text output shows JSON and text as such); for etcd only the method, the key and the size of the value; includes the secrets of Consul and Nomad'
 readable\t'human-readable: decoded with values, or as text; without tokens and passwords of Consul, etcd and Nomad'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
@@ -201,7 +201,7 @@ digest\t'the SHA-256'
 hex\t'all bytes in hexadecimal'
 base64\t'all bytes in base64'
 utf8\t'as text, or base64 if it is not text; etcd requests are decoded, with values but without passwords'
-auto\t'decoded if raftlog recognises the application, else base64; for etcd only the method, the key and the size of the value; includes the secrets of Consul and Nomad'
+auto\t'decoded if raftlog recognises the application, else base64 (text output shows JSON and text as such); for etcd only the method, the key and the size of the value; includes the secrets of Consul and Nomad'
 readable\t'human-readable: decoded with values, or as text; without tokens and passwords of Consul, etcd and Nomad'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
@@ -316,7 +316,7 @@ digest\t'the SHA-256'
 hex\t'all bytes in hexadecimal'
 base64\t'all bytes in base64'
 utf8\t'as text, or base64 if it is not text; etcd requests are decoded, with values but without passwords'
-auto\t'decoded if raftlog recognises the application, else base64; for etcd only the method, the key and the size of the value; includes the secrets of Consul and Nomad'
+auto\t'decoded if raftlog recognises the application, else base64 (text output shows JSON and text as such); for etcd only the method, the key and the size of the value; includes the secrets of Consul and Nomad'
 readable\t'human-readable: decoded with values, or as text; without tokens and passwords of Consul, etcd and Nomad'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
@@ -443,7 +443,7 @@ digest\t'the SHA-256'
 hex\t'all bytes in hexadecimal'
 base64\t'all bytes in base64'
 utf8\t'as text, or base64 if it is not text; etcd requests are decoded, with values but without passwords'
-auto\t'decoded if raftlog recognises the application, else base64; for etcd only the method, the key and the size of the value; includes the secrets of Consul and Nomad'
+auto\t'decoded if raftlog recognises the application, else base64 (text output shows JSON and text as such); for etcd only the method, the key and the size of the value; includes the secrets of Consul and Nomad'
 readable\t'human-readable: decoded with values, or as text; without tokens and passwords of Consul, etcd and Nomad'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l redb-layout -d 'Layout file that describes where a redb log stores its terms and vote; `inspect --layout` prints one' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''

@@ -55,6 +55,8 @@ pub(crate) struct Settings {
     pub(crate) no_logs: Vec<PathBuf>,
     /// Whether the program's own code reads the old store.
     pub(crate) has_own_store: bool,
+    /// While named groups are copied from the program's own store: their number.
+    pub(crate) imported_groups: Option<usize>,
 }
 
 impl<A: Adapter> Builder<A> {
@@ -82,6 +84,7 @@ impl<A: Adapter> Builder<A> {
             has_neighbours: false,
             no_logs: Vec::new(),
             has_own_store: false,
+            imported_groups: None,
         };
         Builder { settings, adapter: PhantomData }
     }

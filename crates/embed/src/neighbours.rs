@@ -22,7 +22,7 @@ const DATABASES: [&[&str]; 6] = [
 ];
 /// The extensions of the files of raft-engine, and of raft-log and hiqlite-wal.
 const LOG_EXTENSIONS: [&str; 2] = ["raftlog", "wal"];
-const REDB: &[u8] = b"redb";
+pub(crate) const REDB: &[u8] = b"redb";
 pub(crate) const SQLITE: &[u8] = b"SQLite format 3\0";
 /// No file of redb or SQLite is smaller.
 const DATABASE_BYTES_MIN: u64 = 512;

@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use crate::builder::Settings;
-use crate::import::own_store::note_state_store;
+use crate::import::own_store::{note_imported_groups, note_state_store};
 use crate::keys::Key;
 use crate::records::{Change, Records, has_grant};
 use crate::witness::{Witness, last_index};
@@ -48,6 +48,7 @@ pub(crate) fn open(
         (group.state.schema, group.state.note) = (new_group.schema.clone(), new_group.note.clone());
     }
     note_state_store(settings, &mut group.state);
+    note_imported_groups(settings, &mut group.state);
     let was_examined = group.layout()?.is_opaque();
     let mut keys = Vec::new();
     for record in settings.program.records() {

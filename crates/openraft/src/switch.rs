@@ -114,7 +114,7 @@ where
             let from = Side::<T, K, A>::read(store, group.path()).await?.on_fastlog(group.clone());
             let to = Side::<T, K, S>::read(log, target).await?;
             if work == Work::Copy {
-                catch_up(from, to, &mut hook).await?;
+                catch_up(from, to, &mut hook).await.map_err(|it| export.with_way_out(it))?;
             } else if let Some(found) = difference(from, to).await? {
                 return Err(export.differ(&in_group(id, &found)));
             }
@@ -182,7 +182,7 @@ macro_rules! switch {
             ) -> Result<(), Error>;
 
             /// Like [`Switch::export_to`], for many groups. `open` returns a log for each of the names, in
-            /// their order. It must delete any other group from the store, because that group was removed.
+            /// their order. If an imported group was removed, the export starts from a new store.
             ///
             /// # Errors
             /// As [`Switch::export_to`].

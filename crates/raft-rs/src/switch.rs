@@ -359,7 +359,7 @@ fn export<S: WritableStorage, E: Display>(
         }
         for ((id, log), store) in groups.iter().zip(&mut stores) {
             if work == Work::Copy {
-                catch_up(log, (store, path))?;
+                catch_up(log, (store, path)).map_err(|it| export.with_way_out(it))?;
             } else if let Some(found) = difference(log, (store, path))? {
                 return Err(export.differ(&in_group(id, &found)));
             }
@@ -415,7 +415,7 @@ pub trait Switch {
     ) -> Result<(), Error>;
 
     /// Like [`Switch::export_to`], for many groups. `open` returns a log for each of the names, in their
-    /// order. It must delete any other group from the store, because that group was removed.
+    /// order. If an imported group was removed, the export starts from a new store.
     ///
     /// # Errors
     /// As [`Switch::export_to`].

@@ -82,7 +82,8 @@ pub(super) fn in_place(
         change.goal = Goal::NoNewError;
     }
     // The operator has allowed these by the names that `migrate` has for them.
-    change.losses = answer.result.as_ref().map_or(Losses::NONE, |it| it.plan.losses_of_node());
+    change.losses =
+        answer.result.as_ref().map_or(Losses::NONE, |it| it.migration.plan.losses_of_node());
     let carried_out = node.carry_out(&change, change.losses, answer);
     carried_out.inspect_err(|_| forget_copy(answer))
 }

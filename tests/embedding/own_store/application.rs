@@ -125,7 +125,7 @@ impl Application {
         configured!(self)
     }
 
-    fn raft_rs(&self) -> Builder<raftlog_raft_rs::LogStore> {
+    pub fn raft_rs(&self) -> Builder<raftlog_raft_rs::LogStore> {
         configured!(self)
     }
 

@@ -1,6 +1,7 @@
 //! `import_from` and `export_to`. `tests/helpers/own-stores` runs the same application on other databases.
 
 mod application;
+mod guards;
 mod power_cuts;
 mod stores;
 

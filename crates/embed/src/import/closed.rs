@@ -22,7 +22,7 @@ const SEARCHED_MAX: usize = 4;
 const PATIENCE: Duration = Duration::from_secs(2);
 
 /// The files of a store, with their paths inside it. A store that is a file has the empty path.
-type Listing = Vec<(PathBuf, Metadata)>;
+pub(super) type Listing = Vec<(PathBuf, Metadata)>;
 
 /// A store that nobody may open or change.
 pub(super) struct ClosedStore<'s> {
@@ -76,13 +76,22 @@ impl<'s> ClosedStore<'s> {
         Ok(ClosedStore { files, old, listing, _locks: locks })
     }
 
-    /// Refuses the store, which is now at `store`, if it has changed or another process writes it.
-    pub(super) fn check(&self, store: &Path) -> Result<(), Error> {
+    /// Releases the locks, and returns the files as they were when the store was locked.
+    pub(super) fn into_listing(self) -> Listing {
+        self.listing
+    }
+
+    /// Whether the store, which is now at `store`, differs from `listing`, or another process writes it.
+    pub(super) fn was_used(&self, store: &Path, listing: &Listing) -> Result<bool, Error> {
         let is_open = |path: PathBuf| matches!(self.files.0.writers(&path), Ok(Writers::Seen(_)));
         // In this order, a writer that ends in between is noticed too.
-        if !busiest(store, &self.listing).take(SEARCHED_MAX).any(is_open)
-            && list(self.files, store)? == self.listing
-        {
+        Ok(busiest(store, listing).take(SEARCHED_MAX).any(is_open)
+            || list(self.files, store)? != *listing)
+    }
+
+    /// Refuses the store, which is now at `store`, if it has changed or another process writes it.
+    pub(super) fn check(&self, store: &Path) -> Result<(), Error> {
+        if !self.was_used(store, &self.listing)? {
             return Ok(());
         }
         let what = "expected a closed store, but it was used after its copy was compared. It is \

@@ -12,10 +12,11 @@ use std::sync::Arc;
 
 use crate::builder::{Settings, normalised};
 use crate::groups::Log;
-use crate::import::closed::ClosedStore;
+use crate::import::closed::{ClosedStore, Listing};
 use crate::import::files::{EXPORTED, Files, OldLog, failed};
-use crate::import::own_store::{Work, check_places, state_machine_of, stores};
+use crate::import::own_store::{Work, check_places, has_imported_groups, state_machine_of, stores};
 use crate::import::{occupy, take_over, two_logs, warn};
+use crate::neighbours::REDB;
 use crate::{Adapter, Builder, Error};
 use raftlog_model::GroupId;
 use raftlog_store_core::formats::redb::other_tables::{Whereabouts, whereabouts};
@@ -25,6 +26,8 @@ use raftlog_vfs::parent_of;
 
 /// Ends the name of a store that is being written.
 const EXPORTING: &str = ".exporting";
+/// These end the names of files beside a closed store that have none of its data.
+const WITHOUT_DATA: [&str; 4] = ["lock", ".pid", "-shm", "-journal"];
 
 /// The store from which an export starts.
 enum Base {
@@ -34,8 +37,10 @@ enum Base {
     Shared(PathBuf),
     /// A new store, because this imported store no longer exists.
     Missing(PathBuf),
-    /// A new store, because the program cannot open the imported one, for this reason.
-    Unreadable(String),
+    /// A new store of another kind, because the program cannot open the imported redb file.
+    Unreadable { imported: PathBuf, why: String },
+    /// A new store, because this imported store could bring back a group that was removed.
+    OtherGroups(PathBuf),
     /// A new store, because nothing shows that the node has ever had one.
     New,
 }
@@ -49,6 +54,8 @@ pub struct Export<A> {
     work: Work,
     /// What `store` is a copy of, while that copy is unfinished.
     base: Option<Base>,
+    /// The files of that base when they were copied.
+    copied: Listing,
     /// Its lock keeps the new program and other exports out.
     log: Option<Arc<Log>>,
     adapter: PhantomData<fn() -> A>,
@@ -79,7 +86,16 @@ impl<A: Adapter> Export<A> {
             Some(log) => (Work::Copy, Some(find_base(&settings, log, &old)?)),
         };
         let store = if work == Work::Copy { with_suffix(&old, EXPORTING) } else { old.clone() };
-        Ok(Export { settings, old, store, work, base, log, adapter: PhantomData })
+        Ok(Export {
+            settings,
+            old,
+            store,
+            work,
+            base,
+            copied: Listing::new(),
+            log,
+            adapter: PhantomData,
+        })
     }
 
     /// The store of the state machine, if it will be copied. The program must first open and close that
@@ -92,7 +108,7 @@ impl<A: Adapter> Export<A> {
     }
 
     /// Gets the store ready to be opened for this step.
-    pub fn prepare(&self, step: Work) -> Result<(), Error> {
+    pub fn prepare(&mut self, step: Work) -> Result<(), Error> {
         match (step, self.work) {
             (Work::Copy, _) => self.copy_base(),
             (_, Work::Copy) => self.hold(&self.store).map(drop),
@@ -102,26 +118,44 @@ impl<A: Adapter> Export<A> {
 
     /// Handles a store that the program could not open in this `step`. If this succeeds, the copy is gone,
     /// and the program creates a new store: after `import_redb`, it may export to any other kind of store.
-    pub fn after_failed_open(&mut self, step: Work, mut why: String) -> Result<(), Error> {
-        if let (Work::Copy, Some(Base::Imported(base))) = (step, &self.base) {
-            if imported::recorded_number(self.settings.fs.as_ref(), &self.old)?.is_none() {
-                self.base = Some(Base::Unreadable(why));
-                return discard_copy(Files(&self.settings.fs), &self.old);
-            }
-            why += &format!(
-                ". This is a copy of {}; to export only the log, move that store out of the directory",
-                base.display()
-            );
+    pub fn after_failed_open(&mut self, step: Work, why: String) -> Result<(), Error> {
+        let files = Files(&self.settings.fs);
+        if let (Work::Copy, Some(Base::Imported(base))) = (step, &self.base)
+            && files.begins_with(base, REDB)
+            && imported::recorded_number(files.0.as_ref(), &self.old)?.is_none()
+        {
+            self.base = Some(Base::Unreadable { imported: base.clone(), why });
+            return discard_copy(files, &self.old);
         }
-        Err(Error::OwnStore { path: self.store.clone(), action: "open the store", why })
+        Err(self.with_way_out(self.open_error(why)))
     }
 
-    fn copy_base(&self) -> Result<(), Error> {
+    fn open_error(&self, why: String) -> Error {
+        Error::OwnStore { path: self.store.clone(), action: "open the store", why }
+    }
+
+    /// Adds to an error of the program's store that a new store may accept what this copy refuses.
+    pub fn with_way_out(&self, mut error: Error) -> Error {
+        if let Error::OwnStore { why, .. } = &mut error
+            && let Some(Base::Imported(imported) | Base::Unreadable { imported, .. }) = &self.base
+        {
+            *why += &format!(
+                ". The export starts from a copy of {}; to export only the log, move that store out \
+                 of the directory",
+                imported.display()
+            );
+        }
+        error
+    }
+
+    fn copy_base(&mut self) -> Result<(), Error> {
         let files = Files(&self.settings.fs);
         discard_copy(files, &self.old)?;
         let Some(Base::Imported(base) | Base::Shared(base)) = &self.base else { return Ok(()) };
-        let _closed = self.hold(base)?;
-        files.copy_tree(base, &self.store)
+        let closed = self.hold(base)?;
+        files.copy_tree(base, &self.store)?;
+        self.copied = closed.into_listing();
+        Ok(())
     }
 
     /// Waits until a store has released its locks, which some stores do only after they were dropped.
@@ -172,9 +206,12 @@ impl<A: Adapter> Export<A> {
     /// Gives the store its place, and retires the FastLog. The store must be closed, and equal.
     pub fn finish(mut self) -> Result<(), Error> {
         let Some(log) = self.log.take() else { return Ok(()) };
+        if self.base.is_some() {
+            self.refuse_incomplete_store()?;
+        }
         if let Some(base) = self.base.take() {
             // After a power cut, the next export would no longer know what to say.
-            self.warn_of_gaps(&base, &log);
+            self.warn_of_gaps(&base, &log)?;
             self.publish(&base)?;
         }
         let (files, new) = (Files(&self.settings.fs), self.settings.path.as_path());
@@ -190,10 +227,34 @@ impl<A: Adapter> Export<A> {
         files.rename(new, &files.name_to_keep(new, EXPORTED)?)
     }
 
+    /// Refuses a store that has passed the comparison, but would lack data under its final name.
+    fn refuse_incomplete_store(&self) -> Result<(), Error> {
+        let files = Files(&self.settings.fs);
+        // The program does use redb, so a fault such as a full disk has kept it from opening the copy.
+        if let Some(Base::Unreadable { why, .. }) = &self.base
+            && files.begins_with(&self.store, REDB)
+        {
+            return Err(self.with_way_out(self.open_error(why.clone())));
+        }
+        let _closed = self.hold(&self.store)?;
+        for path in files_of_copy(files, &self.old)? {
+            let name = path.to_string_lossy().to_lowercase();
+            let is_beside = path.file_name() != self.store.file_name();
+            let may_have_data = !WITHOUT_DATA.iter().any(|ending| name.ends_with(ending));
+            if is_beside && may_have_data && files.holds_data(&path)? {
+                let what = "expected a store that is one file or one directory, but it has also \
+                    written this file, which the export would leave behind. The node's log is still \
+                    the FastLog. Make the store keep all its files at or below the path that it is given";
+                return Err(Error::Import { path, what: what.to_owned() });
+            }
+        }
+        Ok(())
+    }
+
     fn publish(&self, base: &Base) -> Result<(), Error> {
         let (fs, files) = (self.settings.fs.as_ref(), Files(&self.settings.fs));
         let _closed = self.hold(&self.store)?;
-        if matches!(base, Base::Missing(_) | Base::Unreadable(_) | Base::New) {
+        if !matches!(base, Base::Imported(_) | Base::Shared(_)) {
             Ownership::of(fs, &self.settings.path)?.apply(fs, &self.store)?;
         }
         files.sync_tree(&self.store)?;
@@ -201,23 +262,55 @@ impl<A: Adapter> Export<A> {
             if files.exchange(from, to)? { Ok(()) } else { files.rename(from, to) }
         };
         let Base::Shared(state) = base else { return replace(&self.store, &self.old) };
-        let _unused = self.hold(state)?;
-        replace(&self.store, state)?;
+        self.replace_shared_store(state)?;
         replace(state, &self.old)
     }
 
-    fn warn_of_gaps(&self, base: &Base, log: &Log) {
+    /// Puts the copy in the place of `state`, unless the state machine has written there since.
+    fn replace_shared_store(&self, state: &Path) -> Result<(), Error> {
+        let (files, closed) = (Files(&self.settings.fs), self.hold(state)?);
+        if !closed.was_used(state, &self.copied)? {
+            if !files.exchange(&self.store, state)? {
+                return files.rename(&self.store, state);
+            }
+            if !closed.was_used(&self.store, &self.copied)? {
+                return Ok(());
+            }
+            files.exchange(&self.store, state)?;
+        }
+        discard_copy(files, &self.old)?;
+        let what = "expected a closed store, but it was used during the export. The node's log is \
+            still the FastLog. Close the state machine, and export again";
+        Err(Error::Import { path: state.to_owned(), what: what.to_owned() })
+    }
+
+    fn warn_of_gaps(&self, base: &Base, log: &Log) -> Result<(), Error> {
         let cause = match base {
             Base::Missing(path) => format!("the imported store {} is missing", path.display()),
-            Base::Unreadable(why) => format!("the imported store cannot be opened: {why}"),
+            Base::Unreadable { why, .. } => format!("the imported store cannot be opened: {why}"),
+            Base::OtherGroups(path) => format!(
+                "the imported store {} is not used, because it may have a group that was removed",
+                path.display()
+            ),
             Base::New => "there is no imported store, as on a node that joined on FastLog".into(),
-            Base::Imported(_) | Base::Shared(_) => {
-                if log.engine().group(&GroupId::Unnamed).is_none() {
+            Base::Imported(path) => {
+                if imported::recorded_number(self.settings.fs.as_ref(), &self.old)?.is_none() {
+                    let what = format!(
+                        "keys and tables other than the Raft log are taken from {}. The placeholder \
+                         does not name that store, so check that the node used it last",
+                        path.display()
+                    );
+                    warn(&self.old, &what);
+                }
+                return Ok(());
+            }
+            Base::Shared(_) => {
+                if !has_imported_groups(log) {
                     let what = "a group that was removed on FastLog is still in this store, \
                         unless the application has deleted it there too";
                     warn(&self.old, what);
                 }
-                return;
+                return Ok(());
             }
         };
         let what = format!(
@@ -225,16 +318,23 @@ impl<A: Adapter> Export<A> {
              other keys and tables of the application, such as a cluster id or a snapshot table"
         );
         warn(&self.old, &what);
+        Ok(())
     }
 }
 
-/// Removes `NAME.exporting`, and the files that the store has named after it. SQLite would apply the
-/// journal of an interrupted export to the next copy.
-fn discard_copy(files: Files<'_>, old: &Path) -> Result<(), Error> {
+/// `NAME.exporting`, and the files that the store has named after it.
+fn files_of_copy(files: Files<'_>, old: &Path) -> Result<Vec<PathBuf>, Error> {
     let name = |path: &Path| path.file_name().unwrap_or_default().as_encoded_bytes().to_vec();
     let (dir, copy) = (parent_of(old), name(&with_suffix(old, EXPORTING)));
-    let paths = files.0.list(dir).map_err(failed("list", dir))?;
-    paths.iter().filter(|path| name(path).starts_with(&copy)).try_for_each(|it| files.discard(it))
+    let mut paths = files.0.list(dir).map_err(failed("list", dir))?;
+    paths.retain(|path| name(path).starts_with(&copy));
+    Ok(paths)
+}
+
+/// Removes all these files, because SQLite would apply the journal of an interrupted export to the next
+/// copy.
+fn discard_copy(files: Files<'_>, old: &Path) -> Result<(), Error> {
+    files_of_copy(files, old)?.iter().try_for_each(|it| files.discard(it))
 }
 
 fn find_base(settings: &Settings, log: &Log, old: &Path) -> Result<Base, Error> {
@@ -257,8 +357,9 @@ fn find_base(settings: &Settings, log: &Log, old: &Path) -> Result<Base, Error> 
     occupy(settings, old)?;
     Ok(match (shared, imported::store_of(settings.fs.as_ref(), old)?) {
         (Some(path), _) => Base::Shared(path),
-        (None, Some(path)) if files.old_log(&path)? == OldLog::Present => Base::Imported(path),
-        (None, Some(path)) => Base::Missing(path),
+        (None, Some(path)) if files.old_log(&path)? != OldLog::Present => Base::Missing(path),
+        (None, Some(path)) if has_imported_groups(log) => Base::Imported(path),
+        (None, Some(path)) => Base::OtherGroups(path),
         (None, None) => Base::New,
     })
 }

@@ -12,6 +12,7 @@ use crate::import::files::{Files, IMPORTING, ImportLock, OldLog};
 use crate::import::two_logs;
 use crate::{Adapter, Builder, Error};
 use raftlog_model::{GroupId, LogState};
+use raftlog_store_core::formats::embedded::GroupLayout;
 use raftlog_store_core::formats::redb::other_tables::set_file_of_other_tables;
 use raftlog_store_core::io::shell::with_suffix;
 use raftlog_store_core::target::{Target, imported};
@@ -93,6 +94,21 @@ pub(crate) fn note_state_store(settings: &Settings, state: &mut LogState) {
     if let Some(path) = path.as_deref().and_then(Path::to_str) {
         set_file_of_other_tables(state, path);
     }
+}
+
+/// Marks a group that is being imported, so that an export can tell whether any was removed since.
+pub(crate) fn note_imported_groups(settings: &Settings, state: &mut LogState) {
+    if let Some(count) = settings.imported_groups {
+        GroupLayout::set_imported_groups(state, count);
+    }
+}
+
+/// Whether `log` is known to have every group of the imported store.
+pub(super) fn has_imported_groups(log: &Log) -> bool {
+    let engine = log.engine();
+    let states = engine.groups().into_iter().filter_map(|(_, number)| engine.state(number));
+    let counts = Vec::from_iter(states.filter_map(|it| GroupLayout::imported_groups(&it)));
+    engine.group(&GroupId::Unnamed).is_some() || counts.first() == Some(&counts.len())
 }
 
 /// Refuses `other_tables_to` after an import without it, because the state machine would start empty.
@@ -185,7 +201,8 @@ impl<A: Adapter> Import<A> {
     pub fn copies(&self, ids: &[GroupId]) -> Result<Vec<A>, Error> {
         let new = &self.settings.path;
         let path = if self.work == Work::Copy { with_suffix(new, IMPORTING) } else { new.clone() };
-        let log = Settings { path, ..self.settings.clone() }.open_for_copy()?;
+        let imported_groups = (ids != [GroupId::Unnamed]).then_some(ids.len());
+        let log = Settings { path, imported_groups, ..self.settings.clone() }.open_for_copy()?;
         let found = stores(&log, ids, self.work == Work::Copy)?;
         found.ok_or_else(|| self.differ("their groups"))
     }

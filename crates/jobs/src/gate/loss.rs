@@ -241,7 +241,7 @@ fn may_hide_end(log: &ReadLog, finding: &Finding) -> bool {
     let last = log.node.logs.first().and_then(|log| log.last).map(|id| id.index);
     let is_before_end =
         log.format() == Format::BoltDb && finding.index.is_some() && finding.index < last;
-    let is_in_log = finding.file().is_none_or(|file| file.starts_with(log.path()));
+    let is_in_log = finding.file().is_none_or(|file| file.starts_with(log.store()));
     finding.severity > Severity::Info
         && (is_state_lost || (finding.code.hides_entries() && is_in_log && !is_before_end))
 }

@@ -203,7 +203,7 @@ impl Gate<'_> {
         let mut logs = self.read(self.fs, &path, level, observer)?;
         if logs.paths.len() > 1 {
             logs.paths.retain(|log| preview.touches(&real(log)));
-            logs.read.retain(|log| preview.touches(&real(log.path())));
+            logs.read.retain(|log| preview.touches(&real(log.store())));
         }
         let Some(first) = logs.read.first().map(|it| it.opened.description.clone()) else {
             return Ok(logs);
@@ -218,7 +218,7 @@ impl Gate<'_> {
                 continued.contains(&other) || logs.paths.iter().any(|it| real(it) == other);
             if !is_known && preview.touches(&other) {
                 let found = self.read_alone(&other, observer)?.read.pop();
-                if let Some(found) = found.filter(|it| it.path() == other) {
+                if let Some(found) = found.filter(|it| it.store() == other) {
                     logs.read.push(found);
                     logs.paths.push(other);
                 }

@@ -12,7 +12,8 @@ use crate::model::{GroupId, IndexRange, LogIndex, LogState};
 use crate::store::codec::ValueCodec;
 use crate::store::embedded::{GroupLayout, RedbPlace, StateStore};
 use crate::store::redb::{RedbStore, placeholder};
-use crate::store::{LogSource, RedbSchema, StoreError, with_suffix};
+use crate::store::target::imported;
+use crate::store::{LogSource, RedbSchema, StoreError};
 use crate::vfs::{Fs, parent_of};
 
 /// A table or a record that is written as declared, because raftlog has seen no example of it.
@@ -89,9 +90,8 @@ impl Task<'_> {
         let path = match StateStore::of(state) {
             Some(StateStore::At(path)) => dir.join(path),
             _ => fs.list(dir).ok()?.into_iter().map(|name| dir.join(name)).find_map(|old| {
-                let kept = with_suffix(&old, ".imported");
-                fs.metadata(&kept).ok()?;
                 let moved_to = placeholder::read(fs, &old).ok()??;
+                let kept = imported::store_of(fs, &old).ok()??;
                 (fs.canonicalize(&moved_to).ok()? == log).then_some(kept)
             })?,
         };

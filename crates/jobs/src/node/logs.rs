@@ -65,7 +65,7 @@ impl ReadLog {
         self.opened.description.format
     }
 
-    pub fn path(&self) -> &Path {
+    pub fn store(&self) -> &Path {
         &self.opened.description.store
     }
 }

@@ -37,9 +37,19 @@ pub fn recorded_number(fs: &dyn Fs, old: &Path) -> Result<Option<u64>, StoreErro
 /// When the placeholder or its directory cannot be read.
 pub fn store_of(fs: &dyn Fs, old: &Path) -> Result<Option<PathBuf>, StoreError> {
     let names = fs.list(parent_of(old)).map_err(io_error("list", parent_of(old)))?;
-    let newest = || names.iter().filter_map(|kept| number(old, kept)).max();
+    // An import takes the lowest free number, so the numbers do not show which store was used last.
+    let newest = || {
+        let numbered = names.iter().filter_map(|kept| Some((kept, number(old, kept)?)));
+        numbered.max_by_key(|(kept, number)| (last_write(fs, kept), *number)).map(|(_, it)| it)
+    };
     Ok(recorded_number(fs, old)?.or_else(newest).map(|number| match number {
         1 => with_suffix(old, SUFFIX),
         _ => with_suffix(old, &format!("{SUFFIX}.{number}")),
     }))
+}
+
+/// When the file `store`, or a file directly in that directory, was last written.
+fn last_write(fs: &dyn Fs, store: &Path) -> Option<impl Ord + use<>> {
+    let files = fs.list(store).unwrap_or_else(|_| vec![store.to_owned()]);
+    files.iter().filter_map(|it| fs.metadata(it).ok()).map(|it| it.modified_unix_ns).max()
 }

@@ -100,6 +100,20 @@ impl GroupLayout {
         note.opaque = Some(is_opaque);
         note.write()
     }
+
+    /// The number of groups that were imported together with this one, including itself.
+    #[doc(hidden)]
+    pub fn imported_groups(state: &LogState) -> Option<usize> {
+        RedbNote::read(&state.note).imported_groups
+    }
+
+    /// Records that number.
+    #[doc(hidden)]
+    pub fn set_imported_groups(state: &mut LogState, count: usize) {
+        let mut note = RedbNote::read(&state.note);
+        note.imported_groups = Some(count);
+        state.note = note.write();
+    }
 }
 
 impl GroupLayout {

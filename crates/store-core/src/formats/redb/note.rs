@@ -53,6 +53,9 @@ pub struct RedbNote {
     /// The name of the program's codec, if the schema has only the codec that a conversion guessed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub program_codec: Option<String>,
+    /// If the group was imported through the program's own store: the number of groups in that store.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub imported_groups: Option<usize>,
     /// A random number for the run of the program that has the group open.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub run: Option<u64>,

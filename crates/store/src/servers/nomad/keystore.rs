@@ -174,7 +174,7 @@ pub(super) fn effect(case: Case<'_>) -> Option<Effect> {
 
 /// The keys whose records begin in the first [`PIECE_BYTES`] of `bytes`.
 fn keys_in_piece(bytes: &[u8]) -> impl Iterator<Item = (&str, RootKey)> {
-    let piece = bytes.get(..PIECE_BYTES as usize).unwrap_or(bytes);
+    let piece = usize::try_from(PIECE_BYTES).ok().and_then(|len| bytes.get(..len)).unwrap_or(bytes);
     memchr::memchr2_iter(ID_RECORD, WRAPPED_RECORD, piece).filter_map(move |at| {
         let (kind, record) = bytes.get(at..)?.split_first()?;
         // Depending on the build, the fields are sorted or in the order of their declaration.

@@ -56,9 +56,13 @@ impl<'u> Update<'u> {
     /// index that cannot be written is an obstacle that the user may accept.
     pub(super) fn run(&mut self, note: &RedbNote) -> Result<Option<Obstacle>, String> {
         // An unchanged log gets its original records back, whatever raftlog could write.
-        let has_same_ends =
-            note.left_with.is_some() && Change::of(self.state, self.lookup).is_none();
+        let is_emptied = self.state.bounds.is_none()
+            && note.left_with.is_some_and(|(first, last)| first <= last);
+        let has_same_ends = note.left_with.is_some()
+            && !is_emptied
+            && Change::of(self.state, self.lookup).is_none();
         if has_same_ends
+            && !self.returning.has_vote_elsewhere
             && !self.description.is_corrected
             && self.records().hard_state() == self.state.hard
         {
