@@ -114,15 +114,17 @@ class Load:
 
 def rolling(manager: Manager) -> None:
     scene, cluster = manager.scene, manager.cluster
-    # START forgets the configuration: only that server may be lost, and the rollback brings it back.
-    code, output = manager.run("vault-wal", flags=["--rolling"], START=f"echo bolt-$NODE >> {manager.inbox}")
-    assert code == 12 and len({node for node, _ in manager.stops}) == 1, output
+    # START forgets the configuration: the placeholder stops that server, and the rollback brings it back.
+    assert manager.run("vault-wal", "ready", flags=["--rolling"])[0] == 0
+    code, output = manager.run("vault-wal", flags=["--rolling"], START=f"echo bolt-$NODE >> {manager.inbox}", PATIENCE="15")
+    assert code == 1 and len({node for node, _ in manager.stops}) == 1, output
+    assert not (cluster.data(manager.stops[0][0]) / "raft/raft.db").is_file(), output
     scene.write_surely(5)
     # It does so even if the quorum is gone meanwhile.
     victim = next(cluster.processes[it] for it in cluster.nodes if cluster.is_alive(it))
     victim.kill()
     victim.wait()
-    code, output = manager.run("vault-wal", "rollback", flags=["--rolling"], KEEP="wal")
+    code, output = manager.run("vault-wal", "rollback", flags=["--rolling"])
     assert code == 0, output
     roll_there_and_back(manager, manager.run)
 
