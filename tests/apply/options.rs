@@ -184,3 +184,24 @@ fn a_base_with_more_than_a_repair_keeps_is_restored() {
     machine.run(0, &format!("{} --allow-loss", commands(&refused)[0]));
     assert_eq!(machine.last_index("fastlog"), last);
 }
+
+#[test]
+fn a_snapshot_beyond_the_log_shows_a_loss_even_if_the_store_is_missing() {
+    let machine = Machine::with_archive("repair/lost-ends");
+    let first = &machine.assessment("etcd")["options"][0];
+    assert_eq!(first["loses"], "later-writes", "{first}");
+    machine.changes_nothing(12, "raftlog repair etcd --in-place", "etcd");
+    let cut = machine.last_index("etcd").as_u64().unwrap() + 1;
+    machine.changes_nothing(12, &format!("raftlog rewind etcd --before {cut} --in-place"), "etcd");
+    machine.outcome("raftlog repair etcd --in-place --allow-loss");
+    machine.run(0, "raftlog repair etcd --in-place");
+    machine.changes_nothing(12, "raftlog discard etcd", "etcd");
+}
+
+#[test]
+fn a_saved_snapshot_that_extends_further_is_restored_by_its_server() {
+    let machine = Machine::with_archive("repair/lost-ends");
+    let first = &machine.assessment("consul --base later.snap")["options"][0];
+    assert_eq!(first["name"], "restore-backup", "{first}");
+    assert!(first["steps"].as_array().unwrap().iter().all(|it| it["command"].is_null()), "{first}");
+}

@@ -154,6 +154,11 @@ fn a_new_member_hands_out_no_revision_twice() {
 #[test]
 fn any_number_of_snapshots_can_be_moved_away() {
     let case = Case::of("etcd-13-many-snaps-3.6");
+    // The log of this copy ends at entry 272. While they are intact, its later snapshots prove a loss.
+    assert_eq!(case.verdict("."), "no unknown restore-or-continue later-writes");
+    for index in [287, 328, 369, 410] {
+        case.edit(&format!("member/snap/0000000000000002-{index:016x}.snap"), Vec::clear);
+    }
     assert_eq!(case.verdict("."), "no no move-away nothing");
     let done = case.json("repair . --in-place --remedy move-away");
     assert_eq!(done["change"]["paths"].to_string().matches(".snap").count(), 9, "{done}");

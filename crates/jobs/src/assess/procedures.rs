@@ -27,13 +27,17 @@ pub(super) const UNLESS_GROWN: &str = "The lost entries may have added servers t
     this cluster has other voters, do NOT start this node, because it could elect itself leader \
     and erase their logs: let it rejoin as a new member";
 
-/// For a sole voter whose `base` reaches the entry `last`.
-pub(super) fn restore(base: &Path, last: LogIndex) -> Remedy {
-    let say = format!(
+/// For a sole voter whose `base` reaches the entry `last`. Only its server restores a saved snapshot.
+pub(super) fn restore(base: &Path, last: LogIndex, is_saved_snapshot: bool) -> Remedy {
+    let mut say = format!(
         "Restore {}: it extends to entry {last}, which is more than a repair keeps. That loses every \
          later write",
         base.display()
     );
+    if is_saved_snapshot {
+        say += ". Use the server's own `snapshot restore` command. If that needs a running server, \
+            first run `raftlog verify` without --base, follow its steps, and start the server";
+    }
     Procedure::sentence("restore-backup", Loss::LaterWrites, &say).losing(Lost::After(last)).into()
 }
 

@@ -185,13 +185,16 @@ impl Assessor<'_> {
         let mut ends = Vec::new();
         for base in &self.request.bases {
             match Input::open(self.fs, self.clock, base, opening, self.observer) {
-                Ok(input) => ends.push((input.last(), base)),
+                Ok(input) => ends.push((input.last(), base, input.saved.is_some())),
                 Err(error) => self.refused_base = Some(error),
             }
         }
         let kept = best.loss.last_kept().unwrap_or_default();
-        let (last, base) = ends.into_iter().max().filter(|(last, _)| *last > kept)?;
-        let advice = Advice::usual(procedures::restore(base, last), self.path.into());
+        let (last, base, is_saved) = ends.into_iter().max().filter(|(last, ..)| *last > kept)?;
+        let advice = Advice::usual(procedures::restore(base, last, is_saved), self.path.into());
+        if is_saved {
+            return Some(Fix::by_hand(&advice));
+        }
         Some(Fix { needs: vec![Need::Base], backup: Some(base.clone()), ..Fix::by_hand(&advice) })
     }
 

@@ -84,8 +84,10 @@ pub(super) fn refuse_stranger(node: &Input, base: &Input) -> Result<(), Error> {
     match oldest.filter(|oldest| *oldest > node.last()) {
         Some(oldest) => {
             let last = node.last();
-            let why =
-                format!("it is at entry {oldest}, and this log ends at {last}. {AFTER_RESTORE}");
+            let why = format!(
+                "it is at entry {oldest}, and this log ends at {last}. {AFTER_RESTORE}. If it is a \
+                 later copy of this cluster, restore it instead"
+            );
             Err(foreign(base, why))
         }
         None => Ok(()),

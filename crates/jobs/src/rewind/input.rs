@@ -15,6 +15,7 @@ use crate::rewind::flawed::Flawed;
 use crate::rewind::indexes::next;
 use crate::rewind::{Error, Refusal, saved};
 use crate::store::etcd_wal::SavedStore;
+use crate::store::etcd_wal::snapshot_beyond_log;
 use crate::store::open::recognise;
 use crate::store::servers::{EntryCheck, SavedForm};
 use crate::store::{
@@ -99,7 +100,9 @@ pub(crate) struct Input {
     pub reach: Reach,
     /// The last entry in its newest state, sound or not.
     pub applied: Option<LogIndex>,
-    /// Whether that state has no fault, except that it may not fit the log.
+    /// The last entry that a snapshot beyond the end of its log shows to have existed.
+    snapshot_beyond: Option<LogIndex>,
+    /// Whether its newest state has no fault, except that it may not fit the log.
     is_state_intact: bool,
     /// What is wrong with a state that is not among `states`.
     pub state_fault: Option<String>,
@@ -129,6 +132,7 @@ impl Input {
             changes,
             reach,
             applied,
+            snapshot_beyond: None,
             is_state_intact: false,
             state_fault: None,
             damage,
@@ -315,6 +319,7 @@ impl Input {
         let LogState { snapshot, compacted, .. } = opened.store.state(&GroupId::Unnamed)?;
         let needs_after = compacted.map_or(LogIndex(0), |id| id.index);
         self.applied = opened.store.applied();
+        self.snapshot_beyond = findings.iter().filter_map(snapshot_beyond_log).max();
         let is_doubted = |it: &Finding| it.severity > Severity::Info && it.code != Rule::ALARM;
         let doubts = || findings.iter().filter(|it| it.file() == Some(&path) && is_doubted(it));
         self.state_fault = doubts().next().map(|it| it.facts.to_string());
@@ -429,6 +434,6 @@ impl Input {
     /// The last entry that any of its files shows to have existed.
     pub fn last_known(&self) -> LogIndex {
         let committed = self.summary().and_then(|log| log.state.hard.commit);
-        self.last().max(self.applied.max(committed).unwrap_or_default())
+        self.last().max(self.applied.max(committed).max(self.snapshot_beyond).unwrap_or_default())
     }
 }

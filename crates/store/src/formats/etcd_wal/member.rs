@@ -175,8 +175,14 @@ impl MemberFiles {
                 faults.extend(member.harm_from_past(&start)?);
             }
             let is_explained = faults.iter().any(Finding::is_error) || !member.is_log_whole();
-            if let Some(snap) = snap.filter(|_| !is_explained) {
-                faults.extend(snapshots_beyond_log(fs, snap, log, member.last_index())?);
+            if let Some(snap) = snap.filter(|_| member.is_log_whole())
+                && let Some(beyond) = snapshots_beyond_log(fs, snap, log, member.last_index())?
+            {
+                // The other remedies assume that the log has every write.
+                for fault in faults.iter_mut().filter(|it| beyond.is_error() && it.is_error()) {
+                    fault.advice.clone_from(&beyond.advice);
+                }
+                faults.push(beyond);
             }
             if let Some(database) = database.as_ref().filter(|_| !is_explained) {
                 faults.extend(log_of_unknown_restore(fs, database, log)?);
@@ -254,6 +260,13 @@ pub fn cut_segment(torn: &Finding) -> Finding {
     let mut cut = torn.clone().with_remedy(Remedy::Repair(RepairEffect::Saves));
     cut.facts = FaultKind::Note { found };
     cut
+}
+
+/// The last entry of the snapshot, if `finding` says that a `.snap` file extends beyond the log.
+#[doc(hidden)]
+pub fn snapshot_beyond_log(finding: &Finding) -> Option<LogIndex> {
+    let is_of_snapshot = finding.file()?.extension()? == "snap";
+    finding.index.filter(|_| is_of_snapshot && finding.code == Rule::STATE_MISMATCH)
 }
 
 /// Whether [`cut_segment`] made this finding. No other torn record needs a repair.
