@@ -324,7 +324,7 @@ impl Session {
             else {
                 return Advised::new(shown, advice);
             };
-            if shown.next.iter().any(|it| it.command.is_some()) {
+            if !finding_parts::own_remedy(finding).is_empty() {
                 shown.next =
                     [finding_parts::precautions(finding), better.remedy.steps.clone()].concat();
             }

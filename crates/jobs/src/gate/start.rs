@@ -80,13 +80,19 @@ impl Gate<'_> {
             return Ok(());
         }
         let mut errors = after.findings.iter().filter(|it| it.is_error());
-        if goal == Goal::NoNewError {
+        if goal == Goal::NoNewError || after.findings.errors() == 0 {
             let path = node.subject(self.fs.as_ref(), self.path, None);
             let before = self.verify(self.fs, &path, None, observer)?;
-            // A check that ends early does not show all errors.
-            let is_old = before.problem.is_some()
-                || prevents_start(&before)
-                    && errors.clone().all(|it| before.findings.with_code(it.code) > 0);
+            let is_old = if goal == Goal::NoNewError {
+                // A check that ends early does not show all errors.
+                before.problem.is_some()
+                    || prevents_start(&before)
+                        && errors.clone().all(|it| before.findings.with_code(it.code) > 0)
+            } else {
+                // An obstacle that is no error, such as a missing node id, can be removed afterwards.
+                let reason = |it: &Report| it.start.as_ref()?.reason.clone();
+                reason(after).is_some() && reason(after) == reason(&before)
+            };
             if is_old {
                 return Ok(());
             }

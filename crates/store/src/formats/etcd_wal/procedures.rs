@@ -18,7 +18,7 @@ pub const BEFORE_UPGRADE: &str = "before-upgrade";
 /// The last step of everything that takes a cluster back to an earlier state.
 pub const AFTER_GOING_BACK: &str = "if the cluster goes back to an earlier state, restart all \
     its clients, including Kubernetes API servers: etcd reuses revisions, so they would keep stale \
-    data and miss changes. Alternatively, raise the revision by running `etcdutl snapshot restore` \
+    data and miss changes; alternatively, raise the revision by running `etcdutl snapshot restore` \
     (3.5.10 and later) with --bump-revision 1000000000 --mark-compacted";
 const LATER_WRITES_LOST: &str =
     "The new cluster does not have the writes that were made after the copy";
