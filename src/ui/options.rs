@@ -145,7 +145,7 @@ impl<'o> Options<'o> {
             }
             steps.extend(self.steps_of(fix, Consent::Given));
             steps.push(Step::say(
-                "The remaining steps keep less, so continue only if you have no such backup. If a \
+                "The remaining steps keep less, so continue only if you have no such backup; if a \
                  backup is refused, follow the steps in the error message",
             ));
         }
