@@ -29,7 +29,7 @@ fn the_remedy_has_only_the_commands_that_keep_most() {
         "This node is the sole voter",
         "restore that backup instead",
         rewinds[0],
-        "If a backup is refused",
+        "if a backup is refused",
         "leaves out the entries after 37",
         rewinds[1],
         "Only if the steps above do not succeed",
