@@ -10,7 +10,8 @@ fn an_alias_prints_what_its_command_prints() {
         ("show status info", "inspect", "d"),
         ("log logs entries", "dump", "d --last 2"),
         ("keys", "ls", "--help"),
-        ("convert", "migrate", "d f --to fastlog --dry-run"),
+        // Other tests change the free space of the disk between the two runs.
+        ("convert", "migrate", "d f --to fastlog --dry-run | sed 's/; .* free$//'"),
         ("convert", "migrate", "--help"),
     ] {
         let wanted = shell.run(0, &format!("raftlog {command} {rest}"));
