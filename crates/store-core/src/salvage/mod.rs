@@ -8,10 +8,13 @@
 
 mod corrected_view;
 mod known;
+mod remnant;
 
 #[doc(hidden)]
 pub use corrected_view::CorrectedView;
 pub(crate) use known::KnownEntries;
+#[doc(hidden)]
+pub use remnant::Remnant;
 
 use std::path::PathBuf;
 use std::sync::LazyLock;
@@ -20,7 +23,7 @@ use crate::api::{Entries, Format, Located, RedbOrigin, StoreError, StoreFile};
 use crate::target::{Sealed, Target};
 use raftlog_model::remedy::Remedy;
 use raftlog_model::{
-    Code, Durability, Fault, GroupId, IndexRange, LogIndex, LogState, Place, Server,
+    Code, Durability, EntryFields, Fault, GroupId, IndexRange, LogIndex, LogState, Place, Server,
 };
 
 #[doc(hidden)]
@@ -234,6 +237,36 @@ pub trait Salvage {
         _: &dyn raftlog_vfs::Fs,
     ) -> Result<Option<String>, StoreError> {
         Ok(None)
+    }
+    /// The fields in which the entries of the result must equal [`Salvage::entries`].
+    #[doc(hidden)]
+    fn preserved_fields(&self) -> EntryFields {
+        EntryFields::EXACT
+    }
+    /// Describes [`Salvage::readable_entries`].
+    #[doc(hidden)]
+    fn remnant(&self, group: &GroupId) -> Result<Remnant, StoreError> {
+        Ok(Remnant::new(self.state(group), self.salvaged(group)))
+    }
+    /// All intact entries in index order, including those that the result omits because of a hole. The
+    /// faults between them can be ignored.
+    #[doc(hidden)]
+    fn readable_entries(&self, group: &GroupId) -> Result<Entries<'_>, StoreError> {
+        self.entries(group)
+    }
+    /// Adapts the state of a remnant whose `bounds` were changed.
+    #[doc(hidden)]
+    fn fit_to_bounds(&self, _state: &mut LogState) {}
+    /// Like [`Salvage::copy`], but the result has the state of the remnant, and these entries.
+    #[doc(hidden)]
+    fn copy_with(&self, _: &Target, _: Entries<'_>) -> Result<Option<Sealed>, StoreError> {
+        Ok(None)
+    }
+    /// Damaged bytes on which the checksum of a later intact record depends, so that this record can
+    /// prove a replacement. A length of 0 stands for the rest of the file, which may be missing.
+    #[doc(hidden)]
+    fn enclosed_damage(&self) -> Vec<Place> {
+        Vec::new()
     }
 }
 

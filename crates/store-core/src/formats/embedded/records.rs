@@ -130,7 +130,7 @@ impl GroupLayout {
 
     /// Whether openraft's records are in types that raftlog does not read. What it seems to read in
     /// them then means nothing.
-    pub(super) fn has_foreign_records(&self, state: &LogState) -> bool {
+    pub(crate) fn has_foreign_records(&self, state: &LogState) -> bool {
         let is_unread = |record| {
             self.whole_record(state, record).is_some_and(|bytes| match record {
                 Record::Vote => self.codec().hard_state(bytes).is_none(),

@@ -71,7 +71,8 @@ impl GroupLayout {
     }
 
     /// The node that proposed an entry of openraft, if the entry names it.
-    pub(super) fn leader_of(&self, entry: &Entry) -> Option<Candidate> {
+    #[doc(hidden)]
+    pub fn leader_of(&self, entry: &Entry) -> Option<Candidate> {
         let ValueCodec::Openraft(encoding, form) = self.codec() else { return None };
         node_of_entry(encoding, form, &self.stored_row(entry)?)
     }

@@ -14,7 +14,7 @@
 //! A lost frame may have replaced entries or changed the vote, unless the bulk writer wrote it. That
 //! writer only appends, and ends with a base that says what the log holds.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
@@ -23,10 +23,13 @@ use crate::api::{
     Entries, Format, LogSource, OpeningWatch, RecordChecksum, RecordScan, RecordStatus, Store,
     StoreError, StoreFile, io_error,
 };
-use crate::formats::embedded::GroupLayout;
+use crate::codec::ValueCodec;
+use crate::formats::embedded::{GroupLayout, Record};
 use crate::formats::fastlog::{FastLogStore, is_archive};
 use crate::io::window::{Source, Window};
-use crate::salvage::{CorrectedView, Salvage, Salvaged, StateOrigin, indexes_not_kept, usable_run};
+use crate::salvage::{
+    CorrectedView, Remnant, Salvage, Salvaged, StateOrigin, add_run, indexes_not_kept, usable_run,
+};
 use raftlog_fastlog::LogView;
 use raftlog_fastlog::format::{
     FRAME_HEADER_BYTES, Found, Frame, FrameType, Masked, Op, Records, SECTOR_BYTES, Salt,
@@ -89,8 +92,9 @@ fn means_lost_records(fault: &Fault) -> bool {
 /// A damaged FastLog, opened for repair.
 pub struct FastLogSalvage {
     store: FastLogStore,
-    /// The entries that each group keeps, and what it lost.
-    groups: BTreeMap<GroupId, (Option<IndexRange>, Salvaged)>,
+    groups: BTreeMap<GroupId, Selection>,
+    /// The lost frames that an intact frame follows.
+    enclosed: Vec<Place>,
     /// Locations of the corrected bytes. The source itself does not change.
     mended: Vec<Place>,
     /// Damage outside of the frames, for example in a segment header. A repair writes a new log
@@ -99,6 +103,22 @@ pub struct FastLogSalvage {
     may_lack_groups: bool,
     /// Keeps the server from writing while the log is read.
     _lock: Option<Box<dyn Held>>,
+}
+
+/// The entries that a group keeps, and what it lost.
+#[derive(Default)]
+struct Selection {
+    kept: Option<IndexRange>,
+    salvaged: Salvaged,
+    /// See [`Remnant::breaks`].
+    breaks: Vec<LogIndex>,
+    /// See [`Remnant::certain_to`].
+    certain_to: Option<LogIndex>,
+    /// The entries in frames that were corrected without proof.
+    corrected: Vec<IndexRange>,
+    has_name: bool,
+    /// Whether the term and the vote were written after all lost frames.
+    has_newest_vote: bool,
 }
 
 impl FastLogSalvage {
@@ -132,7 +152,17 @@ impl FastLogSalvage {
             all.filter(|fault| means_lost_records(fault)).filter_map(|fault| fault.place.as_ref());
         let missing = regions.filter(|region| !lost.iter().any(|frame| begins_in(region, frame)));
         let mut losses: Vec<Position> = missing.chain(&lost).map(position_of).collect();
-        let (states, lost_segments) = find_state_records(&store, &faults)?;
+        let FoundRecords { states, lost_segments, last } = find_state_records(&store, &faults)?;
+        let damaged = faults.iter().filter(|it| means_lost_records(it));
+        let absent = if damaged.clone().next().is_some() {
+            absent_segments(&store, dir)
+        } else {
+            Vec::new()
+        };
+        // No fault has the place of a missing oldest segment.
+        losses.extend(absent.iter().map(position_of));
+        let damaged = absent.into_iter().chain(damaged.filter_map(|it| it.place.clone()));
+        let enclosed = damaged.filter(|it| (position_of(it).0, end_of(it)) <= last).collect();
         losses.extend(lost_segments);
         if store.view.anchor().is_some_and(|anchor| anchor.sync_point > store.view.last()) {
             // The anchor records that later frames were synced.
@@ -158,7 +188,7 @@ impl FastLogSalvage {
         }
         if groups.is_empty() && !losses.is_empty() {
             let salvaged = Salvaged { state: StateOrigin::Lost, ..Salvaged::default() };
-            groups.insert(GroupId::Unnamed, (None, salvaged));
+            groups.insert(GroupId::Unnamed, Selection { salvaged, ..Selection::default() });
         }
         // Damage affects the whole log, so report it once, with the first group. R114 is an
         // interrupted write at the end.
@@ -166,13 +196,34 @@ impl FastLogSalvage {
             |fault: &Fault| means_lost_records(fault) || fault.code == Code::TORN_WRITE;
         let (in_frames, others): (Vec<Fault>, Vec<Fault>) =
             faults.into_iter().partition(is_in_frames);
-        if let Some((_, first)) = groups.values_mut().next() {
-            in_frames.into_iter().for_each(|fault| first.add_dropped(fault));
+        if let Some(first) = groups.values_mut().next() {
+            in_frames.into_iter().for_each(|fault| first.salvaged.add_dropped(fault));
         }
         let renewed = others.into_iter().filter(|fault| fault.severity > Severity::Info);
         let (mended, renewed, _lock) = (mended.places().to_vec(), renewed.collect(), lock);
-        Ok(FastLogSalvage { store, groups, mended, renewed, may_lack_groups, _lock })
+        Ok(FastLogSalvage { store, groups, enclosed, mended, renewed, may_lack_groups, _lock })
     }
+}
+
+/// The first segments that the log needs and lacks, before the last one that it has.
+fn absent_segments(store: &FastLogStore, dir: &Path) -> Vec<Place> {
+    const ABSENT_MAX: usize = 64;
+    let Some(anchor) = store.view.anchor() else { return Vec::new() };
+    let names = store.files().iter().filter_map(|file| file.path.file_name()?.to_str());
+    let present = BTreeSet::from_iter(names.filter_map(SegmentNo::from_file_name));
+    let (mut absent, mut next) = (Vec::new(), anchor.oldest);
+    for number in present.range(anchor.oldest..) {
+        let removed = store.view.next_removed(SegmentNo(next.0.saturating_sub(1)));
+        let end = removed.map_or(*number, |first| first.min(*number));
+        absent.extend((next.0..end.0).take(ABSENT_MAX - absent.len()));
+        next = SegmentNo(number.0.saturating_add(1));
+    }
+    let whole_file = |number| Place {
+        file: dir.join(SegmentNo(number).file_name()).into(),
+        offset_bytes: 0,
+        len_bytes: 0,
+    };
+    absent.into_iter().map(whole_file).collect()
 }
 
 /// The damaged frames in log order, excluding a torn write at the end.
@@ -403,12 +454,17 @@ struct StateRecords {
     has_base_after_losses: bool,
 }
 
-/// Finds each group's live state records. Also returns the segments that have neither a valid
-/// header (R116) nor a readable record: their contents are unknown, so they are treated as lost.
-fn find_state_records(
-    store: &FastLogStore,
-    faults: &[Fault],
-) -> Result<(BTreeMap<GroupId, StateRecords>, Vec<Position>), StoreError> {
+struct FoundRecords {
+    states: BTreeMap<GroupId, StateRecords>,
+    /// The segments that have neither a valid header (R116) nor a readable record. Their contents are
+    /// unknown, so they are treated as lost.
+    lost_segments: Vec<Position>,
+    /// The last live record.
+    last: Position,
+}
+
+/// Finds each group's live state records.
+fn find_state_records(store: &FastLogStore, faults: &[Fault]) -> Result<FoundRecords, StoreError> {
     let headers = faults
         .iter()
         .filter(|fault| fault.code == Code::MISSING_FILES && fault.severity == Severity::Error);
@@ -416,7 +472,7 @@ fn find_state_records(
     let mut segments: Vec<&Place> = headers.filter_map(|fault| fault.place.as_ref()).collect();
     segments.retain(|place| position_of(place).0 > SegmentNo(0));
     let mut states: BTreeMap<GroupId, StateRecords> = BTreeMap::new();
-    let mut bulk_end = None;
+    let (mut bulk_end, mut last) = (None, Position::default());
     store.scan(&mut |record| {
         if record.kind == "filler" {
             bulk_end = Some(position_of(&record.place));
@@ -425,6 +481,7 @@ fn find_state_records(
         segments.retain(|place| place.file != record.place.file);
         if record.status == RecordStatus::Live {
             let at = position_of(&record.place);
+            last = at;
             match record.kind.as_str() {
                 "group" => states.entry(group).or_default().has_name = true,
                 "hard state" => states.entry(group).or_default().hard = Some(at),
@@ -440,7 +497,11 @@ fn find_state_records(
         ControlFlow::Continue(())
     })?;
     states.values_mut().for_each(|state| state.bulk_end = bulk_end);
-    Ok((states, segments.into_iter().map(position_of).collect()))
+    Ok(FoundRecords {
+        states,
+        lost_segments: segments.into_iter().map(position_of).collect(),
+        last,
+    })
 }
 
 /// Whether there is a record, and it follows all `losses`.
@@ -461,7 +522,7 @@ fn select_entries(
     group: &GroupId,
     (losses, unproven): (&[Position], &[Place]),
     state_records: StateRecords,
-) -> Result<(Option<IndexRange>, Salvaged), StoreError> {
+) -> Result<Selection, StoreError> {
     // If the lost frames only appended entries, and a base follows them, its bounds and its state
     // are exact, and nothing else is in doubt.
     let is_accounted_for =
@@ -480,9 +541,7 @@ fn select_entries(
     let covered = state.compacted.map(|id| id.index).max(state.snapshot_id().map(|id| id.index));
     let (mut runs, mut salvaged) = (Vec::<IndexRange>::new(), Salvaged::default());
     let mut previous: Option<(LogIndex, Term, Position)> = None;
-    // `uncertain` is the last entry that a lost frame may have replaced. `corrected` lists the
-    // entries in `unproven` frames.
-    let (mut uncertain, mut corrected) = (None, Vec::new());
+    let (mut breaks, mut corrected) = (Vec::new(), Vec::new());
     for located in store.heads(group, IndexRange::ALL)? {
         let head = match located {
             Ok(located) => located.head,
@@ -496,7 +555,7 @@ fn select_entries(
             // entries that it wrote. So a lost frame between two entries can only have replaced
             // something if their terms differ.
             Some((last, term, from)) if term != head.term && may_be_replaced(from, at) => {
-                uncertain = Some(last);
+                breaks.push(last);
             }
             Some(_) => {}
             None => {
@@ -510,11 +569,10 @@ fn select_entries(
         }
         let is_corrected =
             first_frame_ending_after(unproven, at).is_some_and(|frame| position_of(frame) <= at);
-        corrected.extend(is_corrected.then_some(index));
-        match runs.last_mut().filter(|run| run.last().next() == Some(index)) {
-            Some(run) => *run = IndexRange::new(run.first(), index).unwrap_or(*run),
-            None => runs.push(IndexRange::single(index)),
+        if is_corrected {
+            add_run(&mut corrected, IndexRange::single(index));
         }
+        add_run(&mut runs, IndexRange::single(index));
         // A copy does not show when its entry was appended, so any lost frame may have come later.
         let is_copy = Some(index) <= state_records.last_copied;
         previous = Some((index, head.term, if is_copy { Position::default() } else { at }));
@@ -527,7 +585,7 @@ fn select_entries(
         && !is_end_after_losses
         && Some(term) != state.hard.term
     {
-        uncertain = Some(last);
+        breaks.push(last);
     }
     let selected = usable_run(&runs, covered);
     // If nothing is kept, the log continues after the snapshot, and lacks only what follows it.
@@ -539,41 +597,47 @@ fn select_entries(
     };
     let all = state.bounds.zip(needed).and_then(|(bounds, needed)| bounds.intersection(needed));
     salvaged.missing.extend(all.into_iter().flat_map(|all| indexes_not_kept(all, selected)));
+    // Committed entries are never replaced. But a commit index that was stored after a lost frame
+    // or a gap may be meant for the entries that were in there.
+    let has_gaps = store.view.next_removed(SegmentNo(0)).is_some();
+    let precedes_losses = |at: Position| losses.first().is_none_or(|loss| at < *loss);
+    let is_commit_sure = !has_gaps && state_records.hard.is_some_and(precedes_losses);
+    let certain_to = if is_commit_sure { state.hard.commit.max(covered) } else { covered };
     if let Some(selected) = selected {
-        let before = selected.first().previous();
-        // Committed entries are never replaced. But a commit index that was stored after a lost frame
-        // or a gap may be meant for the entries that were in there.
-        let has_gaps = store.view.next_removed(SegmentNo(0)).is_some();
-        let precedes_losses = |at: Position| losses.first().is_none_or(|loss| at < *loss);
-        let is_commit_sure = !has_gaps && state_records.hard.is_some_and(precedes_losses);
-        let commit = state.hard.commit.filter(|_| is_commit_sure);
-        let certain = commit.max(covered).max(before).unwrap_or_default();
-        let uncertain = certain.next().zip(uncertain);
+        let uncertain = certain_to.unwrap_or_default().next().zip(breaks.last().copied());
         let uncertain =
             uncertain.and_then(|(from, last)| IndexRange::new(from, last)?.intersection(selected));
-        corrected.retain(|index| {
-            selected.contains(*index)
-                && uncertain.is_none_or(|uncertain| !uncertain.contains(*index))
-        });
-        salvaged.unchecked = uncertain.map_or(0, IndexRange::count) + corrected.len() as u64;
-    }
-    if losses.is_empty() || state_records.has_base_after_losses {
-        return Ok((selected, salvaged));
-    }
-    if !is_end_after_losses {
-        salvaged.open_end = Some(selected.map(IndexRange::last));
+        let corrected_in = |range: IndexRange| -> u64 {
+            corrected.iter().filter_map(|it| it.intersection(range)).map(IndexRange::count).sum()
+        };
+        salvaged.unchecked =
+            corrected_in(selected) + uncertain.map_or(0, |it| it.count() - corrected_in(it));
     }
     let has_name = state_records.has_name && !is_placeholder(group);
-    let are_keys_newest =
-        state_records.stable.is_none() || is_after_all(losses, state_records.stable);
-    salvaged.state = if has_name && is_after_all(losses, state_records.hard) && are_keys_newest {
-        // What was found is the newest, but a lost frame may have held a further key.
-        StateOrigin::Unproven
-    } else {
-        // A lost frame may have held a newer term, vote or stable key, so the state may be old.
-        StateOrigin::CommitBefore
-    };
-    Ok((selected, salvaged))
+    let has_newest_vote = is_after_all(losses, state_records.hard);
+    if !losses.is_empty() && !state_records.has_base_after_losses {
+        if !is_end_after_losses {
+            salvaged.open_end = Some(selected.map(IndexRange::last));
+        }
+        let are_keys_newest =
+            state_records.stable.is_none() || is_after_all(losses, state_records.stable);
+        salvaged.state = if has_name && has_newest_vote && are_keys_newest {
+            // What was found is the newest, but a lost frame may have held a further key.
+            StateOrigin::Unproven
+        } else {
+            // A lost frame may have held a newer term, vote or stable key, so the state may be old.
+            StateOrigin::CommitBefore
+        };
+    }
+    Ok(Selection {
+        kept: selected,
+        salvaged,
+        breaks,
+        certain_to,
+        corrected,
+        has_name,
+        has_newest_vote,
+    })
 }
 
 impl Salvage for FastLogSalvage {
@@ -607,11 +671,8 @@ impl Salvage for FastLogSalvage {
 
     fn state(&self, group: &GroupId) -> LogState {
         let mut state = self.store.state(group).unwrap_or_default();
-        state.bounds = self.groups.get(group).and_then(|(selected, _)| *selected);
-        // A log begins right after `compacted`, so clear that field if the kept entries begin
-        // elsewhere.
-        let begin = state.bounds.and_then(|bounds| bounds.first().previous());
-        state.compacted = state.compacted.filter(|id| begin.is_none_or(|begin| id.index == begin));
+        state.bounds = self.groups.get(group).and_then(|it| it.kept);
+        self.fit_to_bounds(&mut state);
         // If the group's schema is lost, only the entries that are kept show the codec of its vote.
         if let Some(layout) = GroupLayout::in_store(&state, &self.store, group) {
             layout.settle(&mut state);
@@ -620,13 +681,55 @@ impl Salvage for FastLogSalvage {
     }
 
     fn salvaged(&self, group: &GroupId) -> &Salvaged {
-        self.groups.get(group).map_or(Salvaged::empty(), |(_, salvaged)| salvaged)
+        self.groups.get(group).map_or(Salvaged::empty(), |it| &it.salvaged)
     }
 
     fn entries(&self, group: &GroupId) -> Result<Entries<'_>, StoreError> {
-        match self.groups.get(group) {
-            Some((Some(selected), _)) => self.store.entries(group, *selected),
-            _ => Ok(Box::new(std::iter::empty())),
+        match self.groups.get(group).and_then(|it| it.kept) {
+            Some(kept) => self.store.entries(group, kept),
+            None => Ok(Box::new(std::iter::empty())),
         }
+    }
+
+    fn remnant(&self, group: &GroupId) -> Result<Remnant, StoreError> {
+        let Some(found) = self.groups.get(group) else { return Ok(Remnant::default()) };
+        let compacted = self.store.state(group).unwrap_or_default().compacted;
+        let state = LogState { compacted, ..self.state(group) };
+        // An adapter prefers a newer HardState to the key with the vote, but only in a codec that
+        // raftlog can write. In any other, the key is outdated if the term changed in the lost frames.
+        let is_key_doubtful = GroupLayout::of(&state).is_some_and(|layout| {
+            let is_opaque = layout.codec() == ValueCodec::Raw || layout.has_foreign_records(&state);
+            let has_key = layout.whole_record(&state, Record::Vote).is_some();
+            is_opaque && !(has_key && found.breaks.is_empty())
+        });
+        let mut remnant = Remnant::new(state, &found.salvaged);
+        if found.has_name && found.has_newest_vote && remnant.salvaged.state > StateOrigin::Newest {
+            remnant.salvaged.state =
+                if is_key_doubtful { StateOrigin::CommitBefore } else { StateOrigin::Unproven };
+        }
+        Ok(Remnant {
+            breaks: found.breaks.clone(),
+            certain_to: found.certain_to,
+            unverified: found.corrected.clone(),
+            is_state_before_loss: found.has_name && !found.has_newest_vote,
+            ..remnant
+        })
+    }
+
+    fn readable_entries(&self, group: &GroupId) -> Result<Entries<'_>, StoreError> {
+        if self.salvaged(group).state == StateOrigin::Lost {
+            return self.entries(group);
+        }
+        self.store.entries(group, IndexRange::ALL)
+    }
+
+    /// A log begins right after `compacted`, so that field is cleared if the entries begin elsewhere.
+    fn fit_to_bounds(&self, state: &mut LogState) {
+        let begin = state.bounds.and_then(|bounds| bounds.first().previous());
+        state.compacted = state.compacted.filter(|id| begin.is_none_or(|begin| id.index == begin));
+    }
+
+    fn enclosed_damage(&self) -> Vec<Place> {
+        self.enclosed.clone()
     }
 }

@@ -60,7 +60,7 @@ use crate::formats::redb::schema::{GroupLog, GroupTables};
 use crate::formats::redb::tables::{LOG_PAGE_NAME, Table};
 use crate::formats::redb::write::RedbSink;
 use crate::formats::redb::{origin, stable};
-use crate::salvage::{Salvage, Salvaged, StateOrigin, merged};
+use crate::salvage::{Remnant, Salvage, Salvaged, StateOrigin, merged};
 use crate::target::{LogSink, Sealed, Target};
 use raftlog_model::{Code, Fault, GroupId, IndexRange, LogIndex, LogState, Place};
 use raftlog_vfs::{Fs, Held};
@@ -95,6 +95,8 @@ struct SalvagedGroup {
     unreachable_runs: Vec<LeafRun>,
     state: LogState,
     salvaged: Salvaged,
+    /// The first and the last index before the damage, if the row count shows them.
+    bounds: Option<IndexRange>,
 }
 
 impl SalvagedGroup {
@@ -362,7 +364,8 @@ impl Search<'_> {
         unreached.sort_by_key(|run| run.range.first());
         let log = log.map(|log| (log, true)).or(older.map(|older| (older, false)));
         let log = log.map(|(log, is_newest)| (log.clone(), is_newest));
-        Ok(SalvagedGroup { log, unreachable_runs: unreached, state, salvaged })
+        let bounds = rows.and_then(|rows| recovered.bounds_by_rows(rows));
+        Ok(SalvagedGroup { log, unreachable_runs: unreached, state, salvaged, bounds })
     }
 
     /// Searches for a log's missing entries in two places. The first is `older`, the log's table in
@@ -595,6 +598,16 @@ impl Salvage for RedbSalvage {
 
     fn salvaged(&self, group: &GroupId) -> &Salvaged {
         self.groups.get(group).map_or(Salvaged::empty(), |found| &found.salvaged)
+    }
+
+    fn remnant(&self, group: &GroupId) -> Result<Remnant, StoreError> {
+        let mut remnant = Remnant::new(self.state(group), self.salvaged(group));
+        if let Some(bounds) = self.groups.get(group).and_then(|found| found.bounds) {
+            let salvaged = &mut remnant.salvaged;
+            (salvaged.missing, salvaged.open_begin, salvaged.open_end) =
+                (vec![bounds], false, None);
+        }
+        Ok(remnant)
     }
 
     fn entries(&self, group: &GroupId) -> Result<Entries<'_>, StoreError> {

@@ -115,6 +115,6 @@ impl Driver for DqliteDriver {
     }
 
     fn salvage(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Salvage>, StoreError> {
-        Ok(Box::new(DqliteSalvage::new(open(opening)?)))
+        Ok(Box::new(DqliteSalvage::new(open(opening)?)?))
     }
 }

@@ -5,7 +5,7 @@ use std::ops::Range;
 use crc::{Algorithm, Crc, Table};
 
 use raftlog_model::bytes::{u16_at, u32_at, u64_at};
-use raftlog_model::{EntryKind, IndexRange, LogIndex, Server, Suffrage};
+use raftlog_model::{Entry, EntryKind, IndexRange, LogIndex, Server, Suffrage};
 
 /// The first eight bytes of a segment, a metadata file, and a snapshot's `.meta` and content.
 pub const VERSION: [u8; 8] = 1u64.to_le_bytes();
@@ -175,6 +175,21 @@ impl<'b> Header<'b> {
     pub fn check_data(self, batch: &[u8]) -> Checksum {
         Checksum::of(batch, (4, self.len()))
     }
+}
+
+/// Appends a batch that consists of `entry`. `None` if dqlite cannot have written such an entry.
+pub fn put_batch(out: &mut Vec<u8>, entry: &Entry) -> Option<()> {
+    let data = entry.payload_bytes();
+    let len = u32::try_from(data.len()).ok().filter(|len| len.is_multiple_of(8))?;
+    let code = u8::try_from(entry.kind_code?).ok()?;
+    let mut header = [1, entry.term.0].map(u64::to_le_bytes).concat();
+    header.extend([code, 0, 0, 0]);
+    header.extend(len.to_le_bytes());
+    out.extend(checksum(&header).to_le_bytes());
+    out.extend(checksum(data).to_le_bytes());
+    out.extend(header);
+    out.extend(data);
+    Some(())
 }
 
 impl Head {

@@ -52,7 +52,7 @@ pub struct Layout {
 }
 
 /// Adds the batches of `segment`, and returns the index after them.
-fn add(spots: &mut Vec<Spot>, segment: &Arc<Segment>, mut first: u64) -> u64 {
+pub fn add(spots: &mut Vec<Spot>, segment: &Arc<Segment>, mut first: u64) -> u64 {
     let last_max = segment.range().map_or(u64::MAX - 1, |range| range.last().0);
     for (number, batch) in segment.batches.iter().enumerate() {
         let last = first.saturating_add(batch.entries - 1);

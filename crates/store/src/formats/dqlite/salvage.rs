@@ -5,20 +5,27 @@ use std::sync::Arc;
 
 use crate::api::{Entries, Format, StoreError, StoreFile, io_error, leftover_fault};
 use crate::formats::dqlite::entries::{Flipped, by_segment, entries, mended_bytes};
-use crate::formats::dqlite::format::{Checksum, METADATA_FILES, Metadata, SegmentName, VERSION};
-use crate::formats::dqlite::layout::{Layout, Spot};
+use crate::formats::dqlite::format::{
+    Checksum, METADATA_FILES, Metadata, SegmentName, VERSION, put_batch,
+};
+use crate::formats::dqlite::layout::{self, Layout, Spot};
 use crate::formats::dqlite::read::DqliteStore;
-use crate::salvage::{Salvage, Salvaged, StateOrigin};
+use crate::formats::dqlite::segment::{End, read_file};
+use crate::salvage::{Remnant, Salvage, Salvaged, StateOrigin};
 use crate::target::{PartialTarget, Sealed, Target};
 use raftlog_model::{Code, Fault, GroupId, IndexRange, LogIndex, LogState, Place};
 use raftlog_vfs::{FileKind, Fs, OpenMode, VfsFile, have_same_bytes};
 
 /// The server pads an open segment to whole blocks.
 const BLOCK_BYTES: usize = 4096;
+/// The size at which the server closes a segment.
+const SEGMENT_BYTES: usize = 8 << 20;
 
 pub struct DqliteSalvage {
     store: DqliteStore,
     spots: Vec<Spot>,
+    /// All batches whose indexes are known, including those after a hole.
+    readable: Vec<Spot>,
     metadata: Option<Metadata>,
     salvaged: Salvaged,
     mended: Vec<Place>,
@@ -27,7 +34,7 @@ pub struct DqliteSalvage {
 }
 
 impl DqliteSalvage {
-    pub fn new(store: DqliteStore) -> DqliteSalvage {
+    pub fn new(store: DqliteStore) -> Result<DqliteSalvage, StoreError> {
         let DqliteStore { dir, layout, diagnosis, fs, .. } = &store;
         let mut spots = layout.usable(dir.covered());
         let lacks_beginning = spots.is_empty() && dir.covered() == 0;
@@ -90,8 +97,54 @@ impl DqliteSalvage {
         if reached.0 == 0 && layout.last > 0 {
             salvaged.state = StateOrigin::Lost;
         }
-        DqliteSalvage { store, spots, metadata, salvaged, mended, renewed, left_out }
+        let readable = readable_spots(&store)?;
+        Ok(DqliteSalvage { store, spots, readable, metadata, salvaged, mended, renewed, left_out })
     }
+
+    /// Writes everything except the segments. Returns the number of all files, and their size.
+    fn finish(&self, mut writer: Writer<'_>) -> Result<(u64, u64), StoreError> {
+        let (dir, fs) = (&self.store.dir, &self.store.fs);
+        if let Some(metadata) = self.metadata {
+            let [name, _] = METADATA_FILES;
+            writer.write(name, &[&Metadata { counter: 1, ..metadata }.bytes()])?;
+        }
+        let snapshots =
+            dir.snapshots.iter().filter(|it| it.sound().is_some()).flat_map(|it| &it.files);
+        let others = dir
+            .others
+            .iter()
+            .filter(|it| fs.metadata(it).is_ok_and(|it| it.kind == FileKind::File));
+        let aside = dir
+            .aside
+            .iter()
+            .map(|(_, it)| it)
+            .filter(|it| it.is_used() && !is_taken(&self.spots, &it.path));
+        for file in snapshots.chain(others).map(|it| it.as_path()).chain(aside.map(|it| &*it.path))
+        {
+            writer.copy(file)?;
+        }
+        Ok((writer.files, writer.bytes))
+    }
+}
+
+/// The name of a closed segment has its last index, so the batches after a damaged header can be counted
+/// from its end.
+fn readable_spots(
+    DqliteStore { dir, layout, fs, .. }: &DqliteStore,
+) -> Result<Vec<Spot>, StoreError> {
+    let mut spots = [layout.spots.as_slice(), &layout.aside].concat();
+    for segment in dir.closed.iter().filter(|it| matches!(it.end, End::Garbage(1..))) {
+        if let Some(range) = segment.range()
+            && layout.overlapping.is_empty()
+            && let Some(rest) = segment.after_damage(read_file(fs.as_ref(), &segment.path)?)
+            && segment.entries() + rest.entries() < range.count()
+        {
+            let first = range.last().0 - rest.entries() + 1;
+            layout::add(&mut spots, &Arc::new(rest), first);
+        }
+    }
+    spots.sort_by_key(|spot| spot.first);
+    Ok(spots)
 }
 
 /// No server starts on these entries alone, but they can still be read. Only a closed segment proves
@@ -174,26 +227,45 @@ impl Salvage for DqliteSalvage {
                     .write(&SegmentName::of_closed(first.first, last.last), &[&VERSION, batches])?;
             }
         }
-        if let Some(metadata) = self.metadata {
-            let [name, _] = METADATA_FILES;
-            writer.write(name, &[&Metadata { counter: 1, ..metadata }.bytes()])?;
+        let (files, bytes) = self.finish(writer)?;
+        partial.seal(files, bytes).map(Some)
+    }
+
+    fn remnant(&self, group: &GroupId) -> Result<Remnant, StoreError> {
+        let mut remnant = Remnant::new(self.state(group), &self.salvaged);
+        // The term and the vote have files of their own.
+        if self.metadata.is_some() && self.renewed.is_empty() {
+            remnant.salvaged.state = StateOrigin::Newest;
         }
-        let snapshots =
-            dir.snapshots.iter().filter(|it| it.sound().is_some()).flat_map(|it| &it.files);
-        let others = dir
-            .others
-            .iter()
-            .filter(|it| fs.metadata(it).is_ok_and(|it| it.kind == FileKind::File));
-        let aside = dir
-            .aside
-            .iter()
-            .map(|(_, it)| it)
-            .filter(|it| it.is_used() && !is_taken(&self.spots, &it.path));
-        for file in snapshots.chain(others).map(|it| it.as_path()).chain(aside.map(|it| &*it.path))
-        {
-            writer.copy(file)?;
+        Ok(remnant)
+    }
+
+    fn readable_entries(&self, _group: &GroupId) -> Result<Entries<'_>, StoreError> {
+        Ok(entries(self.store.fs.as_ref(), &self.readable, IndexRange::ALL, Flipped::Mended))
+    }
+
+    fn copy_with(
+        &self,
+        target: &Target,
+        entries: Entries<'_>,
+    ) -> Result<Option<Sealed>, StoreError> {
+        let partial = PartialTarget::directory(target.clone())?;
+        let mut writer = Writer { fs: &self.store.fs, dir: partial.path(), files: 0, bytes: 0 };
+        let (mut entries, mut batches, mut first) = (entries.peekable(), Vec::new(), None);
+        while let Some(located) = entries.next() {
+            let entry = located?.entry;
+            let unfit =
+                || partial.refused(format!("entry {} is not in dqlite's form", entry.index));
+            put_batch(&mut batches, &entry).ok_or_else(unfit)?;
+            let begin = *first.get_or_insert(entry.index.0);
+            if batches.len() >= SEGMENT_BYTES || entries.peek().is_none() {
+                writer
+                    .write(&SegmentName::of_closed(begin, entry.index.0), &[&VERSION, &batches])?;
+                batches.clear();
+                first = None;
+            }
         }
-        let Writer { files, bytes, .. } = writer;
+        let (files, bytes) = self.finish(writer)?;
         partial.seal(files, bytes).map(Some)
     }
 }

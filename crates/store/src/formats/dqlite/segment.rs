@@ -82,7 +82,28 @@ pub fn read_file(fs: &dyn Fs, path: &Path) -> Result<Vec<u8>, StoreError> {
 
 impl Segment {
     pub fn scan(path: &Path, name: SegmentName, mut bytes: Vec<u8>) -> Segment {
-        let has_data = first_nonzero(&bytes).is_some();
+        Segment::scan_from(path, name, &mut bytes, VERSION.len())
+    }
+
+    /// The batches between the last damaged header and the end of the file, which has these `bytes`.
+    pub fn after_damage(&self, mut bytes: Vec<u8>) -> Option<Segment> {
+        /// Each search may read the whole file.
+        const SEARCHES_MAX: usize = 16;
+        let mut damaged_at = self.batches.last().map_or(VERSION.len(), |it| it.bytes.end);
+        for _ in 0..SEARCHES_MAX {
+            let (distance, _) = batches_behind(bytes.get(damaged_at..)?).next()?;
+            let start = damaged_at + distance;
+            let part = Segment::scan_from(&self.path, self.name, &mut bytes, start);
+            if part.end == End::Nothing {
+                return Some(part);
+            }
+            damaged_at = part.batches.last().map_or(start, |it| it.bytes.end);
+        }
+        None
+    }
+
+    fn scan_from(path: &Path, name: SegmentName, bytes: &mut [u8], start: usize) -> Segment {
+        let has_data = first_nonzero(bytes).is_some();
         let mut segment = Segment {
             path: path.into(),
             name,
@@ -94,7 +115,7 @@ impl Segment {
             begins_with_members: false,
             databases: BTreeMap::new(),
         };
-        let mut at = if has_data { VERSION.len() } else { 0 };
+        let mut at = if has_data { start } else { 0 };
         while let Some(rest) = bytes.get_mut(at..) {
             match segment.add_batch(at, rest) {
                 Ok(len) => at += len,
@@ -227,16 +248,25 @@ pub fn flip(batch: &mut [u8], checksum: Checksum) {
 
 /// The number of entries in the intact batches after the beginning of `bytes`.
 fn entries_behind(bytes: &[u8]) -> u64 {
-    let (mut at, mut entries, mut searched) = (8, 0, 0);
-    while let Some(rest) = bytes.get(at..).filter(|_| searched < SEARCHED_BYTES_MAX) {
-        let header = Header::read(rest).ok();
-        // The search for a flipped bit takes a step for each.
-        searched += 8 * header.map_or(0, Header::len);
-        let header = header.filter(|header| header.check() == Checksum::Right);
-        entries += header.map_or(0, |header| header.heads().count() as u64);
-        at = at.saturating_add(header.map_or(8, Header::batch_bytes));
-    }
-    entries
+    batches_behind(bytes).map(|(_, header)| header.heads().count() as u64).sum()
+}
+
+/// The intact headers after the beginning of `bytes`, with their offsets.
+fn batches_behind(bytes: &[u8]) -> impl Iterator<Item = (usize, Header<'_>)> {
+    let (mut at, mut searched) = (8, 0);
+    std::iter::from_fn(move || {
+        while searched < SEARCHED_BYTES_MAX {
+            let (start, header) = (at, Header::read(bytes.get(at..)?).ok());
+            // The search for a flipped bit takes a step for each.
+            searched += 8 * header.map_or(0, Header::len);
+            let header = header.filter(|header| header.check() == Checksum::Right);
+            at = usize::saturating_add(at, header.map_or(8, Header::batch_bytes));
+            if let Some(header) = header {
+                return Some((start, header));
+            }
+        }
+        None
+    })
 }
 
 /// The highest page that the database must have had before this transaction. A transaction that adds

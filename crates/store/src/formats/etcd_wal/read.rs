@@ -31,7 +31,8 @@ use crate::io::sparse_index::FilePosition;
 use raftlog_model::remedy::{LostFile, Obstacle, Remedy, RepairEffect, WithoutBackup};
 use raftlog_model::{
     ByteOrder, Candidate, Code, Fault, FaultKind, Finding, GroupId, HardState, IndexRange, LogId,
-    LogIndex, LogState, Rule, Server, Severity, SharedBytes, StableMap, StableValue, Term, Vote,
+    LogIndex, LogState, Place, Rule, Server, Severity, SharedBytes, StableMap, StableValue, Term,
+    Vote,
 };
 use raftlog_vfs::{Fs, Held, parent_of};
 
@@ -461,7 +462,10 @@ impl EtcdWalStore {
 
     /// Position of a fault in the segments.
     pub(super) fn position_of_fault(&self, fault: &Fault) -> Option<FilePosition> {
-        let place = fault.place.as_ref()?;
+        self.position_of(fault.place.as_ref()?)
+    }
+
+    pub(super) fn position_of(&self, place: &Place) -> Option<FilePosition> {
         let file = self.log.segments.iter().position(|one| one.source.path == place.file)?;
         Some(FilePosition { file, offset_bytes: place.offset_bytes })
     }

@@ -12,6 +12,7 @@
 //! written.
 
 mod correct;
+mod remnant;
 
 use std::ops::ControlFlow;
 use std::path::Path;
@@ -29,13 +30,14 @@ use crate::formats::etcd_wal::etcd_restore;
 use crate::formats::etcd_wal::read::{EtcdWalStore, OtherFiles};
 use crate::formats::etcd_wal::replay::{CHECKSUM_FRAME_BYTES, is_damage};
 use crate::formats::etcd_wal::salvage::correct::mend_records;
+use crate::formats::etcd_wal::salvage::remnant::WholeLog;
 use crate::formats::etcd_wal::segments::{member_of, open_segments};
 use crate::formats::etcd_wal::start;
 use crate::formats::etcd_wal::voters::voters_for;
 use crate::io::sparse_index::FilePosition;
 use crate::io::window::{Source, Window};
 use crate::salvage::{
-    CorrectedView, DatabaseAheadOfLog, SECTOR_BYTES, Salvage, Salvaged, StateOrigin,
+    CorrectedView, DatabaseAheadOfLog, Remnant, SECTOR_BYTES, Salvage, Salvaged, StateOrigin,
 };
 use crate::target::{Sealed, Target, remove_tree};
 use raftlog_model::{
@@ -53,6 +55,7 @@ pub struct EtcdWalSalvage {
     files: Vec<StoreFile>,
     /// The undamaged part, opened as a separate log; `None` if nothing is left.
     sound: Option<EtcdWalStore>,
+    whole: WholeLog,
     salvaged: Salvaged,
     /// Segments that are not copied, because a snapshot covers them or because they belong to
     /// another log.
@@ -90,13 +93,14 @@ impl EtcdWalSalvage {
         }
         let fs = mended.fs();
         let mut reader = Reader { fs, dir, watch, salvaged: Salvaged::default() };
+        let damage = reader.find_damage(&whole);
         let Damage {
             first: first_damage,
             end,
             end_may_be_lost,
             highest_index_reached: mut reached,
-        } = reader.find_damage(&whole);
-        drop(whole);
+        } = damage;
+        let damaged_records = reader.salvaged.clone();
         let after_snapshot = match first_damage {
             Some(_) => reader.part_after_snapshot(end)?,
             None => None,
@@ -151,12 +155,22 @@ impl EtcdWalSalvage {
         if sound.is_none() || (damaged.is_some() && last_entry.is_none()) {
             salvaged.state = StateOrigin::Lost;
         }
+        whole.reach_back();
+        let whole = WholeLog {
+            fs: Arc::clone(fs),
+            dir: dir.to_owned(),
+            store: whole,
+            damage,
+            salvaged: damaged_records,
+            applied,
+        };
         let mended = mended.places().to_vec();
         let _lock = lock;
         Ok(EtcdWalSalvage {
             inherited,
             files,
             sound,
+            whole,
             salvaged,
             left_out,
             mended,
@@ -199,6 +213,7 @@ fn open_alone(
 }
 
 /// A summary of the damage to the whole log.
+#[derive(Clone, Copy)]
 struct Damage {
     /// Position of the first damage.
     first: Option<FilePosition>,
@@ -624,6 +639,34 @@ impl Salvage for EtcdWalSalvage {
             Some(sound) => sound.entries(group, IndexRange::ALL),
             None => Ok(Box::new(std::iter::empty())),
         }
+    }
+
+    fn remnant(&self, _group: &GroupId) -> Result<Remnant, StoreError> {
+        self.whole.remnant()
+    }
+
+    fn readable_entries(&self, group: &GroupId) -> Result<Entries<'_>, StoreError> {
+        // The entries of an incomplete last write were never acknowledged.
+        let unfinished = self.whole.store.unfinished_from(group);
+        let range = unfinished.and_then(|first| indexes(0, first.0.saturating_sub(1)));
+        self.whole.store.entries(group, range.unwrap_or(IndexRange::ALL))
+    }
+
+    fn fit_to_bounds(&self, state: &mut LogState) {
+        let last = state.bounds.map(IndexRange::last).max(state.compacted.map(|it| it.index));
+        state.hard.commit = state.hard.commit.min(last);
+    }
+
+    fn copy_with(
+        &self,
+        target: &Target,
+        entries: Entries<'_>,
+    ) -> Result<Option<Sealed>, StoreError> {
+        self.whole.write(target, entries).map(Some)
+    }
+
+    fn enclosed_damage(&self) -> Vec<Place> {
+        self.whole.enclosed_damage()
     }
 
     fn is_copied(&self) -> bool {

@@ -178,6 +178,10 @@ pub fn valid_snapshots(fs: &dyn Fs, snap: &Path, log: &Log) -> Result<Vec<LogInd
     Ok(found)
 }
 
-fn snapshot_note(marker: &LocatedMarker, id: Option<String>, note: SharedBytes) -> SnapshotNote {
+pub fn snapshot_note(
+    marker: &LocatedMarker,
+    id: Option<String>,
+    note: SharedBytes,
+) -> SnapshotNote {
     SnapshotNote { index: LogIndex(marker.index), term: Term(marker.term), id, note }
 }

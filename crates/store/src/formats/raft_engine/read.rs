@@ -51,7 +51,7 @@ pub struct RaftEngineStore {
     /// The region number of each group.
     groups: BTreeMap<GroupId, u64>,
     /// The cluster id and store id, if known.
-    ident: Option<(u64, u64)>,
+    pub(super) ident: Option<(u64, u64)>,
     /// TiKV's apply state and members, by region number.
     region_metadata: BTreeMap<u64, RegionMetadata>,
     faults: Vec<Fault>,

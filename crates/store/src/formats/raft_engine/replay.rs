@@ -54,6 +54,26 @@ pub struct RegionLosses {
     pub possibly_replaced_entries: u64,
     /// Whether entries before the first one may be missing.
     pub may_lack_first_entries: bool,
+    /// The entries before each hole, as regions without keys, in ascending order.
+    pub before_holes: Vec<Region>,
+    /// The entries that a lost batch may have replaced, together with earlier ones.
+    pub breaks: Vec<LogIndex>,
+    /// A compaction has removed the entries before this index.
+    pub kept_from: u64,
+}
+
+impl RegionLosses {
+    /// Forgets the entries from `index` on, because new entries replace them.
+    fn replace_from(&mut self, index: u64) {
+        let is_affected =
+            |it: &&mut Region| it.slots.bounds().is_none_or(|it| index <= it.last().0);
+        for part in self.before_holes.iter_mut().rev().take_while(is_affected) {
+            part.slots.make_room(index);
+        }
+        for last in self.breaks.iter_mut().rev().take_while(|it| index <= it.0) {
+            *last = LogIndex(index.saturating_sub(1));
+        }
+    }
 }
 
 impl Region {
@@ -87,6 +107,7 @@ impl Region {
     /// the new entries. Otherwise, the lost batches may have replaced earlier entries, except for
     /// committed ones, which are never replaced.
     fn record_doubts(&mut self, losses: u32, index: u64, term: u64) {
+        self.doubts.replace_from(index);
         if self.doubts.losses_before_last_write == losses {
             return;
         }
@@ -95,15 +116,32 @@ impl Region {
         match self.slots.bounds().zip(before) {
             None => self.doubts.may_lack_first_entries = true,
             Some((own, before)) if own.last() < before => {
-                self.doubts.missing.extend(IndexRange::new(own.first(), before));
+                self.set_aside_before_hole(before, term);
             }
             Some((own, before)) => {
                 if self.slots.get(before).is_some_and(|slot| slot.term != term) {
                     let certain = self.commit_index().max(own.first().0);
                     self.doubts.possibly_replaced_entries += before.0.saturating_sub(certain);
+                    self.doubts.breaks.push(before);
                 }
             }
         }
+    }
+
+    /// Removes all entries, because a hole up to `hole_end` follows them, and then an entry of `next_term`.
+    fn set_aside_before_hole(&mut self, hole_end: LogIndex, next_term: u64) {
+        let Some(own) = self.slots.bounds() else { return };
+        self.doubts.missing.extend(IndexRange::new(own.first(), hole_end));
+        if self.slots.get(own.last()).is_some_and(|slot| slot.term != next_term) {
+            self.doubts.breaks.push(own.last());
+        }
+        let slots = std::mem::take(&mut self.slots);
+        self.doubts.before_holes.push(Region { slots, ..Region::default() });
+    }
+
+    /// The entries before each hole, and then the region itself.
+    pub fn parts(&self) -> impl Iterator<Item = &Region> {
+        self.doubts.before_holes.iter().chain([self])
     }
 
     /// Merges in `newer`, the same region from the append queue, whose entries and keys take
@@ -114,8 +152,15 @@ impl Region {
             && let Some((own, later)) = self.slots.bounds().zip(newer.slots.bounds())
             && let Some(before) = later.first().previous().filter(|before| own.last() < *before)
         {
-            self.doubts.missing.extend(IndexRange::new(own.first(), before));
+            let next_term = newer.slots.get(later.first()).map_or(0, |slot| slot.term);
+            self.set_aside_before_hole(before, next_term);
         }
+        if let Some(first) = newer.parts().find_map(|it| it.slots.bounds()) {
+            self.doubts.replace_from(first.first().0);
+        }
+        self.doubts.before_holes.append(&mut newer.doubts.before_holes);
+        self.doubts.breaks.append(&mut newer.doubts.breaks);
+        self.doubts.kept_from = self.doubts.kept_from.max(newer.doubts.kept_from);
         self.slots.append(newer.slots);
         self.keys.append(&mut newer.keys);
         self.doubts.losses_before_last_write =
@@ -382,7 +427,10 @@ fn remove(regions: &mut Regions, group: u64, item: Item<'_>) {
         (Item::RemoveGroup, _) => {
             regions.remove(&group);
         }
-        (Item::Compact(index), Some(region)) => region.slots.compact(index),
+        (Item::Compact(index), Some(region)) => {
+            region.slots.compact(index);
+            region.doubts.kept_from = region.doubts.kept_from.max(index);
+        }
         (Item::Delete(key), Some(region)) => {
             region.keys.remove(key);
         }

@@ -13,6 +13,7 @@ use std::sync::Arc;
 
 use crate::api::{Entries, Format, LogSource, OpeningWatch, Store, StoreError, StoreFile};
 use crate::formats::raft_engine::batches::{Batches, LogFile, Step};
+use crate::formats::raft_engine::entries::Reader;
 use crate::formats::raft_engine::format::{BatchHeader, CRC_BYTES, HEAD_BYTES, MAGIC, NO_SALT};
 use crate::formats::raft_engine::read::RaftEngineStore;
 use crate::formats::raft_engine::replay::{AfterDamage, Region, RegionLosses};
@@ -20,7 +21,7 @@ use crate::formats::raft_engine::slots::Content;
 use crate::formats::raft_engine::states::LOCAL_STATE;
 use crate::formats::raft_engine::tail::missing_append_files;
 use crate::salvage::{
-    CorrectedView, DROPPED_MAX, Salvage, Salvaged, StateOrigin, add_run, indexes_not_kept,
+    CorrectedView, DROPPED_MAX, Remnant, Salvage, Salvaged, StateOrigin, add_run, indexes_not_kept,
 };
 use raftlog_model::bytes::crc32_wrong_byte;
 use raftlog_model::{
@@ -172,12 +173,12 @@ fn is_at_wrong_checksum(fault: &Fault, files: &[LogFile]) -> Result<bool, StoreE
 fn select_entries(region: &Region, losses: u32) -> (Option<IndexRange>, Salvaged) {
     let RegionLosses {
         losses_before_last_write,
-        missing,
         possibly_replaced_entries,
         may_lack_first_entries,
-    } = region.doubts.clone();
+        ..
+    } = region.doubts;
     let mut salvaged = Salvaged {
-        missing,
+        missing: region.doubts.missing.clone(),
         unchecked: possibly_replaced_entries,
         open_begin: may_lack_first_entries,
         ..Salvaged::default()
@@ -200,6 +201,11 @@ fn select_entries(region: &Region, losses: u32) -> (Option<IndexRange>, Salvaged
         salvaged.state = StateOrigin::CommitBefore;
     }
     (kept, salvaged)
+}
+
+fn uncompacted(region: &Region) -> IndexRange {
+    IndexRange::new(LogIndex(region.doubts.kept_from), LogIndex(u64::MAX))
+        .unwrap_or(IndexRange::ALL)
 }
 
 /// Sorts `ranges`, and joins those that overlap.
@@ -351,12 +357,35 @@ impl Salvage for RaftEngineSalvage {
     fn state(&self, group: &GroupId) -> LogState {
         let mut state = self.store.state(group).unwrap_or_default();
         state.bounds = self.groups.get(group).and_then(|(kept, _)| *kept);
-        // `LOCAL_STATE` records the last index, which may have changed. Remove the key so that the
-        // repaired log gets a fresh value.
+        self.fit_to_bounds(&mut state);
+        state
+    }
+
+    /// `LOCAL_STATE` records the last index, which may have changed. Without that key, the repaired log
+    /// gets a fresh value.
+    fn fit_to_bounds(&self, state: &mut LogState) {
         if state.bounds.is_some() {
             state.stable.remove(LOCAL_STATE);
         }
-        state
+    }
+
+    fn remnant(&self, group: &GroupId) -> Result<Remnant, StoreError> {
+        let region = self.store.region(group)?;
+        let mut remnant = Remnant::new(self.state(group), self.salvaged(group));
+        let missing = &mut remnant.salvaged.missing;
+        *missing = missing.iter().filter_map(|it| it.intersection(uncompacted(region))).collect();
+        Ok(Remnant {
+            breaks: region.doubts.breaks.clone(),
+            unverified: Vec::new(),
+            cluster: self.store.ident.map(|(cluster, _)| cluster),
+            ..remnant
+        })
+    }
+
+    fn readable_entries(&self, group: &GroupId) -> Result<Entries<'_>, StoreError> {
+        let (region, log, group) = (self.store.region(group)?, &self.store.log, group.clone());
+        let read = move |part| Reader::new(log, &group, region).entries(part, uncompacted(region));
+        Ok(Box::new(region.parts().flat_map(read)))
     }
 
     fn salvaged(&self, group: &GroupId) -> &Salvaged {

@@ -30,7 +30,7 @@ use crate::formats::raft_fastlog::search::{
 };
 use crate::io::sparse_index::StoredEntry;
 use crate::io::window::Source;
-use crate::salvage::{CorrectedView, Salvage, Salvaged, StateOrigin, add_run};
+use crate::salvage::{CorrectedView, Remnant, Salvage, Salvaged, StateOrigin, add_run};
 use raftlog_model::{
     Code, EntryHead, Fault, GroupId, IndexRange, LogIndex, LogState, Place, Severity,
 };
@@ -40,6 +40,8 @@ use raftlog_vfs::{Fs, OpenMode, Writers};
 pub struct RaftFastlogSalvage {
     store: RaftFastlogStore,
     salvaged: Salvaged,
+    /// See [`Remnant::breaks`].
+    breaks: Vec<LogIndex>,
     /// Locations of the entry counts that were corrected. The source itself does not change.
     mended: Vec<Place>,
     /// A warning about deleted entries that would reappear if a server loaded the source. The
@@ -84,7 +86,7 @@ impl RaftFastlogSalvage {
             let view = overlay.view().as_ref();
             store = RaftFastlogStore::open_watched(view, path, reading, writers, watch)?;
         }
-        let mut salvaged = find_missing(&mut store, &lost)?;
+        let (mut salvaged, breaks) = find_missing(&mut store, &lost)?;
         // A power cut leaves zeros, and so does a lost block with acknowledged entries and votes.
         if has_zeroed_end {
             doubt_end(&mut salvaged, &store);
@@ -123,7 +125,7 @@ impl RaftFastlogSalvage {
         let fault = fault_with_message(Code::GHOST, found).as_severity(Severity::Warning);
         let warnings =
             if ghosts > 0 { vec![fault.in_group(&GroupId::Unnamed)] } else { Vec::new() };
-        Ok(RaftFastlogSalvage { store, salvaged, mended: mended_places, warnings })
+        Ok(RaftFastlogSalvage { store, salvaged, breaks, mended: mended_places, warnings })
     }
 }
 
@@ -334,11 +336,15 @@ fn fill_with_no_ops(
 }
 
 /// Determines which entries may be missing because of the `lost` bytes. Those bytes may also have
-/// held deletion records, so entries that must have been deleted are removed from `store`.
-fn find_missing(store: &mut RaftFastlogStore, lost: &[Range<u64>]) -> Result<Salvaged, StoreError> {
-    let mut salvaged = Salvaged::default();
+/// held deletion records, so entries that must have been deleted are removed from `store`. Also returns
+/// [`Remnant::breaks`].
+fn find_missing(
+    store: &mut RaftFastlogStore,
+    lost: &[Range<u64>],
+) -> Result<(Salvaged, Vec<LogIndex>), StoreError> {
+    let (mut salvaged, mut breaks) = (Salvaged::default(), Vec::new());
     let (Some(first_lost), Some(last_lost)) = (lost.first(), lost.last()) else {
-        return Ok(salvaged);
+        return Ok((salvaged, breaks));
     };
     let lost_between = |from: u64, to: u64| -> u64 {
         let first = lost.partition_point(|range| range.start < from);
@@ -371,6 +377,7 @@ fn find_missing(store: &mut RaftFastlogStore, lost: &[Range<u64>]) -> Result<Sal
                 let room = lost_between(previous_at, at) / ENTRY_HEAD_BYTES;
                 let missing = head.index.0 - previous.index.0 - 1;
                 salvaged.unchecked += room.saturating_sub(missing).min(count);
+                breaks.extend((room > missing).then_some(previous.index));
             }
             if at < previous_at {
                 unsorted_to = previous_at.max(unsorted_to);
@@ -400,7 +407,7 @@ fn find_missing(store: &mut RaftFastlogStore, lost: &[Range<u64>]) -> Result<Sal
         false if keys.contains_key(KEYS[0]) => StateOrigin::CommitBefore,
         false => StateOrigin::Lost,
     };
-    Ok(salvaged)
+    Ok((salvaged, breaks))
 }
 
 /// Notes that the end of the file may be missing. Votes are appended to it as entries are.
@@ -439,6 +446,15 @@ impl Salvage for RaftFastlogSalvage {
 
     fn salvaged(&self, _group: &GroupId) -> &Salvaged {
         &self.salvaged
+    }
+
+    fn remnant(&self, group: &GroupId) -> Result<Remnant, StoreError> {
+        Ok(Remnant {
+            breaks: self.breaks.clone(),
+            unverified: Vec::new(),
+            is_state_before_loss: true,
+            ..Remnant::new(self.state(group), &self.salvaged)
+        })
     }
 
     fn entries(&self, group: &GroupId) -> Result<Entries<'_>, StoreError> {

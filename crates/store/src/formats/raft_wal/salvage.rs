@@ -246,6 +246,11 @@ impl Salvage for RaftWalSalvage {
         &self.salvaged
     }
 
+    fn readable_entries(&self, group: &GroupId) -> Result<Entries<'_>, StoreError> {
+        let entries = self.store.entries(group, IndexRange::ALL)?;
+        Ok(Box::new(entries.filter(|it| !it.as_ref().is_ok_and(|it| !it.faults.is_empty()))))
+    }
+
     fn entries(&self, group: &GroupId) -> Result<Entries<'_>, StoreError> {
         match self.recovered {
             Some(range) => self.store.entries(group, range),

@@ -184,7 +184,7 @@ impl RecordedLayout {
     }
 
     /// The options that read a redb file exactly as this log was read.
-    pub(in crate::formats) fn as_schema(&self) -> RedbSchema {
+    pub fn as_schema(&self) -> RedbSchema {
         Given {
             layout: self.layout.clone(),
             file: None,

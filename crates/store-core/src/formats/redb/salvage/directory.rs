@@ -18,7 +18,7 @@ use crate::formats::redb::read::{FileLayout, RedbStore};
 use crate::formats::redb::salvage::RedbSalvage;
 use crate::formats::redb::schemas::Schema;
 use crate::formats::redb::write::RedbDirectorySink;
-use crate::salvage::{Salvage, Salvaged, StateOrigin};
+use crate::salvage::{Remnant, Salvage, Salvaged, StateOrigin};
 use crate::target::{LogSink, Sealed, Target};
 use raftlog_model::{Code, Fault, GroupId, LogState, Place};
 use raftlog_vfs::{Fs, Held};
@@ -290,6 +290,14 @@ impl Salvage for RedbDirectorySalvage {
             Some(Contents::Log(salvage, inner_group)) => salvage.salvaged(inner_group),
             Some(Contents::NoEntry(found)) => &found.1,
             None => Salvaged::empty(),
+        }
+    }
+
+    fn remnant(&self, group: &GroupId) -> Result<Remnant, StoreError> {
+        let state = self.state(group);
+        match self.contents_by_group.get(group) {
+            Some(Contents::Log(salvage, inner)) => Ok(Remnant { state, ..salvage.remnant(inner)? }),
+            _ => Ok(Remnant::new(state, self.salvaged(group))),
         }
     }
 

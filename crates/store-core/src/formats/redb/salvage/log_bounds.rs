@@ -64,6 +64,29 @@ impl Recovered {
         Begin { at, is_certain: is_sure }
     }
 
+    /// The bounds of a damaged log with so many `rows` and no holes, if one of its ends is intact.
+    pub fn bounds_by_rows(&self, rows: u64) -> Option<IndexRange> {
+        let known = &self.known;
+        let (first, last, more) = (known.first()?, known.last()?, rows.checked_sub(1)?);
+        let has_end = known.damaged.iter().all(|(_, end)| end.is_some_and(|end| end <= last));
+        let has_begin = known.damaged.iter().all(|(from, _)| first < *from);
+        let bounds = match (has_begin, has_end) {
+            (false, true) => IndexRange::new(LogIndex(last.0.checked_sub(more)?), last),
+            // With a hole that is no damage, the log would end later.
+            (true, false) if !self.may_be_older && self.are_all_holes_damage() => {
+                IndexRange::new(first, LogIndex(first.0.checked_add(more)?))
+            }
+            _ => None,
+        };
+        bounds.filter(|it| it.contains(first) && it.contains(last))
+    }
+
+    fn are_all_holes_damage(&self) -> bool {
+        let known = &self.known;
+        let mut after_runs = known.runs.iter().filter_map(|(range, _)| range.last().next());
+        after_runs.all(|index| known.contains(index) || known.may_be_missing(index))
+    }
+
     /// Reports the missing entries. `rows` is the recorded row count, if known.
     pub fn report_missing(&self, rows: Option<u64>, salvaged: &mut Salvaged) {
         let known = &self.known;
