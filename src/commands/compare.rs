@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 
+use crate::assess::PeerRepair;
 use crate::compare::nodes::{Comparison, Standing};
 use crate::compare::nodes::{Conflict, ConflictKind};
 use crate::model::remedy::Advice;
@@ -16,6 +17,7 @@ use crate::ui::flags::*;
 use crate::ui::location;
 use crate::ui::nodes::{Given, Located, Stored};
 use crate::ui::opening::source_at;
+use crate::ui::options::Options;
 use crate::ui::quote::group_flag;
 use crate::ui::remedy;
 use crate::ui::report::cluster::brief;
@@ -63,6 +65,9 @@ pub fn run(session: &Session, arguments: &Compare) -> Result<Exit> {
         };
         if paint.is_brief && !session.flags.output.is_json() {
             answer.next.0 = with_steps_of_causes(&comparison, std::mem::take(&mut answer.next.0));
+        }
+        if let Some(repairs) = steps_to_repair(session, arguments, &comparison, &nodes)? {
+            (answer.next, answer.advice) = (repairs, None);
         }
         let status = comparison.status();
         let Comparison { outcome, compared_state, .. } = comparison;
@@ -157,9 +162,7 @@ fn next_steps(arguments: &Compare, comparison: &Comparison, nodes: &[Given]) -> 
     // Any other advice would be for a cluster without these nodes.
     if nodes.iter().any(Given::is_partly_changed) {
         next.steps(steps_to_finish(nodes));
-        let group = group_flag(arguments.group.chosen().as_ref());
-        let again = location::command_on_all("compare", &arguments.nodes, &group);
-        next.steps([Step::both("then compare again", again)]);
+        next.steps([step_to_compare_again(arguments)]);
         return next;
     }
     // A node that is running is not lost, so no recovery may be offered without it.
@@ -209,6 +212,54 @@ fn next_steps(arguments: &Compare, comparison: &Comparison, nodes: &[Given]) -> 
     let unopened = nodes.iter().filter(|node| node.read.is_ok() && node.server().is_none());
     next.steps(unopened.map(|node| node.at_home("verify", "")));
     next
+}
+
+/// The commands that repair damaged nodes from the others, if there are any. They replace all other steps,
+/// which would be for a cluster that has lost these nodes.
+fn steps_to_repair(
+    session: &Session,
+    arguments: &Compare,
+    comparison: &Comparison,
+    nodes: &[Given],
+) -> Result<Option<Next>> {
+    if comparison.standing() == Standing::Sound || nodes.iter().any(Given::is_partly_changed) {
+        return Ok(None);
+    }
+    let copies = nodes.iter().filter(|node| match &node.read {
+        Ok(stored) => matches!(stored, Stored::Opened(_)),
+        Err(failure) => {
+            matches!(failure.kind, Kind::Damaged | Kind::NotFound)
+                && session.fs.metadata(&node.name).is_ok()
+        }
+    });
+    let local = copies.clone().filter(|node| node.home.is_none());
+    let local = Vec::from_iter(local.map(|node| node.name.as_path()));
+    let copies = Vec::from_iter(copies.map(|node| node.name.as_path()));
+    let request = session.assessing(&KnownArgs::default());
+    let repairs = request.repairs_from_peers(
+        &session.fs,
+        &session.clock,
+        &local,
+        &copies,
+        &mut session.watch(),
+    );
+    if let Some(exit) = session.interruption.exit() {
+        return Err(Failure::cancelled(Some(exit)));
+    }
+    if repairs.is_empty() {
+        return Ok(None);
+    }
+    let mut next = Next::default();
+    for PeerRepair { path, request, assessment } in &repairs {
+        next.steps(Options::new(assessment, request, path).as_one_step());
+    }
+    next.steps([step_to_compare_again(arguments)]);
+    Ok(Some(next))
+}
+
+fn step_to_compare_again(arguments: &Compare) -> Step {
+    let group = group_flag(arguments.group.chosen().as_ref());
+    Step::both("then compare again", location::command_on_all("compare", &arguments.nodes, &group))
 }
 
 /// The short report has no steps below its findings, so those of its only cause come first. With several

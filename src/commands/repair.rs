@@ -22,7 +22,7 @@ pub struct Arguments {
     #[arg(value_name = "SRC")]
     pub source: PathBuf,
     /// Store to write, in the same format; it must not exist yet
-    #[arg(long, value_name = "NEW", conflicts_with = "base")]
+    #[arg(long, value_name = "NEW")]
     pub out: Option<PathBuf>,
     /// Apply the fix that verify recommends; `raftlog revert` undoes it
     #[arg(long)]
@@ -30,7 +30,7 @@ pub struct Arguments {
     #[command(flatten)]
     pub known: KnownArgs,
     /// Apply only the fix with this name, as verify prints it
-    #[arg(long, value_name = "NAME", conflicts_with_all = ["out", "base", "from"], hide_short_help = true)]
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["out", "from"], hide_short_help = true)]
     pub remedy: Option<String>,
     /// The node's id, for --remedy write-node-id or a rebuild, if its files do not show it
     #[arg(long, value_name = "ID", conflicts_with = "out", hide_short_help = true)]

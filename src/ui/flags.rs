@@ -162,7 +162,7 @@ impl LossArgs {
 /// What the operator knows about a node, and its files may not show.
 #[derive(Clone, Debug, Default, Args)]
 pub struct KnownArgs {
-    /// A backup or a saved snapshot with intact copies of the damaged entries; may be repeated
+    /// A backup, another node, a converted log or a saved snapshot with the damaged entries; may be repeated
     #[arg(long, value_name = "BACKUP")]
     pub base: Vec<PathBuf>,
     /// State that the node is a single-node cluster, if its files do not show that

@@ -1,6 +1,6 @@
 //! Turns the options of an assessment into steps. Which of them is best was decided by the job.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -106,6 +106,7 @@ impl<'o> Options<'o> {
         (has_entries && is_given_up && !has_server && !self.wants_copy && self.has_remarks).then(
             || {
                 let out = format!(" --out {}", new_path(&remedy::beside(self.path), ".repaired"));
+                let out = out + &base_flags(&self.request.bases);
                 Step::both(
                     "to copy the readable entries",
                     location::command("repair", self.path, &out),
@@ -118,7 +119,7 @@ impl<'o> Options<'o> {
     pub fn before_recommended(self) -> Vec<Step> {
         let first = self.assessment.recommended();
         let better = Vec::from_iter(self.assessment.better_options());
-        let mut steps = Vec::from_iter(self.note_on_bases());
+        let mut steps = self.notes_on_bases();
         if let Some(Rebuild { rescue, .. }) =
             first.iter().chain(&better).find_map(|it| rebuild_of(it))
             && !first.is_some_and(has_own_words)
@@ -152,18 +153,34 @@ impl<'o> Options<'o> {
         steps
     }
 
-    /// Says so if the recommended option does without the bases that the operator has given.
-    fn note_on_bases(self) -> Option<Step> {
+    /// Says why the recommended option does without a base, or that a base may avoid its loss.
+    fn notes_on_bases(self) -> Vec<Step> {
         if let Some(error) = &self.assessment.refused_base {
-            return Some(Step::say(format!("--base cannot be used: {error}")));
+            return vec![Step::say(format!("--base cannot be used: {error}"))];
         }
-        let first = self.assessment.recommended()?;
-        let is_used =
-            first.needs.contains(&Need::Base) || rebuild_of(first).is_some_and(|it| it.uses_bases);
-        let would_help = !self.request.bases.is_empty() && first.loss.consent.entries;
-        (would_help && !is_used).then(|| {
-            Step::say("--base is not used: raftlog cannot take the missing entries from it")
-        })
+        let Some(first) = self.assessment.recommended() else { return Vec::new() };
+        let loses_entries =
+            first.loss.consent.entries || matches!(first.kind, Kind::Rejoin | Kind::Manual);
+        if !loses_entries
+            || first.backup.is_some()
+            || rebuild_of(first).is_some_and(|it| it.uses_bases)
+        {
+            return Vec::new();
+        }
+        if self.request.bases.is_empty() {
+            let has_holes = self.assessment.repaired().is_some_and(|it| it.repair.holes_total > 0);
+            let is_offered = self.assessment.options.iter().any(|it| it.kind == Kind::Rebuild);
+            let offer = "If you have a backup or another node's files, give them to `raftlog repair` with \
+                --base, which takes the missing entries from them";
+            return Vec::from_iter(
+                (has_holes && !is_offered && self.has_remarks).then(|| Step::say(offer)),
+            );
+        }
+        let unused =
+            self.assessment.bases().iter().filter_map(|it| Some((&it.path, it.unused.as_ref()?)));
+        unused
+            .map(|(path, it)| Step::say(format!("--base {path} is not used: {}", it.reason)))
+            .collect()
     }
 
     /// What the operator must know before allowing the loss of `fix`.
@@ -254,10 +271,9 @@ impl<'o> Options<'o> {
                 &format!(" --change {number}{}", consent_flag(consent)),
             );
         }
-        let mut flags = " --in-place".to_owned();
+        let mut flags = format!(" --in-place{}", self.base_flags(fix));
         let is_first = self.assessment.recommended().is_some_and(|it| std::ptr::eq(it, fix));
         if is_first || fix.is_waiting() {
-            flags += &self.base_flags(fix);
             flags.extend(self.request.format.map(|format| format!(" --from {format}")));
         } else {
             flags += &format!(" --remedy {}", fix.name);
@@ -269,12 +285,18 @@ impl<'o> Options<'o> {
     }
 
     fn base_flags(self, fix: &Fix) -> String {
-        let needed = fix.needs.contains(&Need::Base).then(|| "BACKUP".to_owned());
-        let uses_bases = rebuild_of(fix).is_some_and(|it| it.uses_bases)
-            && self.assessment.refused_base.is_none();
-        let given = if uses_bases { self.request.bases.as_slice() } else { &[] };
-        let bases = given.iter().map(|it| quoted_path(it)).chain(needed);
-        bases.map(|base| format!(" --base {base}")).collect()
+        let uses_bases = fix.uses_bases && self.assessment.refused_base.is_none();
+        let mut flags = if uses_bases { base_flags(&self.request.bases) } else { String::new() };
+        flags.extend(fix.needs.contains(&Need::Base).then_some(" --base BACKUP"));
+        flags
+    }
+
+    /// The recommended change with its warnings, for a command that is about several nodes.
+    pub fn as_one_step(self) -> Option<Step> {
+        let fix = self.assessment.recommended()?;
+        let command = self.command(fix, fix.loss.consent);
+        let remarks = [fix.warnings.as_slice(), &fix.conditions].concat().join(". ");
+        Some(if remarks.is_empty() { Step::run(command) } else { Step::both(remarks, command) })
     }
 
     fn rebuilding(self, fix: &Fix, rebuild: &Rebuild, consent: Losses) -> Vec<Step> {
@@ -336,6 +358,11 @@ impl<'o> Options<'o> {
         }
         let start = match fix.loss.loses {
             Loss::TornWrite => "start the server as it is: it drops the incomplete write by itself",
+            _ if self.assessment.repaired().is_some_and(|it| !it.repair.is_needed())
+                && findings.is_sound() =>
+            {
+                return Vec::new();
+            }
             _ if self.assessment.trial.is_some() => {
                 "start the server as it is: it has all its data"
             }
@@ -394,6 +421,10 @@ impl<'o> Options<'o> {
         }
         found
     }
+}
+
+pub fn base_flags(bases: &[PathBuf]) -> String {
+    bases.iter().map(|base| format!(" --base {}", quoted_path(base))).collect()
 }
 
 fn worded(fix: &Fix, steps: Vec<Step>) -> WordedRemedy {

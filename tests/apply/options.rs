@@ -175,7 +175,8 @@ fn a_base_with_more_than_a_repair_keeps_is_restored() {
     let machine = Machine::with_archive("repair/single-nodes");
     let last = machine.last_index("fastlog");
     machine.run(0, "raftlog backup fastlog b.tar");
-    machine.zero_page("fastlog/log.fastlog/00000001.seg", 7);
+    // No command is left that would show the base to be of the same cluster.
+    machine.run(0, "truncate -s 9190 fastlog/log.fastlog/00000001.seg");
     let refused = machine.changes_nothing(
         12,
         "raftlog repair fastlog --in-place --base b.tar --allow-loss",

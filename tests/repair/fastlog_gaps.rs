@@ -13,7 +13,7 @@ use raftlog::model::{Entry, GroupId, HardState, IndexRange, LogIndex, StableValu
 use raftlog::vfs::os::OsFs;
 use serde_json::Value;
 
-use crate::support::{copy_tree, run_json, text};
+use crate::support::{ci_or_deep, copy_tree, migrate, quick_or_ci, run_json, text};
 
 const GROUPS: [&str; 4] = ["busy", "a", "b", "c"];
 
@@ -204,6 +204,47 @@ fn repair_reports_all_that_damage_has_cost_a_log_with_gaps() {
         }
     }
     assert!(unreported.is_empty(), "{unreported:#?}");
+}
+
+#[test]
+fn a_base_settles_what_damage_has_left_in_doubt() {
+    for seed in 0..quick_or_ci(1, ci_or_deep(3, 40)) {
+        let (dir, mut random) = (tempfile::tempdir().expect("a directory"), Rng::with_seed(seed));
+        let sound = dir.path().join("log");
+        write_log_with_gaps(&sound, &mut random);
+        // A converted log has the same entries, but other bytes.
+        let converted = migrate(&sound, dir.path().join("converted"), "fastlog", &[]);
+        let truth = contents(&sound);
+        for (number, base) in [&sound, &converted].repeat(4).into_iter().enumerate() {
+            let [copy, out] = ["copy", "out"].map(|it| dir.path().join(format!("{it}-{number}")));
+            copy_tree(&sound, &copy);
+            let case = format!("seed {seed}, {}", damage(&copy, &mut random));
+            let (code, report) =
+                run_json(&["repair", text(&copy), "--out", text(&out), "--base", text(base)]);
+            let (found, result) = (contents(&out), &report["result"]);
+            assert!(code == 4 || found == truth, "{case}: {result}");
+            for group in result["groups"].as_array().expect("groups") {
+                let name = group["group"].as_str().unwrap_or_default();
+                // Only a copy of the same files gives back a lost name.
+                if *base == converted && name.starts_with("lost-") {
+                    continue;
+                }
+                assert_eq!(
+                    check_group(&truth[name], &found[name], group),
+                    Ok(()),
+                    "{case}: {result}"
+                );
+                let has_all = truth[name]
+                    .entries
+                    .iter()
+                    .all(|(at, it)| found[name].entries.get(at) == Some(it));
+                assert!(
+                    group["open_end"] == true || (has_all && group["unchecked"] == 0),
+                    "{case}: {result}"
+                );
+            }
+        }
+    }
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 mod accounting;
 mod advice;
+mod bases;
 mod boltdb;
 mod converted;
 mod etcd;

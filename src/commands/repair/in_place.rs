@@ -12,10 +12,9 @@ use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::finding_parts::without_planned;
 use crate::ui::opening::{source_at, source_found};
-use crate::ui::options::Options;
+use crate::ui::options::{Options, base_flags};
 use crate::ui::report::repaired::{self, Heading, Outcome};
-use crate::ui::report::table::detail;
-use crate::ui::report::{Exit, Sources, findings, rewound, words};
+use crate::ui::report::{Exit, Sources, bases, findings, rewound, words};
 use crate::ui::session::{Answer, Session, exit_for_severity};
 use crate::ui::step::Step;
 
@@ -71,8 +70,15 @@ fn report(
         Some(changed) => in_place.report(changed, fixed.new_log.as_deref(), answer),
         None => report_unchanged(session, options, answer),
     }
-    for base in &fixed.unused_bases {
-        answer.text += &detail("not used", &format!("--base {}", words::path(base)));
+    // The report on a new log has its own lines about the bases.
+    if fixed.repaired.is_none() {
+        for base in &fixed.unused_bases {
+            let tried =
+                options.assessment.bases().iter().find(|it| it.path == base.to_string_lossy());
+            let unused = tried.and_then(|it| it.unused.as_ref());
+            let reason = unused.map_or("the chosen option does not need it", |it| &it.reason);
+            answer.text += &bases::unused_line(&base.to_string_lossy(), reason);
+        }
     }
 }
 
@@ -115,8 +121,7 @@ fn report_unchanged(session: &Session, options: Options<'_>, answer: &mut Answer
 
 /// Shows what the assessment has found out about an option that was not carried out.
 fn report_plan(session: &Session, options: Options<'_>, fix: &Fix, answer: &mut Answer<Outcome>) {
-    let trial = options.assessment.trial.as_ref().and_then(|it| it.repaired.as_ref().ok());
-    match (&fix.means, trial) {
+    match (&fix.means, options.assessment.repaired()) {
         (Means::Rebuild(rebuild), _) => {
             if let Some(planned @ Rewound { findings, .. }) = &rebuild.planned {
                 answer.text = rewound::refused_text(planned, session.out);
@@ -177,6 +182,8 @@ fn failure(
             .hint("use --member ID to specify the id that no other node uses"),
         Error::NoIntactCopy => refusal(&error.to_string())
             .hint("give an earlier backup or saved snapshot that includes the entry"),
+        Error::Base { .. } => refusal(&words::escaped_except_backslashes(&error.to_string()))
+            .hint("give a backup or another node of this cluster, or leave out --base"),
         Error::OtherVoters => refusal(&error.to_string())
             .hint("let the node rejoin the cluster once the other nodes have elected a leader"),
         Error::Open(error) => opening::failure(session, arguments, *error),
@@ -190,7 +197,8 @@ fn failure(
         other => Failure::new(Kind::Internal, other.to_string()),
     };
     if failure.kind == Kind::NoSpace && fix.is_some_and(|it| it.kind != assess::Kind::Files) {
-        let statement = if arguments.known.sole_voter { " --sole-voter" } else { "" };
+        let mut statement = base_flags(&arguments.known.base);
+        statement.extend(arguments.known.sole_voter.then_some(" --sole-voter"));
         failure.hints.insert(
             0,
             Step::both(

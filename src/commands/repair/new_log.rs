@@ -29,7 +29,7 @@ pub(super) fn write(
     answer: &mut Answer<Outcome>,
 ) -> Result<()> {
     let (path, request) = (&arguments.source, arguments.request(session));
-    let damaged = opening::open(session, arguments, &mut answer.sources)?;
+    let (damaged, bases) = opening::open(session, arguments, &mut answer.sources)?;
     let DamagedStore { salvage, description, snapshots, .. } = &damaged;
     let source = source_of(description);
     session.print_evidence(&source);
@@ -43,6 +43,7 @@ pub(super) fn write(
     let checked = checked.map_err(|error| errors::for_store(error, &session.context(path)))?;
     let mut job = Request::of(&damaged, &request.check.open.redb);
     (job.dry_run, job.is_sole_voter) = (request.dry_run, request.is_sole_voter);
+    job.bases = Some(&bases);
     let failure_of = |error| errors::for_repair(error, &session.context(path).of(description));
     let tried = Trial::run(&job, &damaged, fs, clock, target, &mut session.watch());
     let (trial, nothing) = tried.map_err(failure_of)?;

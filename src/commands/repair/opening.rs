@@ -6,6 +6,7 @@ use crate::backup::{self, Foreign};
 use crate::commands::repair::Arguments;
 use crate::model::remedy::Remedy;
 use crate::node::watching;
+use crate::repair::Bases;
 use crate::store::codec::ValueCodec;
 use crate::store::open::{can_salvage, reads, recognise};
 use crate::store::redb::schemas;
@@ -25,13 +26,12 @@ pub(super) fn open(
     session: &Session,
     arguments: &Arguments,
     sources: &mut Sources,
-) -> Result<DamagedStore> {
-    let (path, options) = (&arguments.source, options_of(session, arguments));
+) -> Result<(DamagedStore, Bases)> {
+    let path = &arguments.source;
     let damaged = session.retry_while_locked(OpenError::is_locked, |lock_timeout| {
-        let options = OpenOptions { lock_timeout, ..options.clone() };
-        watching(&mut session.watch(), |watch| {
-            DamagedStore::open(&session.fs, &session.clock, path, &options, watch)
-        })
+        let mut request = arguments.request(session);
+        request.check.open.lock_timeout = lock_timeout;
+        request.open_damaged(&session.fs, &session.clock, path, &mut session.watch())
     });
     damaged.map_err(|error| {
         *sources = Sources::One(source_found(path, error.found.as_ref()));

@@ -2,6 +2,7 @@
 //! explanations. Nothing here reads a log.
 
 pub mod archive;
+pub(crate) mod bases;
 pub(crate) mod causes;
 pub(crate) mod changed;
 pub mod cluster;

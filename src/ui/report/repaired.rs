@@ -11,7 +11,7 @@ use crate::store::snapshots::{corrects_state, is_hashicorp_format};
 use crate::ui::remedy::sentences_of;
 use crate::ui::report::changed::REFUSED_HEADING;
 use crate::ui::report::table::detail;
-use crate::ui::report::{Paint, findings, words};
+use crate::ui::report::{Paint, bases, findings, words};
 
 #[doc(hidden)]
 pub use crate::compat::repaired::*;
@@ -198,7 +198,10 @@ pub(crate) fn report(
         };
         line("unusable", &format!("no server can use this log{why}"));
     }
-    if advice.is_none() && repair.wholeness() == Wholeness::Unproven {
+    if advice.is_none()
+        && repair.wholeness() == Wholeness::Unproven
+        && !has_proven_entries(repair, account)
+    {
         line(
             "advice",
             "do not start a node on this log before you have compared it with another node's, or with a backup",
@@ -252,7 +255,13 @@ pub(crate) fn report(
             &words::count(repair.dropped_total, "damaged fragment", "damaged fragments"),
         );
     }
+    text.extend(account.bases.iter().map(bases::text));
     text + &findings::brief(found, paint)
+}
+
+/// Whether the entries were compared with a base, and none is left in doubt.
+fn has_proven_entries(repair: &Repair, account: &Account) -> bool {
+    account.needs_bases && repair.unchecked == 0
 }
 
 /// Says which writes a zeroed sector may have destroyed.
@@ -277,7 +286,7 @@ fn zeroed_lines(repair: &Repair, account: &Account) -> Vec<String> {
         lines.push(format!(
             "{entries} {indexes} {have} a disk sector of zeros, which is copied as it is. {effect}"
         ));
-        let way = "`raftlog rewind --base BACKUP` restores an intact copy from a backup";
+        let way = "`raftlog repair --base BACKUP` restores an intact copy from a backup";
         lines.extend((!is_covered).then(|| way.to_owned()));
     }
     let after = repair.last_index.map_or(String::new(), |last| format!(" after {last}"));
@@ -328,8 +337,14 @@ fn verdict(repair: &Repair, account: &Account, is_cut: bool, paint: Paint) -> (S
         Wholeness::Noted if !repair.other_contents.is_empty() => {
             doubtful("the log appears complete, but other tables were left out")
         }
+        Wholeness::Noted if account.needs_bases => {
+            (paint.good(done), format!("the log is complete again, with {entries}, term and vote"))
+        }
         Wholeness::Noted if repair.is_exact() => doubtful("the damage did not affect the log"),
         Wholeness::Noted => doubtful(PERHAPS_COMPLETE),
+        Wholeness::Unproven if has_proven_entries(repair, account) => {
+            doubtful("none is missing, but the damage may have hidden a vote or a key")
+        }
         Wholeness::Unproven => {
             bad("UNVERIFIED", "nothing seems to be missing, but a part could not be checked")
         }

@@ -98,6 +98,13 @@ fn is_lossless_action(advice: &&Advice) -> bool {
     !advice.remedy.actions().is_empty() && advice.remedy.losses() == Losses::NONE
 }
 
+/// Whether something else must happen before a new log is written.
+fn must_wait(report: &Report) -> bool {
+    let plan = plan_of(report);
+    // A repair would build on the file of another cluster.
+    plan.first().is_some_and(is_lossless_action) || plan.iter().any(|it| ends_mix_up(&it.remedy))
+}
+
 impl<'a> Assessor<'a> {
     pub fn new(
         request: &'a Request,
@@ -123,11 +130,14 @@ impl<'a> Assessor<'a> {
         if let Some(found) = self.for_second_log(report)? {
             return Ok(found);
         }
-        if self.trial.is_none() && self.needs_trial(report) {
+        let is_expected = self.trial.is_some() || self.needs_trial(report);
+        let tries_bases = !self.request.bases.is_empty() && !must_wait(report);
+        if self.trial.is_none() && (is_expected || tries_bases) {
             self.trial = self.try_salvage(self.request.is_sole_voter)?;
         }
-        let voters = self.voters(report);
-        let trial = self.trial.clone();
+        // If the check sees no use in a new log, only a base can change that.
+        let trial = self.trial.clone().filter(|it| is_expected || it.needs_bases());
+        let voters = self.voters(report, trial.as_ref());
         let mut options = self.options_for(report, trial.as_ref(), voters)?;
         if voters == Voters::Unknown && options.first().is_some_and(|it| it.kind == Kind::Rejoin) {
             let is_sole_voter = true;
@@ -149,6 +159,10 @@ impl<'a> Assessor<'a> {
                 self.description(report).map(|it| super::new_log::rejoin(it, Voters::Several));
             return Ok((Voters::Several, rejoin.iter().map(Fix::by_hand).collect()));
         }
+        // A rebuild refuses all bases because of one, but a new log reports each base separately.
+        if options.first().is_some_and(|it| it.uses_bases && it.kind == Kind::NewLog) {
+            self.refused_base = None;
+        }
         let server = self.description(report).and_then(|it| it.server());
         for Fix { kind, loss, conditions, .. } in &mut options {
             // A server's procedure may have steps both for a cluster and for a single node.
@@ -169,11 +183,7 @@ impl<'a> Assessor<'a> {
 
     /// Whether a new log may help, and nothing must happen before it.
     fn needs_trial(&self, report: &Report) -> bool {
-        let plan = plan_of(report);
-        // A repair would build on the file of another cluster.
-        if plan.first().is_some_and(is_lossless_action)
-            || plan.iter().any(|it| ends_mix_up(&it.remedy))
-        {
+        if must_wait(report) {
             return false;
         }
         // A start would leave the errors in the log.
@@ -184,12 +194,12 @@ impl<'a> Assessor<'a> {
     }
 
     /// A salvage reads more of a damaged log than the check does, and knows what may be missing.
-    fn voters(&self, report: &Report) -> Voters {
+    fn voters(&self, report: &Report, trial: Option<&Trial>) -> Voters {
         let of_check = match &report.node {
             Some(node) => node.voters(),
             None => self.voters_in_snapshot().unwrap_or(Voters::Unknown),
         };
-        let of_salvage = self.trial.as_ref().and_then(|it| Some(it.repaired.as_ref().ok()?.voters));
+        let of_salvage = trial.and_then(|it| Some(it.repaired.as_ref().ok()?.voters));
         // A server may know its members from other files, and has chosen its remedy accordingly.
         let of_remedy = match plan_of(report).first().map(|it| &it.remedy) {
             Some(Remedy::Procedure(it)) if it.loses == Loss::LaterWrites => Voters::Sole,

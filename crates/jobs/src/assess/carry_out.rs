@@ -60,6 +60,14 @@ pub enum Error {
     /// No base has an intact copy of an entry with a zeroed sector.
     #[error("no backup given with --base has an intact copy of the entry with the zeroed sector")]
     NoIntactCopy,
+    /// The option loses entries, and none of the bases is a readable copy of this log.
+    #[error("--base {base} cannot be used: {reason}")]
+    Base {
+        /// The first of the bases.
+        base: String,
+        /// What is wrong with it.
+        reason: String,
+    },
     /// A base shows that the node is not the sole voter.
     #[error("the cluster has other voters, and the rebuilt node would form a second cluster")]
     OtherVoters,
@@ -157,6 +165,16 @@ impl Request {
         {
             return Err(Error::Unchecked(Box::new(problem)));
         }
+        let mistakes = assessment.bases().iter().map(|it| {
+            let unused = it.unused.as_ref().filter(|it| it.is_mistake())?;
+            Some(Error::Base { base: it.path.clone(), reason: unused.reason.clone() })
+        });
+        if chosen.as_ref().is_some_and(|it| it.loss.consent.entries && !it.uses_bases)
+            && let Some(mistakes) = mistakes.collect::<Option<Vec<_>>>()
+            && let Some(first) = mistakes.into_iter().next()
+        {
+            return Err(first);
+        }
         // A command may be repeated, and not every warning has a fix.
         let has_no_error = assessment.report.findings.errors() == 0;
         let nothing = has_no_error.then(|| Fix::new("start", Means::None, super::Cost::NOTHING));
@@ -176,11 +194,10 @@ impl Request {
         path: &Path,
         observer: &mut dyn Observer,
     ) -> Result<Fixed, Error> {
-        let uses_bases = matches!(&fix.means, Means::Rebuild(it) if it.uses_bases);
         let mut fixed = Fixed {
             option: Some(fix.clone()),
             conditions: fix.conditions.clone(),
-            unused_bases: if uses_bases { Vec::new() } else { self.bases.clone() },
+            unused_bases: if fix.uses_bases { Vec::new() } else { self.bases.clone() },
             ..Fixed::default()
         };
         if fix.is_waiting() || (!fix.changes_node() && !fix.needs.is_empty()) {
@@ -271,6 +288,9 @@ impl Assessor<'_> {
             _ => {
                 let trial = self.salvage(result, *is_sole_voter)?;
                 let planned = (trial.installation(&scratch), trial.goal());
+                let bases = self.request.bases.iter().zip(trial.bases());
+                let unused = bases.filter(|(_, it)| it.unused.is_some());
+                fixed.unused_bases = unused.map(|(base, _)| base.clone()).collect();
                 fixed.repaired = Some(trial.repaired.map_err(|_| Error::NoOption)?);
                 planned
             }

@@ -35,6 +35,9 @@ pub struct Fix {
     pub warnings: Vec<String>,
     #[doc(hidden)]
     pub means: Means,
+    /// Whether its result depends on the bases.
+    #[doc(hidden)]
+    pub uses_bases: bool,
     /// The base that is to be restored.
     #[doc(hidden)]
     pub backup: Option<PathBuf>,
@@ -172,6 +175,7 @@ impl Fix {
             conditions: Vec::new(),
             remedies: Vec::new(),
             warnings: Vec::new(),
+            uses_bases: false,
             backup: None,
             is_tidying: false,
             is_cure: false,

@@ -24,6 +24,7 @@ mod candidates;
 mod carry_out;
 mod fix;
 mod new_log;
+mod peers;
 mod procedures;
 mod rebuild;
 mod second_log;
@@ -37,8 +38,9 @@ use crate::event::Observer;
 use crate::model::change::Losses;
 use crate::model::remedy::Advice;
 use crate::model::{Finding, IoError};
+use crate::repair::{BaseUse, Bases, Opening, Repaired};
 use crate::rewind::{self, Rescue};
-use crate::store::{Format, StoreError};
+use crate::store::{DamagedStore, Format, OpenError, OpenOptions, StoreError};
 use crate::verify::{self, Problem, Report};
 use crate::vfs::{Clock, Fs};
 use candidates::Assessor;
@@ -51,6 +53,7 @@ pub use status::Status;
 pub use {
     fix::Means,
     new_log::Trial,
+    peers::PeerRepair,
     rebuild::Rebuild,
     status::{by_relevance, is_consequence},
 };
@@ -61,7 +64,7 @@ pub use {
 pub struct Request {
     /// How the node is read and checked.
     pub check: verify::Request,
-    /// Backups and saved snapshots that may have what the node has lost.
+    /// Backups, other nodes, converted logs and saved snapshots that may have what the node has lost.
     pub bases: Vec<PathBuf>,
     /// States that the node is the sole voter. Its files need not prove that, but may contradict it.
     pub is_sole_voter: bool,
@@ -173,6 +176,22 @@ impl Request {
         assessed.unwrap_or_else(Assessment::of_error)
     }
 
+    /// Opens the log at `path` and the bases, for a [repair into a new log](crate::repair::Request).
+    ///
+    /// # Errors
+    /// As [`DamagedStore::open`]. A base that cannot be opened is reported by the repair.
+    pub fn open_damaged(
+        &self,
+        fs: &Arc<dyn Fs>,
+        clock: &dyn Clock,
+        path: &Path,
+        observer: &mut dyn Observer,
+    ) -> Result<(DamagedStore, Bases), OpenError> {
+        let options = &OpenOptions { format: self.format, ..self.check.open.clone() };
+        let (bases, scratch) = (&self.bases, &self.check.scratch);
+        Opening { fs, clock, options, bases, scratch }.open(path, observer)
+    }
+
     fn refuse_contradiction(&self, voters: Voters, path: &Path) -> Result<(), StoreError> {
         if self.is_sole_voter && voters == Voters::Several {
             return Err(StoreError::Refused {
@@ -211,6 +230,17 @@ impl Assessment {
     /// The option that `verify` prints, and that [`Request::repair_in_place`] carries out.
     pub fn recommended(&self) -> Option<&Fix> {
         self.options.first()
+    }
+
+    /// What a new log would contain, if that was found out.
+    #[doc(hidden)]
+    pub fn repaired(&self) -> Option<&Repaired> {
+        self.trial.as_ref()?.repaired.as_ref().ok()
+    }
+
+    /// What a new log would take from each base, or why it would take nothing.
+    pub fn bases(&self) -> &[BaseUse] {
+        self.trial.as_ref().map_or(&[], Trial::bases)
     }
 
     /// The options that keep more than the recommended one, once the operator gives what they need.

@@ -10,12 +10,11 @@ use crate::event::Observer;
 use crate::model::IoError;
 use crate::model::change::Losses;
 use crate::model::remedy::{Advice, Loss, Lost, Rejoin, Remedy, RepairEffect};
-use crate::node::watching;
-use crate::repair::{self, Repaired, Wholeness};
+use crate::repair::{self, BaseUse, Repaired, Wholeness};
 use crate::store::servers::questions::Need as Lack;
 use crate::store::servers::{Advisor, Voters};
 use crate::store::target::Target;
-use crate::store::{DamagedStore, Format, OpenOptions, Recognised, StoreError};
+use crate::store::{DamagedStore, Format, Recognised, StoreError};
 use crate::verify::{Answer, Report};
 use crate::vfs::graft::Graft;
 use crate::vfs::overlay::Overlay;
@@ -60,6 +59,14 @@ impl Trial {
         Ok((Trial { description, repaired, set_aside }, nothing))
     }
 
+    pub(super) fn bases(&self) -> &[BaseUse] {
+        self.repaired.as_ref().map_or(&[], |it| &it.account.bases)
+    }
+
+    pub(super) fn needs_bases(&self) -> bool {
+        self.repaired.as_ref().is_ok_and(|it| it.account.needs_bases)
+    }
+
     /// How the new log at `result` gets into the node.
     pub fn installation(&self, result: &Path) -> Installation {
         Installation {
@@ -81,12 +88,10 @@ impl Assessor<'_> {
     /// Salvages the log into `result`, or only finds out what that would give.
     pub fn salvage(&mut self, result: Option<&Path>, is_sole_voter: bool) -> Result<Trial, Error> {
         let Assessor { fs, clock, path, .. } = *self;
-        let options =
-            OpenOptions { format: self.request.format, ..self.request.check.open.clone() };
-        let damaged =
-            watching(self.observer, |it| DamagedStore::open(fs, clock, path, &options, it));
-        let damaged = damaged.map_err(|error| Error::Open(Box::new(error)))?;
-        let mut request = repair::Request::of(&damaged, &options.redb);
+        let opened = self.request.open_damaged(fs, clock, path, self.observer);
+        let (damaged, bases) = opened.map_err(|error| Error::Open(Box::new(error)))?;
+        let mut request = repair::Request::of(&damaged, &self.request.check.open.redb);
+        request.bases = Some(&bases);
         (request.dry_run, request.is_sole_voter) = (result.is_none(), is_sole_voter);
         let replace_partial = false;
         let target = match result {
@@ -195,6 +200,7 @@ impl Assessor<'_> {
         Fix {
             warnings: procedures::warnings_of(repaired, &loss.lost),
             conditions,
+            uses_bases: trial.needs_bases(),
             is_cure: trial.goal() == Goal::Starts,
             ..self.salvaging(loss)
         }

@@ -8,6 +8,7 @@ use crate::assess::{Cost, Fix, Means, Need, Trial, procedures};
 use crate::model::LogIndex;
 use crate::model::change::Losses;
 use crate::model::remedy::{Advice, Loss, Lost, Remedy};
+use crate::repair::UnusedKind;
 use crate::rewind::input::{Input, Opening};
 use crate::rewind::{self, Cut, Refusal, Rescue, Rewound};
 use crate::store::etcd_wal::RESTORE_FILE;
@@ -86,6 +87,9 @@ impl Assessor<'_> {
         if needs_base && (proposed.is_none() || !found.is_empty()) {
             found.push(Fix { needs: vec![Need::Base], ..fix_of(whole, hidden) });
         }
+        if needs_salvage && trial.is_some_and(Trial::needs_bases) {
+            found.iter_mut().for_each(|fix| fix.uses_bases = true);
+        }
         if let Some(proposed) = proposed
             && !found.is_empty()
         {
@@ -158,8 +162,11 @@ impl Assessor<'_> {
         if !rebuild.needs_salvage {
             return Some(Arc::clone(self.fs));
         }
-        let files = &self.trial.as_ref()?.description.files;
-        if files.iter().map(|it| it.size_bytes).fold(0, u64::saturating_add) > IN_MEMORY_BYTES_MAX {
+        let Trial { description, repaired, .. } = self.trial.as_ref()?;
+        let file_bytes =
+            description.files.iter().map(|it| it.size_bytes).fold(0, u64::saturating_add);
+        // The bases can have more than is left of the node.
+        if file_bytes.max(repaired.as_ref().ok()?.repair.payload_bytes) > IN_MEMORY_BYTES_MAX {
             return None;
         }
         let overlay: Arc<dyn Fs> = Arc::new(Overlay::new(Arc::clone(self.fs)));
@@ -183,8 +190,15 @@ impl Assessor<'_> {
         let opening =
             Opening { options: &check.open, scratch: &check.scratch, database_level: Level::Quick };
         let mut ends = Vec::new();
-        for base in &self.request.bases {
+        let uses = self.trial.as_ref().map_or(&[][..], Trial::bases);
+        for (at, base) in self.request.bases.iter().enumerate() {
+            let unused = uses.get(at).and_then(|it| it.unused.as_ref());
+            if unused.is_some_and(|it| it.kind == UnusedKind::OtherHistory) {
+                continue;
+            }
             match Input::open(self.fs, self.clock, base, opening, self.observer) {
+                // `restore` takes no directory and no log.
+                Ok(input) if !input.is_backup && input.saved.is_none() => {}
                 Ok(input) => ends.push((input.last(), base, input.saved.is_some())),
                 Err(error) => self.refused_base = Some(error),
             }
@@ -231,6 +245,7 @@ fn fix_of(rebuild: Rebuild, hidden: Losses) -> Fix {
     Fix {
         conditions: procedures::unless_grown(consent),
         is_cure: true,
+        uses_bases: rebuild.uses_bases,
         ..Fix::new("rebuild", Means::Rebuild(Box::new(rebuild)), loss)
     }
 }

@@ -6,6 +6,7 @@ use crate::assess::candidates::{CONTINUE, every_advice, is_copy, is_repair, plan
 use crate::assess::{Cost, Fix, Means, Trial, procedures};
 use crate::model::remedy::{Advice, Loss, Lost, Procedure, Remedy};
 use crate::model::{Finding, IndexRange, Rule, Severity};
+use crate::repair::Repaired;
 use crate::store::Format;
 use crate::store::servers::Voters;
 use crate::verify::{Answer, Report};
@@ -34,6 +35,11 @@ pub(super) fn option(
     // A salvage that the operator has asked for may show a loss that the check could not see.
     let is_unforeseen = !has_all_data && !every_advice(report).any(is_repair);
     if is_unforeseen && repaired.is_some_and(|it| it.advice.is_some()) {
+        return None;
+    }
+    // A base has writes of a sole voter that a start would lack.
+    let has_more = |it: &&Repaired| it.account.bases.iter().any(|base| base.entries > 0);
+    if voters == Voters::Sole && repaired.filter(has_more).is_some_and(|it| it.replaces_source) {
         return None;
     }
     // A crash interrupts only a write that was never acknowledged, but damage can destroy any vote. Only

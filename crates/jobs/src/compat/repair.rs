@@ -53,6 +53,8 @@ impl Patient {
         Request {
             dry_run: false,
             is_sole_voter: false,
+            bases: None,
+            is_completed: false,
             salvage: salvage.as_ref(),
             description,
             snapshots: snapshots.as_ref(),

@@ -59,6 +59,10 @@ impl Forgone {
                     (1, [only]) => Some(only),
                     _ => by_group.get(&log.group).copied(),
                 };
+                // A base has given the group its name back, and the job has compared it under that name.
+                if new.is_none() && log.group.name().is_some_and(crate::repair::is_placeholder) {
+                    continue;
+                }
                 let applied = if has_intact_state { log.applied } else { None };
                 let held = log.recency().map(|(_, index)| index).max(applied);
                 forgone.add_entries(log, first_after(new), held);

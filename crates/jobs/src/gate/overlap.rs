@@ -92,7 +92,8 @@ fn readable_entries(
     Ok(readable.map(|it| Ok(it?.entry)))
 }
 
-fn has_same_contents(one: &Entry, other: &Entry) -> bool {
+/// Whether two entries have the same payload, and the same append time if both have one.
+pub(crate) fn has_same_contents(one: &Entry, other: &Entry) -> bool {
     let time = |entry: &Entry| {
         entry.extra.appended_at.instant().map(|it| (it.unix_seconds, it.nanoseconds))
     };

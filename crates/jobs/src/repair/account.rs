@@ -10,14 +10,14 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::model::{GroupId, IndexRange, LogIndex, LogState, Severity, Term};
-use crate::repair::Repair;
+use crate::repair::{BaseUse, Repair, may_misread_near_damage};
 use crate::store::Store;
 use crate::store::salvage::{Salvage, StateOrigin, indexes_not_kept};
 
 /// How many groups and keys are named. A store that loses more has nothing worth starting on.
 const NAMES_MAX: usize = 1_000;
 
-/// What the new store lacks besides entries.
+/// What the new store lacks besides entries, and what it has from elsewhere.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, JsonSchema)]
 #[non_exhaustive]
 pub struct Account {
@@ -44,6 +44,12 @@ pub struct Account {
     /// Whether the log ends exactly on a sector boundary, so that a zeroed last sector would have left no trace.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ends_on_sector_boundary: bool,
+    /// What was taken from each `--base`, or why nothing was.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub bases: Vec<BaseUse>,
+    /// Whether a repair without the bases has another result.
+    #[serde(skip)]
+    pub needs_bases: bool,
     /// How many entries with a sector of zeros no snapshot covers.
     #[serde(skip)]
     pub zeroed_after_snapshot: u64,
@@ -141,7 +147,7 @@ fn is_empty(state: &LogState) -> bool {
 }
 
 /// Whether this is the name that a group gets if its own is lost.
-pub(super) fn is_placeholder(name: &str) -> bool {
+pub(crate) fn is_placeholder(name: &str) -> bool {
     name.strip_prefix("lost-").is_some_and(|number| number.parse::<u64>().is_ok())
 }
 
@@ -169,7 +175,11 @@ fn add_entries(
     let state = salvage.state(id);
     let is_purged = |hole: &IndexRange| state.compacted.is_some_and(|it| hole.last() <= it.index);
     let unsaved = seen.bounds.into_iter().flat_map(|all| indexes_not_kept(all, kept));
-    let untold: Vec<IndexRange> = unsaved.filter(|it| !is_told(it) && !is_purged(it)).collect();
+    // Without checksums, the reader takes zeros for an entry with the index 0.
+    let is_misread =
+        |hole: &IndexRange| hole.last().0 == 0 && may_misread_near_damage(salvage.format());
+    let untold =
+        Vec::from_iter(unsaved.filter(|it| !is_told(it) && !is_purged(it) && !is_misread(it)));
     for hole in untold {
         repair.covered_by_snapshot &= Some(hole.last()) <= covered;
         repair.add_hole(position, hole);

@@ -5,8 +5,10 @@
 //! and then renamed. The damaged store is never changed.
 
 mod account;
+mod bases;
 mod outcome;
 mod request;
+mod revised;
 mod rule_check;
 mod term;
 mod truncated;
@@ -20,8 +22,8 @@ use crate::copy::{BatchWriter, Rejection, compare_entries};
 use crate::event::{Meter, Observer, Phase, Stopped};
 use crate::model::remedy::Remedy;
 use crate::model::{
-    Code, EntryFields, EntryHead, Fault, Finding, Findings, GroupId, IndexRange, LogIndex, Place,
-    Rule, Severity, StateFields, Term,
+    Code, EntryHead, Fault, Finding, Findings, GroupId, IndexRange, LogIndex, Place, Rule,
+    Severity, StateFields, Term,
 };
 use crate::node::{HeadVisitor, NodeState, check_snapshots};
 use crate::repair::outcome::state_word;
@@ -38,7 +40,10 @@ use crate::store::{
 };
 use crate::vfs::{Clock, Fs};
 
+pub(crate) use account::is_placeholder;
 pub use account::{Account, LostKey};
+pub(crate) use bases::Opening;
+pub use bases::{BaseUse, Bases, TakenEntries, Unused, UnusedKind};
 pub use outcome::Repair;
 #[doc(hidden)]
 pub use outcome::{Dropped, GroupRepair, Wholeness};
@@ -269,6 +274,19 @@ impl Job<'_> {
         beside.max(marked.filter(|_| !snapshots.in_view))
     }
 
+    fn sink_options(&self) -> SinkOptions {
+        let origin = self.salvage.redb();
+        SinkOptions {
+            page_bytes: self.salvage.page_bytes(),
+            segment_bytes: self.salvage.segment_bytes(),
+            durability: self.salvage.durability(),
+            redb_schema: origin.as_ref().map(|origin| origin.schema.clone()),
+            redb_format: origin.as_ref().and_then(|origin| origin.format),
+            redb_files: origin.and_then(|origin| origin.files),
+            ..SinkOptions::default()
+        }
+    }
+
     /// Reads every entry once and, unless this is a dry run, writes it. Returns the new store,
     /// which still has its temporary name. Returns `None` in a dry run, or if nothing could be
     /// saved.
@@ -280,16 +298,7 @@ impl Job<'_> {
         raised: Option<Term>,
         observer: &mut dyn Observer,
     ) -> Result<Option<Sealed>, Error> {
-        let origin = self.salvage.redb();
-        let options = SinkOptions {
-            page_bytes: self.salvage.page_bytes(),
-            segment_bytes: self.salvage.segment_bytes(),
-            durability: self.salvage.durability(),
-            redb_schema: origin.as_ref().map(|origin| origin.schema.clone()),
-            redb_format: origin.as_ref().and_then(|origin| origin.format),
-            redb_files: origin.and_then(|origin| origin.files),
-            ..SinkOptions::default()
-        };
+        let options = self.sink_options();
         // For some formats, `Salvage::copy` creates the new store after all entries were read.
         let mut writer = match self.dry_run || self.salvage.is_copied() {
             true => None,
@@ -647,7 +656,7 @@ impl Job<'_> {
             let expected = (self.salvage.entries(&group)?, |_: &mut _| {});
             let each = |payload_bytes| meter.entry(payload_bytes, observer);
             let entries = entries.map_err(Rejection::of_target)?;
-            compare_entries(expected, entries, &EntryFields::EXACT, each)?;
+            compare_entries(expected, entries, &self.salvage.preserved_fields(), each)?;
         }
         meter.finish(observer)?;
         add_errors_of_copy(&opened, (&sealed.partial(), self.target.path()), repair, observer)

@@ -9,9 +9,9 @@ use crate::model::remedy::{Advice, Loss, Lost, Procedure, Rejoin, Remedy};
 use crate::model::{Finding, Findings, GroupId, IndexRange, LogIndex};
 use crate::node::check_snapshots;
 use crate::repair::account::is_placeholder;
-use crate::repair::truncated::Truncated;
+use crate::repair::revised::Revised;
 use crate::repair::{
-    Account, Error, Job, Repair, Seen, Wholeness, findings_in_log, is_state_to_move_away,
+    Account, Bases, Error, Job, Repair, Seen, Wholeness, findings_in_log, is_state_to_move_away,
     run_and_examine,
 };
 use crate::store::codec::ValueCodec;
@@ -32,6 +32,10 @@ pub struct Request<'d> {
     /// The operator states that the node is the sole voter of all its groups. This has no effect if
     /// the files show another voter.
     pub is_sole_voter: bool,
+    /// Other copies of the log, from [`crate::assess::Request::open_damaged`].
+    pub bases: Option<&'d Bases>,
+    /// Whether `salvage` already has what the bases can give.
+    pub(crate) is_completed: bool,
     pub(crate) salvage: &'d dyn Salvage,
     pub(crate) description: &'d Recognised,
     pub(crate) snapshots: Option<&'d Snapshots>,
@@ -96,6 +100,8 @@ impl<'d> Request<'d> {
         Request {
             dry_run: false,
             is_sole_voter: false,
+            bases: None,
+            is_completed: false,
             salvage: salvage.as_ref(),
             description,
             snapshots: snapshots.as_ref(),
@@ -116,6 +122,11 @@ impl<'d> Request<'d> {
         observer: &mut dyn Observer,
     ) -> Result<Repaired, Error> {
         let Request { salvage, snapshots, redb, .. } = *self;
+        let job =
+            Job { salvage, snapshots, target: target.clone(), dry_run: true, redb, fs, clock };
+        if let Some(bases) = self.bases.filter(|it| !it.is_empty()) {
+            return Request { bases: None, ..*self }.run_with(bases, &job, observer);
+        }
         let is_damaged = |group: &GroupId| {
             let (salvaged, state) = (salvage.salvaged(group), salvage.state(group));
             let end = state.bounds.map(IndexRange::last);
@@ -124,10 +135,8 @@ impl<'d> Request<'d> {
         if !self.is_embedded() || !salvage.groups().iter().any(is_damaged) {
             return self.copy(fs, clock, target, observer);
         }
-        let job =
-            Job { salvage, snapshots, target: target.clone(), dry_run: true, redb, fs, clock };
         let proven = check_snapshots(snapshots, Level::Full, observer)?;
-        if let Some(truncated) = Truncated::of(&job, &proven, observer)? {
+        if let Some(truncated) = Revised::truncated(&job, &proven, observer)? {
             let mut plan = |request: Request<'_>| {
                 Request { dry_run: true, ..request }.copy(fs, clock, target.clone(), observer)
             };
@@ -147,17 +156,19 @@ impl<'d> Request<'d> {
         matches!(self.salvage.format(), Format::Redb | Format::FastLog)
     }
 
-    fn copy(
+    pub(super) fn copy(
         &self,
         fs: &Arc<dyn Fs>,
         clock: &dyn Clock,
         target: Target,
         observer: &mut dyn Observer,
     ) -> Result<Repaired, Error> {
-        let Request { dry_run, is_sole_voter, salvage, description, snapshots, redb } = *self;
+        let Request { dry_run, is_sole_voter, salvage, description, snapshots, redb, .. } = *self;
         let job = Job { salvage, snapshots, target, dry_run, redb, fs, clock };
-        let (mut repair, Seen { mut beside, in_source, account, voters }) =
+        let (mut repair, Seen { mut beside, in_source, mut account, voters }) =
             run_and_examine(job, &description.store, observer)?;
+        account.needs_bases = self.is_completed;
+        repair.is_source_sound &= !self.is_completed;
         // The job sees only the log. Add the errors of the data directory, such as a log that is not
         // where its server expects it.
         for finding in description.findings.iter().filter(|finding| finding.is_error()) {
@@ -285,7 +296,7 @@ impl<'d> Request<'d> {
             && !self.description.is_old_copy();
         // A later leader may have replaced an unchecked entry, and no leader would notice that now.
         // So a node with other voters rejoins instead, which loses nothing.
-        let lacks_only_proof = self.salvage.format() == Format::FastLog
+        let lacks_only_proof = (self.salvage.format() == Format::FastLog || self.is_completed)
             && repair.wholeness() == Wholeness::Unproven
             && (repair.unchecked == 0 || voters != Voters::Several);
         self.should_be_replaced(repair)

@@ -1,32 +1,14 @@
 //! Gives a sole voter a log on which its Raft library starts. No leader fills a hole in such a log, or
 //! sends the entries up to its commit index. So the log ends before the hole, with a lower commit index.
 
-use std::collections::BTreeMap;
-
 use crate::event::{Meter, Observer, Phase};
-use crate::model::{
-    Durability, Entry, Fault, Finding, GroupId, IndexRange, LogIndex, LogState, Place,
-};
+use crate::model::{Entry, GroupId, IndexRange, LogIndex};
+use crate::repair::revised::{Revised, RevisedGroup};
 use crate::repair::{Error, Job};
 use crate::store::embedded::state_after_truncation;
-use crate::store::salvage::{Salvage, Salvaged};
+use crate::store::salvage::Salvage;
 use crate::store::snapshots::Proven;
-use crate::store::target::{LogSink, Sealed, Target};
-use crate::store::{Entries, Format, RedbOrigin, StoreError, StoreFile};
-use crate::vfs::Fs;
-
-/// A salvage in which each group ends before its first hole that no snapshot covers.
-pub(super) struct Truncated<'s> {
-    source: &'s dyn Salvage,
-    /// The groups that differ from the source.
-    groups: BTreeMap<GroupId, TruncatedGroup>,
-}
-
-struct TruncatedGroup {
-    last: LogIndex,
-    state: LogState,
-    salvaged: Salvaged,
-}
+use crate::store::{Entries, StoreError};
 
 /// The saved entries of a group, up to the first hole that no snapshot covers.
 #[derive(Default)]
@@ -37,15 +19,16 @@ struct Prefix {
     last_dropped: Option<LogIndex>,
 }
 
-impl<'s> Truncated<'s> {
-    /// `None` if no group needs to be truncated, or if one of them cannot be.
-    pub(super) fn of(
+impl<'s> Revised<'s> {
+    /// The salvage of `job`, in which each group ends before its first hole that no snapshot covers. `None`
+    /// if no group needs to be truncated, or if one of them cannot be.
+    pub(super) fn truncated(
         job: &Job<'s>,
         snapshots: &Proven,
         observer: &mut dyn Observer,
-    ) -> Result<Option<Truncated<'s>>, Error> {
+    ) -> Result<Option<Revised<'s>>, Error> {
         let source = job.salvage;
-        let mut groups = BTreeMap::new();
+        let mut groups = Vec::new();
         let mut meter = Meter::start(Phase::Reading, None, None, observer)?;
         for group in source.groups() {
             let state = source.state(&group);
@@ -59,15 +42,16 @@ impl<'s> Truncated<'s> {
             let end = prefix.last.as_ref().map(|entry| entry.index).max(covered);
             let reached = prefix.last_dropped.max(state.hard.commit);
             if reached.unwrap_or_default() > end.unwrap_or_default() {
-                let truncated = prefix.into_group(&state, source.salvaged(&group), covered);
-                groups.insert(group, truncated);
+                let truncated = prefix.into_group(source, group.clone(), covered);
+                groups.push(truncated.map(|it| (group, it)));
             }
         }
         meter.finish(observer)?;
-        let groups: Option<BTreeMap<_, _>> =
-            groups.into_iter().map(|(id, group)| Some((id, group?))).collect();
-        let Some(groups) = groups.filter(|groups| !groups.is_empty()) else { return Ok(None) };
-        let truncated = Truncated { source, groups };
+        let mut truncated = Revised::of(source);
+        truncated.groups = groups.into_iter().collect::<Option<_>>().unwrap_or_default();
+        if truncated.groups.is_empty() {
+            return Ok(None);
+        }
         Ok(truncated.keeps_sole_voter(job, snapshots)?.then_some(truncated))
     }
 
@@ -101,10 +85,11 @@ impl Prefix {
     /// `None` if the entries do not reach the snapshot, or if the state cannot be rewritten.
     fn into_group(
         self,
-        state: &LogState,
-        salvaged: &Salvaged,
+        source: &dyn Salvage,
+        group: GroupId,
         covered: Option<LogIndex>,
-    ) -> Option<TruncatedGroup> {
+    ) -> Option<RevisedGroup<'_>> {
+        let (state, salvaged) = (&source.state(&group), source.salvaged(&group));
         let last = self.last.filter(|last| Some(last.index) >= covered)?;
         let last_missing = salvaged.missing.last().map(|hole| hole.last());
         let old_last = self.last_dropped.max(state.hard.commit).max(last_missing)?;
@@ -119,86 +104,16 @@ impl Prefix {
             *count = self.count.min(*count);
         }
         let state = state_after_truncation(state, &last, old_last)?;
-        Some(TruncatedGroup { last: last.index, state, salvaged })
+        let entries = Box::new(move || entries_up_to(source, &group, last.index));
+        Some(RevisedGroup { state, salvaged, entries })
     }
 }
 
-impl Salvage for Truncated<'_> {
-    fn state(&self, group: &GroupId) -> LogState {
-        self.groups.get(group).map_or_else(|| self.source.state(group), |it| it.state.clone())
-    }
-
-    fn salvaged(&self, group: &GroupId) -> &Salvaged {
-        self.groups.get(group).map_or_else(|| self.source.salvaged(group), |it| &it.salvaged)
-    }
-
-    fn entries(&self, group: &GroupId) -> Result<Entries<'_>, StoreError> {
-        let entries = self.source.entries(group)?;
-        let Some(last) = self.groups.get(group).map(|it| it.last) else { return Ok(entries) };
-        Ok(Box::new(entries.take_while(move |it| !matches!(it, Ok(it) if it.entry.index > last))))
-    }
-
-    fn sink(&self, target: &Target) -> Result<Option<Box<dyn LogSink>>, StoreError> {
-        self.source.sink(target)
-    }
-
-    fn difference_beside_log(
-        &self,
-        written: &Sealed,
-        fs: &dyn Fs,
-    ) -> Result<Option<String>, StoreError> {
-        self.source.difference_beside_log(written, fs)
-    }
-
-    fn format(&self) -> Format {
-        self.source.format()
-    }
-
-    fn files(&self) -> &[StoreFile] {
-        self.source.files()
-    }
-
-    fn groups(&self) -> Vec<GroupId> {
-        self.source.groups()
-    }
-
-    fn inherited(&self) -> &[Finding] {
-        self.source.inherited()
-    }
-
-    fn durability(&self) -> Option<Durability> {
-        self.source.durability()
-    }
-
-    fn redb(&self) -> Option<RedbOrigin> {
-        self.source.redb()
-    }
-
-    fn other_contents(&self) -> Vec<(String, u64)> {
-        self.source.other_contents()
-    }
-
-    fn contents_beside(&self) -> &[(String, u64)] {
-        self.source.contents_beside()
-    }
-
-    fn kept_contents(&self) -> Vec<(String, u64)> {
-        self.source.kept_contents()
-    }
-
-    fn mended(&self) -> &[Place] {
-        self.source.mended()
-    }
-
-    fn renewed(&self) -> &[Fault] {
-        self.source.renewed()
-    }
-
-    fn left_out(&self) -> &[Fault] {
-        self.source.left_out()
-    }
-
-    fn may_lack_groups(&self) -> bool {
-        self.source.may_lack_groups()
-    }
+fn entries_up_to<'s>(
+    source: &'s dyn Salvage,
+    group: &GroupId,
+    last: LogIndex,
+) -> Result<Entries<'s>, StoreError> {
+    let entries = source.entries(group)?;
+    Ok(Box::new(entries.take_while(move |it| !matches!(it, Ok(it) if it.entry.index > last))))
 }

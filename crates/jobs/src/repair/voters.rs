@@ -103,7 +103,7 @@ impl Job<'_> {
 }
 
 /// The ConfState that a program on raft-rs stores beside its entries.
-fn stored_members(state: &LogState) -> Option<Membership> {
+pub(super) fn stored_members(state: &LogState) -> Option<Membership> {
     let layout = GroupLayout::of(state).filter(|it| it.codec().is_of_raft_rs())?;
     let in_snapshot = state.snapshot.as_ref().map(|it| &*it.note);
     let servers = etcd::members(layout.whole_record(state, Record::Members).or(in_snapshot)?);

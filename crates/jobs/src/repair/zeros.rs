@@ -9,14 +9,17 @@ use crate::vfs::{Fs, OpenMode, read_exact_at};
 /// zeros that an application has stored almost never ends that close to two sector boundaries.
 const OWN_ZEROS_MAX: u64 = 8;
 
+pub(super) fn has_checksums(format: Format) -> bool {
+    !matches!(format, Format::BoltDb | Format::RaftFastlog)
+}
+
 /// Whether an entry has a sector of zeros that only damage is likely to explain.
 pub(super) fn has_zeroed_sector(
     fs: &dyn Fs,
     format: Format,
     Located { entry, place, .. }: &Located,
 ) -> Result<bool, IoError> {
-    let has_no_checksums = matches!(format, Format::BoltDb | Format::RaftFastlog);
-    let is_candidate = has_no_checksums && has_long_zeros(entry.payload_bytes());
+    let is_candidate = !has_checksums(format) && has_long_zeros(entry.payload_bytes());
     let Some(place) = place.as_ref().filter(|_| is_candidate) else { return Ok(false) };
     // Only the stored bytes show where the sectors begin.
     let mut stored = vec![0; usize::try_from(place.len_bytes).unwrap_or_default()];
@@ -27,7 +30,7 @@ pub(super) fn has_zeroed_sector(
 }
 
 /// A quick test that is true for every run of zeros as long as a sector.
-fn has_long_zeros(bytes: &[u8]) -> bool {
+pub(super) fn has_long_zeros(bytes: &[u8]) -> bool {
     bytes.as_chunks::<256>().0.contains(&[0; 256])
 }
 

@@ -1,0 +1,233 @@
+//! Completes each damaged group of a salvage from the bases, and accounts for what was taken.
+
+mod group;
+mod merge;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::event::{Meter, Observer, Phase};
+use crate::model::{EntryFields, GroupId, LogIndex};
+use crate::repair::account::is_placeholder;
+use crate::repair::bases::completed::group::Completed;
+use crate::repair::bases::replica::{OWN, Replica};
+use crate::repair::bases::table::Table;
+use crate::repair::bases::tail::End;
+use crate::repair::bases::{BaseUse, Bases, OpenBase, Source, Unused, UnusedKind};
+use crate::repair::revised::Revised;
+use crate::repair::{Error, Job, zeros};
+use crate::store::salvage::{Salvage, Salvaged, StateOrigin};
+use crate::store::servers::EntryCheck;
+use crate::store::snapshots::Proven;
+use crate::store::{Format, StoreError};
+
+/// So many groups of one base are compared with a group, if one side has lost the name.
+const NAMELESS_MAX: usize = 4;
+
+/// A salvage with the entries of its bases.
+pub(super) struct Completion<'s> {
+    pub revised: Revised<'s>,
+    pub uses: Vec<BaseUse>,
+    /// Whether a sole voter would get more entries.
+    pub depends_on_voters: bool,
+}
+
+/// A base, with its groups.
+struct Donor<'s> {
+    base: &'s OpenBase,
+    groups: BTreeSet<GroupId>,
+    /// Its groups that the node does not have.
+    unmatched: Vec<GroupId>,
+    /// Whether any of its groups shares the node's history, once that was needed.
+    is_related: Option<bool>,
+}
+
+struct Completer<'s, 'c> {
+    job: &'c Job<'s>,
+    groups: &'c [GroupId],
+    /// By their positions among all bases.
+    donors: BTreeMap<usize, Donor<'s>>,
+    check: Option<EntryCheck>,
+    meter: Meter,
+    observer: &'c mut dyn Observer,
+}
+
+impl<'s> Completion<'s> {
+    /// `check` recognises the requests that the node's server cannot apply.
+    pub fn of(
+        job: &Job<'s>,
+        bases: &'s Bases,
+        snapshots: &Proven,
+        check: Option<EntryCheck>,
+        is_sole_voter: bool,
+        observer: &mut dyn Observer,
+    ) -> Result<Completion<'s>, Error> {
+        let (salvage, groups) = (job.salvage, &job.salvage.groups());
+        let donors = bases.opened().map(|(at, base)| (at, Donor::new(base, groups))).collect();
+        let meter = Meter::start(Phase::Comparing, None, None, observer)?;
+        let mut completer = Completer { job, groups, donors, check, meter, observer };
+        let mut completion = Completion {
+            revised: Revised::of(salvage),
+            uses: bases.uses(),
+            depends_on_voters: false,
+        };
+        let is_torn = zeros::has_torn_end(job.fs.as_ref(), salvage);
+        for group in
+            groups.iter().filter(|it| groups.len() == 1 || is_affected(salvage.salvaged(it)))
+        {
+            let replicas = completer.replicas(group, &mut completion.uses)?;
+            let own = replicas.first().map(|it| &it.remnant.state);
+            let purged = own.and_then(|it| it.compacted).map(|id| id.index);
+            let covered = job.covered_to(group, snapshots).max(purged);
+            let mut table = completer.read(replicas, covered)?;
+            let end = End::of(&table, covered, is_torn);
+            table.reject_other_histories(end.limit());
+            completer.reject_unrelated(&mut table)?;
+            let pieces = end.pieces(&table, is_sole_voter);
+            completion.depends_on_voters |= end.pieces(&table, true).len() > pieces.len();
+            Completed::new(job, &table, &end, pieces)?.add_to(&mut completion);
+        }
+        completion.settle_store(salvage, &completer.donors);
+        completer.meter.finish(completer.observer)?;
+        Ok(completion)
+    }
+
+    /// Adjusts what the salvage says about all groups together.
+    fn settle_store(&mut self, salvage: &dyn Salvage, donors: &BTreeMap<usize, Donor<'_>>) {
+        let has_given = |at: usize| self.uses.get(at).is_some_and(|it| it.entries > 0);
+        let used =
+            Vec::from_iter(donors.iter().filter(|(at, _)| has_given(**at)).map(|(_, it)| it));
+        if used.iter().any(|it| it.base.source().format() != salvage.format()) {
+            // Formats encode the same entry in different ways.
+            self.revised.preserved_fields = EntryFields::MEANING;
+        }
+        // Bases with all entries of the lost records would also have a group that began among them. In
+        // redb, the doubt is about the application's tables too.
+        let is_complete = |group: &GroupId| {
+            let salvaged = self.revised.salvaged(group);
+            salvaged.missing.is_empty() && salvaged.open_end.is_none()
+        };
+        if !used.is_empty()
+            && used.iter().all(|it| it.unmatched.is_empty())
+            && salvage.format() != Format::Redb
+            && salvage.groups().iter().all(is_complete)
+        {
+            self.revised.may_lack_groups = false;
+        }
+    }
+}
+
+fn is_affected(salvaged: &Salvaged) -> bool {
+    !salvaged.missing.is_empty()
+        || !salvaged.odd.is_empty()
+        || salvaged.open_begin
+        || salvaged.open_end.is_some()
+        || salvaged.unchecked > 0
+        || salvaged.state > StateOrigin::Unproven
+}
+
+impl<'s> Donor<'s> {
+    fn new(base: &'s OpenBase, own_groups: &[GroupId]) -> Donor<'s> {
+        let groups = BTreeSet::from_iter(base.source().groups());
+        let unmatched = groups.iter().filter(|it| own_groups.binary_search(it).is_err());
+        Donor { base, unmatched: unmatched.cloned().collect(), groups, is_related: None }
+    }
+
+    /// Its groups that may be the node's `group`. Damage can destroy a name, and a conversion can drop the
+    /// name of the only group.
+    fn counterparts(&self, group: &GroupId, is_only_group: bool) -> Vec<&GroupId> {
+        if let Some(same) = self.groups.get(group) {
+            return vec![same];
+        }
+        let is_nameless = |group: &GroupId| match group.name() {
+            Some(name) => is_placeholder(name),
+            None => is_only_group && self.groups.len() == 1,
+        };
+        let possible = self.unmatched.iter().filter(|it| is_nameless(group) || is_nameless(it));
+        possible.take(NAMELESS_MAX).collect()
+    }
+
+    fn replica(&self, at: usize, group: &GroupId) -> Result<Replica<'s>, StoreError> {
+        Replica::new(Some(at), self.base.source(), self.base.fs.as_ref(), group)
+    }
+}
+
+impl<'s> Completer<'s, '_> {
+    fn own(&self, group: &GroupId) -> Result<Replica<'s>, StoreError> {
+        Replica::new(None, Source::Salvage(self.job.salvage), self.job.fs.as_ref(), group)
+    }
+
+    /// The node's copy of `group`, and then those of the bases.
+    fn replicas(
+        &self,
+        group: &GroupId,
+        uses: &mut [BaseUse],
+    ) -> Result<Vec<Replica<'s>>, StoreError> {
+        let mut replicas = vec![self.own(group)?];
+        for (at, used) in uses.iter_mut().enumerate() {
+            let Some(donor) = self.donors.get(&at) else { continue };
+            let counterparts = donor.counterparts(group, self.groups.len() == 1);
+            if counterparts.is_empty() {
+                used.pass_over(Unused::new(UnusedKind::NoEntries, "it lacks the damaged group"));
+            }
+            for counterpart in counterparts {
+                match donor.replica(at, counterpart) {
+                    Ok(replica) => replicas.push(replica),
+                    Err(error) => used.pass_over(Unused::unreadable(&error)),
+                }
+            }
+        }
+        Ok(replicas)
+    }
+
+    fn read(
+        &mut self,
+        replicas: Vec<Replica<'s>>,
+        covered: Option<LogIndex>,
+    ) -> Result<Table<'s>, StoreError> {
+        let own = replicas.first();
+        let cuts = [
+            covered,
+            own.and_then(|it| it.missing.last()),
+            own.and_then(|it| it.remnant.certain_to),
+        ];
+        let cuts = cuts.into_iter().flatten().collect();
+        Table::read(replicas, cuts, self.check, &mut self.meter, self.observer)
+    }
+
+    /// Rejects the bases of which nothing shows that they share the node's history.
+    fn reject_unrelated(&mut self, table: &mut Table<'_>) -> Result<(), StoreError> {
+        for at in table.unrelated_bases() {
+            let Replica { base, group, .. } = table.replica(at);
+            let has_same_name = *group == table.replica(OWN).group;
+            if let Some(base) = base
+                && has_same_name
+                && self.groups.len() > 1
+                && self.has_related_group(*base)?
+            {
+                continue;
+            }
+            let why = "it has no intact command in common with the node, so it may be from another cluster";
+            table.reject(at, Unused::new(UnusedKind::Unproven, why));
+        }
+        Ok(())
+    }
+
+    /// Asks the first group that has an answer, for a group that has lost all its entries.
+    fn has_related_group(&mut self, base: usize) -> Result<bool, StoreError> {
+        let mut is_related = self.donors.get(&base).and_then(|it| it.is_related);
+        for group in self.groups {
+            if is_related.is_some() {
+                break;
+            }
+            let donor = self.donors.get(&base).filter(|it| it.groups.contains(group));
+            let Some(Ok(other)) = donor.map(|it| it.replica(base, group)) else { continue };
+            let kinship = self.read(vec![self.own(group)?, other], None)?.kinship(OWN, OWN + 1);
+            if kinship.conflict.or(kinship.agreed_to).is_some() {
+                is_related = Some(kinship.conflict.is_none());
+            }
+        }
+        let is_related = is_related.unwrap_or(false);
+        self.donors.entry(base).and_modify(|it| it.is_related = Some(is_related));
+        Ok(is_related)
+    }
+}

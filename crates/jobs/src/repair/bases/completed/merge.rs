@@ -1,0 +1,89 @@
+//! Reads the chosen pieces of a group from their replicas, each replica once from its beginning.
+
+use std::collections::BTreeMap;
+
+use crate::model::{Code, Entry, Fault, FaultKind, GroupId, LogIndex, TimeForm};
+use crate::repair::bases::Source;
+use crate::repair::bases::proof::Piece;
+use crate::repair::bases::replica::OWN;
+use crate::repair::bases::table::Table;
+use crate::store::codec::convert_append_time;
+use crate::store::{Entries, Format, Located, Profile, StoreError};
+
+pub(super) struct Merge<'s> {
+    /// The replicas that have a piece.
+    inputs: BTreeMap<usize, (Source<'s>, GroupId)>,
+    pieces: Vec<Piece>,
+    form: EntryForm,
+}
+
+/// How the node stores its entries.
+#[derive(Clone, Copy)]
+struct EntryForm {
+    target: &'static Profile,
+    time_form: Option<TimeForm>,
+    has_notes: bool,
+}
+
+impl<'s> Merge<'s> {
+    pub fn new(table: &Table<'s>, pieces: Vec<Piece>, target: &'static Profile) -> Merge<'s> {
+        let input = |piece: &Piece| {
+            let replica = table.replica(piece.replica);
+            (piece.replica, (replica.source, replica.group.clone()))
+        };
+        let form = EntryForm { target, time_form: table.time_form, has_notes: table.has_notes };
+        Merge { inputs: pieces.iter().map(input).collect(), pieces, form }
+    }
+
+    pub fn entries(&self) -> Result<Entries<'s>, StoreError> {
+        let mut readers = BTreeMap::new();
+        for (replica, (source, group)) in &self.inputs {
+            readers.insert(*replica, (source.format(), source.entries(group)?));
+        }
+        let indexes = self.pieces.clone().into_iter().flat_map(|piece| {
+            (piece.range.first().0..=piece.range.last().0).map(move |it| (LogIndex(it), piece))
+        });
+        let form = self.form;
+        Ok(Box::new(indexes.map(move |(index, piece)| {
+            let (format, reader) = readers.get_mut(&piece.replica).ok_or_else(|| gone(index))?;
+            let found = reader.find(|it| !it.as_ref().is_ok_and(|it| it.entry.index < index));
+            let is_chosen = |it: &Located| it.entry.index == index && it.entry.term == piece.term;
+            let mut located = found.transpose()?.filter(is_chosen).ok_or_else(|| gone(index))?;
+            if piece.replica != OWN {
+                // That place is not in the node's files.
+                located.place = None;
+                form.adapt(&mut located.entry, *format);
+            }
+            Ok(located)
+        })))
+    }
+}
+
+fn gone(index: LogIndex) -> StoreError {
+    let found = "an entry has changed in the node or in a base during the repair".to_owned();
+    Fault::new(Code::DAMAGE, FaultKind::Note { found }).at_index(index).into()
+}
+
+impl EntryForm {
+    /// Makes an entry from a base in `format` what the node itself would have stored.
+    fn adapt(self, entry: &mut Entry, format: Format) {
+        let holds = &self.target.holds;
+        if format != self.target.format {
+            if !holds.appended_at {
+                entry.extra.appended_at = Default::default();
+            }
+            if !holds.extensions {
+                entry.extra.extensions = None;
+            }
+            // The notes in a FastLog are those of the format that it was converted from.
+            if !holds.notes && !self.has_notes && format != Format::FastLog {
+                entry.extra.note = Default::default();
+            }
+        }
+        if let Some(form) = self.time_form
+            && holds.time_form_matters
+        {
+            convert_append_time(entry, form);
+        }
+    }
+}

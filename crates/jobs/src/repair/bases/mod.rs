@@ -1,0 +1,298 @@
+//! Takes what a damaged log lacks from other copies of it, which are called bases. This works alike for
+//! every format, and for each group.
+//!
+//! 1. `same_log` looks for a copy of the very same files, whose bytes the log's own checksums prove.
+//! 2. Otherwise `table` reads the node and the bases side by side, each as a `replica`.
+//! 3. `history` rejects the bases of other histories.
+//! 4. `proof` finds the entries that Raft's log matching proves, and `tail` those after the node's last.
+//! 5. `completed` makes a salvage of them, with the node's own term and vote.
+
+mod completed;
+mod history;
+mod proof;
+mod ranges;
+mod replica;
+mod report;
+mod run;
+mod same_log;
+mod table;
+mod tail;
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::backup::{self, Innermost};
+use crate::event::Observer;
+use crate::model::{GroupId, IndexRange, LogState};
+use crate::node::watching;
+use crate::store::embedded::GroupLayout;
+use crate::store::open::{can_salvage, recognise};
+use crate::store::redb::described::RecordedLayout;
+use crate::store::salvage::{Remnant, Salvage, Salvaged};
+use crate::store::{
+    DamagedStore, Entries, Format, Found, Level, OpenError, OpenOptions, OpenStore, RedbSchema,
+    Store, StoreError,
+};
+use crate::vfs::{Clock, Fs};
+
+pub use report::{BaseUse, TakenEntries, Unused, UnusedKind};
+
+/// Backups, other nodes and converted logs that may have what a damaged log has lost.
+#[derive(Default)]
+pub struct Bases(Vec<Base>);
+
+struct Base {
+    /// As the operator has named it.
+    path: PathBuf,
+    opened: Result<OpenBase, Unused>,
+}
+
+struct OpenBase {
+    /// Shows the files of a backup.
+    fs: Arc<dyn Fs>,
+    /// Its log in `fs`.
+    store: PathBuf,
+    reader: BaseReader,
+}
+
+enum BaseReader {
+    Salvage(Box<dyn Salvage>),
+    /// For a format that raftlog cannot repair.
+    Store(Box<dyn Store>),
+}
+
+/// The log of the node or of a base.
+#[derive(Clone, Copy)]
+enum Source<'s> {
+    Salvage(&'s dyn Salvage),
+    Store(&'s dyn Store),
+}
+
+/// Opens a damaged store together with its bases.
+#[derive(Clone, Copy)]
+pub(crate) struct Opening<'o> {
+    pub fs: &'o Arc<dyn Fs>,
+    pub clock: &'o dyn Clock,
+    pub options: &'o OpenOptions,
+    pub bases: &'o [PathBuf],
+    /// Where backups are unpacked.
+    pub scratch: &'o Path,
+}
+
+impl Opening<'_> {
+    /// A base that cannot be opened is no error here, and the repair reports why it was not used.
+    pub fn open(
+        self,
+        path: &Path,
+        observer: &mut dyn Observer,
+    ) -> Result<(DamagedStore, Bases), OpenError> {
+        let error = match self.open_damaged(self.fs, path, self.options, observer) {
+            Ok(damaged) => {
+                let bases = self.open_bases(Some(Source::Salvage(&*damaged.salvage)), observer)?;
+                return Ok((damaged, bases));
+            }
+            Err(error) => error,
+        };
+        let is_redb = error.description().is_some_and(|it| it.format == Format::Redb);
+        if !is_redb || error.is_locked() || self.options.redb != RedbSchema::default() {
+            return Err(error);
+        }
+        // The damage may hide the encoding of the entries, which a base shows.
+        let bases = self.open_bases(None, observer)?;
+        let Some(redb) = bases.opened().find_map(|(_, base)| base.source().in_redb()) else {
+            return Err(error);
+        };
+        let options = OpenOptions { redb, ..self.options.clone() };
+        Ok((self.open_damaged(self.fs, path, &options, observer).or(Err(error))?, bases))
+    }
+
+    fn open_damaged(
+        self,
+        fs: &Arc<dyn Fs>,
+        path: &Path,
+        options: &OpenOptions,
+        observer: &mut dyn Observer,
+    ) -> Result<DamagedStore, OpenError> {
+        watching(observer, |watch| DamagedStore::open(fs, self.clock, path, options, watch))
+    }
+
+    /// `own` is the node's log, if that is open.
+    fn open_bases(
+        self,
+        own: Option<Source<'_>>,
+        observer: &mut dyn Observer,
+    ) -> Result<Bases, StoreError> {
+        let mut bases = Vec::new();
+        for path in self.bases {
+            let opened = match self.open_base(path, own, observer) {
+                Ok(opened) => Ok(opened),
+                Err(Unopened::Unused(unused)) => Err(unused),
+                Err(Unopened::Stopped) => return Err(StoreError::Stopped),
+            };
+            bases.push(Base { path: path.clone(), opened });
+        }
+        Ok(Bases(bases))
+    }
+
+    fn open_base(
+        self,
+        path: &Path,
+        own: Option<Source<'_>>,
+        observer: &mut dyn Observer,
+    ) -> Result<OpenBase, Unopened> {
+        let options = OpenOptions { format: None, live: false, ..self.options.clone() };
+        let (mut fs, mut path) = (Arc::clone(self.fs), path.to_owned());
+        if let Ok(Found::Archive(_)) = recognise(&fs, &path, &options) {
+            let file = Innermost::of(&fs, &path, (Level::Full, self.scratch), observer)?;
+            if file.snapshot().is_some() {
+                let why = "it is a saved snapshot, which has no entries";
+                return Err(Unopened::Unused(Unused::new(UnusedKind::NoEntries, why)));
+            }
+            let mounted = backup::mount_innermost(file, self.scratch, observer)?;
+            (fs, path) = (mounted.fs, mounted.path);
+        }
+        let format = match recognise(&fs, &path, &options) {
+            Ok(Found::Store(found)) => Some(found.format),
+            _ => None,
+        };
+        if format.is_some_and(|format| !can_salvage(format)) {
+            let opened =
+                watching(observer, |it| OpenStore::open(&fs, self.clock, &path, &options, it))?;
+            let reader = BaseReader::Store(opened.store);
+            return Ok(OpenBase { fs, store: opened.description.store, reader });
+        }
+        let mut opened = self.open_damaged(&fs, &path, &options, observer);
+        // Damage can hide the format of a base, and entries can be compared only if they are read alike.
+        let mut as_node = options.clone();
+        if format.is_none() && opened.is_err() {
+            as_node.format = own.map(Source::format);
+        }
+        let detected = opened.as_ref().ok().and_then(|it| Source::Salvage(&*it.salvage).in_redb());
+        if format.or(as_node.format) == Some(Format::Redb)
+            && let Some(redb) = own.and_then(Source::in_redb)
+            && detected.as_ref() != Some(&redb)
+        {
+            as_node.redb = redb;
+        }
+        if as_node.format.is_some() || as_node.redb != options.redb {
+            let alike = self.open_damaged(&fs, &path, &as_node, observer);
+            if alike.as_ref().is_ok_and(|it| it.salvage.has_entries()) {
+                opened = alike;
+            }
+        }
+        let DamagedStore { salvage, description, .. } = opened?;
+        Ok(OpenBase { fs, store: description.store, reader: BaseReader::Salvage(salvage) })
+    }
+}
+
+enum Unopened {
+    Unused(Unused),
+    Stopped,
+}
+
+impl From<OpenError> for Unopened {
+    fn from(error: OpenError) -> Unopened {
+        match error.other() {
+            Some(StoreError::Stopped) => Unopened::Stopped,
+            _ if error.is_locked() => Unopened::Unused(Unused::new(
+                UnusedKind::Unreadable,
+                "it is in use: stop its server, or give a copy from `raftlog backup --live`",
+            )),
+            _ => Unopened::Unused(Unused::unreadable(&error)),
+        }
+    }
+}
+
+impl From<backup::Error> for Unopened {
+    fn from(error: backup::Error) -> Unopened {
+        match error {
+            backup::Error::Cancelled => Unopened::Stopped,
+            error => Unopened::Unused(Unused::unreadable(&error)),
+        }
+    }
+}
+
+impl Bases {
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// The bases that could be opened, with their positions among all.
+    fn opened(&self) -> impl Iterator<Item = (usize, &OpenBase)> {
+        self.0.iter().enumerate().filter_map(|(at, base)| Some((at, base.opened.as_ref().ok()?)))
+    }
+
+    /// A report in which nothing is used yet.
+    fn uses(&self) -> Vec<BaseUse> {
+        let unused = |base: &Base| match &base.opened {
+            Ok(_) => Unused::new(UnusedKind::NotNeeded, "the repair does not need it"),
+            Err(unused) => unused.clone(),
+        };
+        self.0.iter().map(|base| BaseUse::new(&base.path, unused(base))).collect()
+    }
+}
+
+impl OpenBase {
+    fn source(&self) -> Source<'_> {
+        match &self.reader {
+            BaseReader::Salvage(salvage) => Source::Salvage(salvage.as_ref()),
+            BaseReader::Store(store) => Source::Store(store.as_ref()),
+        }
+    }
+}
+
+impl<'s> Source<'s> {
+    fn format(self) -> Format {
+        match self {
+            Source::Salvage(salvage) => salvage.format(),
+            Source::Store(store) => store.format(),
+        }
+    }
+
+    fn groups(self) -> Vec<GroupId> {
+        match self {
+            Source::Salvage(salvage) => salvage.groups(),
+            Source::Store(store) => store.groups().unwrap_or_default(),
+        }
+    }
+
+    fn state(self, group: &GroupId) -> LogState {
+        match self {
+            Source::Salvage(salvage) => salvage.state(group),
+            Source::Store(store) => store.state(group).unwrap_or_default(),
+        }
+    }
+
+    fn remnant(self, group: &GroupId) -> Result<Remnant, StoreError> {
+        match self {
+            Source::Salvage(salvage) => salvage.remnant(group),
+            Source::Store(_) => Ok(Remnant::new(self.state(group), Salvaged::empty())),
+        }
+    }
+
+    /// The intact entries of `group`. Their indexes ascend, whatever the files contain.
+    fn entries(self, group: &GroupId) -> Result<Entries<'s>, StoreError> {
+        let entries = match self {
+            Source::Salvage(salvage) => salvage.readable_entries(group)?,
+            Source::Store(store) => store.entries(group, IndexRange::ALL)?,
+        };
+        let mut last = None;
+        Ok(Box::new(entries.filter(move |read| match read {
+            Ok(located) if Some(located.entry.index) <= last => false,
+            Ok(located) => {
+                last = Some(located.entry.index);
+                true
+            }
+            Err(error) => !matches!(error, StoreError::Fault(_)),
+        })))
+    }
+
+    /// The options with which a redb file gives entries in the same form as this log.
+    fn in_redb(self) -> Option<RedbSchema> {
+        let state = self.state(self.groups().first()?);
+        if let Some(layout) = RecordedLayout::of(&state) {
+            return Some(layout.as_schema());
+        }
+        Some(RedbSchema { codec: Some(GroupLayout::of(&state)?.codec()), ..RedbSchema::default() })
+    }
+}

@@ -1,0 +1,66 @@
+//! Runs a repair on the salvage that its bases have completed.
+
+use crate::event::Observer;
+use crate::model::IndexRange;
+use crate::node::check_snapshots;
+use crate::repair::bases::Bases;
+use crate::repair::bases::completed::Completion;
+use crate::repair::bases::same_log::Restored;
+use crate::repair::{Error, Job, Repaired, Request, zeros};
+use crate::store::servers::{EntryCheck, Voters};
+use crate::store::{Level, OpenOptions, OpenStore, unwatched};
+
+impl Request<'_> {
+    pub(in crate::repair) fn run_with(
+        &self,
+        bases: &Bases,
+        job: &Job<'_>,
+        observer: &mut dyn Observer,
+    ) -> Result<Repaired, Error> {
+        let Job { fs, clock, target, .. } = job;
+        if let Some(restored) = Restored::of(job, &self.description.store, bases, observer)? {
+            let salvage = restored.store.salvage.as_ref();
+            let request = Request { salvage, is_completed: true, ..*self };
+            let mut repaired = request.run(&restored.fs, *clock, target.clone(), observer)?;
+            repaired.account.bases = restored.uses;
+            return Ok(repaired);
+        }
+        let snapshots = check_snapshots(self.snapshots, Level::Full, observer)?;
+        let check = self.entry_check(job);
+        let complete = |is_sole_voter, observer: &mut dyn Observer| {
+            Completion::of(job, bases, &snapshots, check, is_sole_voter, observer)
+        };
+        let mut completion = complete(false, observer)?;
+        if completion.depends_on_voters {
+            // The entries from the bases may show other voters.
+            let if_alone = complete(true, observer)?;
+            let plan = Request { salvage: &if_alone.revised, dry_run: true, ..*self };
+            if plan.copy(fs, *clock, target.clone(), observer)?.voters == Voters::Sole {
+                completion = if_alone;
+            }
+        }
+        let Completion { revised, mut uses, .. } = completion;
+        let request =
+            Request { salvage: &revised, is_completed: !revised.groups.is_empty(), ..*self };
+        let mut repaired = request.run(fs, *clock, target.clone(), observer)?;
+        // The log of a sole voter ends before its first remaining hole.
+        for group in repaired.repair.groups.iter().filter(|it| it.holes_total > 0) {
+            let kept =
+                group.first_index.zip(group.last_index).and_then(|(a, b)| IndexRange::new(a, b));
+            uses.iter_mut().for_each(|it| it.keep_only(group.group.as_deref(), kept));
+        }
+        repaired.account.bases = uses;
+        Ok(repaired)
+    }
+
+    /// Without checksums, only the rules of the server show which of two copies of a request is damaged.
+    fn entry_check(&self, job: &Job<'_>) -> Option<EntryCheck> {
+        if zeros::has_checksums(self.salvage.format()) {
+            return None;
+        }
+        let (path, options) = (&self.description.store, OpenOptions::default());
+        let opened = OpenStore::open(job.fs, job.clock, path, &options, &mut unwatched).ok()?;
+        let server = opened.description.server()?;
+        EntryCheck::of(&server, opened.store.as_ref())
+    }
+}

@@ -1,0 +1,147 @@
+//! Replaces damaged bytes with those of an earlier copy of the same files.
+//!
+//! In a log that mixes entries and state, a lost record may have been a vote, a key or a whole group, and
+//! no entry from a base rules that out. But each record's checksum there depends on the records before
+//! it. So the node's next intact record proves that the replacement is exactly what the node wrote.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+use crate::event::{Meter, Observer, Phase};
+use crate::model::{Code, IndexRange, Place};
+use crate::node::watching;
+use crate::repair::bases::{BaseUse, Bases, OpenBase};
+use crate::repair::{Error, Job};
+use crate::store::salvage::{Salvage, StateOrigin};
+use crate::store::{DamagedStore, OpenOptions, StoreError};
+use crate::vfs::overlay::Overlay;
+use crate::vfs::{Fs, OpenMode, read_exact_at};
+
+/// The replacements are kept in memory. With more damage, only entries are taken from the bases.
+const RESTORED_BYTES_MAX: u64 = 16 << 20;
+const BLOCK_BYTES: u64 = 4096;
+
+/// A log as it was before the damage.
+pub(super) struct Restored {
+    /// Shows the node with the replaced bytes.
+    pub fs: Arc<dyn Fs>,
+    pub store: DamagedStore,
+    pub uses: Vec<BaseUse>,
+}
+
+impl Restored {
+    /// `None` unless one base undoes all damage in the node at `path`.
+    pub fn of(
+        job: &Job<'_>,
+        path: &Path,
+        bases: &Bases,
+        observer: &mut dyn Observer,
+    ) -> Result<Option<Restored>, Error> {
+        let (mut damage, format) = (job.salvage.enclosed_damage(), job.salvage.format());
+        let options = OpenOptions { format: Some(format), ..OpenOptions::default() };
+        for (at, base) in bases.opened().filter(|(_, it)| it.source().format() == format) {
+            let fs: Arc<dyn Fs> = Arc::new(Overlay::new(Arc::clone(job.fs)));
+            let Ok(bytes @ 1..) = replace(fs.as_ref(), &mut damage, base) else { continue };
+            let opened =
+                watching(observer, |it| DamagedStore::open(&fs, job.clock, path, &options, it));
+            let store = match opened {
+                Err(error) if matches!(error.other(), Some(StoreError::Stopped)) => {
+                    return Err(Error::Cancelled);
+                }
+                Ok(store) if is_intact(store.salvage.as_ref(), job.salvage) => store,
+                _ => continue,
+            };
+            let mut uses = bases.uses();
+            if let Some(used) = uses.get_mut(at) {
+                (used.restored_bytes, used.unused) = (bytes, None);
+                list_entries(store.salvage.as_ref(), &damage, used, observer)?;
+            }
+            return Ok(Some(Restored { fs, store, uses }));
+        }
+        Ok(None)
+    }
+}
+
+fn end_of(place: &Place) -> u64 {
+    if place.len_bytes == 0 { u64::MAX } else { place.offset_bytes.saturating_add(place.len_bytes) }
+}
+
+/// Copies the bytes at the places of the `damage` from `base` into `overlay`. Returns how many have changed.
+fn replace(overlay: &dyn Fs, damage: &mut [Place], base: &OpenBase) -> io::Result<u64> {
+    let (mut changed_bytes, mut held_bytes) = (0, 0);
+    for place in damage {
+        let name = place.file.file_name().unwrap_or_default();
+        let from = base.fs.open(&base.store.join(name), OpenMode::Read)?;
+        let to = overlay.open(&place.file, OpenMode::ReadWrite);
+        let to = to.or_else(|_| overlay.open(&place.file, OpenMode::CreateNew))?;
+        // Damage that reaches the end of a file may have truncated it.
+        if end_of(place) >= to.size()? {
+            place.len_bytes = 0;
+        }
+        let (mut offset, end) = (place.offset_bytes, end_of(place).min(from.size()?));
+        if to.size()? < end {
+            to.set_size(end)?;
+        }
+        while offset < end {
+            let len = (end - offset).min(BLOCK_BYTES);
+            let mut new = vec![0; usize::try_from(len).unwrap_or_default()];
+            let mut old = new.clone();
+            read_exact_at(from.as_ref(), offset, &mut new)?;
+            read_exact_at(to.as_ref(), offset, &mut old)?;
+            if new != old {
+                to.write_at(offset, &new)?;
+                changed_bytes +=
+                    new.iter().zip(&old).filter(|(new, old)| new != old).count() as u64;
+                held_bytes += BLOCK_BYTES;
+            }
+            if held_bytes > RESTORED_BYTES_MAX {
+                return Err(io::ErrorKind::OutOfMemory.into());
+            }
+            offset += len;
+        }
+    }
+    Ok(changed_bytes)
+}
+
+/// Whether `restored` has no fault, except for a torn write that `damaged` has too.
+fn is_intact(restored: &dyn Salvage, damaged: &dyn Salvage) -> bool {
+    let groups = damaged.groups();
+    let faults = groups.iter().flat_map(|group| &damaged.salvaged(group).dropped);
+    let torn = Vec::from_iter(faults.filter(|it| it.code == Code::TORN_WRITE).map(|it| &it.place));
+    let are_groups_intact =
+        restored.groups().iter().map(|group| restored.salvaged(group)).all(|it| {
+            it.state == StateOrigin::Newest
+                && it.missing.is_empty()
+                && it.open_end.is_none()
+                && it
+                    .dropped
+                    .iter()
+                    .all(|it| it.code == Code::TORN_WRITE && torn.contains(&&it.place))
+        });
+    // A further correction would make a record fit that the node has not written.
+    are_groups_intact && restored.mended().iter().all(|it| damaged.mended().contains(it))
+}
+
+fn list_entries(
+    restored: &dyn Salvage,
+    damage: &[Place],
+    used: &mut BaseUse,
+    observer: &mut dyn Observer,
+) -> Result<(), Error> {
+    let was_damaged = |place: &Place| {
+        let contains = |it: &Place| (it.offset_bytes..end_of(it)).contains(&place.offset_bytes);
+        damage.iter().any(|it| contains(it) && it.file == place.file)
+    };
+    let mut meter = Meter::start(Phase::Reading, None, None, observer)?;
+    for group in restored.groups() {
+        for located in restored.entries(&group)? {
+            let located = located?;
+            meter.entry(located.entry.payload_bytes().len() as u64, observer)?;
+            if located.place.as_ref().is_some_and(was_damaged) {
+                used.take(&group, IndexRange::single(located.entry.index));
+            }
+        }
+    }
+    Ok(meter.finish(observer)?)
+}

@@ -1,0 +1,157 @@
+//! A salvage in which some groups have other entries than their format has chosen.
+
+use std::collections::BTreeMap;
+
+use crate::model::{Durability, EntryFields, Fault, Finding, GroupId, LogState, Place};
+use crate::store::salvage::{DatabaseAheadOfLog, Salvage, Salvaged};
+use crate::store::target::{LogSink, Sealed, Target};
+use crate::store::{Entries, Format, RedbOrigin, StoreError, StoreFile};
+use crate::vfs::Fs;
+
+/// The fields other than `groups` are the answers of the methods with their names.
+pub(super) struct Revised<'s> {
+    source: &'s dyn Salvage,
+    /// The groups that differ from the source.
+    pub groups: BTreeMap<GroupId, RevisedGroup<'s>>,
+    pub left_out: Vec<Fault>,
+    pub outrun: Option<&'s DatabaseAheadOfLog>,
+    pub may_lack_groups: bool,
+    pub preserved_fields: EntryFields,
+}
+
+pub(super) struct RevisedGroup<'s> {
+    pub state: LogState,
+    pub salvaged: Salvaged,
+    pub entries: Box<dyn Fn() -> Result<Entries<'s>, StoreError> + 's>,
+}
+
+impl<'s> Revised<'s> {
+    /// One that does not differ from `source` yet.
+    pub fn of(source: &'s dyn Salvage) -> Revised<'s> {
+        Revised {
+            source,
+            groups: BTreeMap::new(),
+            left_out: source.left_out().to_vec(),
+            outrun: source.outrun(),
+            may_lack_groups: source.may_lack_groups(),
+            preserved_fields: source.preserved_fields(),
+        }
+    }
+}
+
+impl Salvage for Revised<'_> {
+    fn state(&self, group: &GroupId) -> LogState {
+        self.groups.get(group).map_or_else(|| self.source.state(group), |it| it.state.clone())
+    }
+
+    fn salvaged(&self, group: &GroupId) -> &Salvaged {
+        self.groups.get(group).map_or_else(|| self.source.salvaged(group), |it| &it.salvaged)
+    }
+
+    fn entries(&self, group: &GroupId) -> Result<Entries<'_>, StoreError> {
+        match self.groups.get(group) {
+            Some(revised) => (revised.entries)(),
+            None => self.source.entries(group),
+        }
+    }
+
+    fn copy(&self, target: &Target) -> Result<Option<Sealed>, StoreError> {
+        match self.groups.get(&GroupId::Unnamed) {
+            Some(revised) => self.source.copy_with(target, (revised.entries)()?),
+            None => self.source.copy(target),
+        }
+    }
+
+    /// A log that is written anew continues the newest snapshot.
+    fn set_aside(&self) -> &[String] {
+        if self.groups.is_empty() { self.source.set_aside() } else { &[] }
+    }
+
+    fn ends_on_sector_boundary(&self) -> bool {
+        self.groups.is_empty() && self.source.ends_on_sector_boundary()
+    }
+
+    fn left_out(&self) -> &[Fault] {
+        &self.left_out
+    }
+
+    fn outrun(&self) -> Option<&DatabaseAheadOfLog> {
+        self.outrun
+    }
+
+    fn may_lack_groups(&self) -> bool {
+        self.may_lack_groups
+    }
+
+    fn preserved_fields(&self) -> EntryFields {
+        self.preserved_fields
+    }
+
+    fn is_copied(&self) -> bool {
+        self.source.is_copied()
+    }
+
+    fn page_bytes(&self) -> Option<u64> {
+        self.source.page_bytes()
+    }
+
+    fn segment_bytes(&self) -> Option<u64> {
+        self.source.segment_bytes()
+    }
+
+    fn sink(&self, target: &Target) -> Result<Option<Box<dyn LogSink>>, StoreError> {
+        self.source.sink(target)
+    }
+
+    fn difference_beside_log(
+        &self,
+        written: &Sealed,
+        fs: &dyn Fs,
+    ) -> Result<Option<String>, StoreError> {
+        self.source.difference_beside_log(written, fs)
+    }
+
+    fn format(&self) -> Format {
+        self.source.format()
+    }
+
+    fn files(&self) -> &[StoreFile] {
+        self.source.files()
+    }
+
+    fn groups(&self) -> Vec<GroupId> {
+        self.source.groups()
+    }
+
+    fn inherited(&self) -> &[Finding] {
+        self.source.inherited()
+    }
+
+    fn durability(&self) -> Option<Durability> {
+        self.source.durability()
+    }
+
+    fn redb(&self) -> Option<RedbOrigin> {
+        self.source.redb()
+    }
+
+    fn other_contents(&self) -> Vec<(String, u64)> {
+        self.source.other_contents()
+    }
+
+    fn contents_beside(&self) -> &[(String, u64)] {
+        self.source.contents_beside()
+    }
+
+    fn kept_contents(&self) -> Vec<(String, u64)> {
+        self.source.kept_contents()
+    }
+
+    fn mended(&self) -> &[Place] {
+        self.source.mended()
+    }
+
+    fn renewed(&self) -> &[Fault] {
+        self.source.renewed()
+    }
+}

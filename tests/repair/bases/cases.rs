@@ -1,0 +1,137 @@
+//! Logs that real programs have written.
+
+use serde_json::json;
+
+use super::read;
+use crate::support::case::Case;
+use crate::support::{copy_tree, fixtures, quick_or_ci, raftlog_commands, run_printed};
+
+const PAGE: usize = 4096;
+const SEGMENT: &str = "log.fastlog/00000001.seg";
+
+/// Makes `node` a copy of `whole` in which one page of `file` is zeroed.
+fn damaged_copy(case: &Case, whole: &str, file: &str, page: usize) {
+    if case.dir.join("node").exists() {
+        case.remove("node");
+    }
+    copy_tree(&case.dir.join(whole), &case.dir.join("node"));
+    case.zero(&format!("node/{file}"), page * PAGE, PAGE);
+}
+
+#[test]
+fn a_complete_backup_keeps_every_write_whichever_page_is_lost() {
+    let case = Case::at("repair/single-nodes");
+    // These pages have the first entries, the last ones, and the root of redb's table.
+    for (whole, file, pages, sample) in
+        [("fastlog", SEGMENT, 15, vec![2, 14]), ("redb", "log.redb", 26, vec![8, 21, 24])]
+    {
+        case.says(&format!("backup {whole} {whole}.tar.zst"), 0, &[]);
+        for page in quick_or_ci(sample, Vec::from_iter(0..pages)) {
+            damaged_copy(&case, whole, file, page);
+            let report =
+                case.json(&format!("repair node --in-place --base {whole}.tar.zst --allow-loss"));
+            assert!(
+                report["exit_code"] == 0 || report["exit_code"] == 3,
+                "{whole} {page}: {report}"
+            );
+            assert!(
+                read(&case.dir.join("node")).0 == read(&case.dir.join(whole)).0,
+                "{whole} {page}"
+            );
+        }
+    }
+}
+
+#[test]
+fn an_earlier_backup_repairs_a_fastlog_without_consent() {
+    let case = Case::at("repair/single-nodes");
+    crate::support::archives::unpack_file(
+        &fixtures().join("repair/earlier-nodes.tar.gz"),
+        &case.dir,
+    );
+    case.says("backup fastlog-earlier b.tar.gz", 0, &[]);
+    damaged_copy(&case, "fastlog", SEGMENT, 7);
+    case.says("verify node", 1, &["--base"]);
+    case.says("repair node --out new --base missing.tar.gz", 10, &["missing.tar.gz"]);
+    let printed = case.says("verify node --base b.tar.gz", 1, &[]);
+    assert_eq!(raftlog_commands(&printed)[0], "raftlog repair node --in-place --base b.tar.gz");
+    case.says("repair node --in-place --base b.tar.gz", 0, &["11 entries from b.tar.gz: 51 … 61"]);
+    case.says("diff node fastlog", 0, &[]);
+
+    damaged_copy(&case, "fastlog", SEGMENT, 12);
+    let report = case.json("repair node --in-place --base b.tar.gz");
+    assert_eq!(report["exit_code"], 12);
+    assert_eq!(report["result"]["bases"][0]["unused"]["kind"], "no-entries");
+}
+
+#[test]
+fn a_truncated_file_gets_all_that_its_backup_has() {
+    let case = Case::at("repair/rescued-nodes");
+    case.says("backup consul-earlier b.tar.gz", 0, &[]);
+    case.edit("consul/raft/raft.db", |bytes| bytes.truncate(24_576));
+    case.says("repair consul --in-place --base b.tar.gz", 12, &["--allow-loss"]);
+    case.says("repair consul --in-place --base b.tar.gz --allow-loss", 0, &[]);
+    case.says("verify consul", 0, &[]);
+    assert!(read(&case.dir.join("consul")).0 == read(&case.dir.join("consul-earlier")).0);
+}
+
+#[test]
+fn a_converted_log_takes_its_entries_from_a_backup_or_from_the_kept_file() {
+    let case = Case::of("dkron-3node");
+    std::fs::create_dir(case.dir.join("x")).unwrap();
+    for copy in ["x/raft.redb", "original.redb"] {
+        std::fs::copy(fixtures().join("dkron/raft.redb"), case.dir.join(copy)).unwrap();
+    }
+    case.says("migrate x --to fastlog --in-place", 0, &[]);
+    case.says("backup x good.tar.gz", 0, &[]);
+    case.says("migrate original.redb wal --to raft-wal", 0, &[]);
+    for base in ["good.tar.gz", "x/.raftlog/1/old/raft.redb", "wal"] {
+        case.edit("x/raft.redb.fastlog/00000001.seg", |bytes| {
+            bytes[40_000..40_002].copy_from_slice(b"XX")
+        });
+        case.says("repair x --in-place --base n1 --allow-loss", 12, &["--base n1 cannot be used"]);
+        let report = case.json(&format!("repair x --in-place --base n1 --base {base}"));
+        assert_eq!(report["exit_code"], 0, "{base}: {report}");
+        assert_eq!(report["result"]["bases"][1]["entries"], json!(9), "{base}: {report}");
+        case.says("diff x original.redb", 0, &[]);
+    }
+}
+
+/// Damages one page in each of three nodes, and follows `compare`.
+fn follow_compare(fixture: &str, damage: [(&str, usize); 3]) {
+    let (case, whole) = (Case::at(fixture), Case::at(fixture));
+    let nodes = damage.map(|(file, _)| file.split('/').take(2).collect::<Vec<_>>().join("/"));
+    for (file, page) in damage {
+        case.zero(file, page * PAGE, PAGE);
+    }
+    let printed = case.says(&format!("compare {}", nodes.join(" ")), 1, &[]);
+    let commands = raftlog_commands(&printed);
+    assert_eq!(commands.len(), 4, "{printed}");
+    for command in commands {
+        let (code, out, err) = run_printed(&case.dir, command);
+        assert!(code == 0 && !command.contains("--allow-loss"), "{command}: {out}{err}");
+    }
+    for node in nodes {
+        assert!(read(&case.dir.join(&node)) == read(&whole.dir.join(&node)), "{node}");
+    }
+}
+
+#[test]
+fn compare_prints_the_repairs_of_three_damaged_nodes() {
+    follow_compare(
+        "boltdb/dkron-3node",
+        [
+            ("dkron-3node/n1/raft/raft.db", 5),
+            ("dkron-3node/n2/raft/raft.db", 9),
+            ("dkron-3node/n3/raft/raft.db", 13),
+        ],
+    );
+    follow_compare(
+        "dqlite/clean",
+        [
+            ("clean/n1/0000000000000002-0000000000000036", 10),
+            ("clean/n2/0000000000000001-0000000000000036", 25),
+            ("clean/n3/0000000000000001-0000000000000036", 40),
+        ],
+    );
+}
