@@ -107,7 +107,6 @@ fn a_node_is_not_rebuilt_alone_if_damage_hides_that_the_others_became_voters() {
     let machine = joined_voters();
     for command in [
         "repair promoted --in-place",
-        "repair promoted --in-place --base promoted.tar.gz",
         "rewind promoted --in-place --before 51",
         "rewind promoted --in-place --before 97 --base promoted.tar.gz",
     ] {
@@ -118,6 +117,8 @@ fn a_node_is_not_rebuilt_alone_if_damage_hides_that_the_others_became_voters() {
             run_printed(machine.0.path(), &format!("raftlog rewind promoted {cut}"));
         assert!(out.contains("done") && !err.contains("raftlog apply"), "{out}{err}");
     }
+    machine.run(0, "raftlog repair promoted --in-place --base promoted.tar.gz --allow-loss");
+    machine.changes_nothing(12, "raftlog verify promoted --sole-voter", "promoted");
 }
 
 #[test]

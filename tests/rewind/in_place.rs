@@ -38,14 +38,11 @@ fn a_store_that_is_ahead_of_its_log_is_counted_and_never_replaced() {
 }
 
 #[test]
-fn a_backup_that_reaches_further_is_restored_instead() {
+fn a_backup_that_reaches_further_supplies_the_end() {
     let case = Case::of("short-logs");
     let repaired = case.json("repair nomad --out repaired");
     let with_backup = commands(&repaired)[0].replace("BACKUP", "nomad.tar.gz");
-    let rewind = with_backup.strip_prefix("raftlog ").unwrap();
-    case.says(rewind, 12, &["entries 14 to 49"]);
-    let report = case.json(rewind);
-    assert!(case.shell(&format!("{} --allow-loss", commands(&report)[0])).status.success());
+    case.says(with_backup.strip_prefix("raftlog ").unwrap(), 0, &["14 … 49"]);
     assert_eq!(case.json("inspect nomad")["result"]["groups"][0]["last_index"], 49);
 }
 

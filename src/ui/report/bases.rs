@@ -30,6 +30,9 @@ pub(crate) fn text(base: &BaseUse) -> String {
     if base.confirmed > 0 {
         text += &detail("confirmed", &format!("{} by {path}", entries(base.confirmed)));
     }
+    if text.is_empty() {
+        text = detail("confirmed", &format!("{path} has no entry that the node has lost"));
+    }
     text
 }
 

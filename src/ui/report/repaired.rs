@@ -317,6 +317,9 @@ fn verdict(repair: &Repair, account: &Account, is_cut: bool, paint: Paint) -> (S
     let bad = |word: &str, meaning: &str| (paint.bad(word), meaning.to_owned());
     let doubtful = |meaning: &str| (paint.warning(done), format!("{entries}; {meaning}"));
     match repair.wholeness() {
+        _ if account.relies_on_peers => {
+            doubtful("all that the bases have, but the damage may have hidden more")
+        }
         _ if !account.is_settled() => bad("PARTIAL", "a part of the store could not be recovered"),
         _ if seems_complete && account.torn_end => {
             doubtful("readable to its end, but the last writes may be missing")
@@ -467,7 +470,13 @@ fn lost_lines(account: &Account) -> Vec<String> {
              run without them"
         )
     });
-    let mut lost = groups.chain(tables).chain(keys);
+    let in_bases = account.groups_only_in_bases.iter().map(|name| {
+        format!(
+            "possibly group {}: a base has it, but cannot supply this node's vote",
+            words::group(&GroupId::named(name))
+        )
+    });
+    let mut lost = groups.chain(in_bases).chain(tables).chain(keys);
     let mut lines: Vec<String> = lost.by_ref().take(GROUPS_SHOWN).collect();
     let more = lost.count();
     lines.extend((more > 0).then(|| format!("and {more} more, which --json lists")));

@@ -134,4 +134,40 @@ fn compare_prints_the_repairs_of_three_damaged_nodes() {
             ("clean/n3/0000000000000001-0000000000000036", 40),
         ],
     );
+    // The entries after the damage in an open segment have no index.
+    follow_compare(
+        "dqlite/killed",
+        [("killed/n1/open-1", 30), ("killed/n2/open-1", 6), ("killed/n3/open-1", 18)],
+    );
+    // The repaired logs have the same bytes, but are no copies of one node.
+    follow_compare(
+        "repair/two-clusters",
+        [("staging/n1/log.redb", 14), ("staging/n2/log.redb", 14), ("staging/n3/log.redb", 13)],
+    );
+}
+
+#[test]
+fn a_cluster_with_the_same_first_writes_is_recognised_by_its_members() {
+    let case = Case::at("repair/two-clusters");
+    let report = case.json("repair lost-end --in-place --base staging/n2");
+    assert_eq!(report["exit_code"], 12, "{report}");
+    assert_eq!(report["result"]["bases"][0]["unused"]["kind"], "other-history");
+    assert!(
+        !case.json("compare lost-end staging/n2")["next"].to_string().contains("--base staging")
+    );
+}
+
+#[test]
+fn a_deleted_log_is_not_replaced_by_an_empty_one_if_a_copy_has_more() {
+    let case = Case::at("repair/rescued-nodes");
+    copy_tree(&case.dir.join("consul-snapshots"), &case.dir.join("node"));
+    case.remove("node/raft/raft.db");
+    case.says(
+        "repair node --in-place --base consul-snapshots --allow-loss",
+        12,
+        &["raftlog backup"],
+    );
+    case.says("backup consul-snapshots b.tar", 0, &[]);
+    case.says("restore b.tar node --in-place --allow-loss", 0, &[]);
+    case.says("diff node consul-snapshots", 0, &[]);
 }

@@ -6,6 +6,9 @@ use fastrand::Rng;
 
 use super::Log;
 
+/// A cluster that begins with the same commands as cluster 1, as young clusters often do.
+pub const LOOK_ALIKE: u64 = 9;
+
 #[derive(Clone, Debug)]
 pub enum Write {
     /// The term, the vote and the commit index.
@@ -27,6 +30,7 @@ pub struct Member {
 
 /// Has no zeros and cannot be compressed, and its length suits dqlite.
 pub fn payload(cluster: u64, index: u64, term: u64) -> Vec<u8> {
+    let cluster = if index <= 2 && cluster == LOOK_ALIKE { 1 } else { cluster };
     let mut random = Rng::with_seed(cluster << 40 | term << 20 | index);
     (0..8 * random.usize(20..50)).map(|_| random.u8(1..)).collect()
 }

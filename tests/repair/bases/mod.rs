@@ -2,6 +2,7 @@
 
 mod cases;
 mod history;
+mod memory;
 mod proofs;
 mod property;
 mod writers;

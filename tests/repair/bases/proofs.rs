@@ -137,7 +137,9 @@ fn a_copy_of_the_same_files_is_used_only_if_the_next_checksum_agrees() {
 
 #[test]
 fn each_group_takes_its_own_entries_from_a_peer_in_another_format() {
-    let members = [1, 2, 3].map(|cluster| Member::new(1, cluster).commits(1, 1..=40));
+    // The third group is idle from before the damage on.
+    let members = [(1, 40), (2, 40), (3, 5)]
+        .map(|(cluster, last)| Member::new(1, cluster).commits(1, 1..=last));
     let groups = Vec::from_iter(["a", "b", "c"].map(GroupId::named).into_iter().zip(&members));
     for damaged in [0, 1] {
         let dir = tempfile::tempdir().unwrap();
@@ -148,7 +150,7 @@ fn each_group_takes_its_own_entries_from_a_peer_in_another_format() {
         let whole = read_groups(node);
         zero_block_of(node, &payload(2, 20, 1), 4096);
         let (code, report) =
-            run_json(&["repair", text(node), "--in-place", "--base", base, "--allow-loss", "vote"]);
+            run_json(&["repair", text(node), "--in-place", "--base", base, "--allow-loss"]);
         assert_eq!(code, 0, "{report}");
         assert_eq!(read_groups(node), whole);
     }
@@ -185,4 +187,75 @@ fn a_backup_gives_back_a_deleted_segment_and_the_names_of_the_groups() {
     let (code, report) = run_json(&["repair", text(&node), "--in-place", "--base", text(&copy)]);
     assert_eq!(code, 0, "{report}");
     assert_eq!(read_groups(&node), read_groups(&copy));
+}
+
+#[test]
+fn an_equal_term_alone_does_not_replace_readable_entries() {
+    let node = member(1).commits(1, 1..=30).commits(3, 31..=90);
+    let foreign =
+        Member { cluster: 2, ..member(2).commits(1, 1..=1) }.commits(2, 2..=30).commits(3, 31..=31);
+    let (log, result) = repaired(Format::FastLog, &node, 31, &[&foreign]);
+    assert!(log.iter().all(|(index, entry)| node.log[index] == *entry), "{result}");
+}
+
+#[test]
+fn a_tail_that_lost_records_had_replaced_comes_from_the_new_leader() {
+    let peer = member(2).commits(1, 1..=30).commits(2, 31..=31);
+    let node = member(1).commits(1, 1..=30).receives(1, 31..=31).commits(2, 31..=31);
+    let dir = tempfile::tempdir().unwrap();
+    let [own, base, out] = ["own", "base", "out"].map(|it| dir.path().join(it));
+    writers::write(Format::FastLog, &node, &own);
+    writers::write(Format::FastLog, &peer, &base);
+    zero_block_of(&own, &payload(1, 31, 2)[32..], 16);
+    let (_, result) = repair(&own, &out, &[&base]);
+    assert!(read(&out).0 == node.log && result["open_end"] == true, "{result}");
+}
+
+#[test]
+fn a_flipped_bit_without_a_checksum_is_outvoted() {
+    let whole = member(1).commits(1, 1..=90);
+    let mut flipped = whole.clone();
+    flipped.log.get_mut(&10).unwrap().1[40] ^= 1;
+    for (node, bases) in [(&flipped, [&whole, &whole]), (&whole, [&flipped, &whole])] {
+        let (log, result) = repaired(Format::BoltDb, node, 45, &bases);
+        assert!(log == whole.log, "{result}");
+    }
+    assert_eq!(kinds(&repaired(Format::BoltDb, &whole, 45, &[&flipped]).1), ["other-history"]);
+    // Two copies of another history are no majority.
+    let forked = Member { cluster: 2, ..member(1).commits(1, 1..=87) }.commits(1, 88..=90);
+    assert_eq!(
+        kinds(&repaired(Format::BoltDb, &whole, 45, &[&forked, &forked]).1),
+        ["other-history"; 2]
+    );
+}
+
+#[test]
+fn a_base_is_judged_by_all_its_groups() {
+    let [first, second, other] =
+        [1, 2, 3].map(|cluster| Member::new(1, cluster).commits(1, 1..=40));
+    let [a, b, c] = ["a", "b", "c"].map(GroupId::named);
+    let dir = tempfile::tempdir().unwrap();
+    let [node, forked, larger] = ["node", "forked", "larger"].map(|it| dir.path().join(it));
+    writers::fastlog(&[(a.clone(), &first), (b.clone(), &second)], &node);
+    writers::fastlog(&[(a.clone(), &first), (b.clone(), &other)], &forked);
+    writers::fastlog(&[(a, &first), (b, &second), (c, &other)], &larger);
+    zero_block_of(&node, &payload(1, 20, 1)[32..], 16);
+    // The lost frame may have held the group that only the larger base has.
+    for (base, kind) in [(forked, "other-history"), (larger, "used")] {
+        let (code, report) =
+            run_json(&["repair", text(&node), "--in-place", "--base", text(&base), "--allow-loss"]);
+        assert_eq!((code, kinds(&report["result"])), (12, vec![kind]), "{report}");
+    }
+}
+
+#[test]
+fn zeros_in_a_trimmed_log_are_no_entry_before_its_first() {
+    let (dir, trimmed) = (tempfile::tempdir().unwrap(), member(1).commits(1, 51..=150));
+    let [node, base, out] = ["node", "base", "out"].map(|it| dir.path().join(it));
+    for path in [&node, &base] {
+        writers::by_sink(Format::RaftFastlog, &[(GroupId::Unnamed, &trimmed)], path);
+    }
+    zero_block_of(&node, &payload(1, 100, 1), 4096);
+    let (_, result) = repair(&node, &out, &[&base]);
+    assert!(read(&out).0 == trimmed.log && result["holes_total"] == 0, "{result}");
 }

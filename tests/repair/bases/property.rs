@@ -10,7 +10,7 @@ use raftlog::store::Format;
 use raftlog::store::open::can_salvage;
 use serde_json::Value;
 
-use super::history::{Member, three_members};
+use super::history::{LOOK_ALIKE, Member, three_members};
 use super::{Log, files, read, repair, writers, zero_block_of};
 use crate::support::{ci_or_deep, quick_or_ci, used_len};
 
@@ -27,7 +27,7 @@ impl Cluster {
         for member in &cluster.members {
             writers::write(format, member, &cluster.path(&member.id.to_string()));
         }
-        writers::write(format, &three_members(seed, 2)[0], &cluster.path("foreign"));
+        writers::write(format, &three_members(seed, LOOK_ALIKE)[0], &cluster.path("foreign"));
         cluster
     }
 

@@ -194,6 +194,9 @@ impl Assessor<'_> {
         }
         let conditions = match advice.as_ref().map(|it| &it.remedy) {
             Some(Remedy::StartAfterLeader { .. }) => vec![procedures::AFTER_LEADER.to_owned()],
+            _ if repaired.account.relies_on_peers && voters != Voters::Sole => {
+                vec![procedures::IF_ALL_PEERS.to_owned()]
+            }
             _ if voters == Voters::Several => Vec::new(),
             _ => procedures::unless_grown(loss.consent),
         };

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use crate::assess::{Assessment, Means, Request};
 use crate::event::Observer;
+use crate::model::LogIndex;
 use crate::vfs::{Clock, Fs};
 
 /// A node whose recommended option takes entries from other nodes.
@@ -17,8 +18,8 @@ pub struct PeerRepair {
 }
 
 impl Request {
-    /// Assesses each of the `nodes` that has findings, with the other `copies` as its bases. The repairs work in any
-    /// order, because none of them drops a readable entry that another one may need.
+    /// Assesses each of the `nodes` that has findings, with the other `copies` as its bases. No repair drops
+    /// an entry that a later one in the list needs.
     #[doc(hidden)]
     pub fn repairs_from_peers(
         &self,
@@ -51,6 +52,10 @@ impl Request {
                 repairs.push(PeerRepair { path: path.to_path_buf(), request, assessment });
             }
         }
+        // A new log may begin only at its snapshot.
+        repairs.sort_by_key(|it| {
+            it.assessment.repaired().map(|it| it.repair.first_index.unwrap_or(LogIndex(u64::MAX)))
+        });
         repairs
     }
 }

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use crate::assess::rebuild::BaseKind;
 use crate::model::LogIndex;
 use crate::model::change::Losses;
 use crate::model::remedy::{Loss, Lost, Obstacle, Procedure, ProcedureStep, Remedy, Word};
@@ -13,6 +14,9 @@ pub(super) const NOT_SOLE_VOTER: &str = "leave out --sole-voter. If the other vo
 
 pub(super) const AFTER_LEADER: &str = "start this node only after the other nodes have elected a \
     leader, which will send it the missing entries";
+
+pub(super) const IF_ALL_PEERS: &str = "If the cluster has other voters, start this node only if the \
+    bases were the current logs of all of them: otherwise let it rejoin as a new member";
 
 pub(super) const TORN_END: &str = "Unless a crash or a power cut interrupted the last write, the log \
     may have lost acknowledged entries or a vote: if the cluster has other voters, let this node \
@@ -28,13 +32,17 @@ pub(super) const UNLESS_GROWN: &str = "The lost entries may have added servers t
     and erase their logs: let it rejoin as a new member";
 
 /// For a sole voter whose `base` reaches the entry `last`. Only its server restores a saved snapshot.
-pub(super) fn restore(base: &Path, last: LogIndex, is_saved_snapshot: bool) -> Remedy {
+pub(super) fn restore(base: &Path, last: LogIndex, kind: BaseKind) -> Remedy {
     let mut say = format!(
         "Restore {}: it extends to entry {last}, which is more than a repair keeps. That loses every \
          later write",
         base.display()
     );
-    if is_saved_snapshot {
+    if kind == BaseKind::Files {
+        say += ". Make an archive of it with `raftlog backup`, and give that to `raftlog restore \
+            --in-place`. A log in another format needs `raftlog migrate` first";
+    }
+    if kind == BaseKind::SavedSnapshot {
         say += ". Use the server's own `snapshot restore` command. If that needs a running server, \
             first run `raftlog verify` without --base, follow its steps, and start the server";
     }
@@ -76,6 +84,10 @@ pub(super) fn warnings_of(repaired: &Repaired, lost: &[Lost]) -> Vec<String> {
     let warning = match first {
         _ if losses == Losses::NONE => return Vec::new(),
         _ if !losses.entries => "The node keeps all its data, but the newest vote may be lost",
+        _ if repaired.account.relies_on_peers => {
+            "The new log has every entry of the bases, but the damage may have hidden a later entry, \
+             a vote or a group that no base has"
+        }
         _ if repaired.account.torn_end && !repair.misses_entries() => TORN_END,
         Some(first) if repair.misses_entries() => {
             return vec![

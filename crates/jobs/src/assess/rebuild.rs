@@ -33,6 +33,25 @@ pub struct Rebuild {
     pub planned: Option<Rewound>,
 }
 
+/// Of two bases that reach equally far, the later kind is easier to restore.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum BaseKind {
+    SavedSnapshot,
+    /// A data directory or a log.
+    Files,
+    Backup,
+}
+
+impl BaseKind {
+    fn of(input: &Input) -> BaseKind {
+        match input.saved {
+            Some(_) => BaseKind::SavedSnapshot,
+            None if input.is_backup => BaseKind::Backup,
+            None => BaseKind::Files,
+        }
+    }
+}
+
 /// Whether `advice` itself is to rebuild the node.
 pub(super) fn is_rebuild(advice: &Advice) -> bool {
     matches!(&advice.remedy, Remedy::Procedure(it) if it.name == RESTORE_FILE)
@@ -197,16 +216,14 @@ impl Assessor<'_> {
                 continue;
             }
             match Input::open(self.fs, self.clock, base, opening, self.observer) {
-                // `restore` takes no directory and no log.
-                Ok(input) if !input.is_backup && input.saved.is_none() => {}
-                Ok(input) => ends.push((input.last(), base, input.saved.is_some())),
+                Ok(input) => ends.push((input.last(), BaseKind::of(&input), base)),
                 Err(error) => self.refused_base = Some(error),
             }
         }
         let kept = best.loss.last_kept().unwrap_or_default();
-        let (last, base, is_saved) = ends.into_iter().max().filter(|(last, ..)| *last > kept)?;
-        let advice = Advice::usual(procedures::restore(base, last, is_saved), self.path.into());
-        if is_saved {
+        let (last, kind, base) = ends.into_iter().max().filter(|(last, ..)| *last > kept)?;
+        let advice = Advice::usual(procedures::restore(base, last, kind), self.path.into());
+        if kind != BaseKind::Backup {
             return Some(Fix::by_hand(&advice));
         }
         Some(Fix { needs: vec![Need::Base], backup: Some(base.clone()), ..Fix::by_hand(&advice) })

@@ -60,7 +60,10 @@ impl Forgone {
                     _ => by_group.get(&log.group).copied(),
                 };
                 // A base has given the group its name back, and the job has compared it under that name.
-                if new.is_none() && log.group.name().is_some_and(crate::repair::is_placeholder) {
+                if new.is_none()
+                    && after.logs.len() >= own.node.logs.len()
+                    && log.group.name().is_some_and(crate::repair::is_placeholder)
+                {
                     continue;
                 }
                 let applied = if has_intact_state { log.applied } else { None };

@@ -47,9 +47,15 @@ pub struct Account {
     /// What was taken from each `--base`, or why nothing was.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub bases: Vec<BaseUse>,
+    /// Groups that a base has and the new store lacks, if the damage may hide groups. They are not taken, because their votes would be missing. At most 1,000.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub groups_only_in_bases: Vec<String>,
     /// Whether a repair without the bases has another result.
     #[serde(skip)]
     pub needs_bases: bool,
+    /// Whether the node may start only if its bases are the current logs of all other voters.
+    #[serde(skip)]
+    pub relies_on_peers: bool,
     /// How many entries with a sector of zeros no snapshot covers.
     #[serde(skip)]
     pub zeroed_after_snapshot: u64,
@@ -177,7 +183,7 @@ fn add_entries(
     let unsaved = seen.bounds.into_iter().flat_map(|all| indexes_not_kept(all, kept));
     // Without checksums, the reader takes zeros for an entry with the index 0.
     let is_misread =
-        |hole: &IndexRange| hole.last().0 == 0 && may_misread_near_damage(salvage.format());
+        |hole: &IndexRange| hole.first().0 == 0 && may_misread_near_damage(salvage.format());
     let untold =
         Vec::from_iter(unsaved.filter(|it| !is_told(it) && !is_purged(it) && !is_misread(it)));
     for hole in untold {

@@ -36,6 +36,8 @@ pub struct Request<'d> {
     pub bases: Option<&'d Bases>,
     /// Whether `salvage` already has what the bases can give.
     pub(crate) is_completed: bool,
+    /// Whether its groups have all that the bases have, although some have an open end.
+    pub(crate) is_level: bool,
     pub(crate) salvage: &'d dyn Salvage,
     pub(crate) description: &'d Recognised,
     pub(crate) snapshots: Option<&'d Snapshots>,
@@ -102,6 +104,7 @@ impl<'d> Request<'d> {
             is_sole_voter: false,
             bases: None,
             is_completed: false,
+            is_level: false,
             salvage: salvage.as_ref(),
             description,
             snapshots: snapshots.as_ref(),
@@ -167,7 +170,8 @@ impl<'d> Request<'d> {
         let job = Job { salvage, snapshots, target, dry_run, redb, fs, clock };
         let (mut repair, Seen { mut beside, in_source, mut account, voters }) =
             run_and_examine(job, &description.store, observer)?;
-        account.needs_bases = self.is_completed;
+        account.relies_on_peers = self.is_level && has_only_doubts(&repair, &account);
+        account.needs_bases = self.is_completed || account.relies_on_peers;
         repair.is_source_sound &= !self.is_completed;
         // The job sees only the log. Add the errors of the data directory, such as a log that is not
         // where its server expects it.
@@ -213,7 +217,7 @@ impl<'d> Request<'d> {
         let has_state_file = self.has_state_file();
         let replaces_source = !needs_new_log
             && repair.is_needed()
-            && self.can_continue(&repair, advice.as_ref(), voters);
+            && (account.relies_on_peers || self.can_continue(&repair, advice.as_ref(), voters));
         Ok(Repaired {
             repair,
             findings,
@@ -234,6 +238,9 @@ impl<'d> Request<'d> {
         voters: Voters,
         fs: &'f dyn Fs,
     ) -> Result<Option<(Need<'f>, Remedy)>, Error> {
+        if account.relies_on_peers {
+            return Ok(None);
+        }
         let rejoin =
             Some((Need::Other, Remedy::Rejoin(Rejoin::new(voters.is_sole(), &repair.other_logs))));
         // If the last readable list of tables has only one log, a sole voter may accept the doubt.
@@ -427,6 +434,15 @@ impl<'d> Request<'d> {
             && description.data_dir.is_some()
             && description.server_place.is_none()
     }
+}
+
+/// Whether lost records may have held the end of a group or a whole group, but nothing is known to be lost.
+fn has_only_doubts(repair: &Repair, account: &Account) -> bool {
+    let has_faults = repair.holes_total + repair.unchecked + repair.broken_rules > 0
+        || repair.rejoin
+        || !repair.lost_names().is_empty()
+        || !Account { unknown_groups: false, ..account.clone() }.is_settled();
+    (repair.misses_entries() || repair.has_older_state() || account.unknown_groups) && !has_faults
 }
 
 impl Repair {

@@ -15,7 +15,6 @@ pub(super) struct Revised<'s> {
     pub groups: BTreeMap<GroupId, RevisedGroup<'s>>,
     pub left_out: Vec<Fault>,
     pub outrun: Option<&'s DatabaseAheadOfLog>,
-    pub may_lack_groups: bool,
     pub preserved_fields: EntryFields,
 }
 
@@ -33,7 +32,6 @@ impl<'s> Revised<'s> {
             groups: BTreeMap::new(),
             left_out: source.left_out().to_vec(),
             outrun: source.outrun(),
-            may_lack_groups: source.may_lack_groups(),
             preserved_fields: source.preserved_fields(),
         }
     }
@@ -80,7 +78,7 @@ impl Salvage for Revised<'_> {
     }
 
     fn may_lack_groups(&self) -> bool {
-        self.may_lack_groups
+        self.source.may_lack_groups()
     }
 
     fn preserved_fields(&self) -> EntryFields {

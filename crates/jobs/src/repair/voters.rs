@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 
 use crate::decode;
-use crate::model::{EntryKind, GroupId, LogId, LogIndex, LogState, Term};
+use crate::model::{Dialect, Entry, EntryKind, GroupId, LogId, LogIndex, LogState, Term};
 use crate::node::{Cluster, Membership, NodeState};
 use crate::repair::{Error, Job, Repair, rule_check};
+use crate::store::Format;
 use crate::store::embedded::{GroupLayout, Record};
 use crate::store::open::{SinkOptions, memberships, profile};
 use crate::store::redb::described::RecordedLayout;
@@ -64,10 +65,7 @@ impl Job<'_> {
         snapshots: &Proven,
     ) -> Result<Option<Membership>, Error> {
         let state = rule_check::state_with_snapshot(self.salvage.state(group), group, snapshots);
-        let profile = profile(self.salvage.format(), &SinkOptions::default());
-        let dialect = profile.map(|profile| memberships(&state, profile).dialect);
-        let dialect = dialect.unwrap_or_default();
-        let layout = RecordedLayout::of(&state);
+        let reader = MembershipReader::new(self.salvage.format(), &state);
         let mut newest = match group {
             GroupId::Unnamed => snapshots.newest.as_ref().and_then(Membership::of_snapshot),
             _ => None,
@@ -85,20 +83,37 @@ impl Job<'_> {
             if matches!(entry.kind, EntryKind::ConfChange | EntryKind::ConfChangeV2) {
                 changed = Some(entry.index);
             }
-            // In a log that is read by a layout, the payload is the whole row.
-            let in_row = layout.as_ref().and_then(|layout| layout.payload_of(&entry));
-            let (members, dialect) = match &in_row {
-                Some((payload, dialect)) => (&**payload, *dialect),
-                None => (decode::membership_bytes(dialect, &entry), dialect),
-            };
-            let Some(found) = decode::membership(dialect, entry.kind, members) else { continue };
             if newest.as_ref().is_none_or(|newest| newest.since.index < entry.index) {
-                let (servers, joint) = (found.servers, found.joint);
-                newest = Some(Membership { since: entry.id(), servers, joint });
+                newest = reader.read(&entry).or(newest);
             }
         }
         // A `ConfChange` entry holds a change, not the full membership, and is not applied here.
         Ok(newest.filter(|newest| changed <= Some(newest.since.index)))
+    }
+}
+
+/// Decodes the memberships in the entries of one group.
+pub(super) struct MembershipReader {
+    dialect: Dialect,
+    layout: Option<RecordedLayout>,
+}
+
+impl MembershipReader {
+    pub fn new(format: Format, state: &LogState) -> MembershipReader {
+        let dialect =
+            profile(format, &SinkOptions::default()).map(|it| memberships(state, it).dialect);
+        MembershipReader { dialect: dialect.unwrap_or_default(), layout: RecordedLayout::of(state) }
+    }
+
+    pub fn read(&self, entry: &Entry) -> Option<Membership> {
+        // In a log that is read by a layout, the payload is the whole row.
+        let in_row = self.layout.as_ref().and_then(|layout| layout.payload_of(entry));
+        let (members, dialect) = match &in_row {
+            Some((payload, dialect)) => (&**payload, *dialect),
+            None => (decode::membership_bytes(self.dialect, entry), self.dialect),
+        };
+        let found = decode::membership(dialect, entry.kind, members)?;
+        Some(Membership { since: entry.id(), servers: found.servers, joint: found.joint })
     }
 }
 

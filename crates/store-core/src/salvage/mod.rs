@@ -254,6 +254,11 @@ pub trait Salvage {
     fn readable_entries(&self, group: &GroupId) -> Result<Entries<'_>, StoreError> {
         self.entries(group)
     }
+    /// The intact entries at the end of the log whose indexes the damage hides, numbered from 1.
+    #[doc(hidden)]
+    fn unplaced_entries(&self, _group: &GroupId) -> Entries<'_> {
+        Box::new(std::iter::empty())
+    }
     /// Adapts the state of a remnant whose `bounds` were changed.
     #[doc(hidden)]
     fn fit_to_bounds(&self, _state: &mut LogState) {}

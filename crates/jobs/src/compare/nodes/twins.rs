@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use crate::compare::nodes::subject::Origin;
 use crate::compare::summary::Likeness;
-use crate::store::{Format, Recognised, StoreFile};
+use crate::store::{Format, Recognised, StoreFile, journal};
 use crate::vfs::{FileKind, Fs, OpenMode, have_same_bytes};
 
 /// An earlier node whose store has the same bytes.
@@ -62,6 +62,7 @@ impl<'s> Bytes<'s> {
                 a.format == b.format
                     && a.files.len() == b.files.len()
                     && a.files.iter().zip(&b.files).all(is_same)
+                    && !were_different(fs, a, b)
             }
             (Bytes::Digests(a), Bytes::Digests(b)) => a.log.is_some() && a.log == b.log,
             _ => false,
@@ -80,6 +81,15 @@ impl<'s> Bytes<'s> {
             _ => false,
         }
     }
+}
+
+/// Whether two equal logs are the results of repairing different logs.
+fn were_different(fs: &dyn Fs, a: &Recognised, b: &Recognised) -> bool {
+    let before_repair = |node: &Recognised| {
+        let last = journal::concerning(fs, &node.store).ok()?.pop()?;
+        (last.journal.command == "repair").then_some(last.journal.before)
+    };
+    before_repair(a).zip(before_repair(b)).is_some_and(|(a, b)| a != b)
 }
 
 /// Whether two directories hold the same files. `depth` counts the levels below the data

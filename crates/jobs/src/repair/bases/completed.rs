@@ -2,6 +2,7 @@
 
 mod group;
 mod merge;
+mod state;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,26 +10,32 @@ use crate::event::{Meter, Observer, Phase};
 use crate::model::{EntryFields, GroupId, LogIndex};
 use crate::repair::account::is_placeholder;
 use crate::repair::bases::completed::group::Completed;
-use crate::repair::bases::replica::{OWN, Replica};
+use crate::repair::bases::placing::place_all;
+use crate::repair::bases::replica::{OWN, Replica, only_appends};
 use crate::repair::bases::table::Table;
 use crate::repair::bases::tail::End;
 use crate::repair::bases::{BaseUse, Bases, OpenBase, Source, Unused, UnusedKind};
 use crate::repair::revised::Revised;
-use crate::repair::{Error, Job, zeros};
+use crate::repair::{Error, HOLES_MAX, Job, zeros};
+use crate::store::StoreError;
 use crate::store::salvage::{Salvage, Salvaged, StateOrigin};
 use crate::store::servers::EntryCheck;
 use crate::store::snapshots::Proven;
-use crate::store::{Format, StoreError};
 
 /// So many groups of one base are compared with a group, if one side has lost the name.
-const NAMELESS_MAX: usize = 4;
+const NAMELESS_MAX: usize = 32;
 
 /// A salvage with the entries of its bases.
 pub(super) struct Completion<'s> {
     pub revised: Revised<'s>,
     pub uses: Vec<BaseUse>,
-    /// Whether a sole voter would get more entries.
+    /// Whether a sole voter would get other entries.
     pub depends_on_voters: bool,
+    /// Whether the node has every group and every entry of the bases, in a log with several groups. Lost
+    /// records leave each group in doubt that has been idle since, and only the other voters can end that.
+    pub is_level: bool,
+    /// See [`crate::repair::Account::groups_only_in_bases`].
+    pub groups_only_in_bases: Vec<String>,
 }
 
 /// A base, with its groups.
@@ -37,8 +44,8 @@ struct Donor<'s> {
     groups: BTreeSet<GroupId>,
     /// Its groups that the node does not have.
     unmatched: Vec<GroupId>,
-    /// Whether any of its groups shares the node's history, once that was needed.
-    is_related: Option<bool>,
+    /// Whether any of its groups shares the node's history.
+    is_related: bool,
 }
 
 struct Completer<'s, 'c> {
@@ -69,21 +76,27 @@ impl<'s> Completion<'s> {
             revised: Revised::of(salvage),
             uses: bases.uses(),
             depends_on_voters: false,
+            groups_only_in_bases: Vec::new(),
+            is_level: groups.len() > 1 && only_appends(salvage.format()),
         };
+        if groups.len() > 1 {
+            completer.compare_all_groups(&mut completion.uses)?;
+        }
         let is_torn = zeros::has_torn_end(job.fs.as_ref(), salvage);
         for group in
             groups.iter().filter(|it| groups.len() == 1 || is_affected(salvage.salvaged(it)))
         {
-            let replicas = completer.replicas(group, &mut completion.uses)?;
+            let mut replicas = completer.replicas(group, &mut completion.uses)?;
+            place_all(&mut replicas, &mut completer.meter, completer.observer)?;
             let own = replicas.first().map(|it| &it.remnant.state);
             let purged = own.and_then(|it| it.compacted).map(|id| id.index);
             let covered = job.covered_to(group, snapshots).max(purged);
             let mut table = completer.read(replicas, covered)?;
             let end = End::of(&table, covered, is_torn);
             table.reject_other_histories(end.limit());
-            completer.reject_unrelated(&mut table)?;
+            completer.reject_unrelated(&mut table);
             let pieces = end.pieces(&table, is_sole_voter);
-            completion.depends_on_voters |= end.pieces(&table, true).len() > pieces.len();
+            completion.depends_on_voters |= end.pieces(&table, true) != pieces;
             Completed::new(job, &table, &end, pieces)?.add_to(&mut completion);
         }
         completion.settle_store(salvage, &completer.donors);
@@ -100,19 +113,16 @@ impl<'s> Completion<'s> {
             // Formats encode the same entry in different ways.
             self.revised.preserved_fields = EntryFields::MEANING;
         }
-        // Bases with all entries of the lost records would also have a group that began among them. In
-        // redb, the doubt is about the application's tables too.
-        let is_complete = |group: &GroupId| {
-            let salvaged = self.revised.salvaged(group);
-            salvaged.missing.is_empty() && salvaged.open_end.is_none()
-        };
-        if !used.is_empty()
-            && used.iter().all(|it| it.unmatched.is_empty())
-            && salvage.format() != Format::Redb
-            && salvage.groups().iter().all(is_complete)
-        {
-            self.revised.may_lack_groups = false;
+        let related = || donors.values().filter(|it| it.is_related);
+        let names = related().flat_map(|it| &it.unmatched).filter_map(GroupId::name);
+        let names = BTreeSet::from_iter(names.filter(|it| !is_placeholder(it)));
+        if salvage.may_lack_groups() {
+            self.groups_only_in_bases =
+                names.into_iter().take(HOLES_MAX).map(str::to_owned).collect();
         }
+        // If no group has written after the damage, the log has lost its end, and not only a part.
+        let has_end = salvage.groups().iter().any(|it| salvage.salvaged(it).open_end.is_none());
+        self.is_level &= has_end && related().count() > 0 && self.groups_only_in_bases.is_empty();
     }
 }
 
@@ -129,7 +139,7 @@ impl<'s> Donor<'s> {
     fn new(base: &'s OpenBase, own_groups: &[GroupId]) -> Donor<'s> {
         let groups = BTreeSet::from_iter(base.source().groups());
         let unmatched = groups.iter().filter(|it| own_groups.binary_search(it).is_err());
-        Donor { base, unmatched: unmatched.cloned().collect(), groups, is_related: None }
+        Donor { base, unmatched: unmatched.cloned().collect(), groups, is_related: false }
     }
 
     /// Its groups that may be the node's `group`. Damage can destroy a name, and a conversion can drop the
@@ -194,40 +204,38 @@ impl<'s> Completer<'s, '_> {
         Table::read(replicas, cuts, self.check, &mut self.meter, self.observer)
     }
 
-    /// Rejects the bases of which nothing shows that they share the node's history.
-    fn reject_unrelated(&mut self, table: &mut Table<'_>) -> Result<(), StoreError> {
-        for at in table.unrelated_bases() {
-            let Replica { base, group, .. } = table.replica(at);
-            let has_same_name = *group == table.replica(OWN).group;
-            if let Some(base) = base
-                && has_same_name
-                && self.groups.len() > 1
-                && self.has_related_group(*base)?
-            {
-                continue;
+    /// Drops each base that contradicts the node in any group, and notes which of the others agree in one.
+    fn compare_all_groups(&mut self, uses: &mut [BaseUse]) -> Result<(), StoreError> {
+        for group in self.groups {
+            let donors = self.donors.iter().filter(|(_, it)| it.groups.contains(group));
+            let mut replicas = vec![self.own(group)?];
+            replicas.extend(donors.filter_map(|(at, it)| it.replica(*at, group).ok()));
+            let table = self.read(replicas, None)?;
+            for at in table.bases() {
+                let Some(base) = table.replica(at).base else { continue };
+                let agrees = table.kinship(OWN, at).agreed_to.is_some();
+                self.donors.entry(base).and_modify(|it| it.is_related |= agrees);
+                if let Some((why, used)) = table.contradiction(at).zip(uses.get_mut(base)) {
+                    let why = format!("in group {:?}, {why}", group.name().unwrap_or_default());
+                    used.pass_over(Unused::new(UnusedKind::OtherHistory, why));
+                    self.donors.remove(&base);
+                }
             }
-            let why = "it has no intact command in common with the node, so it may be from another cluster";
-            table.reject(at, Unused::new(UnusedKind::Unproven, why));
         }
         Ok(())
     }
 
-    /// Asks the first group that has an answer, for a group that has lost all its entries.
-    fn has_related_group(&mut self, base: usize) -> Result<bool, StoreError> {
-        let mut is_related = self.donors.get(&base).and_then(|it| it.is_related);
-        for group in self.groups {
-            if is_related.is_some() {
-                break;
-            }
-            let donor = self.donors.get(&base).filter(|it| it.groups.contains(group));
-            let Some(Ok(other)) = donor.map(|it| it.replica(base, group)) else { continue };
-            let kinship = self.read(vec![self.own(group)?, other], None)?.kinship(OWN, OWN + 1);
-            if kinship.conflict.or(kinship.agreed_to).is_some() {
-                is_related = Some(kinship.conflict.is_none());
+    /// Rejects the bases of which nothing shows that they share the node's history. A group that has lost
+    /// all its entries relies on the other groups.
+    fn reject_unrelated(&self, table: &mut Table<'_>) {
+        for at in table.unrelated_bases() {
+            let (base, group) = (table.replica(at).base, table.replica(at).group());
+            let donor = base.and_then(|base| self.donors.get(&base));
+            if group != table.replica(OWN).group() || !donor.is_some_and(|it| it.is_related) {
+                let why = "it has no intact command in common with the node, so it may be from \
+                    another cluster";
+                table.reject(at, Unused::new(UnusedKind::Unproven, why));
             }
         }
-        let is_related = is_related.unwrap_or(false);
-        self.donors.entry(base).and_modify(|it| it.is_related = Some(is_related));
-        Ok(is_related)
     }
 }

@@ -9,6 +9,7 @@
 
 mod completed;
 mod history;
+mod placing;
 mod proof;
 mod ranges;
 mod replica;
@@ -23,15 +24,15 @@ use std::sync::Arc;
 
 use crate::backup::{self, Innermost};
 use crate::event::Observer;
-use crate::model::{GroupId, IndexRange, LogState};
+use crate::model::{GroupId, LogState};
 use crate::node::watching;
 use crate::store::embedded::GroupLayout;
 use crate::store::open::{can_salvage, recognise};
 use crate::store::redb::described::RecordedLayout;
 use crate::store::salvage::{Remnant, Salvage, Salvaged};
 use crate::store::{
-    DamagedStore, Entries, Format, Found, Level, OpenError, OpenOptions, OpenStore, RedbSchema,
-    Store, StoreError,
+    DamagedStore, Format, Found, Level, OpenError, OpenOptions, OpenStore, RedbSchema, Store,
+    StoreError,
 };
 use crate::vfs::{Clock, Fs};
 
@@ -268,23 +269,6 @@ impl<'s> Source<'s> {
             Source::Salvage(salvage) => salvage.remnant(group),
             Source::Store(_) => Ok(Remnant::new(self.state(group), Salvaged::empty())),
         }
-    }
-
-    /// The intact entries of `group`. Their indexes ascend, whatever the files contain.
-    fn entries(self, group: &GroupId) -> Result<Entries<'s>, StoreError> {
-        let entries = match self {
-            Source::Salvage(salvage) => salvage.readable_entries(group)?,
-            Source::Store(store) => store.entries(group, IndexRange::ALL)?,
-        };
-        let mut last = None;
-        Ok(Box::new(entries.filter(move |read| match read {
-            Ok(located) if Some(located.entry.index) <= last => false,
-            Ok(located) => {
-                last = Some(located.entry.index);
-                true
-            }
-            Err(error) => !matches!(error, StoreError::Fault(_)),
-        })))
     }
 
     /// The options with which a redb file gives entries in the same form as this log.

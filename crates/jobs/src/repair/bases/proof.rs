@@ -21,7 +21,7 @@ pub(super) enum Trust {
 }
 
 /// Consecutive entries from one replica.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Piece {
     pub range: IndexRange,
     pub replica: usize,
@@ -42,6 +42,9 @@ pub(super) struct Anchor {
 struct Link {
     replica: usize,
     trust: Trust,
+    /// Whether it parts from the node's readable entries. Another history may use the same terms, so only
+    /// an equal entry can then show that its side is the right one.
+    is_diverged: bool,
 }
 
 struct Walk<'t> {
@@ -66,7 +69,13 @@ pub(super) fn pieces(
     let replicas = [OWN].into_iter().chain(table.bases());
     let mut walk = Walk {
         table,
-        links: replicas.map(|replica| Link { replica, trust: Trust::None }).collect(),
+        links: replicas
+            .map(|replica| Link {
+                replica,
+                trust: Trust::None,
+                is_diverged: table.kinship(OWN, replica).diverged > 0,
+            })
+            .collect(),
         proven_leader: None,
         chosen_leader: None,
         are_terms_reliable: !terms_may_fall(&table.replica(OWN).remnant.state),
@@ -100,8 +109,8 @@ pub(super) fn pieces(
 impl<'t> Walk<'t> {
     fn trust_in(&self, link: &Link, cell: &Cell) -> Trust {
         // A log whose terms raftlog cannot read has 0 everywhere.
-        let leader =
-            (self.are_terms_reliable && cell.leader.term > Term(0)).then_some(&cell.leader);
+        let leader = (self.are_terms_reliable && !link.is_diverged && cell.leader.term > Term(0))
+            .then_some(&cell.leader);
         if leader.is_some() && leader == self.proven_leader {
             Trust::Proven
         } else if link.replica == OWN || (leader.is_some() && leader == self.chosen_leader) {

@@ -2,25 +2,30 @@
 
 use std::collections::BTreeSet;
 
-use crate::model::{GroupId, IndexRange, LogIndex};
+use crate::model::{GroupId, IndexRange, LogId, LogIndex};
 use crate::repair::bases::Source;
+use crate::repair::bases::placing::Placement;
 use crate::repair::bases::ranges::IndexSet;
 use crate::repair::zeros;
 use crate::store::salvage::Remnant;
 use crate::store::servers::{EntryCheck, Soundness};
-use crate::store::{Located, StoreError};
+use crate::store::{Entries, Format, Located, StoreError};
 use crate::vfs::Fs;
 
 /// The position of the node among the replicas. The bases follow it.
 pub(super) const OWN: usize = 0;
 
+/// Whether the format writes entries and state into one sequence of records, and deletes none of them when
+/// it replaces them.
+pub(super) fn only_appends(format: Format) -> bool {
+    matches!(format, Format::FastLog | Format::EtcdWal | Format::RaftFastlog | Format::RaftEngine)
+}
+
 pub(super) struct Replica<'s> {
     /// Its position among the bases; `None` for the node.
     pub base: Option<usize>,
-    pub source: Source<'s>,
+    pub reader: Reader<'s>,
     fs: &'s dyn Fs,
-    /// The name that the group has in `source`.
-    pub group: GroupId,
     pub remnant: Remnant,
     pub missing: IndexSet,
     pub unverified: IndexSet,
@@ -38,9 +43,8 @@ impl<'s> Replica<'s> {
         let remnant = source.remnant(group)?;
         Ok(Replica {
             base,
-            source,
+            reader: Reader { source, group: group.clone(), placed_after: None },
             fs,
-            group: group.clone(),
             missing: remnant.salvaged.missing.iter().copied().collect(),
             unverified: remnant.unverified.iter().copied().collect(),
             breaks: remnant.breaks.iter().copied().collect(),
@@ -48,14 +52,46 @@ impl<'s> Replica<'s> {
         })
     }
 
+    /// Gives the unplaced entries their indexes. The log ends with them.
+    pub fn place(&mut self, placement: Placement) {
+        self.reader.placed_after = Some(placement.after);
+        self.missing = self.missing.0.iter().copied().chain([placement.with_hole]).collect();
+        self.remnant.salvaged.open_end = None;
+    }
+
+    pub fn format(&self) -> Format {
+        self.reader.source.format()
+    }
+
+    pub fn group(&self) -> &GroupId {
+        &self.reader.group
+    }
+
+    /// Adds a break after its `last` entry if a later leader may have replaced that in the lost end.
+    pub fn end_with(&mut self, last: LogId) {
+        let format = self.format();
+        let Remnant { state, salvaged, breaks, .. } = &mut self.remnant;
+        let may_be_replaced = only_appends(format)
+            && salvaged.open_end.is_some()
+            && Some(last.term) < state.hard.term;
+        if may_be_replaced && self.breaks.insert(last.index) {
+            breaks.push(last.index);
+        }
+    }
+
     /// Its commit index, unless that may be meant for lost entries which replaced readable ones.
     pub fn sure_commit(&self) -> Option<LogIndex> {
         if self.breaks.is_empty() { self.remnant.state.hard.commit } else { None }
     }
 
-    /// Whether one of its entries shows signs of damage.
-    pub fn soundness(&self, located: &Located, check: Option<EntryCheck>) -> Soundness {
-        let (format, entry) = (self.source.format(), &located.entry);
+    /// Whether one of its entries shows signs of damage. `is_outvoted` says that most copies differ from it.
+    pub fn soundness(
+        &self,
+        located: &Located,
+        check: Option<EntryCheck>,
+        is_outvoted: bool,
+    ) -> Soundness {
+        let (format, entry) = (self.format(), &located.entry);
         if self.unverified.overlaps(IndexRange::single(entry.index)) {
             return Soundness::Doubtful;
         }
@@ -66,9 +102,52 @@ impl<'s> Replica<'s> {
             return Soundness::Broken;
         }
         let of_request = check.map_or(Soundness::Sound, |it| it.soundness(entry));
-        if zeros::has_long_zeros(entry.payload_bytes()) {
+        if is_outvoted || zeros::has_long_zeros(entry.payload_bytes()) {
             return of_request.max(Soundness::Doubtful);
         }
         of_request
+    }
+}
+
+/// Reads the entries of a replica.
+#[derive(Clone)]
+pub(super) struct Reader<'s> {
+    pub source: Source<'s>,
+    /// The name that the group has in `source`.
+    group: GroupId,
+    /// See [`Placement::after`].
+    pub placed_after: Option<LogIndex>,
+}
+
+impl<'s> Reader<'s> {
+    pub fn unplaced(&self) -> Entries<'s> {
+        match self.source {
+            Source::Salvage(salvage) => salvage.unplaced_entries(&self.group),
+            Source::Store(_) => Box::new(std::iter::empty()),
+        }
+    }
+
+    /// The intact entries. Their indexes ascend, whatever the files contain.
+    pub fn entries(&self) -> Result<Entries<'s>, StoreError> {
+        let mut entries = match self.source {
+            Source::Salvage(salvage) => salvage.readable_entries(&self.group)?,
+            Source::Store(store) => store.entries(&self.group, IndexRange::ALL)?,
+        };
+        if let Some(offset) = self.placed_after {
+            let place = move |mut located: Located| {
+                located.entry.index.0 = located.entry.index.0.saturating_add(offset.0);
+                located
+            };
+            entries = Box::new(entries.chain(self.unplaced().map(move |it| it.map(place))));
+        }
+        let mut last = None;
+        Ok(Box::new(entries.filter(move |read| match read {
+            Ok(located) if Some(located.entry.index) <= last => false,
+            Ok(located) => {
+                last = Some(located.entry.index);
+                true
+            }
+            Err(error) => !matches!(error, StoreError::Fault(_)),
+        })))
     }
 }

@@ -3,9 +3,9 @@
 use crate::event::Observer;
 use crate::model::IndexRange;
 use crate::node::check_snapshots;
-use crate::repair::bases::Bases;
 use crate::repair::bases::completed::Completion;
 use crate::repair::bases::same_log::Restored;
+use crate::repair::bases::{Bases, UnusedKind};
 use crate::repair::{Error, Job, Repaired, Request, zeros};
 use crate::store::servers::{EntryCheck, Voters};
 use crate::store::{Level, OpenOptions, OpenStore, unwatched};
@@ -39,9 +39,13 @@ impl Request<'_> {
                 completion = if_alone;
             }
         }
-        let Completion { revised, mut uses, .. } = completion;
-        let request =
-            Request { salvage: &revised, is_completed: !revised.groups.is_empty(), ..*self };
+        let Completion { revised, mut uses, is_level, groups_only_in_bases, .. } = completion;
+        let request = Request {
+            salvage: &revised,
+            is_completed: !revised.groups.is_empty(),
+            is_level,
+            ..*self
+        };
         let mut repaired = request.run(fs, *clock, target.clone(), observer)?;
         // The log of a sole voter ends before its first remaining hole.
         for group in repaired.repair.groups.iter().filter(|it| it.holes_total > 0) {
@@ -49,7 +53,14 @@ impl Request<'_> {
                 group.first_index.zip(group.last_index).and_then(|(a, b)| IndexRange::new(a, b));
             uses.iter_mut().for_each(|it| it.keep_only(group.group.as_deref(), kept));
         }
+        // The result may rest on the comparison alone.
+        if repaired.account.needs_bases && uses.iter().all(|it| it.unused.is_some()) {
+            for used in &mut uses {
+                used.unused.take_if(|it| it.kind == UnusedKind::NotNeeded);
+            }
+        }
         repaired.account.bases = uses;
+        repaired.account.groups_only_in_bases = groups_only_in_bases;
         Ok(repaired)
     }
 

@@ -1,14 +1,15 @@
 //! Reads the replicas of a group side by side, and records where they agree. The table grows with the
 //! terms and the holes, not with the entries.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::event::{Meter, Observer};
 use crate::gate::has_same_contents;
-use crate::model::{Candidate, Entry, EntryKind, IndexRange, LogIndex, Term, TimeForm};
+use crate::model::{Candidate, Entry, EntryKind, IndexRange, LogId, LogIndex, Term, TimeForm};
 use crate::repair::bases::ranges::{IndexSet, between};
 use crate::repair::bases::replica::{OWN, Replica};
 use crate::repair::bases::{Unused, UnusedKind};
+use crate::repair::voters::MembershipReader;
 use crate::store::embedded::GroupLayout;
 use crate::store::servers::{EntryCheck, Soundness};
 use crate::store::{Entries, Located, StoreError};
@@ -83,7 +84,7 @@ impl<'s> Table<'s> {
             for range in &replica.unverified.0 {
                 cuts.extend(range.first().previous().into_iter().chain([range.last()]));
             }
-            let entries = replica.source.entries(&replica.group);
+            let entries = replica.reader.entries();
             let entries = entries.unwrap_or_else(|error| Box::new(std::iter::once(Err(error))));
             cursors.push(Cursor { entries, next: None, previous: None });
         }
@@ -105,6 +106,11 @@ impl<'s> Table<'s> {
                     table.reject(base, Unused::new(UnusedKind::Unproven, why));
                 }
                 break;
+            }
+        }
+        for (replica, cursor) in table.replicas.iter_mut().zip(cursors) {
+            if let Some((index, leader)) = cursor.previous {
+                replica.end_with(LogId { index, term: leader.term });
             }
         }
         Ok(table)
@@ -168,7 +174,7 @@ impl<'s> Table<'s> {
                 let leader = cursor.leader_of(entry, replica, layout);
                 let is_equal = |(other, cell): (&Option<Located>, &Option<Cell>)| {
                     cell.as_ref().is_some_and(|it| it.leader == leader)
-                        && other.as_ref().is_some_and(|it| are_equal(entry, &it.entry))
+                        && other.as_ref().is_some_and(|it| are_equal(entry, &it.entry, replica))
                 };
                 let same_as = found.iter().zip(&cells).position(is_equal).unwrap_or(cells.len());
                 Cell { leader, same_as, soundness: Soundness::Sound }
@@ -193,17 +199,21 @@ impl<'s> Table<'s> {
         let mut versions = cells.iter().flatten().map(|cell| cell.same_as);
         let first = versions.next();
         let are_different = versions.any(|version| Some(version) != first);
-        let own_format = self.replica(OWN).source.format();
+        let majority = if are_different { majority(cells).cloned() } else { None };
+        let own_format = self.replica(OWN).format();
         for (at, (located, cell)) in found.iter().zip(cells).enumerate() {
             let Some((located, cell)) = located.as_ref().zip(cell.as_mut()) else { continue };
             if own.is_none() || are_different {
-                let soundness = self.replica(at).soundness(located, check);
+                let is_outvoted = majority
+                    .as_ref()
+                    .is_some_and(|it| it.leader == cell.leader && it.same_as != cell.same_as);
+                let soundness = self.replica(at).soundness(located, check, is_outvoted);
                 // A mere doubt only decides between two versions.
                 if are_different || soundness == Soundness::Broken {
                     cell.soundness = soundness;
                 }
             }
-            let is_converted = self.replica(at).source.format() != own_format;
+            let is_converted = self.replica(at).format() != own_format;
             if is_converted && own.is_some_and(|own| lacks_parts(&located.entry, own)) {
                 let why = format!("its format has dropped a part of entry {}", located.entry.index);
                 self.reject(at, Unused::new(UnusedKind::Incompatible, why));
@@ -258,6 +268,12 @@ impl Cursor<'_> {
     }
 }
 
+/// A cell that more than half of the `cells` are equal to.
+fn majority(cells: &[Option<Cell>]) -> Option<&Cell> {
+    let all = || cells.iter().flatten();
+    all().find(|cell| 2 * all().filter(|it| it.same_as == cell.same_as).count() > all().count())
+}
+
 /// Whether each node writes this entry for itself when the cluster is founded.
 fn is_bootstrap(entry: &Entry) -> bool {
     entry.index.0 == 0 || (entry.index.0 == 1 && entry.kind != EntryKind::Command)
@@ -268,8 +284,21 @@ fn is_distinctive(entry: &Entry) -> bool {
     !is_bootstrap(entry) && (has_data || entry.extra.appended_at.instant().is_some())
 }
 
-fn are_equal(one: &Entry, other: &Entry) -> bool {
-    (is_bootstrap(one) && is_bootstrap(other)) || has_same_contents(one, other)
+/// `one` is from `replica`.
+fn are_equal(one: &Entry, other: &Entry, replica: &Replica<'_>) -> bool {
+    has_same_contents(one, other)
+        || (is_bootstrap(one) && is_bootstrap(other) && !found_other_clusters(one, other, replica))
+}
+
+/// Whether two bootstrap entries have no member in common, although they should. They need not if each node
+/// has listed only itself.
+fn found_other_clusters(one: &Entry, other: &Entry, replica: &Replica<'_>) -> bool {
+    let reader = MembershipReader::new(replica.format(), &replica.remnant.state);
+    let Some((one, other)) = reader.read(one).zip(reader.read(other)) else { return false };
+    let addresses = BTreeMap::from_iter(other.servers.iter().map(|it| (&it.id, &it.address)));
+    let shares_id = one.servers.iter().any(|it| addresses.contains_key(&it.id));
+    let shares_member = one.servers.iter().any(|it| addresses.get(&it.id) == Some(&&it.address));
+    !shares_member && (shares_id || one.servers.len().min(other.servers.len()) > 1)
 }
 
 /// Whether `entry` is what a conversion with a loss has left of `whole`.

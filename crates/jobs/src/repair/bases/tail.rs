@@ -72,6 +72,11 @@ impl End {
     pub fn pieces(&self, table: &Table<'_>, is_sole_voter: bool) -> Vec<Piece> {
         let own_last = table.end_of(OWN).map(|(_, index)| index);
         let mut bases = if self.is_in_doubt(table) { table.bases() } else { Vec::new() };
+        // Nobody replaces the entries of a sole voter, and a log that mostly differs is of another history.
+        bases.retain(|base| {
+            let kinship = table.kinship(OWN, *base);
+            kinship.diverged <= if is_sole_voter { 0 } else { kinship.agreed }
+        });
         bases.sort_by_key(|base| Reverse(table.end_of(*base)));
         let anchors = bases.into_iter().filter_map(|base| self.anchor(table, base, is_sole_voter));
         let anchors = anchors.filter(|anchor| Some(anchor.index) >= own_last);
@@ -90,7 +95,9 @@ impl End {
         let end_in_hole = |base: usize| {
             let (term, index) = table.end_of(base)?;
             let (next, cell) = table.column(OWN).find(|(range, _)| range.last() >= index)?;
-            let is_needed = index < next.first() && Some(index) > self.covered;
+            let is_needed = index < next.first()
+                && Some(index) > self.covered
+                && table.kinship(OWN, base).diverged == 0;
             (is_needed && term <= cell.leader.term).then_some(Anchor { base, index })
         };
         table.bases().into_iter().filter_map(end_in_hole).collect()
@@ -119,10 +126,10 @@ impl End {
 
     /// `pieces` without the entries that the node cannot have had, or that a hole separates from its own.
     fn shortened(&self, table: &Table<'_>, mut pieces: Vec<Piece>) -> Vec<Piece> {
-        let Replica { remnant, source, .. } = table.replica(OWN);
+        let (remnant, format) = (&table.replica(OWN).remnant, table.replica(OWN).format());
         // The term is never taken from a base. But a lost one is no limit, and `term.rs` raises an old one.
         let can_raise_term = remnant.salvaged.state >= StateOrigin::CommitBefore
-            && is_hashicorp_log(source.format(), &remnant.state);
+            && is_hashicorp_log(format, &remnant.state);
         let takes_any_term = remnant.state.hard.term.is_none() || can_raise_term;
         let mut reached = self.readable;
         let usable = pieces.iter().take_while(|piece| {

@@ -12,7 +12,7 @@ use crate::formats::dqlite::layout::{self, Layout, Spot};
 use crate::formats::dqlite::read::DqliteStore;
 use crate::formats::dqlite::segment::{End, read_file};
 use crate::salvage::{Remnant, Salvage, Salvaged, StateOrigin};
-use crate::target::{PartialTarget, Sealed, Target};
+use crate::target::{CHANGES_FOLDER, PartialTarget, Sealed, Target};
 use raftlog_model::{Code, Fault, GroupId, IndexRange, LogIndex, LogState, Place};
 use raftlog_vfs::{FileKind, Fs, OpenMode, VfsFile, have_same_bytes};
 
@@ -26,6 +26,8 @@ pub struct DqliteSalvage {
     spots: Vec<Spot>,
     /// All batches whose indexes are known, including those after a hole.
     readable: Vec<Spot>,
+    /// The batches in open segments after the last damage, numbered from 1.
+    unplaced: Vec<Spot>,
     metadata: Option<Metadata>,
     salvaged: Salvaged,
     mended: Vec<Place>,
@@ -81,9 +83,8 @@ impl DqliteSalvage {
             .filter(|it| it.last <= reached.0)
             .map(|it| it.batch().entries)
             .sum();
-        for other in
-            dir.others.iter().filter(|it| fs.metadata(it).is_ok_and(|it| it.kind == FileKind::Dir))
-        {
+        let others = dir.others.iter().filter(|it| !it.ends_with(CHANGES_FOLDER));
+        for other in others.filter(|it| fs.metadata(it).is_ok_and(|it| it.kind == FileKind::Dir)) {
             left_out.push(leftover_fault(other, 0, "a directory, which is not copied"));
         }
         let mut metadata = dir.metadata;
@@ -97,8 +98,18 @@ impl DqliteSalvage {
         if reached.0 == 0 && layout.last > 0 {
             salvaged.state = StateOrigin::Lost;
         }
-        let readable = readable_spots(&store)?;
-        Ok(DqliteSalvage { store, spots, readable, metadata, salvaged, mended, renewed, left_out })
+        let (readable, unplaced) = (readable_spots(&store)?, unplaced_spots(&store)?);
+        Ok(DqliteSalvage {
+            store,
+            spots,
+            readable,
+            unplaced,
+            metadata,
+            salvaged,
+            mended,
+            renewed,
+            left_out,
+        })
     }
 
     /// Writes everything except the segments. Returns the number of all files, and their size.
@@ -144,6 +155,29 @@ fn readable_spots(
         }
     }
     spots.sort_by_key(|spot| spot.first);
+    Ok(spots)
+}
+
+fn unplaced_spots(
+    DqliteStore { dir, layout, fs, .. }: &DqliteStore,
+) -> Result<Vec<Spot>, StoreError> {
+    let (mut segments, mut is_separated) = (Vec::new(), layout.lost_before_open.is_some());
+    for segment in dir.open.iter().filter(|it| it.is_used()) {
+        if matches!(segment.end, End::Cut | End::Garbage(_)) {
+            let rest = segment.after_damage(read_file(fs.as_ref(), &segment.path)?);
+            (segments, is_separated) = (Vec::from_iter(rest.map(Arc::new)), true);
+        } else if is_separated {
+            segments.push(Arc::clone(segment));
+        }
+    }
+    let (mut spots, mut next) = (Vec::new(), 1);
+    for segment in &segments {
+        next = layout::add(&mut spots, segment, next);
+    }
+    // The entries must end where the log ends.
+    if spots.last().is_some_and(|it| it.batch().checksum == Checksum::Wrong) {
+        spots.clear();
+    }
     Ok(spots)
 }
 
@@ -242,6 +276,10 @@ impl Salvage for DqliteSalvage {
 
     fn readable_entries(&self, _group: &GroupId) -> Result<Entries<'_>, StoreError> {
         Ok(entries(self.store.fs.as_ref(), &self.readable, IndexRange::ALL, Flipped::Mended))
+    }
+
+    fn unplaced_entries(&self, _group: &GroupId) -> Entries<'_> {
+        entries(self.store.fs.as_ref(), &self.unplaced, IndexRange::ALL, Flipped::Mended)
     }
 
     fn copy_with(

@@ -94,7 +94,7 @@ impl Segment {
             let (distance, _) = batches_behind(bytes.get(damaged_at..)?).next()?;
             let start = damaged_at + distance;
             let part = Segment::scan_from(&self.path, self.name, &mut bytes, start);
-            if part.end == End::Nothing {
+            if part.end == End::Nothing || (part.end == End::Zeros && self.range().is_none()) {
                 return Some(part);
             }
             damaged_at = part.batches.last().map_or(start, |it| it.bytes.end);

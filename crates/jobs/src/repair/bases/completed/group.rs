@@ -1,10 +1,8 @@
 //! Turns the pieces of one group into its part of the new log, and says what that still lacks.
 
-use std::collections::BTreeSet;
-
 use crate::model::{Code, Fault, FaultKind, IndexRange, LogIndex, Severity};
-use crate::repair::bases::completed::Completion;
 use crate::repair::bases::completed::merge::Merge;
+use crate::repair::bases::completed::{Completion, state};
 use crate::repair::bases::proof::{Piece, Trust};
 use crate::repair::bases::ranges::{IndexSet, after, between};
 use crate::repair::bases::replica::{OWN, Replica};
@@ -12,7 +10,6 @@ use crate::repair::bases::table::Table;
 use crate::repair::bases::tail::End;
 use crate::repair::bases::{BaseUse, Unused, UnusedKind};
 use crate::repair::revised::RevisedGroup;
-use crate::repair::voters::stored_members;
 use crate::repair::{HOLES_MAX, Job};
 use crate::store::open::profile;
 use crate::store::salvage::{Salvage, Salvaged, StateOrigin, usable_run};
@@ -87,6 +84,9 @@ impl<'s, 't> Completed<'s, 't> {
         let trimmed = if remnant.state.compacted.is_some() { None } else { first };
         wanted.extend(after(self.end.covered.max(trimmed)));
         wanted.extend(self.readable.last().and_then(|last| after(Some(last))));
+        if remnant.salvaged.dropped_total > 0 {
+            wanted.extend(between(first, self.readable.last()));
+        }
         if remnant.salvaged.open_begin {
             wanted.extend(between(None, first));
         }
@@ -102,7 +102,7 @@ impl<'s, 't> Completed<'s, 't> {
 
     /// What the result would have without a base, if its format cannot store holes.
     fn kept_alone(&self) -> Option<IndexRange> {
-        self.salvage.state(&self.own.group).bounds
+        self.salvage.state(self.own.group()).bounds
     }
 
     /// The run that continues the snapshot, unless the format has preferred a later one.
@@ -148,7 +148,8 @@ impl<'s, 't> Completed<'s, 't> {
             );
         }
         salvaged.missing = IndexSet::from_iter(existed).without(&self.purged()).without(kept).0;
-        let has_unproven_tail = kept.last() > end.readable && !end.is_determined(table);
+        let has_unproven_tail =
+            (kept.last() > end.readable && !end.is_determined(table)) || self.replaces_tail();
         if has_unproven_tail || salvaged.open_end.is_some() {
             salvaged.open_end = Some(kept.last());
         }
@@ -158,7 +159,7 @@ impl<'s, 't> Completed<'s, 't> {
         if salvaged.missing.is_empty() {
             salvaged.unproven = 0;
         }
-        salvaged.state = self.state_origin(&salvaged);
+        salvaged.state = state::origin(table, &salvaged, self.salvage.salvaged(own.group()).state);
         let replaced = self.replaced();
         salvaged.odd.retain(|fault| {
             let is_reached = fault.code == Code::STATE_MISMATCH
@@ -169,9 +170,15 @@ impl<'s, 't> Completed<'s, 't> {
         for index in indexes.take(HOLES_MAX) {
             let fault =
                 note(Code::DAMAGE, "the node's copy of an entry is damaged or outdated".to_owned());
-            salvaged.add_dropped(fault.at_index(LogIndex(index)).in_group(&own.group));
+            salvaged.add_dropped(fault.at_index(LogIndex(index)).in_group(own.group()));
         }
         salvaged
+    }
+
+    /// Whether the node's last entry gives way to that of another leader.
+    fn replaces_tail(&self) -> bool {
+        let Some((term, last)) = self.table.end_of(OWN) else { return false };
+        self.taken().any(|piece| piece.range.contains(last) && piece.term != term)
     }
 
     /// The readable entries of the node that give way to those of a base.
@@ -188,34 +195,20 @@ impl<'s, 't> Completed<'s, 't> {
         is_first_of_all || index.previous() == self.own.remnant.state.compacted.map(|id| id.index)
     }
 
-    /// The state is always the node's own, but the bases show how likely it is to be the newest.
-    fn state_origin(&self, salvaged: &Salvaged) -> StateOrigin {
-        let (table, remnant) = (self.table, &self.own.remnant);
-        let bases = table.bases();
-        // After the lost records, the node went on with entries of its saved term, and no base knows of a
-        // later leader. So a lost vote has not elected anybody.
-        let last_term = |replica: usize| table.end_of(replica).map(|(term, _)| term);
-        let term = remnant.state.hard.term;
-        let is_term_current = remnant.is_state_before_loss
-            && salvaged.open_end.is_none()
-            && last_term(OWN) == term
-            && bases.iter().all(|base| last_term(*base) <= term);
-        let origin = match salvaged.state {
-            StateOrigin::CommitBefore if is_term_current => StateOrigin::Unproven,
-            origin => origin,
+    /// Whether the group is known to lack nothing, or has all that its bases have.
+    fn is_level(&self, salvaged: &Salvaged) -> bool {
+        let (table, bases) = (self.table, self.table.bases());
+        let last = self.kept.last().max(self.end.covered);
+        let is_ahead = |base: &usize| {
+            let (term, index) = table.end_of(*base).unzip();
+            let covered = table.replica(*base).remnant.state.covered_id().map(|id| id.index);
+            index.max(covered) > last
+                || term > self.own.remnant.state.hard.term
+                || table.kinship(OWN, *base).diverged > 0
         };
-        // A node of raft-rs has its membership in a key, which the lost records may have changed.
-        let members = |replica: usize| {
-            let stored = stored_members(&table.replica(replica).remnant.state)?;
-            Some(BTreeSet::from_iter(stored.servers.into_iter().map(|it| it.id)))
-        };
-        let of_bases = Vec::from_iter(bases.into_iter().filter_map(members).map(Some));
-        let is_confirmed = of_bases.is_empty() || of_bases.contains(&members(OWN));
-        if origin == StateOrigin::Unproven && !is_confirmed {
-            StateOrigin::CommitBefore
-        } else {
-            origin
-        }
+        let is_complete = salvaged.open_end.is_none() && salvaged.state <= StateOrigin::Unproven;
+        is_complete
+            || !(bases.is_empty() || bases.iter().any(is_ahead) || state::has_outdated_key(table))
     }
 
     /// Whether the group has more than its salvage alone, which is described by `alone`.
@@ -234,8 +227,9 @@ impl<'s, 't> Completed<'s, 't> {
     }
 
     pub fn add_to(self, completion: &mut Completion<'s>) {
-        let (salvaged, group) = (self.salvaged(), &self.own.group);
+        let (salvaged, group) = (self.salvaged(), self.own.group());
         let is_used = self.improves_on(&salvaged, self.salvage.salvaged(group));
+        completion.is_level &= self.is_level(&salvaged);
         for (at, replica) in self.table.replicas.iter().enumerate() {
             let Some(used) = replica.base.and_then(|base| completion.uses.get_mut(base)) else {
                 continue;
@@ -278,7 +272,7 @@ impl<'s, 't> Completed<'s, 't> {
         for piece in &self.pieces {
             let is_settled = self.was_in_doubt(piece.range) && !self.is_unchecked(piece);
             if piece.replica == replica {
-                used.take(&self.own.group, piece.range);
+                used.take(self.own.group(), piece.range);
             } else if piece.replica == OWN && piece.witness == Some(replica) && is_settled {
                 used.confirm(piece.range);
             }
@@ -293,8 +287,10 @@ impl<'s, 't> Completed<'s, 't> {
         if let Some(obstacle) = self.own.remnant.obstacle {
             return Some(Unused::new(UnusedKind::Incompatible, obstacle));
         }
-        let salvaged = if is_used { salvaged } else { self.salvage.salvaged(&self.own.group) };
-        let lacks_entries = !salvaged.missing.is_empty() || salvaged.open_begin || self.end.is_open;
+        let salvaged = if is_used { salvaged } else { self.salvage.salvaged(self.own.group()) };
+        let lacks_entries = !salvaged.missing.is_empty()
+            || salvaged.open_begin
+            || (self.end.is_open && !self.is_level(salvaged));
         if !lacks_entries {
             let why = "it does not prove the entries that are unchecked";
             return (salvaged.unchecked > 0).then(|| Unused::new(UnusedKind::Unproven, why));
@@ -310,6 +306,7 @@ impl<'s, 't> Completed<'s, 't> {
                 );
                 Unused::new(UnusedKind::Unproven, why)
             }
+            None if is_used && self.taken().any(|it| offered.overlaps(it.range)) => return None,
             None => {
                 let end = offered
                     .last()

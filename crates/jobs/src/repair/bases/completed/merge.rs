@@ -2,17 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use crate::model::{Code, Entry, Fault, FaultKind, GroupId, LogIndex, TimeForm};
-use crate::repair::bases::Source;
+use crate::model::{Code, Entry, Fault, FaultKind, LogIndex, TimeForm};
 use crate::repair::bases::proof::Piece;
-use crate::repair::bases::replica::OWN;
+use crate::repair::bases::replica::{OWN, Reader};
 use crate::repair::bases::table::Table;
 use crate::store::codec::convert_append_time;
 use crate::store::{Entries, Format, Located, Profile, StoreError};
 
 pub(super) struct Merge<'s> {
     /// The replicas that have a piece.
-    inputs: BTreeMap<usize, (Source<'s>, GroupId)>,
+    inputs: BTreeMap<usize, Reader<'s>>,
     pieces: Vec<Piece>,
     form: EntryForm,
 }
@@ -27,18 +26,15 @@ struct EntryForm {
 
 impl<'s> Merge<'s> {
     pub fn new(table: &Table<'s>, pieces: Vec<Piece>, target: &'static Profile) -> Merge<'s> {
-        let input = |piece: &Piece| {
-            let replica = table.replica(piece.replica);
-            (piece.replica, (replica.source, replica.group.clone()))
-        };
+        let input = |piece: &Piece| (piece.replica, table.replica(piece.replica).reader.clone());
         let form = EntryForm { target, time_form: table.time_form, has_notes: table.has_notes };
         Merge { inputs: pieces.iter().map(input).collect(), pieces, form }
     }
 
     pub fn entries(&self) -> Result<Entries<'s>, StoreError> {
         let mut readers = BTreeMap::new();
-        for (replica, (source, group)) in &self.inputs {
-            readers.insert(*replica, (source.format(), source.entries(group)?));
+        for (replica, reader) in &self.inputs {
+            readers.insert(*replica, (reader.source.format(), reader.entries()?));
         }
         let indexes = self.pieces.clone().into_iter().flat_map(|piece| {
             (piece.range.first().0..=piece.range.last().0).map(move |it| (LogIndex(it), piece))
