@@ -9,7 +9,7 @@ use tempfile::TempDir;
 use super::check_each;
 use super::rules::goes_on;
 use crate::support::archives::unpack;
-use crate::support::redb_builder::{Rows, write_redb};
+use crate::support::redb_builder::{Rows, TextRows, write_redb};
 use crate::support::{problem_codes, raftlog_in};
 
 fn home_made() -> TempDir {
@@ -98,6 +98,74 @@ fn faults_are_found_in_other_encodings_and_in_the_last_row() {
             }
         }
     });
+}
+
+fn little(numbers: &[u64]) -> Vec<u8> {
+    numbers.iter().flat_map(|it| it.to_le_bytes()).collect()
+}
+
+/// The codes of the errors in a log with these `rows`, the `current` term and `more` records.
+fn errors_in(
+    rows: impl Iterator<Item = (u64, Vec<u8>)>,
+    current: u64,
+    more: TextRows,
+) -> Vec<Value> {
+    let dir = tempfile::tempdir().unwrap();
+    let vote = vec![("current_term", little(&[current])), ("voted_for", little(&[2]))];
+    write_redb(
+        &dir.path().join("raft.redb"),
+        &[("logs", rows.collect())],
+        &[("meta", [vote, more].concat())],
+    );
+    let (code, out, err) = raftlog_in(dir.path(), &["verify", "raft.redb", "--json"]);
+    assert!([0, 1, 3].contains(&code), "{out}{err}");
+    let report: Value = serde_json::from_str(&out).unwrap();
+    let findings = report["findings"].as_array().unwrap().iter();
+    findings.filter(|it| it["severity"] == "error").map(|it| it["code"].clone()).collect()
+}
+
+#[test]
+fn a_number_that_blank_entries_lack_is_neither_the_index_nor_the_term() {
+    // A blank entry has only the first number.
+    let designs: [fn(u64) -> [u64; 2]; 3] =
+        [|index| [2, index], |index| [2, 1 + index / 30], |index| [index, 1]];
+    for design in designs {
+        let row = |index| (index, little(&design(index)[..if index == 1 { 1 } else { 2 }]));
+        assert_eq!(errors_in((1..=50).map(row), 4, vec![]), [""; 0], "{:?}", design(50));
+    }
+}
+
+#[test]
+fn a_log_without_terms_is_not_damaged_because_of_a_blank_entry() {
+    let row = |index| match index {
+        1 => (index, [little(&[index]), vec![0; 4]].concat()),
+        _ => (index, [little(&[index]), vec![1, 0, 0, 0], little(&[1 + index / 30])].concat()),
+    };
+    assert_eq!(errors_in((1..=50).map(row), 4, vec![]), [""; 0]);
+}
+
+#[test]
+fn a_wrong_index_is_found_in_a_short_log() {
+    let row = |key| (key, little(&[2 + key / 4, if key == 5 { 12 } else { key }]));
+    assert_eq!(errors_in((1..=8).map(row), 4, vec![]), ["R120"]);
+}
+
+#[test]
+fn the_kind_of_the_entries_does_not_hide_a_low_current_term() {
+    let row = |index| (index, [&little(&[index, 3 + index / 40]), &b"\x01\0\0\0set"[..]].concat());
+    for current in [1, 4] {
+        assert_eq!(errors_in((1..=100).map(row), current, vec![]), ["R106"], "{current}");
+    }
+}
+
+#[test]
+fn a_log_id_beyond_an_end_of_the_log_is_an_error() {
+    let row = |index| (index, [&little(&[2 + index / 40, index]), &b"set"[..]].concat());
+    let errors = |key, id: [u64; 2]| errors_in((21..=100).map(row), 4, vec![(key, little(&id))]);
+    assert_eq!(errors("committed", [4, 99]), [""; 0]);
+    assert_eq!(errors("committed", [4, 150]), ["R105"]);
+    assert_eq!(errors("last_purged", [2, 20]), [""; 0]);
+    assert_eq!(errors("last_purged", [2, 10]), ["R101"]);
 }
 
 #[test]

@@ -5,6 +5,8 @@
 //! known codec decides. Otherwise the result is a guess. A few rows that break these rules are left out
 //! of the search, so that the checks of the log report them.
 
+mod outliers;
+
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -20,7 +22,6 @@ use crate::formats::redb::described::reading::{Doubt, Subject};
 use crate::formats::redb::described::rows::Sampled;
 use crate::formats::redb::types::Type;
 use crate::formats::redb::words::Words;
-use raftlog_model::LogIndex;
 
 /// Terms stay far below this, and times in seconds above it.
 pub const TERM_END: u64 = 1 << 30;
@@ -34,8 +35,6 @@ const TEXT_ROWS_MIN: usize = 8;
 const KINDS_END: u64 = 8;
 /// Most places are ruled out by this many rows from all over the sample.
 const PROBED_ROWS: usize = 12;
-/// A field may fail in one of this many rows.
-const ROWS_PER_OUTLIER: usize = 10;
 /// How many other places of the term a converted log remembers.
 const LOOK_ALIKES_MAX: usize = 8;
 
@@ -68,30 +67,6 @@ impl Rows<'_> {
         let of_group =
             |rows: &&[Sampled]| rows.iter().map(|(_, row)| field.number(self.of, row)).collect();
         self.groups.iter().map(of_group).collect()
-    }
-
-    /// The rows without which `field` is a term up to `max` that never falls, and how often it then rises.
-    fn out_of_order(&self, field: &Field, max: u64) -> (Vec<LogIndex>, usize) {
-        let term = |(_, row): &Sampled| field.number(self.of, row).filter(|term| *term <= max);
-        let (mut outliers, mut rises) = (Vec::new(), 0);
-        for group in &self.groups {
-            let mut kept: Vec<(Option<u64>, &[Sampled])> = Vec::new();
-            for run in group.chunk_by(|one, next| term(one) == term(next)) {
-                let own = run.first().and_then(term);
-                // Where the term falls, the shorter run is the wrong one.
-                while let Some((_, rows)) = kept.pop_if(|it| it.0 > own && it.1.len() < run.len()) {
-                    outliers.extend(rows);
-                }
-                if own > Some(0) && kept.last().is_none_or(|(before, _)| *before <= own) {
-                    kept.push((own, run));
-                } else {
-                    outliers.extend(run);
-                }
-            }
-            kept.dedup_by_key(|(term, _)| *term);
-            rises += kept.len().saturating_sub(1);
-        }
-        (outliers.into_iter().map(|(index, _)| *index).collect(), rises)
     }
 
     /// Whether `codec` decodes every row as the entry with its index.
@@ -144,6 +119,20 @@ impl Candidate {
         let changes = self.changes();
         let is_kind = matches!(changes[..], [at] if at <= 2 || at + 1 == rows.len());
         !changes.is_empty() && !is_kind && !self.may_be_length(rows)
+    }
+
+    /// No cluster elects a leader for every other entry, but bytes beside the index rise that often.
+    fn is_restless(&self, rows: &Rows<'_>) -> bool {
+        self.changes().len() > rows.len() / 2
+    }
+
+    /// Whether a number that rises beyond the `current` term is a likelier term than a `constant` that
+    /// stays within it. A narrower number after the term is usually the kind of the entry.
+    fn outranks(&self, constant: &Candidate, current: Option<u64>) -> bool {
+        let is_before = matches!((&self.range, &constant.range), (Some(own), Some(other)) if own.end <= other.start);
+        // Kinds and versions are often 1.
+        let is_confirmed = Some(constant.last()) == current && constant.last() > 1;
+        is_before && width(&self.field) > width(&constant.field) && !is_confirmed
     }
 }
 
@@ -291,48 +280,6 @@ impl Numbers {
         Numbers { all, candidates, indexes }
     }
 
-    /// The few rows that may have hidden the index or the term from `located`.
-    pub fn outliers(
-        &self,
-        rows: &Rows<'_>,
-        located: &Located,
-        current: Option<u64>,
-    ) -> Vec<LogIndex> {
-        let (probes, mut outliers) = (rows.probes(), Vec::new());
-        let are_few =
-            |found: &[LogIndex]| (1..=rows.len() / ROWS_PER_OUTLIER).contains(&found.len());
-        let fields = |has_name: fn(&Words) -> bool, fits: &dyn Fn(&Field, &Sampled) -> bool| {
-            let named = self.all.iter().filter(|it| last_name(it).as_ref().is_none_or(has_name));
-            let misses = |field| probes.iter().filter(move |row| !fits(field, row));
-            Vec::from_iter(named.filter(|it| misses(*it).nth(PROBED_ROWS / 3).is_none()))
-        };
-        if self.indexes.is_empty() {
-            let misses = |field| {
-                rows.all()
-                    .filter(|row| !rows.is_index(field, row))
-                    .map(|row| row.0)
-                    .collect::<Vec<_>>()
-            };
-            let all = fields(Words::says_index, &|field, row| rows.is_index(field, row));
-            let fewest = all.into_iter().map(misses).min_by_key(Vec::len);
-            outliers = fewest.filter(|it| are_few(it)).unwrap_or_default();
-        }
-        let last = probes.first().and_then(|(_, row)| located.term.as_ref()?.number(rows.of, row));
-        let is_confirmed = located.doubt.is_none() && last == current;
-        if !located.is_evident && !is_confirmed {
-            let max = current.unwrap_or(USUAL_TERM_END);
-            let all = fields(Words::says_term, &|field, (_, row)| {
-                field.number(rows.of, row).is_some_and(|term| (1..=max).contains(&term))
-            });
-            let all = all.into_iter().map(|field| rows.out_of_order(field, max));
-            let all =
-                all.filter(|(it, rises)| are_few(it) && (*rises > 0 || located.term.is_none()));
-            let best = all.min_by_key(|(it, rises)| (*rises == 0, it.len()));
-            outliers.extend(best.into_iter().flat_map(|(it, _)| it));
-        }
-        outliers
-    }
-
     /// The highest number that may be the term of the last entry.
     pub fn highest_last_term(&self) -> Option<u64> {
         without_shifted(self.candidates.iter().collect()).into_iter().map(Candidate::last).max()
@@ -365,10 +312,12 @@ impl Numbers {
             is_named(it) || current.is_none_or(|current| it.last() <= current) || by_codec(it)
         };
         let mut possible = without_shifted(self.candidates.iter().filter(is_possible).collect());
-        if possible.is_empty() {
+        if !possible.iter().any(|it| is_named(it) || by_codec(it) || it.clearly_rises(rows)) {
             // The current term may be too low, which the checks of the log report.
-            possible = without_shifted(self.candidates.iter().collect());
-            possible.retain(|it| it.clearly_rises(rows));
+            let mut higher = without_shifted(self.candidates.iter().collect());
+            higher.retain(|it| it.clearly_rises(rows) && !it.is_restless(rows));
+            higher.retain(|it| possible.first().is_none_or(|other| it.outranks(other, current)));
+            possible.extend(higher);
         }
         if possible.iter().any(by_codec) {
             possible.retain(by_codec);
@@ -500,8 +449,7 @@ fn behaves_as_term(candidate: &Candidate, rows: &Rows<'_>) -> bool {
         |((index, _), term): (&Sampled, u64)| term < TERM_END && (term > 0 || index.0 <= 1);
     let is_index =
         rows.len() >= INDEX_ROWS_MIN && rows.all().map(|(index, _)| index.0).eq(candidate.all());
-    // No cluster elects a leader for every other entry, but bytes beside the index rise that often.
-    let is_restless = rows.len() >= 16 && candidate.changes().len() > rows.len() / 2;
+    let is_restless = rows.len() >= 16 && candidate.is_restless(rows);
     !is_index
         && !is_restless
         && candidate.values.iter().all(|values| values.is_sorted())

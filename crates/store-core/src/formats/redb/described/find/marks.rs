@@ -385,12 +385,30 @@ impl Log<'_> {
             ids.extend(self.heads_of_snapshot(row));
         }
         let mut confirmed =
-            ids.into_iter().filter_map(|id| Some((id.numbers(), self.confirm(topic, id)?)));
-        let (numbers, fields) = confirmed.find(|([index, _], _)| *index != Some(0))?;
+            ids.iter().filter_map(|id| Some((id.numbers(), self.confirm(topic, id.clone())?)));
+        let Some((numbers, fields)) = confirmed.find(|([index, _], _)| *index != Some(0)) else {
+            return ids.into_iter().find(|id| self.is_of_lost_entry(topic, id))?.trusted(&name);
+        };
         // The entries cannot tell term and index apart if these are equal, or if there are no entries.
         let [index, term] = numbers;
         let is_swapped_too = confirmed.any(|(other, _)| other == [term, index]);
         (!is_swapped_too).then_some(fields)
+    }
+
+    /// Whether `id` has the form of the entries' ids, and is that of an entry beyond an end of the log.
+    fn is_of_lost_entry(&self, topic: Topic, id: &Id) -> bool {
+        let (Some((field, index)), Some((_, term))) = (&id.index, &id.term) else { return false };
+        let Some((bounds, (first, last))) = self.ends.bounds.zip(self.ends.terms) else {
+            return false;
+        };
+        let is_like_entries = Family::of(field) == self.context.family
+            && id.leader.is_some() == self.entry.leader.is_some();
+        let is_beyond = match topic {
+            Topic::Commit => *index > bounds.last().0 && *term >= last.0,
+            Topic::Purge => (1..bounds.first().0).contains(index) && (1..=first.0).contains(term),
+            _ => false,
+        };
+        is_like_entries && is_beyond && Some(*term) <= self.current_term
     }
 
     /// A snapshot has its id before its data, or in the metadata of raft-rs.
