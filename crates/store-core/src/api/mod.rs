@@ -13,6 +13,7 @@ mod record;
 mod redb;
 pub mod release;
 mod store;
+mod view;
 
 pub use self::redb::{Names, RedbFormat, RedbOrigin, RedbSchema};
 #[doc(hidden)]

@@ -6,8 +6,8 @@ use std::ops::ControlFlow;
 use crate::api::Sieve;
 use crate::api::follow::Follow;
 use crate::api::{
-    Checked, Entries, Examined, Format, GroupSnapshot, HeadRuns, Heads, Level, LogSource, Profile,
-    Reach, Record, RecordScan, Space, Store, StoreError, StoreFile,
+    Entries, Examined, GroupSnapshot, HeadRuns, Heads, Level, LogSource, Profile, Reach, Record,
+    RecordScan, Store, StoreError,
 };
 use raftlog_model::remedy::Remedy;
 use raftlog_model::{Fault, Finding, GroupId, IndexRange, LogId, LogIndex, LogState, Server};
@@ -52,25 +52,7 @@ impl LogSource for StoreView {
 
 #[deny(clippy::missing_trait_methods)]
 impl Store for StoreView {
-    fn format(&self) -> Format {
-        self.store.format()
-    }
-
-    fn files(&self) -> &[StoreFile] {
-        self.store.files()
-    }
-
-    fn opening_faults(&self) -> &[Fault] {
-        self.store.opening_faults()
-    }
-
-    fn check(
-        &self,
-        level: Level,
-        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
-    ) -> Result<Checked, StoreError> {
-        self.store.check(level, progress)
-    }
+    raftlog_store_core::forward_files_to!(store);
 
     fn examine(
         &self,
@@ -101,10 +83,6 @@ impl Store for StoreView {
     }
 
     fn forgo_heads(&self) {}
-
-    fn space(&self) -> Result<Space, StoreError> {
-        self.store.space()
-    }
 
     fn page_bytes(&self) -> Option<u64> {
         self.store.page_bytes()

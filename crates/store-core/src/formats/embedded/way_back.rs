@@ -10,8 +10,8 @@ use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
 use crate::api::{
-    Checked, Entries, Format, Heads, Level, Located, LogSource, Profile, RecordScan, SinkOptions,
-    Space, Store, StoreError, StoreFile, describe_group,
+    Entries, Format, Heads, Located, LogSource, Profile, RecordScan, SinkOptions, Store,
+    StoreError, describe_group,
 };
 use crate::codec::ValueCodec;
 use crate::formats::embedded::rows::entry_at;
@@ -24,7 +24,7 @@ use crate::formats::redb::other_tables::{
     LAYOUT_KEY, StateFile, ends, set_whereabouts, whereabouts,
 };
 use crate::formats::redb::{origin, schemas};
-use raftlog_model::{Entry, Fault, GroupId, IndexRange, LogIndex, LogState};
+use raftlog_model::{Entry, GroupId, IndexRange, LogIndex, LogState};
 use raftlog_vfs::parent_of;
 
 pub use named::with_hashicorp_keys;
@@ -415,29 +415,7 @@ impl RecordScan for WayBack<'_> {
 }
 
 impl Store for WayBack<'_> {
-    fn format(&self) -> Format {
-        self.store.format()
-    }
-
-    fn files(&self) -> &[StoreFile] {
-        self.store.files()
-    }
-
-    fn opening_faults(&self) -> &[Fault] {
-        self.store.opening_faults()
-    }
-
-    fn check(
-        &self,
-        level: Level,
-        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
-    ) -> Result<Checked, StoreError> {
-        self.store.check(level, progress)
-    }
-
-    fn space(&self) -> Result<Space, StoreError> {
-        self.store.space()
-    }
+    crate::forward_files_to!(store);
 
     fn history(&self, group: &GroupId) -> Option<IndexRange> {
         self.store.history(group)

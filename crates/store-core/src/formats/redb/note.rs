@@ -180,26 +180,15 @@ impl RedbNote {
 
     /// Returns the note with what `other` says about keys and values, which holds in any tables.
     pub fn with_facts_of(self, other: RedbNote) -> RedbNote {
-        let RedbNote {
-            keys,
-            opaque,
-            program_codec,
-            left_with,
-            left_terms,
-            in_fastlog,
-            obstacles,
-            unrelated,
-            ..
-        } = other;
         RedbNote {
-            keys,
-            opaque,
-            program_codec,
-            left_with,
-            left_terms,
-            in_fastlog,
-            obstacles,
-            unrelated,
+            keys: other.keys,
+            opaque: other.opaque,
+            program_codec: other.program_codec,
+            left_with: other.left_with,
+            left_terms: other.left_terms,
+            in_fastlog: other.in_fastlog,
+            obstacles: other.obstacles,
+            unrelated: other.unrelated,
             ..self
         }
     }

@@ -4,11 +4,10 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use crate::api::{
-    Checked, Entries, Format, HeadRuns, Heads, Level, LogSource, Profile, Record, RecordScan,
-    Space, Store, StoreError, StoreFile, Unread,
+    Entries, HeadRuns, Heads, LogSource, Profile, Record, RecordScan, Store, StoreError, Unread,
 };
 use crate::formats::redb::other_tables::keys::after_split;
-use raftlog_model::{Fault, GroupId, IndexRange, LogIndex, LogState};
+use raftlog_model::{GroupId, IndexRange, LogIndex, LogState};
 
 /// The log of `source` as it is after a split: without other tables and their keys, and with a note
 /// that says so.
@@ -101,29 +100,7 @@ impl RecordScan for LogView<'_> {
 }
 
 impl Store for LogView<'_> {
-    fn format(&self) -> Format {
-        self.store.format()
-    }
-
-    fn files(&self) -> &[StoreFile] {
-        self.store.files()
-    }
-
-    fn opening_faults(&self) -> &[Fault] {
-        self.store.opening_faults()
-    }
-
-    fn check(
-        &self,
-        level: Level,
-        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
-    ) -> Result<Checked, StoreError> {
-        self.store.check(level, progress)
-    }
-
-    fn space(&self) -> Result<Space, StoreError> {
-        self.store.space()
-    }
+    crate::forward_files_to!(store);
 
     fn unfinished_from(&self, group: &GroupId) -> Option<LogIndex> {
         self.store.unfinished_from(group)
