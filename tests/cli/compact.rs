@@ -286,19 +286,27 @@ fn a_copy_that_is_not_smaller_does_not_replace_the_log() {
 
 #[test]
 fn the_other_tables_of_a_redb_file_are_never_left_out() {
-    use crate::support::redb_builder::{openraft_json, openraft_vote, remove_record, write_redb};
+    use crate::support::redb_builder::{openraft_json, openraft_vote, write_redb};
     use redb::{ReadableDatabase, ReadableTable};
 
     let temp = tempfile::tempdir().expect("directory");
     let file = temp.path().join("shared.redb");
-    let state = vec![("kept", b"value".to_vec()), ("removed", vec![7; 2 << 20])];
+    let state = vec![("kept", b"value".to_vec())];
     let tables = [("raft_meta", vec![("vote", openraft_vote(3, 1))]), ("kv", state)];
-    write_redb(&file, &[("raft_log", openraft_json(40))], &tables);
-    remove_record(&file, "kv", "removed");
-    let compact = ["compact", text(&file), "--in-place", "--allow-loss", "other-tables"];
-    crate::support::succeed(&compact);
+    let filler = (0..200).map(|key| (key, vec![7; 60_000])).collect();
+    write_redb(&file, &[("removed", filler), ("raft_log", openraft_json(40))], &tables);
+    let database = redb::Database::open(&file).expect("opened");
+    let write = database.begin_write().expect("write");
+    let removed = redb::TableDefinition::<u64, &[u8]>::new("removed");
+    // The last rows keep redb from truncating the file.
+    write.open_table(removed).expect("table").retain(|key, _| key >= 198).expect("removed");
+    write.commit().expect("committed");
+    drop(database);
+    let before = fs::metadata(&file).expect("file").len();
+    let compact = ["compact", text(&file), "--in-place", "--allow-loss", "other-tables", "--json"];
+    let plan = crate::support::json(0, &compact)["result"]["plan"].take();
+    assert!(plan["space_needed_bytes"].as_u64().expect("bytes") < before, "{plan}");
     assert!(fs::metadata(&file).expect("file").len() < 1 << 20);
-    fs::remove_file(temp.path().join("shared.redb.old")).expect("removed");
 
     let database = redb::Database::open(&file).expect("opened");
     let table = database
@@ -306,14 +314,59 @@ fn the_other_tables_of_a_redb_file_are_never_left_out() {
         .expect("read")
         .open_table(redb::TableDefinition::<&str, &[u8]>::new("kv"));
     assert_eq!(table.expect("table").get("kept").expect("read").expect("row").value(), b"value");
-    // raftlog cannot write a multimap.
-    let write = database.begin_write().expect("write");
-    let tags = redb::MultimapTableDefinition::<u64, u64>::new("tags");
-    write.open_multimap_table(tags).expect("table").insert(1, 2).expect("row");
-    write.commit().expect("committed");
-    drop(database);
-    assert!(crate::support::printed_by(12, &compact).contains("redb's own compact()"));
 }
+
+macro_rules! multimap_test {
+    ($name:ident, $redb:ident, $write:ident) => {
+        #[test]
+        fn $name() {
+            use crate::support::redb_builder::{openraft_vote, $write};
+            use $redb::ReadableMultimapTable;
+
+            let temp = tempfile::tempdir().expect("directory");
+            let file = temp.path().join("shared.redb");
+            let tables = [
+                ("raft_meta", vec![("vote", openraft_vote(3, 1))]),
+                ("kv", vec![("kept", b"value".to_vec())]),
+            ];
+            let filler = (0..200).map(|key| (key, vec![7; 60_000])).collect();
+            $write(&file, &[("removed", filler), ("raft_log", openraft_json(40))], &tables);
+            let tags = $redb::MultimapTableDefinition::<u64, u64>::new("tags");
+            // The values of the second key need a tree of their own.
+            let counts = [2, 1000];
+            let database = $redb::Database::open(&file).expect("opened");
+            let write = database.begin_write().expect("write");
+            let mut table = write.open_multimap_table(tags).expect("table");
+            for count in counts {
+                (0..count).for_each(|value| _ = table.insert(count, value).expect("row"));
+            }
+            drop(table);
+            // The last rows keep redb from truncating the file.
+            let removed = $redb::TableDefinition::<u64, &[u8]>::new("removed");
+            let mut table = write.open_table(removed).expect("table");
+            (0..198).for_each(|key| _ = table.remove(key).expect("removed"));
+            drop(table);
+            write.commit().expect("committed");
+            drop(database);
+
+            let before = fs::metadata(&file).expect("file").len();
+            crate::support::succeed(&["compact", text(&file), "--in-place"]);
+            assert!(fs::metadata(&file).expect("file").len() < before / 2);
+            let mut database = $redb::Database::open(&file).expect("opened");
+            assert!(database.check_integrity().expect("checked"));
+            let write = database.begin_write().expect("write");
+            assert_eq!(write.list_tables().expect("tables").count(), 4);
+            let table = write.open_multimap_table(tags).expect("table");
+            for count in counts {
+                let values = table.get(count).expect("key").map(|it| it.expect("value").value());
+                assert!(values.eq(0..count));
+            }
+        }
+    };
+}
+
+multimap_test!(multimaps_are_kept_in_file_format_2, redb2, write_redb_format_2);
+multimap_test!(multimaps_are_kept_in_file_format_3, redb, write_redb);
 
 /// A copy would be a format 3 file that redb 2 cannot open.
 #[test]

@@ -14,6 +14,7 @@ mod first_keys;
 mod intact;
 mod join;
 mod keep;
+mod kept;
 mod keys;
 mod split;
 pub(crate) mod stale;

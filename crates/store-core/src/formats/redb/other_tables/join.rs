@@ -14,9 +14,8 @@ use crate::formats::redb::layout::Layout;
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::applied::{Row, rows_of_small_tables};
 use crate::formats::redb::other_tables::ends;
-use crate::formats::redb::other_tables::file::{KeptTables, compare_written};
-use crate::formats::redb::other_tables::intact::CopiedTable;
 use crate::formats::redb::other_tables::join::described::DescribedJoin;
+use crate::formats::redb::other_tables::kept::{KeptTables, compare_written};
 use crate::formats::redb::other_tables::keys::{Applied, LogKeys, applied};
 use crate::formats::redb::other_tables::view::LogView;
 use crate::formats::redb::other_tables::{Progress, StateFile};
@@ -25,7 +24,7 @@ use crate::formats::redb::schemas::{self, Schema};
 use crate::formats::redb::search::assign;
 use crate::formats::redb::stable;
 use crate::formats::redb::tables::Table;
-use crate::formats::redb::write::{RedbSink, TargetSchema};
+use crate::formats::redb::write::TargetSchema;
 use crate::target::{LogSink, Sealed, Target};
 use raftlog_model::{Code, GroupId, LogState, StableMap};
 use raftlog_vfs::{Clock, Fs};
@@ -89,12 +88,12 @@ impl Join {
         if let Some(description) =
             states.collect::<Result<Vec<_>, _>>()?.first().and_then(|it| target.description(it))
         {
-            let (described, kept) = DescribedJoin::read(&file, &description, target)?;
+            let (described, kept) = DescribedJoin::read(&file, &description, target, progress)?;
             let is_of_log = |table: &Table, key: &[u8]| description.has_row(table, false)(key);
-            let tables = kept.iter().chain(described.shared.iter().map(|(it, _)| &it.table));
+            let tables = kept.tables.iter().chain(kept.shared.iter().map(|it| &it.table));
             return Ok(Join {
                 rows: rows_of_small_tables(&file.pages, tables, &is_of_log)?,
-                kept: KeptTables::read(&file, kept, progress)?,
+                kept,
                 fs,
                 file,
                 schema,
@@ -122,7 +121,7 @@ impl Join {
         let claims = rows.iter().filter(|_| groups.len() == 1);
         let claims = claims.filter_map(|row| row.applied(schema.codec));
         let applied_elsewhere = claims.max_by_key(|applied| applied.index);
-        let kept = KeptTables::read(&file, kept, progress)?;
+        let kept = KeptTables::read(&file, kept, Vec::new(), progress)?;
         let (mut keys, layout) = (BTreeMap::new(), assigned.layout);
         for (group, tables) in assigned.groups {
             let (records, buffer) = (&tables.record_tables, PageBuffer::default());
@@ -284,17 +283,7 @@ impl Join {
         target: Target,
         progress: &mut Progress<'_>,
     ) -> Result<Box<dyn LogSink>, StoreError> {
-        let source = (&**self.file, self.kept.tables.as_slice());
-        let mut sink = RedbSink::in_copy_of(source, target, self.schema, progress)?;
-        for table in self.shared() {
-            table.copy(&self.file.pages, &mut sink, progress)?;
-        }
-        Ok(Box::new(sink))
-    }
-
-    /// The tables of the log in which the file has rows that no layout names.
-    fn shared(&self) -> impl Iterator<Item = &CopiedTable> {
-        self.described.iter().flat_map(|described| described.shared.iter().map(|(table, _)| table))
+        Ok(Box::new(self.kept.sink(&self.file, target, self.schema, progress)?))
     }
 
     /// Compares the types and rows of every other table in the target with the file. Returns the
@@ -309,12 +298,7 @@ impl Join {
     ) -> Result<Option<String>, StoreError> {
         let path = sealed.partial();
         compare_written((self.fs.as_ref(), &path), &self.file, progress, |written, progress| {
-            for table in self.shared() {
-                if let Some(difference) = table.difference(&self.file.pages, written, progress)? {
-                    return Ok(Some(difference));
-                }
-            }
-            self.kept.difference(written, progress)
+            self.kept.difference(&self.file, written, progress)
         })
     }
 }

@@ -10,14 +10,14 @@ use crate::formats::redb::described::RecordedLayout;
 use crate::formats::redb::layout::RecordTables;
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::Progress;
-use crate::formats::redb::other_tables::file::{KeptTables, RedbFile, compare_written};
+use crate::formats::redb::other_tables::file::RedbFile;
 use crate::formats::redb::other_tables::intact::CopiedTable;
+use crate::formats::redb::other_tables::kept::{KeptTables, compare_written};
 use crate::formats::redb::other_tables::keys::{LogKeys, may_be_shared, origin_of};
 use crate::formats::redb::schema::AssignedTables;
 use crate::formats::redb::schemas::{self, Schema};
 use crate::formats::redb::search::search_named;
 use crate::formats::redb::tables::Table;
-use crate::formats::redb::write::RedbSink;
 use crate::target::{Sealed, Target};
 use raftlog_model::LogState;
 use raftlog_vfs::Fs;
@@ -59,8 +59,6 @@ pub struct Split {
     file: RedbFile,
     schema: &'static Schema,
     kept: KeptTables,
-    /// The tables of the log that the state machine may use too.
-    shared: Vec<CopiedTable>,
 }
 
 impl Split {
@@ -113,8 +111,8 @@ impl Split {
             }
             None => divide(&file, &others, state.as_ref())?,
         };
-        let kept = KeptTables::read(&file, kept, progress)?;
-        Ok(Split { fs: Arc::clone(fs), file, schema, kept, shared })
+        let kept = KeptTables::read(&file, kept, shared, progress)?;
+        Ok(Split { fs: Arc::clone(fs), file, schema, kept })
     }
 
     /// Names and row counts of the tables that are copied whole.
@@ -128,7 +126,7 @@ impl Split {
     /// `Io`.
     #[doc(hidden)]
     pub fn shared_rows(&self) -> Result<u64, StoreError> {
-        self.shared.iter().map(|table| table.count(&self.file.pages)).sum()
+        self.kept.shared.iter().map(|table| table.count(&self.file.pages)).sum()
     }
 
     /// The space that the new file needs while it is written. It begins as a copy of the source.
@@ -141,12 +139,7 @@ impl Split {
     /// # Errors
     /// `Io`, and `Stopped` if `progress` breaks.
     pub fn write(&self, target: Target, progress: &mut Progress<'_>) -> Result<Sealed, StoreError> {
-        let source = (&self.file, self.kept.tables.as_slice());
-        let mut sink = RedbSink::in_copy_of(source, target, self.schema, progress)?;
-        for table in &self.shared {
-            table.copy(&self.file.pages, &mut sink, progress)?;
-        }
-        sink.seal_without_log(progress)
+        self.kept.sink(&self.file, target, self.schema, progress)?.seal_without_log(progress)
     }
 
     /// Compares the types and rows of every table in the new file with the source. Returns the first
@@ -173,16 +166,11 @@ impl Split {
     ) -> Result<Option<String>, StoreError> {
         compare_written((self.fs.as_ref(), path), &self.file, progress, |written, progress| {
             let (found, expected) =
-                (written.tables.len(), self.kept.tables.len() + self.shared.len());
+                (written.tables.len(), self.kept.tables.len() + self.kept.shared.len());
             if found != expected {
                 return Ok(Some(format!("{found} tables instead of {expected}")));
             }
-            for table in &self.shared {
-                if let Some(difference) = table.difference(&self.file.pages, written, progress)? {
-                    return Ok(Some(difference));
-                }
-            }
-            self.kept.difference(written, progress)
+            self.kept.difference(&self.file, written, progress)
         })
     }
 }

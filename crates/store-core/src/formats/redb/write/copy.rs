@@ -89,16 +89,25 @@ impl RedbSink {
         self.flush_if_full()
     }
 
-    /// Completes a file that gets no log, and frees the space that the log took.
-    pub(in crate::formats::redb) fn seal_without_log(
-        mut self,
+    /// Frees the space of the deleted tables.
+    pub(in crate::formats::redb) fn shrink(
+        &mut self,
         progress: &mut Progress<'_>,
-    ) -> Result<Sealed, StoreError> {
+    ) -> Result<(), StoreError> {
         self.flush()?;
         if let Some(mut writer) = self.writer.take() {
             let shrunk = self.file.watch(progress, move || writer.shrink().map(|()| writer));
             self.take_writer(shrunk)?;
         }
+        Ok(())
+    }
+
+    /// Completes a file that gets no log, and frees the space that the log took.
+    pub(in crate::formats::redb) fn seal_without_log(
+        mut self,
+        progress: &mut Progress<'_>,
+    ) -> Result<Sealed, StoreError> {
+        self.shrink(progress)?;
         let (file_count, size_bytes) = (1, self.close()?);
         self.partial.seal(file_count, size_bytes)
     }

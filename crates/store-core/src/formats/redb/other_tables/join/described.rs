@@ -6,39 +6,42 @@ use crate::api::StoreError;
 use crate::formats::redb::described::{Found, RecordedLayout};
 use crate::formats::redb::other_tables::intact::CopiedTable;
 use crate::formats::redb::other_tables::join::name_taken;
-use crate::formats::redb::other_tables::{Applied, RedbFile};
+use crate::formats::redb::other_tables::kept::KeptTables;
+use crate::formats::redb::other_tables::{Applied, Progress, RedbFile};
 use crate::formats::redb::tables::Table;
 use crate::formats::redb::types::TableTypes;
 use crate::formats::redb::write::TargetSchema;
 use raftlog_model::{GroupId, LogState, StableMap};
 
 pub(super) struct DescribedJoin {
-    /// The tables of the log in which the file has rows that the layout does not name, and how many.
-    pub(super) shared: Vec<(CopiedTable, u64)>,
+    /// The number of rows in the tables of the log that the layout does not name.
+    shared_rows: u64,
     /// For each group, the records of the state machine in the tables of the log.
     keys: BTreeMap<GroupId, StableMap>,
     applied: BTreeMap<GroupId, Applied>,
 }
 
 impl DescribedJoin {
-    /// Also returns the tables that the log has no part in.
+    /// Also returns the tables and rows that the log has no part in.
     pub(super) fn read(
         file: &RedbFile,
         description: &RecordedLayout,
         target: TargetSchema<'_>,
-    ) -> Result<(DescribedJoin, Vec<Table>), StoreError> {
+        progress: &mut Progress<'_>,
+    ) -> Result<(DescribedJoin, KeptTables), StoreError> {
         let (own, kept): (Vec<Table>, Vec<Table>) =
             file.tables.iter().cloned().partition(|table| description.has_table(table));
         if let Some(table) = kept.iter().find(|table| description.has_name(&table.name)) {
             return Err(name_taken(table, target));
         }
-        let mut shared = Vec::new();
+        let (mut shared, mut shared_rows) = (Vec::new(), 0);
         for table in &own {
             let copied = CopiedTable::new(table, Some(description), false);
             match copied.count(&file.pages)? {
                 0 => {}
                 rows if TableTypes::of(table).key.parsed().has_known_order() => {
-                    shared.push((copied, rows))
+                    shared.push(copied);
+                    shared_rows += rows;
                 }
                 _ => {
                     let what = format!(
@@ -57,12 +60,12 @@ impl DescribedJoin {
         let (wider, records) = Found::records_in(&file.pages, &file.tables, description)?;
         let applied =
             records.into_iter().filter_map(|(id, stable)| Some((id, wider.applied(&stable)?)));
-        Ok((DescribedJoin { shared, keys, applied: applied.collect() }, kept))
+        let kept = KeptTables::read(file, kept, shared, progress)?;
+        Ok((DescribedJoin { shared_rows, keys, applied: applied.collect() }, kept))
     }
 
     pub(super) fn key_count(&self) -> u64 {
-        let records = self.keys.values().map(|stable| stable.len() as u64);
-        records.chain(self.shared.iter().map(|(_, rows)| *rows)).sum()
+        self.shared_rows + self.keys.values().map(|stable| stable.len() as u64).sum::<u64>()
     }
 
     pub(super) fn applied(&self, group: &GroupId) -> Option<Applied> {
