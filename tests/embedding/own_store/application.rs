@@ -54,7 +54,7 @@ impl Round {
         LogId::new(CommittedLeaderId::new(self.term_at(index), 1), index)
     }
 
-    async fn on_openraft(&self, log: &mut impl RaftLogStorage<Types>) {
+    pub async fn on_openraft(&self, log: &mut impl RaftLogStorage<Types>) {
         log.save_vote(&Vote::new(self.term, 1)).await.unwrap();
         log.truncate(self.id(self.entries.start)).await.unwrap();
         let payload = EntryPayload::Normal("x".repeat(self.payload_bytes));

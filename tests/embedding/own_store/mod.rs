@@ -17,9 +17,10 @@ use redb::{ReadableDatabase, TableDefinition};
 
 use crate::support::{json, names_in, printed_by, text};
 use application::{
-    Application, FIRST, LIBRARIES, Library, Open, SECOND, assert_exact_rollbacks, block_on, mode_of,
+    Application, FIRST, LIBRARIES, Library, Open, Round, SECOND, assert_exact_rollbacks, block_on,
+    mode_of,
 };
-use stores::{CLUSTER_ID, Database, OwnStore, Row};
+use stores::{CLUSTER_ID, Database, OwnStore, Row, SNAPSHOT};
 
 fn definition(table: &str) -> TableDefinition<'_, &'static [u8], &'static [u8]> {
     TableDefinition::new(table)
@@ -73,6 +74,45 @@ fn an_application_on_openraft_gets_every_row_back() {
 #[test]
 fn an_application_on_raft_rs_gets_every_row_back() {
     assert_exact_rollbacks(Library::RaftRs, open_redb);
+}
+
+#[test]
+fn each_group_learns_of_its_own_snapshot_before_its_purge() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = &Application::new(Library::Openraft, open_redb, dir.path().join("moved"));
+    let at = |old: PathBuf| Application { old, ..node.clone() };
+    let rounds = [("a", SECOND), ("b", Round { purge: Some(20), ..SECOND })];
+    fs::create_dir(&node.old).unwrap();
+    for (name, round) in &rounds {
+        at(node.old.join(name)).run_on_old_store(&FIRST);
+        at(dir.path().join(name)).run_on_old_store(&FIRST);
+        at(dir.path().join(name)).run_on_old_store(round);
+    }
+    let open_all = |path: PathBuf| async move {
+        let open = |name: &str| (name.to_owned(), node.store(&path.join(name)).unwrap());
+        Ok::<_, String>(vec![open("a"), open("b")])
+    };
+    let groups = block_on(node.openraft().import_groups_from(&node.old, open_all)).unwrap();
+    for (name, round) in &rounds {
+        let mut log = block_on(groups.open(name)).unwrap();
+        block_on(round.on_openraft(&mut log));
+    }
+    block_on(groups.close()).unwrap();
+
+    let open = |path: PathBuf, names: Vec<String>| async move {
+        names.iter().map(|name| node.store(&path.join(name))).collect::<Result<Vec<_>, _>>()
+    };
+    let refused = block_on(node.openraft().export_groups_to(&node.old, open));
+    assert!(matches!(refused, Err(Error::OwnStore { action: "purge the log", .. })));
+    let snapshot_at = async |store: &mut OwnStore, last| {
+        store.put_id(SNAPSHOT, Some(last));
+        Ok(())
+    };
+    block_on(node.openraft().export_groups_with_snapshot_to(&node.old, open, snapshot_at)).unwrap();
+    for (name, _) in rounds {
+        let rows = |dir: &Path| node.store(&dir.join(name)).unwrap().all_rows();
+        assert_eq!(rows(&node.old), rows(dir.path()), "{name}");
+    }
 }
 
 #[test]

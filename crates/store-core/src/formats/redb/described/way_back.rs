@@ -41,6 +41,8 @@ pub struct Returning {
     leaders: Vec<(Term, Candidate)>,
     /// Whether an adapter has kept the vote in another key, so that the record is out of date.
     has_vote_elsewhere: bool,
+    /// Whether the records have the fields that they had at the conversion.
+    has_original_records: bool,
 }
 
 /// What a group with a named encoding adds to its state.
@@ -76,6 +78,8 @@ impl Returning {
         let note = RedbNote::read(&state.note);
         let schema = state.schema.as_deref().and_then(schemas::recorded);
         let format = note.format(schema.unwrap_or(schemas::described(true)));
+        let recorded = note.described.as_ref().map(|it| &it.layout.records);
+        let has_original_records = given.is_none_or(|given| recorded == Some(&given.records));
         let unrecorded = || Some(RecordedLayout::new(given?.clone(), [].into()));
         let mut returning = Returning {
             description: note.described.or_else(unrecorded)?,
@@ -85,6 +89,7 @@ impl Returning {
             left_out: None,
             leaders: Vec::new(),
             has_vote_elsewhere: false,
+            has_original_records,
         };
         match given {
             Some(given) => returning.correct(given),

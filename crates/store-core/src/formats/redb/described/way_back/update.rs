@@ -63,7 +63,7 @@ impl<'u> Update<'u> {
             && Change::of(self.state, self.lookup).is_none();
         if has_same_ends
             && !self.returning.has_vote_elsewhere
-            && !self.description.is_corrected
+            && self.returning.has_original_records
             && self.records().hard_state() == self.state.hard
         {
             return Ok(None);
