@@ -169,6 +169,31 @@ fn a_log_id_beyond_an_end_of_the_log_is_an_error() {
 }
 
 #[test]
+fn a_commit_index_below_the_snapshot_of_raft_rs_is_a_warning() {
+    use protobuf::Message;
+    use raft::eraftpb::{Entry, HardState, Snapshot};
+
+    for (commit, code, expected) in [(40, 0, vec![]), (30, 3, vec!["R125"])] {
+        let dir = tempfile::tempdir().unwrap();
+        let entry = |index| Entry { index, term: 2, ..Entry::default() };
+        let rows = (41..=60).map(|index| (index, entry(index).write_to_bytes().unwrap()));
+        let hard = HardState { term: 2, vote: 1, commit, ..HardState::default() };
+        let mut snapshot = Snapshot::default();
+        (snapshot.mut_metadata().index, snapshot.mut_metadata().term) = (40, 2);
+        let records = vec![
+            ("hard_state", hard.write_to_bytes().unwrap()),
+            ("snapshot", snapshot.write_to_bytes().unwrap()),
+        ];
+        write_redb(
+            &dir.path().join("raft.redb"),
+            &[("raft_log", rows.collect())],
+            &[("raft_state", records)],
+        );
+        assert_eq!(problem_codes(&report(dir.path(), code, "verify raft.redb")), expected);
+    }
+}
+
+#[test]
 fn a_repair_reports_a_bad_row_as_lost() {
     for at in [1, 50, 100] {
         let dir = tempfile::tempdir().unwrap();

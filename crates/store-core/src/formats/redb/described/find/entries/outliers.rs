@@ -93,6 +93,9 @@ impl Numbers {
         if self.all_rows_have_head(located) {
             // A row that ends early is a blank entry.
             fields.retain(|it| it.is_named() || rows.values(it).is_some());
+        } else {
+            // If the newest rows all fail, the application has changed its encoding.
+            fields.retain(|it| rows.all().rev().take(2).any(|row| fits(it, row)));
         }
         fields
     }
