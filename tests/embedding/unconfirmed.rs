@@ -203,6 +203,16 @@ fn a_rollback_that_contradicts_the_imported_store_is_refused() {
 }
 
 #[test]
+fn a_rollback_is_compared_with_the_file_in_an_imported_directory() {
+    let node = imported::<Json>(old_node(0, vec![]));
+    let [store, file] = ["raft.redb.imported", "file"].map(|name| node.path().join(name));
+    fs::rename(&store, &file).unwrap();
+    fs::create_dir(&store).unwrap();
+    fs::rename(&file, store.join(OLD)).unwrap();
+    roll_back_imported(&node, 12, "vote");
+}
+
+#[test]
 fn a_rollback_is_compared_with_the_store_of_the_last_import() {
     let bare = || old_node(0, vec![]);
     let with_option = || old_node(0, vec![("committed", encoded(Some(log_id(2, 3, 140))))]);

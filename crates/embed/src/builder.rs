@@ -256,6 +256,7 @@ impl Settings {
         neighbours::refuse_new_log(&self)?;
         Files(&self.fs).create_parent(&self.path)?;
         let log = self.open_as_it_is()?;
+        import::own_store::refuse_lost_state(&log)?;
         old_log.as_deref().map(|old| import::occupy(&log.settings, old)).transpose()?;
         Ok(log)
     }

@@ -144,8 +144,8 @@ impl<'s, T: Calls<S>, K: Codec, S> Side<'s, T, K, S> {
                 Ok(())
             }
             _ => Err(format!(
-                "expected the entries {asked:?} in order, found {} from {first:?} on",
-                entries.len()
+                "one of the entries {start} to {} is missing or has a wrong index",
+                asked.end - 1
             )),
         }
     }

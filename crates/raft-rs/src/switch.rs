@@ -280,10 +280,18 @@ fn difference(
     let theirs = Outline::of(store).map_err(failed(path, "read the state"))?;
     // Like `MemStorage`, a store may forget the term before its first entry when it compacts.
     let forgets_term = theirs.base_term.is_none() && !theirs.indexes.is_empty();
+    let [last, their_last] = [&ours, &theirs].map(|it| it.indexes.end - 1);
+    let mut ends = format!(
+        "the ends of the log (entries {} to {last} in the FastLog, {} to {their_last} in the store)",
+        ours.indexes.start, theirs.indexes.start
+    );
+    if their_last > last {
+        ends += ", as happens if `WritableStorage::append` keeps the entries after the new ones";
+    }
     let checks = [
         (ours.hard == theirs.hard, "the HardState"),
         (ours.members == theirs.members, "the members"),
-        (ours.indexes == theirs.indexes, "the ends of the log"),
+        (ours.indexes == theirs.indexes, ends.as_str()),
         (ours.base_term == theirs.base_term || forgets_term, "the term before the first entry"),
     ];
     if let Some((_, what)) = checks.into_iter().find(|(is_same, _)| !is_same) {

@@ -1,14 +1,16 @@
 //! Exports whose result would have an equal log, but lack other data or bring back removed data.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use raftlog::store::redb::placeholder;
 use raftlog_raft_rs::{Error, Switch};
 
-use super::application::{Application, FIRST, Library, SECOND};
+use super::application::{Application, FIRST, Library, SECOND, mode_of};
 use super::stores::CLUSTER_ID;
 use super::{on_fastlog, open_redb, power_cuts};
+use crate::support::{json, problem_codes, text};
 
 fn cluster_id(node: &Application) -> Option<Vec<u8>> {
     node.store(&node.old).unwrap().get(CLUSTER_ID)
@@ -105,4 +107,42 @@ fn a_removed_group_does_not_come_back() {
         assert_eq!(node.old.join("b").exists(), !is_removed);
         assert_eq!(node.old.join("cluster-id").exists(), !is_removed);
     }
+}
+
+#[test]
+fn a_lost_state_machine_is_reported_and_stops_the_node() {
+    for is_imported in [true, false] {
+        let (dir, away) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let mut node = Application::new(Library::RaftRs, open_redb, dir.path().join("raft.db"));
+        node.is_shared = true;
+        if is_imported {
+            node.run_on_old_store(&FIRST);
+            node.run_on_fastlog(&[]);
+        } else {
+            // A node that joins may restart before it has created its store.
+            node.run_on_fastlog(&[FIRST]);
+            node.run_on_fastlog(&[SECOND]);
+        }
+        let (state, moved) = (node.old.with_extension("state"), away.path().join("state"));
+        node.write_other_rows(&state);
+        let verify = ["verify", "--json", text(dir.path())];
+        json(0, &verify);
+        fs::rename(&state, &moved).unwrap();
+        assert_eq!(problem_codes(&json(3, &verify)), ["R118"]);
+        let started = node.raft_rs().import_from(&node.old, |path| node.store(&path));
+        assert!(matches!(started, Err(Error::Import { path, .. }) if path == state));
+        fs::rename(&moved, &state).unwrap();
+        node.roll_back().unwrap();
+        assert!(cluster_id(&node).is_some());
+    }
+}
+
+#[test]
+fn the_fastlog_and_the_placeholder_get_the_permissions_of_the_old_store() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = Application::new(Library::RaftRs, open_redb, dir.path().join("db"));
+    node.run_on_old_store(&FIRST);
+    fs::set_permissions(&node.old, fs::Permissions::from_mode(0o660)).unwrap();
+    node.run_on_fastlog(&[]);
+    assert_eq!([mode_of(&node.old), mode_of(&dir.path().join("db.fastlog"))], [0o660, 0o770]);
 }

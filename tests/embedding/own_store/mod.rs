@@ -159,6 +159,7 @@ fn an_export_without_the_imported_store_says_what_is_missing() {
     }
     let dir = tempfile::tempdir().unwrap();
     let node = on_fastlog(Library::Openraft, open_redb, dir.path().join("raft.db"));
+    let mode = mode_of(&dir.path().join("raft.db.imported"));
     fs::remove_file(dir.path().join("raft.db.imported")).unwrap();
     let report = json(0, &["inspect", "--json", text(dir.path())]);
     assert_eq!(report["result"]["imported_stores"][0]["exists"], false, "{report:#}");
@@ -169,7 +170,7 @@ fn an_export_without_the_imported_store_says_what_is_missing() {
     assert!(said.contains("raft.db.imported") && said.contains("other keys and tables"), "{said}");
     let store = node.store(&node.old).unwrap();
     assert_eq!((store.all_rows()[0].len(), store.get(CLUSTER_ID)), (10, None));
-    assert_eq!(mode_of(&node.old), 0o600);
+    assert_eq!(mode_of(&node.old), mode);
 }
 
 #[test]

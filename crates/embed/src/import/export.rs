@@ -196,7 +196,8 @@ impl<A: Adapter> Export<A> {
         );
         if let Some(Base::Imported(base)) = &self.base {
             what += &format!(
-                ". If {} is not an earlier state of this log, move it out of the directory",
+                ". Only if {} is not an earlier state of this log, move it out of the directory; \
+                 the export then lacks its other keys and tables",
                 base.display()
             );
         }
@@ -347,10 +348,14 @@ fn find_base(settings: &Settings, log: &Log, old: &Path) -> Result<Base, Error> 
     let shared = match state_machine_of(settings, old) {
         Some(path) if files.old_log(&path)? == OldLog::Present => Some(path),
         None if !is_split => None,
-        path => {
+        Some(path) => {
+            let what = "the store of the state machine is missing. Put it back, and export again";
+            return Err(Error::Import { path, what: what.to_owned() });
+        }
+        None => {
             let what = "expected the store of the state machine, which was stored together with \
                 the log, found none. Specify it with `other_tables_to`";
-            let path = path.unwrap_or_else(|| settings.path.clone());
+            let path = settings.path.clone();
             return Err(Error::Import { path, what: what.to_owned() });
         }
     };

@@ -9,7 +9,7 @@ use raftlog_model::IoError;
 use raftlog_store_core::api::StoreError;
 use raftlog_store_core::formats::redb::placeholder;
 use raftlog_store_core::io::shell::with_suffix;
-use raftlog_store_core::target::{Target, imported, remove_tree};
+use raftlog_store_core::target::{Ownership, Target, imported, remove_tree};
 use raftlog_vfs::{
     FileKind, Fs, Held, LockError, LockMode, OpenMode, VfsFile, create_dirs, parent_of,
 };
@@ -325,7 +325,10 @@ impl Files<'_> {
             state.map_or_else(|| self.name_to_keep(old, IMPORTED), |kept| Ok(kept.to_owned()))?;
         self.discard_empty_dir(&kept)?;
         let number = if is_own_store { imported::number(old, &kept) } else { None };
+        // The next start must read the placeholder, even if root has run the import.
+        let ownership = Ownership::of(self.0.as_ref(), old)?;
         self.write_placeholder(&kept, old, new, number)?;
+        ownership.apply(self.0.as_ref(), &kept)?;
         check(old).or_else(|used| self.discard(&kept).and(Err(used)))?;
         if self.exchange(old, &kept)? {
             return check(&kept).or_else(|used| {
@@ -341,6 +344,7 @@ impl Files<'_> {
         self.replace(&copy, |file| copy_bytes(source.as_ref(), file))?;
         self.copy_permissions(old, &copy)?;
         check(old).or_else(|used| self.discard(&copy).and(Err(used)))?;
-        self.write_placeholder(old, old, new, number)
+        self.write_placeholder(old, old, new, number)?;
+        Ok(ownership.apply(self.0.as_ref(), old)?)
     }
 }

@@ -12,10 +12,10 @@ use crate::import::files::{Files, IMPORTING, ImportLock, OldLog};
 use crate::import::two_logs;
 use crate::{Adapter, Builder, Error};
 use raftlog_model::{GroupId, LogState};
-use raftlog_store_core::formats::embedded::GroupLayout;
+use raftlog_store_core::formats::embedded::{GroupLayout, StateStore};
 use raftlog_store_core::formats::redb::other_tables::set_file_of_other_tables;
 use raftlog_store_core::io::shell::with_suffix;
-use raftlog_store_core::target::{Target, imported};
+use raftlog_store_core::target::{Ownership, Target, imported};
 use raftlog_vfs::{FileKind, parent_of};
 
 /// What an adapter has to do with the two logs.
@@ -134,6 +134,23 @@ fn refuse_state_left_behind(settings: &Settings, old: &Path) -> Result<(), Error
     Err(Error::Import { path: state, what })
 }
 
+/// Refuses a start without the state machine's store. The program would create an empty one, and an
+/// export would take that for the node's data.
+pub(crate) fn refuse_lost_state(log: &Log) -> Result<(), Error> {
+    let (settings, engine) = (&log.settings, log.engine());
+    let Some(path) = settings.other_tables.clone() else { return Ok(()) };
+    if !settings.has_own_store || Files(&settings.fs).exists(&path)? {
+        return Ok(());
+    }
+    let mut states = engine.groups().into_iter().filter_map(|(_, number)| engine.state(number));
+    if states.all(|state| StateStore::required_by(&state).is_none()) {
+        return Ok(());
+    }
+    let what = "the store of the state machine is missing. Put it back, or let the node rejoin with an \
+        empty directory. Only if the application can rebuild its state, create an empty store at this path";
+    Err(Error::Import { path, what: what.to_owned() })
+}
+
 /// The stores of the groups `ids`, which must be all that the log has, unless they are to be created.
 pub(super) fn stores<A: Adapter>(
     log: &Arc<Log>,
@@ -201,7 +218,7 @@ impl<A: Adapter> Import<A> {
     pub fn copies(&self, ids: &[GroupId]) -> Result<Vec<A>, Error> {
         let new = &self.settings.path;
         let path = if self.work == Work::Copy { with_suffix(new, IMPORTING) } else { new.clone() };
-        let imported_groups = (ids != [GroupId::Unnamed]).then_some(ids.len());
+        let imported_groups = Some(ids.len());
         let log = Settings { path, imported_groups, ..self.settings.clone() }.open_for_copy()?;
         let found = stores(&log, ids, self.work == Work::Copy)?;
         found.ok_or_else(|| self.differ("their groups"))
@@ -226,6 +243,8 @@ impl<A: Adapter> Import<A> {
             #[cfg(feature = "tracing")]
             tracing::info!(from = %self.old.display(), to = %new.display(), "imported the log");
             if self.work == Work::Copy {
+                let fs = self.settings.fs.as_ref();
+                Ownership::of(fs, &self.old)?.apply(fs, &with_suffix(new, IMPORTING))?;
                 files.sync_parent(new)?;
             }
             // The state machine goes on with this store, or an export starts from it.

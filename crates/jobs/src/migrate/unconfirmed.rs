@@ -14,7 +14,7 @@ use crate::store::embedded::{GroupLayout, RedbPlace, StateStore};
 use crate::store::redb::{RedbStore, placeholder};
 use crate::store::target::imported;
 use crate::store::{LogSource, RedbSchema, StoreError};
-use crate::vfs::{Fs, parent_of};
+use crate::vfs::{FileKind, Fs, parent_of};
 
 /// A table or a record that is written as declared, because raftlog has seen no example of it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
@@ -95,7 +95,10 @@ impl Task<'_> {
                 (fs.canonicalize(&moved_to).ok()? == log).then_some(kept)
             })?,
         };
-        RedbStore::open(fs, &path, &RedbSchema::default(), None).ok()
+        // A store may be a directory with its redb file in it.
+        let mut files = fs.list(&path).unwrap_or_else(|_| vec![path]);
+        files.retain(|file| fs.metadata(file).is_ok_and(|it| it.kind == FileKind::File));
+        files.iter().find_map(|file| RedbStore::open(fs, file, &RedbSchema::default(), None).ok())
     }
 
     /// Compares the last row of the `imported` store with the encoding of the FastLog.

@@ -7,6 +7,7 @@ mod formats;
 mod kept_logs;
 #[doc(hidden)]
 pub mod live;
+mod lost_state;
 mod newer_log;
 
 use std::collections::BTreeSet;
@@ -20,6 +21,7 @@ use crate::formats::boltdb::BoltDbStore;
 use crate::formats::driver::Opening;
 use crate::formats::{driver_of, format_of_remains};
 use crate::open::kept_logs::{note_journaled_files, note_kept_logs};
+use crate::open::lost_state::lost_state_store;
 use crate::open::newer_log::report_newer_logs;
 use crate::salvage::Salvage;
 use crate::servers::snapshots::Snapshots;
@@ -230,6 +232,11 @@ impl Opener<'_> {
         let mut snapshots = None;
         if !options.alone {
             add_server(fs.as_ref(), store.as_ref(), &mut description);
+            description.findings.extend(lost_state_store(
+                fs.as_ref(),
+                store.as_ref(),
+                &description.store,
+            ));
             snapshots = Snapshots::of(fs, &description)?;
         }
         if let Some(snapshots) = &mut snapshots {

@@ -20,6 +20,16 @@ pub enum StateStore {
 }
 
 impl StateStore {
+    /// The path of the store, if it had data that the log cannot bring back: it was imported, or the
+    /// log was purged. A node that has just joined may not have created the store yet.
+    pub fn required_by(state: &LogState) -> Option<PathBuf> {
+        let note = RedbNote::read(&state.note);
+        let had_data = note.imported_groups.is_some() || state.compacted.is_some();
+        // The file of a conversion by raftlog is only a hint.
+        let is_required = had_data && note.left_with.is_none() && note.split_tables.is_empty();
+        is_required.then_some(note.other_tables_file?.into())
+    }
+
     /// `None` if nothing shows that such a store may hold an old log.
     pub fn of(state: &LogState) -> Option<StateStore> {
         let note = RedbNote::read(&state.note);

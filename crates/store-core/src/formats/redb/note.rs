@@ -83,7 +83,7 @@ pub struct RedbNote {
     /// How the program writes hashicorp/raft's entries, if not as Go does.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub map_style: Option<MapStyle>,
-    /// The file that had the other tables when the log left them. Only a hint uses it.
+    /// The file that had the other tables when the log left them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub other_tables_file: Option<String>,
 }
@@ -157,6 +157,7 @@ impl RedbNote {
         (self.other_tables, self.other_tables_file, self.tables_unknown) = (None, None, false);
         (self.split_tables, self.split_was_empty, self.run) = (Vec::new(), false, None);
         self.seen.clear();
+        self.imported_groups = None;
         self = self.with_facts_of(RedbNote::default());
         if let Some(description) = self.described.take() {
             return RedbNote { described: Some(description.into_redb()), ..self };

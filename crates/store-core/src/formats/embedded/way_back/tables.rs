@@ -41,7 +41,12 @@ impl WayBack<'_> {
                 Some(_) if self.names_tables() => continue,
                 Some(layout) => {
                     let known = schemas::KNOWN.iter().filter(|it| it.codec == layout.codec());
-                    ways.extend(known.map(|schema| format!("--to-redb-schema {}", schema.name())));
+                    ways.extend(known.map(|schema| {
+                        format!(
+                            "--to-redb-schema {0} only if the application is {0}",
+                            schema.name()
+                        )
+                    }));
                     ways.push(
                         "--redb-logs-table and --redb-conf-table with their names".to_owned(),
                     );
@@ -51,8 +56,7 @@ impl WayBack<'_> {
             let mut way_out =
                 format!("specify the tables that the application reads: {}", ways.join(", or "));
             if GroupLayout::of(&state).is_some() {
-                way_out += ". An application that has used `import_from` writes its own store with \
-                    `export_to`";
+                way_out.insert_str(0, "if the application has used `import_from`, roll back with `export_to`. Otherwise ");
             }
             return Err(self.refusals(group).refused(what, &way_out));
         }
