@@ -322,7 +322,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
         'raftlog;verify' {
             [CompletionResult]::new('--group', '--group', [CompletionResultType]::ParameterName, 'Only the group with this name')
             [CompletionResult]::new('--level', '--level', [CompletionResultType]::ParameterName, 'How thoroughly to check [default: full]')
-            [CompletionResult]::new('--base', '--base', [CompletionResultType]::ParameterName, 'A backup or a saved snapshot with intact copies of the damaged entries; may be repeated')
+            [CompletionResult]::new('--base', '--base', [CompletionResultType]::ParameterName, 'A backup, another node, a converted log or a saved snapshot with the damaged entries; may be repeated')
             [CompletionResult]::new('--pause', '--pause', [CompletionResultType]::ParameterName, 'If the files change too fast, pause the server for at most this long in total: 200ms')
             [CompletionResult]::new('--reading', '--reading', [CompletionResultType]::ParameterName, 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup')
             [CompletionResult]::new('--wal-dir', '--wal-dir', [CompletionResultType]::ParameterName, 'The value of etcd''s own --wal-dir flag; repeat it for each node, in the order of the nodes')
@@ -355,7 +355,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
         'raftlog;check' {
             [CompletionResult]::new('--group', '--group', [CompletionResultType]::ParameterName, 'Only the group with this name')
             [CompletionResult]::new('--level', '--level', [CompletionResultType]::ParameterName, 'How thoroughly to check [default: full]')
-            [CompletionResult]::new('--base', '--base', [CompletionResultType]::ParameterName, 'A backup or a saved snapshot with intact copies of the damaged entries; may be repeated')
+            [CompletionResult]::new('--base', '--base', [CompletionResultType]::ParameterName, 'A backup, another node, a converted log or a saved snapshot with the damaged entries; may be repeated')
             [CompletionResult]::new('--pause', '--pause', [CompletionResultType]::ParameterName, 'If the files change too fast, pause the server for at most this long in total: 200ms')
             [CompletionResult]::new('--reading', '--reading', [CompletionResultType]::ParameterName, 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup')
             [CompletionResult]::new('--wal-dir', '--wal-dir', [CompletionResultType]::ParameterName, 'The value of etcd''s own --wal-dir flag; repeat it for each node, in the order of the nodes')
@@ -716,7 +716,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
         }
         'raftlog;repair' {
             [CompletionResult]::new('--out', '--out', [CompletionResultType]::ParameterName, 'Store to write, in the same format; it must not exist yet')
-            [CompletionResult]::new('--base', '--base', [CompletionResultType]::ParameterName, 'A backup or a saved snapshot with intact copies of the damaged entries; may be repeated')
+            [CompletionResult]::new('--base', '--base', [CompletionResultType]::ParameterName, 'A backup, another node, a converted log or a saved snapshot with the damaged entries; may be repeated')
             [CompletionResult]::new('--remedy', '--remedy', [CompletionResultType]::ParameterName, 'Apply only the fix with this name, as verify prints it')
             [CompletionResult]::new('--member', '--member', [CompletionResultType]::ParameterName, 'The node''s id, for --remedy write-node-id or a rebuild, if its files do not show it')
             [CompletionResult]::new('--allow-loss', '--allow-loss', [CompletionResultType]::ParameterName, 'Allow the change to lose data: entries, vote, or all [default without a value: all]')

@@ -312,7 +312,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
         &'raftlog;verify'= {
             cand --group 'Only the group with this name'
             cand --level 'How thoroughly to check [default: full]'
-            cand --base 'A backup or a saved snapshot with intact copies of the damaged entries; may be repeated'
+            cand --base 'A backup, another node, a converted log or a saved snapshot with the damaged entries; may be repeated'
             cand --pause 'If the files change too fast, pause the server for at most this long in total: 200ms'
             cand --reading 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup'
             cand --wal-dir 'The value of etcd''s own --wal-dir flag; repeat it for each node, in the order of the nodes'
@@ -344,7 +344,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
         &'raftlog;check'= {
             cand --group 'Only the group with this name'
             cand --level 'How thoroughly to check [default: full]'
-            cand --base 'A backup or a saved snapshot with intact copies of the damaged entries; may be repeated'
+            cand --base 'A backup, another node, a converted log or a saved snapshot with the damaged entries; may be repeated'
             cand --pause 'If the files change too fast, pause the server for at most this long in total: 200ms'
             cand --reading 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup'
             cand --wal-dir 'The value of etcd''s own --wal-dir flag; repeat it for each node, in the order of the nodes'
@@ -694,7 +694,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
         }
         &'raftlog;repair'= {
             cand --out 'Store to write, in the same format; it must not exist yet'
-            cand --base 'A backup or a saved snapshot with intact copies of the damaged entries; may be repeated'
+            cand --base 'A backup, another node, a converted log or a saved snapshot with the damaged entries; may be repeated'
             cand --remedy 'Apply only the fix with this name, as verify prints it'
             cand --member 'The node''s id, for --remedy write-node-id or a rebuild, if its files do not show it'
             cand --allow-loss 'Allow the change to lose data: entries, vote, or all [default without a value: all]'

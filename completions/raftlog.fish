@@ -681,7 +681,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand get" -s h -l help -d 'Pr
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l group -d 'Only the group with this name' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l level -d 'How thoroughly to check [default: full]' -r -f -a "quick\t''
 full\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l base -d 'A backup or a saved snapshot with intact copies of the damaged entries; may be repeated' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l base -d 'A backup, another node, a converted log or a saved snapshot with the damaged entries; may be repeated' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
 loader\t''"
@@ -768,7 +768,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -s h -l help -d 
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l group -d 'Only the group with this name' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l level -d 'How thoroughly to check [default: full]' -r -f -a "quick\t''
 full\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l base -d 'A backup or a saved snapshot with intact copies of the damaged entries; may be repeated' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l base -d 'A backup, another node, a converted log or a saved snapshot with the damaged entries; may be repeated' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
 loader\t''"
@@ -1883,7 +1883,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -s q -l quiet -
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l out -d 'Store to write, in the same format; it must not exist yet' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l base -d 'A backup or a saved snapshot with intact copies of the damaged entries; may be repeated' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l base -d 'A backup, another node, a converted log or a saved snapshot with the damaged entries; may be repeated' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l remedy -d 'Apply only the fix with this name, as verify prints it' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l member -d 'The node\'s id, for --remedy write-node-id or a rebuild, if its files do not show it' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l allow-loss -d 'Allow the change to lose data: entries, vote, or all [default without a value: all]' -r -f -a "entries\t''

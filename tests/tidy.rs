@@ -33,11 +33,9 @@ const ARCHITECTURE: [(&str, Layers); 4] = [
         &[
             &["archive", "copy", "decode", "histogram"],
             &["change", "node"],
-            &[
-                "compact", "compare", "dual", "export", "inspect", "live", "migrate", "repair",
-                "runbook",
-            ],
+            &["compact", "compare", "dual", "export", "inspect", "live", "migrate", "runbook"],
             &["backup"],
+            &["repair"],
             &["rewind", "verify"],
             &["gate", "keys"],
             &["assess"],

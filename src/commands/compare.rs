@@ -235,12 +235,15 @@ fn steps_to_repair(
     let local = copies.clone().filter(|node| node.home.is_none());
     let local = Vec::from_iter(local.map(|node| node.name.as_path()));
     let copies = Vec::from_iter(copies.map(|node| node.name.as_path()));
+    let entries_differ =
+        comparison.serious_conflict().is_some_and(|it| it.kind == ConflictKind::Impossible);
     let request = session.assessing(&KnownArgs::default());
     let repairs = request.repairs_from_peers(
         &session.fs,
         &session.clock,
         &local,
         &copies,
+        entries_differ,
         &mut session.watch(),
     );
     if let Some(exit) = session.interruption.exit() {

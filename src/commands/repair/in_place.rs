@@ -112,7 +112,9 @@ fn report_unchanged(session: &Session, options: Options<'_>, answer: &mut Answer
     }
     let may_lose =
         options.assessment.recommended().is_some_and(|it| it.loss.loses != Loss::Nothing);
-    if may_lose && *status != assess::Status::Ok {
+    let is_contradicted =
+        options.assessment.repaired().is_some_and(|it| it.account.is_contradicted());
+    if is_contradicted || (may_lose && *status != assess::Status::Ok) {
         answer.exit = answer.exit.more_serious(Exit::Warnings);
     }
     answer.findings = report.findings.clone();

@@ -76,6 +76,9 @@ pub(super) fn write(
     answer.is_plan = request.dry_run;
     answer.exit =
         if account.is_settled() { exit_of_repair(repair, salvage.as_ref()) } else { Exit::Partial };
+    if account.is_contradicted() {
+        answer.exit = answer.exit.more_serious(Exit::Warnings);
+    }
     answer.result = Some(Outcome::new(repair.clone(), account.clone()));
     if request.dry_run {
         answer.next.steps(options.before_recommended());

@@ -31,7 +31,7 @@ pub(crate) fn text(base: &BaseUse) -> String {
         text += &detail("confirmed", &format!("{} by {path}", entries(base.confirmed)));
     }
     if text.is_empty() {
-        text = detail("confirmed", &format!("{path} has no entry that the node has lost"));
+        text = detail("confirmed", &format!("the node's own entries agree with {path}"));
     }
     text
 }

@@ -171,3 +171,46 @@ fn a_deleted_log_is_not_replaced_by_an_empty_one_if_a_copy_has_more() {
     case.says("restore b.tar node --in-place --allow-loss", 0, &[]);
     case.says("diff node consul-snapshots", 0, &[]);
 }
+
+#[test]
+fn only_two_other_members_outvote_a_changed_value() {
+    let case = Case::of("consul-grown");
+    let whole = read(&case.dir.join("n2")).0;
+    let payload = &whole[&30].1;
+    case.edit("n2/raft/raft.db", |bytes| {
+        while let Some(at) = bytes.windows(payload.len()).position(|it| it == payload) {
+            bytes[at + payload.len() / 2] ^= 1;
+        }
+    });
+    case.says("backup n2 n2.tar", 0, &[]);
+    case.says("repair n3 --in-place --base n2 --base n2.tar", 3, &["nothing was changed"]);
+    let printed = case.says("compare n1 n2 n3", 1, &[]);
+    assert_eq!(run_printed(&case.dir, raftlog_commands(&printed)[0]).0, 0, "{printed}");
+    for node in ["n2", "n3"] {
+        assert!(read(&case.dir.join(node)).0[&30] == whole[&30], "{node}");
+    }
+}
+
+#[test]
+fn a_log_that_is_read_by_a_layout_is_a_base_too() {
+    let case = Case::at("repair/single-nodes");
+    let (_, layout, _) = run_printed(&case.dir, "raftlog inspect redb --layout");
+    std::fs::write(case.dir.join("layout"), layout).unwrap();
+    damaged_copy(&case, "redb", "log.redb", 7);
+    case.says("repair node --in-place --base redb --redb-layout layout", 0, &["taken"]);
+    case.says("migrate node --to fastlog --in-place --redb-layout layout", 0, &[]);
+    case.zero("node/log.redb.fastlog/00000001.seg", 7 * PAGE, PAGE);
+    case.says("repair node --in-place --base redb", 0, &["taken"]);
+    case.says("diff node redb --redb-layout layout", 0, &[]);
+}
+
+#[test]
+fn the_original_of_a_conversion_proves_an_uncommitted_end() {
+    let (case, original) =
+        (Case::at("repair/two-clusters"), crate::support::redb("redb-real", "real-mocra-purged"));
+    let node = crate::support::migrate(&original, case.dir.join("node"), "fastlog", &[]);
+    let records = crate::support::inspect_records(&node, &[0]);
+    let last = records.iter().rfind(|it| it["record_kind"] == "entries").unwrap();
+    case.zero("node/00000001.seg", last["place"]["offset_bytes"].as_u64().unwrap() as usize, 16);
+    case.says(&format!("repair node --in-place --base {}", original.display()), 0, &["197 … 200"]);
+}

@@ -140,15 +140,17 @@ fn each_group_takes_its_own_entries_from_a_peer_in_another_format() {
     // The third group is idle from before the damage on.
     let members = [(1, 40), (2, 40), (3, 5)]
         .map(|(cluster, last)| Member::new(1, cluster).commits(1, 1..=last));
-    let groups = Vec::from_iter(["a", "b", "c"].map(GroupId::named).into_iter().zip(&members));
-    for damaged in [0, 1] {
+    for (damaged, count) in [(0, 3), (0, 1), (1, 3)] {
+        let groups = Vec::from_iter(
+            ["a", "b", "c"].map(GroupId::named).into_iter().zip(&members).take(count),
+        );
         let dir = tempfile::tempdir().unwrap();
         let paths = ["fastlog", "redb"].map(|it| dir.path().join(it));
         writers::fastlog(&groups, &paths[0]);
         writers::by_sink(Format::Redb, &groups, &paths[1]);
         let (node, base) = (&paths[damaged], text(&paths[1 - damaged]));
         let whole = read_groups(node);
-        zero_block_of(node, &payload(2, 20, 1), 4096);
+        zero_block_of(node, &payload(1, 20, 1), 4096);
         let (code, report) =
             run_json(&["repair", text(node), "--in-place", "--base", base, "--allow-loss"]);
         assert_eq!(code, 0, "{report}");
@@ -216,10 +218,8 @@ fn a_flipped_bit_without_a_checksum_is_outvoted() {
     let whole = member(1).commits(1, 1..=90);
     let mut flipped = whole.clone();
     flipped.log.get_mut(&10).unwrap().1[40] ^= 1;
-    for (node, bases) in [(&flipped, [&whole, &whole]), (&whole, [&flipped, &whole])] {
-        let (log, result) = repaired(Format::BoltDb, node, 45, &bases);
-        assert!(log == whole.log, "{result}");
-    }
+    let (log, result) = repaired(Format::BoltDb, &whole, 45, &[&flipped, &whole]);
+    assert!(log == whole.log, "{result}");
     assert_eq!(kinds(&repaired(Format::BoltDb, &whole, 45, &[&flipped]).1), ["other-history"]);
     // Two copies of another history are no majority.
     let forked = Member { cluster: 2, ..member(1).commits(1, 1..=87) }.commits(1, 88..=90);

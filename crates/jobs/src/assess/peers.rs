@@ -18,8 +18,9 @@ pub struct PeerRepair {
 }
 
 impl Request {
-    /// Assesses each of the `nodes` that has findings, with the other `copies` as its bases. No repair drops
-    /// an entry that a later one in the list needs.
+    /// Assesses each of the `nodes` with the other `copies` as its bases. No repair drops
+    /// an entry that a later one in the list needs. A node without findings is left out, unless
+    /// `entries_differ`: without checksums, only the comparison shows a changed value.
     #[doc(hidden)]
     pub fn repairs_from_peers(
         &self,
@@ -27,6 +28,7 @@ impl Request {
         clock: &dyn Clock,
         nodes: &[&Path],
         copies: &[&Path],
+        entries_differ: bool,
         observer: &mut dyn Observer,
     ) -> Vec<PeerRepair> {
         let mut repairs = Vec::new();
@@ -37,7 +39,10 @@ impl Request {
             }
             let request = Request { bases, ..self.clone() };
             let Ok(checked) = request.check(fs, clock, path, observer) else { continue };
-            if checked.report.problem.is_none() && checked.report.findings.is_sound() {
+            if !entries_differ
+                && checked.report.problem.is_none()
+                && checked.report.findings.is_sound()
+            {
                 continue;
             }
             let assessment = request.conclude(checked, None, clock, path, observer);

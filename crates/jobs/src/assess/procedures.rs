@@ -18,6 +18,9 @@ pub(super) const AFTER_LEADER: &str = "start this node only after the other node
 pub(super) const IF_ALL_PEERS: &str = "If the cluster has other voters, start this node only if the \
     bases were the current logs of all of them: otherwise let it rejoin as a new member";
 
+pub(super) const BASE_HAS_MORE: &str = "A base has entries that this log lacks: if it is a copy of this \
+    node, do NOT start the node, but let it rejoin, or add --sole-voter if it has no other voters";
+
 pub(super) const TORN_END: &str = "Unless a crash or a power cut interrupted the last write, the log \
     may have lost acknowledged entries or a vote: if the cluster has other voters, let this node \
     rejoin instead";

@@ -58,6 +58,8 @@ pub(super) fn option(
     if serious(report).any(is_torn) {
         fix.loss.loses = Loss::TornWrite;
         fix.conditions.extend((voters != Voters::Sole).then(|| procedures::TORN_END.to_owned()));
+        fix.conditions
+            .extend(repaired.filter(has_more).map(|_| procedures::BASE_HAS_MORE.to_owned()));
     }
     Some(fix)
 }

@@ -26,7 +26,6 @@ use crate::verify::Answer;
 use crate::vfs::{Clock, Fs, parent_of};
 
 pub use loss::Forgone;
-pub(crate) use overlap::has_same_contents;
 pub use start::refuse_format;
 
 /// The gate of one node.

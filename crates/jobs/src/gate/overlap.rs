@@ -1,5 +1,6 @@
 //! Compares the entries that two logs both have.
 
+use crate::copy::has_same_contents;
 use crate::event::{Meter, Observer, Phase};
 use crate::model::{Entry, EntryKind, GroupId, IndexRange, LogIndex};
 use crate::node::Log;
@@ -90,13 +91,4 @@ fn readable_entries(
     let readable =
         entries.into_iter().flatten().filter(|it| !matches!(it, Err(StoreError::Fault(_))));
     Ok(readable.map(|it| Ok(it?.entry)))
-}
-
-/// Whether two entries have the same payload, and the same append time if both have one.
-pub(crate) fn has_same_contents(one: &Entry, other: &Entry) -> bool {
-    let time = |entry: &Entry| {
-        entry.extra.appended_at.instant().map(|it| (it.unix_seconds, it.nanoseconds))
-    };
-    one.payload_bytes() == other.payload_bytes()
-        && time(one).zip(time(other)).is_none_or(|(a, b)| a == b)
 }

@@ -10,7 +10,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::model::{GroupId, IndexRange, LogIndex, LogState, Severity, Term};
-use crate::repair::{BaseUse, Repair, may_misread_near_damage};
+use crate::repair::{BaseUse, Repair, UnusedKind, may_misread_near_damage};
 use crate::store::Store;
 use crate::store::salvage::{Salvage, StateOrigin, indexes_not_kept};
 
@@ -78,6 +78,13 @@ impl Account {
             && self.lost_groups.is_empty()
             && self.lost_keys.is_empty()
             && self.lost_tables.is_empty()
+    }
+
+    /// Whether a base contradicts the log, and no other one has helped.
+    #[doc(hidden)]
+    pub fn is_contradicted(&self) -> bool {
+        let mut reasons = self.bases.iter().filter_map(|it| it.unused.as_ref());
+        !self.needs_bases && reasons.any(|it| it.kind == UnusedKind::OtherHistory)
     }
 
     /// What the salvage says itself.

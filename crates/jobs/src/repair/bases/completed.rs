@@ -31,7 +31,7 @@ pub(super) struct Completion<'s> {
     pub uses: Vec<BaseUse>,
     /// Whether a sole voter would get other entries.
     pub depends_on_voters: bool,
-    /// Whether the node has every group and every entry of the bases, in a log with several groups. Lost
+    /// Whether the node has every group and every entry of the bases, in a log with named groups. Lost
     /// records leave each group in doubt that has been idle since, and only the other voters can end that.
     pub is_level: bool,
     /// See [`crate::repair::Account::groups_only_in_bases`].
@@ -69,6 +69,7 @@ impl<'s> Completion<'s> {
         observer: &mut dyn Observer,
     ) -> Result<Completion<'s>, Error> {
         let (salvage, groups) = (job.salvage, &job.salvage.groups());
+        let has_named_groups = groups.iter().any(|it| it.name().is_some());
         let donors = bases.opened().map(|(at, base)| (at, Donor::new(base, groups))).collect();
         let meter = Meter::start(Phase::Comparing, None, None, observer)?;
         let mut completer = Completer { job, groups, donors, check, meter, observer };
@@ -77,9 +78,9 @@ impl<'s> Completion<'s> {
             uses: bases.uses(),
             depends_on_voters: false,
             groups_only_in_bases: Vec::new(),
-            is_level: groups.len() > 1 && only_appends(salvage.format()),
+            is_level: has_named_groups && only_appends(salvage.format()),
         };
-        if groups.len() > 1 {
+        if has_named_groups {
             completer.compare_all_groups(&mut completion.uses)?;
         }
         let is_torn = zeros::has_torn_end(job.fs.as_ref(), salvage);
@@ -157,7 +158,9 @@ impl<'s> Donor<'s> {
     }
 
     fn replica(&self, at: usize, group: &GroupId) -> Result<Replica<'s>, StoreError> {
-        Replica::new(Some(at), self.base.source(), self.base.fs.as_ref(), group)
+        let mut replica = Replica::new(Some(at), self.base.source(), self.base.fs.as_ref(), group)?;
+        replica.member = self.base.member.as_deref();
+        Ok(replica)
     }
 }
 

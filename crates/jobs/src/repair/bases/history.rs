@@ -94,7 +94,7 @@ impl Table<'_> {
         let index = self.kinship(OWN, base).conflict?;
         Some(format!(
             "its entry {index} differs from the node's, so it is from another cluster or from the \
-             other side of a restore, or one of the two entries is damaged"
+             other side of a restore, or one of the two entries is damaged, which a third node can show"
         ))
     }
 

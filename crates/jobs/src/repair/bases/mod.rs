@@ -27,7 +27,7 @@ use crate::event::Observer;
 use crate::model::{GroupId, LogState};
 use crate::node::watching;
 use crate::store::embedded::GroupLayout;
-use crate::store::open::{can_salvage, recognise};
+use crate::store::open::recognise;
 use crate::store::redb::described::RecordedLayout;
 use crate::store::salvage::{Remnant, Salvage, Salvaged};
 use crate::store::{
@@ -53,12 +53,14 @@ struct OpenBase {
     fs: Arc<dyn Fs>,
     /// Its log in `fs`.
     store: PathBuf,
+    /// The id of its node, if a file records that.
+    member: Option<String>,
     reader: BaseReader,
 }
 
 enum BaseReader {
     Salvage(Box<dyn Salvage>),
-    /// For a format that raftlog cannot repair.
+    /// For a format that raftlog cannot repair, and for an intact log that is read by a layout.
     Store(Box<dyn Store>),
 }
 
@@ -156,19 +158,13 @@ impl Opening<'_> {
             Ok(Found::Store(found)) => Some(found.format),
             _ => None,
         };
-        if format.is_some_and(|format| !can_salvage(format)) {
-            let opened =
-                watching(observer, |it| OpenStore::open(&fs, self.clock, &path, &options, it))?;
-            let reader = BaseReader::Store(opened.store);
-            return Ok(OpenBase { fs, store: opened.description.store, reader });
-        }
-        let mut opened = self.open_damaged(&fs, &path, &options, observer);
+        let opened = self.open_log(&fs, &path, &options, observer);
         // Damage can hide the format of a base, and entries can be compared only if they are read alike.
         let mut as_node = options.clone();
         if format.is_none() && opened.is_err() {
             as_node.format = own.map(Source::format);
         }
-        let detected = opened.as_ref().ok().and_then(|it| Source::Salvage(&*it.salvage).in_redb());
+        let detected = opened.as_ref().ok().and_then(|it| it.source().in_redb());
         if format.or(as_node.format) == Some(Format::Redb)
             && let Some(redb) = own.and_then(Source::in_redb)
             && detected.as_ref() != Some(&redb)
@@ -176,13 +172,32 @@ impl Opening<'_> {
             as_node.redb = redb;
         }
         if as_node.format.is_some() || as_node.redb != options.redb {
-            let alike = self.open_damaged(&fs, &path, &as_node, observer);
-            if alike.as_ref().is_ok_and(|it| it.salvage.has_entries()) {
-                opened = alike;
+            let alike = self.open_log(&fs, &path, &as_node, observer);
+            if alike.as_ref().is_ok_and(OpenBase::has_entries) {
+                return Ok(alike?);
             }
         }
-        let DamagedStore { salvage, description, .. } = opened?;
-        Ok(OpenBase { fs, store: description.store, reader: BaseReader::Salvage(salvage) })
+        Ok(opened?)
+    }
+
+    fn open_log(
+        self,
+        fs: &Arc<dyn Fs>,
+        path: &Path,
+        options: &OpenOptions,
+        observer: &mut dyn Observer,
+    ) -> Result<OpenBase, OpenError> {
+        let (reader, description) = match self.open_damaged(fs, path, options, observer) {
+            Ok(damaged) => (BaseReader::Salvage(damaged.salvage), damaged.description),
+            Err(error) if error.is_locked() => return Err(error),
+            Err(_) => {
+                let opened =
+                    watching(observer, |it| OpenStore::open(fs, self.clock, path, options, it))?;
+                (BaseReader::Store(opened.store), opened.description)
+            }
+        };
+        let member = description.ownership.and_then(|it| it.node);
+        Ok(OpenBase { fs: Arc::clone(fs), store: description.store, member, reader })
     }
 }
 
@@ -197,7 +212,7 @@ impl From<OpenError> for Unopened {
             Some(StoreError::Stopped) => Unopened::Stopped,
             _ if error.is_locked() => Unopened::Unused(Unused::new(
                 UnusedKind::Unreadable,
-                "it is in use: stop its server, or give a copy from `raftlog backup --live`",
+                "it is in use: stop its server, or give a live backup of it",
             )),
             _ => Unopened::Unused(Unused::unreadable(&error)),
         }
@@ -234,6 +249,15 @@ impl Bases {
 }
 
 impl OpenBase {
+    fn has_entries(&self) -> bool {
+        match &self.reader {
+            BaseReader::Salvage(salvage) => salvage.has_entries(),
+            BaseReader::Store(_) => {
+                self.source().groups().iter().any(|it| self.source().state(it).bounds.is_some())
+            }
+        }
+    }
+
     fn source(&self) -> Source<'_> {
         match &self.reader {
             BaseReader::Salvage(salvage) => Source::Salvage(salvage.as_ref()),

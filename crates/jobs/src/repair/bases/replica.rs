@@ -24,6 +24,8 @@ pub(super) fn only_appends(format: Format) -> bool {
 pub(super) struct Replica<'s> {
     /// Its position among the bases; `None` for the node.
     pub base: Option<usize>,
+    /// The id of the base's node, if that is known.
+    pub member: Option<&'s str>,
     pub reader: Reader<'s>,
     fs: &'s dyn Fs,
     pub remnant: Remnant,
@@ -43,6 +45,7 @@ impl<'s> Replica<'s> {
         let remnant = source.remnant(group)?;
         Ok(Replica {
             base,
+            member: None,
             reader: Reader { source, group: group.clone(), placed_after: None },
             fs,
             missing: remnant.salvaged.missing.iter().copied().collect(),

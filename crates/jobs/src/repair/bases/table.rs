@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::copy::has_same_contents;
 use crate::event::{Meter, Observer};
-use crate::gate::has_same_contents;
 use crate::model::{Candidate, Entry, EntryKind, IndexRange, LogId, LogIndex, Term, TimeForm};
 use crate::repair::bases::ranges::{IndexSet, between};
 use crate::repair::bases::replica::{OWN, Replica};
@@ -199,7 +199,7 @@ impl<'s> Table<'s> {
         let mut versions = cells.iter().flatten().map(|cell| cell.same_as);
         let first = versions.next();
         let are_different = versions.any(|version| Some(version) != first);
-        let majority = if are_different { majority(cells).cloned() } else { None };
+        let majority = if are_different { self.majority(cells).cloned() } else { None };
         let own_format = self.replica(OWN).format();
         for (at, (located, cell)) in found.iter().zip(cells).enumerate() {
             let Some((located, cell)) = located.as_ref().zip(cell.as_mut()) else { continue };
@@ -219,6 +219,22 @@ impl<'s> Table<'s> {
                 self.reject(at, Unused::new(UnusedKind::Incompatible, why));
             }
         }
+    }
+
+    /// A cell that more than half of the `cells` are equal to. A node and its backup have the same damage,
+    /// so it takes two different members to outvote the node.
+    fn majority<'c>(&self, cells: &'c [Option<Cell>]) -> Option<&'c Cell> {
+        let all = || {
+            cells
+                .iter()
+                .zip(&self.replicas)
+                .filter_map(|(cell, it)| Some((cell.as_ref()?, it.member)))
+        };
+        all().map(|(cell, _)| cell).find(|cell| {
+            let equal = || all().filter(|(it, _)| it.same_as == cell.same_as);
+            let members = BTreeSet::from_iter(equal().filter_map(|(_, member)| member));
+            2 * equal().count() > all().count() && (cell.same_as == OWN || members.len() > 1)
+        })
     }
 
     fn add(&mut self, row: Row, cuts: &BTreeSet<LogIndex>) {
@@ -266,12 +282,6 @@ impl Cursor<'_> {
         }
         leader
     }
-}
-
-/// A cell that more than half of the `cells` are equal to.
-fn majority(cells: &[Option<Cell>]) -> Option<&Cell> {
-    let all = || cells.iter().flatten();
-    all().find(|cell| 2 * all().filter(|it| it.same_as == cell.same_as).count() > all().count())
 }
 
 /// Whether each node writes this entry for itself when the cluster is founded.

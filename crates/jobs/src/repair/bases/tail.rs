@@ -7,6 +7,7 @@ use crate::model::{Code, LogIndex, Term};
 use crate::repair::bases::proof::{self, Anchor, Piece};
 use crate::repair::bases::replica::{OWN, Replica};
 use crate::repair::bases::table::{Leader, Table};
+use crate::store::Format;
 use crate::store::salvage::StateOrigin;
 use crate::store::servers::is_hashicorp_log;
 
@@ -58,7 +59,19 @@ impl End {
         let remnant = &table.replica(OWN).remnant;
         let has_one_term = remnant.salvaged.state <= StateOrigin::Unproven
             && table.end_of(OWN).is_some_and(|(term, _)| Some(term) == remnant.state.hard.term);
-        !self.is_open && (has_one_term || self.known <= remnant.state.hard.commit)
+        let has_original = table.bases().into_iter().any(|base| self.is_original(table, base));
+        !self.is_open && (has_one_term || has_original || self.known <= remnant.state.hard.commit)
+    }
+
+    /// Whether the node's FastLog was converted from `base`, and has not changed since.
+    fn is_original(&self, table: &Table<'_>, base: usize) -> bool {
+        let (own, other) = (table.replica(OWN), table.replica(base));
+        let (state, other_state) = (&own.remnant.state, &other.remnant.state);
+        own.format() == Format::FastLog
+            && other.format() != Format::FastLog
+            && !self.is_open
+            && (&state.schema, &state.hard) == (&other_state.schema, &other_state.hard)
+            && table.end_of(base).map(|(_, index)| index) == self.known
     }
 
     /// Whether the node's own last entry may not be the last of its log.
@@ -119,7 +132,10 @@ impl End {
                 || own.committed_id().is_some_and(|id| id.term == term && index <= id.index);
             // No other leader replaces the entries of a sole voter.
             !other.breaks.contains(&index)
-                && (is_sole_voter || is_committed || is_current(&cell.leader))
+                && (is_sole_voter
+                    || self.is_original(table, base)
+                    || is_committed
+                    || is_current(&cell.leader))
         })?;
         Some(Anchor { base, index: range.last() })
     }
