@@ -67,10 +67,10 @@ fn log_with_archive(dir: &Path, is_compressed: bool) -> PathBuf {
     path
 }
 
-/// The archived segments of the only log in `dir/archive`, sorted by number.
+/// The archived segments of the first directory in `dir/archive`, sorted by number.
 fn archived_segments(dir: &Path) -> Vec<PathBuf> {
-    let mut logs = fs::read_dir(dir.join("archive")).expect("listed");
-    let log = logs.next().expect("a log").expect("read").path();
+    let logs = fs::read_dir(dir.join("archive")).expect("listed");
+    let log = logs.map(|log| log.expect("read").path()).min().expect("a log");
     let files = fs::read_dir(log).expect("listed").map(|file| file.expect("read").path());
     let mut files: Vec<PathBuf> = files.filter(|file| !file.ends_with("lock")).collect();
     files.sort();
@@ -227,8 +227,7 @@ fn segments_of_other_logs_are_neither_used_nor_replaced() {
         copy.write(batch).expect("written");
     }
     compact_id(&copy, LogId { index: LogIndex(40), term: Term(9) });
-    let Err(Error::Io(error)) = copy.purge() else { panic!("purged") };
-    assert!(error.source.to_string().contains("another segment of this name"), "{error:?}");
+    assert!(copy.purge().expect("purged").segments > 0);
     let after: Vec<Vec<u8>> =
         archived_segments(dir.path()).iter().map(|f| fs::read(f).unwrap()).collect();
     assert!(before == after);
@@ -238,7 +237,57 @@ fn segments_of_other_logs_are_neither_used_nor_replaced() {
     compact(&other, 30);
     other.purge().expect("purged");
     drop((log, copy, other));
+    assert_eq!(shown_indexes(&dir.path().join("log"), &["--term", "1"]), Vec::from_iter(1..=40));
+    assert_eq!(shown_indexes(&dir.path().join("copy"), &["--term", "9"]), Vec::from_iter(7..=40));
     assert_eq!(shown_indexes(&dir.path().join("other"), &[]), (1..=40).collect::<Vec<_>>());
+}
+
+#[test]
+fn a_restored_log_purges_into_its_archive() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let [node, archive, backup, later, elsewhere] =
+        ["node", "archive", "b.tar", "later.tar", "elsewhere"].map(|name| dir.path().join(name));
+    [&node, &archive].into_iter().for_each(|dir| fs::create_dir(dir).expect("made"));
+    let run = |indexes: std::ops::RangeInclusive<u64>, term: u64| {
+        let options = options().with_archive(Arc::new(ArchiveDir::new(&archive).compressed()));
+        let (log, term) = (options.on_disk(node.join("log")).expect("opened"), Term(term));
+        log.group_or_create(&GroupId::Unnamed).expect("made");
+        for index in indexes.clone() {
+            let mut batch = Batch::new();
+            batch.append(GROUP, &[Entry { term, ..entry(index) }]).expect("fits");
+            log.write(batch).expect("written");
+        }
+        compact_id(&log, LogId { index: LogIndex(indexes.end() - 5), term });
+        assert!(log.purge().expect("purged").segments > 0);
+        log.close().expect("closed");
+    };
+    let succeeds = |arguments: &[&str]| {
+        let (code, report) = run_json(arguments);
+        assert_eq!(code, 0, "{report}");
+    };
+    run(1..=40, 1);
+    succeeds(&["backup", text(&node), text(&backup)]);
+    run(41..=80, 2);
+    succeeds(&["restore", text(&backup), text(&node), "--in-place", "--allow-loss"]);
+    run(41..=120, 3);
+    succeeds(&["verify", text(&node)]);
+    assert_eq!(shown_indexes(&node, &["--term", "3"]), Vec::from_iter(41..=120));
+    // The next backup has both parts of the history.
+    succeeds(&["backup", text(&node), text(&later)]);
+    succeeds(&["restore", text(&later), text(&elsewhere)]);
+    fs::remove_dir_all(&archive).expect("removed");
+    assert_eq!(shown_indexes(&elsewhere, &[]), Vec::from_iter(1..=120));
+}
+
+#[test]
+fn deleting_the_oldest_file_hides_its_entries_and_verify_counts_the_others() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let log = log_with_archive(dir.path(), UNCOMPRESSED);
+    fs::remove_file(&archived_segments(dir.path())[0]).expect("removed");
+    // The file had seven entries, and the eighth marks the beginning.
+    assert_eq!(shown_indexes(&log, &[]), Vec::from_iter(9..=60));
+    let (code, out, _) = result_of(&raftlog(["verify", "-v", text(&log)]));
+    assert!(code == 0 && out.contains("1 in all"), "{code} {out}");
 }
 
 /// An archive that only records segment numbers. Its `keep` method writes to the log during the

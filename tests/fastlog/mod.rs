@@ -7,3 +7,4 @@ mod copies;
 mod file_format;
 mod groups;
 mod power_cuts;
+mod space;

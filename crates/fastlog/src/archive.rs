@@ -9,17 +9,20 @@ use std::ffi::OsString;
 use std::io::{self, ErrorKind};
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use crate::format::{LogUid, SegmentNo};
 use crate::removed::Removed;
-use crate::segment::Files;
+use crate::segment::{Files, FramePlace};
 use raftlog_model::{Code, Fault, FaultKind, IoError, Place, Severity};
 use raftlog_vfs::os::OsFs;
 use raftlog_vfs::{Held, LockError, LockMode, OpenMode, Vfs, VfsFile, parent_of};
 
+mod histories;
 #[cfg(feature = "lz4")]
 mod lz4;
+
+use histories::{Candidates, directory_of, end_of_frames};
 
 /// The file in the log directory that holds the archive's path.
 const PATH_FILE: &str = "archive.path";
@@ -40,6 +43,7 @@ pub trait Archive: Send + Sync {
     /// Keeps a copy of a segment. As soon as this has returned, the log may remove the segment, so
     /// the copy must be complete and safe from a power cut. After a crash or an error, the log
     /// hands over the same segment again. This function may use the log, but must not purge it.
+    /// A log that was restored from a backup hands over other contents under numbers that it has used.
     ///
     /// # Errors
     /// Any. The log then keeps the segment until a later purge succeeds.
@@ -66,12 +70,16 @@ pub struct PurgedSegment<'s> {
 }
 
 /// An archive in a directory, usually on another disk. Several logs can share it, because each has
-/// its own subdirectory.
+/// its own subdirectory. A log that was restored or copied gets a new subdirectory as soon as one of
+/// its segments differs from the archived one.
 #[derive(Clone)]
 pub struct ArchiveDir {
     vfs: Arc<dyn Vfs>,
     path: PathBuf,
     format: &'static CopyFormat,
+    /// The history that each log has last added to. A log and its running copy would otherwise keep
+    /// displacing each other from the newest one.
+    histories: Arc<Mutex<BTreeMap<[u8; 16], u32>>>,
 }
 
 /// How a copy is stored: a header, the encoded blocks and a trailer.
@@ -98,7 +106,7 @@ impl ArchiveDir {
     pub fn on(vfs: Arc<dyn Vfs>, path: impl AsRef<Path>) -> ArchiveDir {
         let path = path.as_ref();
         let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
-        ArchiveDir { vfs, path, format: &PLAIN }
+        ArchiveDir { vfs, path, format: &PLAIN, histories: Arc::default() }
     }
 
     /// Compresses new copies as LZ4 files, which `lz4 -d` can unpack.
@@ -151,27 +159,66 @@ fn begins_with(archived: &dyn VfsFile, segment: &dyn VfsFile) -> io::Result<bool
     }
 }
 
+/// What a directory has under the name of a segment.
+enum Archived {
+    Nothing,
+    Same,
+    Other,
+}
+
 impl Archive for ArchiveDir {
     fn keep(&self, segment: &PurgedSegment<'_>) -> Result<(), IoError> {
-        let (vfs, dir) = (self.vfs.as_ref(), directory_of(&self.path, segment.uid));
-        let _lock = self.lock_log(&dir)?;
-        let name = segment.number.file_name();
-        for suffix in SUFFIXES {
-            let path = dir.join(format!("{name}{suffix}"));
-            let is_copy =
-                open(vfs, &path).and_then(|found| begins_with(found.as_ref(), segment.file));
-            match is_copy {
+        let (vfs, uid) = (self.vfs.as_ref(), segment.uid);
+        let used = || self.histories.lock().unwrap_or_else(PoisonError::into_inner);
+        let newest =
+            || histories::list(vfs, &self.path, uid).pop_last().unwrap_or(histories::FIRST);
+        let last_used = used().get(&uid.0).copied();
+        let mut history = last_used.unwrap_or_else(newest);
+        loop {
+            used().insert(uid.0, history);
+            let dir = directory_of(&self.path, uid, history);
+            let _lock = self.lock_log(&dir)?;
+            match self.find(&dir, segment)? {
+                Archived::Nothing => return self.copy_into(&dir, segment),
                 // An interrupted purge made this copy. Its name may not be durable yet.
-                Ok(true) => return sync_dir(vfs, &dir),
-                Ok(false) => {
-                    let why = "the archive has another segment of this name; was the log restored \
-                        or copied? Move the archived segment out of the archive";
-                    return Err(IoError::new("replace", path, io::Error::other(why)));
-                }
+                Archived::Same => return sync_dir(vfs, &dir),
+                Archived::Other => {}
+            }
+            history = newest().max(history).checked_add(1).ok_or_else(|| {
+                let why = "the directory has the highest possible number: give it a lower one";
+                IoError::new("begin a history after", dir, io::Error::other(why))
+            })?;
+        }
+    }
+
+    fn directory(&self) -> Option<&Path> {
+        Some(&self.path)
+    }
+}
+
+impl ArchiveDir {
+    fn find(&self, dir: &Path, segment: &PurgedSegment<'_>) -> Result<Archived, IoError> {
+        let vfs = self.vfs.as_ref();
+        for suffix in SUFFIXES {
+            let path = dir.join(format!("{}{suffix}", segment.number.file_name()));
+            let is_copy = open(vfs, &path).and_then(|found| {
+                // Another history may have continued the segment where this one has ended it.
+                let end = FramePlace { segment: segment.number, offset: segment.file.size()? };
+                Ok(begins_with(found.as_ref(), segment.file)?
+                    && end_of_frames(vfs, &path, segment.uid, end).is_none())
+            });
+            match is_copy {
+                Ok(true) => return Ok(Archived::Same),
+                Ok(false) => return Ok(Archived::Other),
                 Err(error) if error.kind() == ErrorKind::NotFound => {}
                 Err(error) => return Err(IoError::new("read", path, error)),
             }
         }
+        Ok(Archived::Nothing)
+    }
+
+    fn copy_into(&self, dir: &Path, segment: &PurgedSegment<'_>) -> Result<(), IoError> {
+        let (vfs, name) = (self.vfs.as_ref(), segment.number.file_name());
         let CopyFormat { suffix, header, encode_block, trailer } = self.format;
         let path = &dir.join(format!("{name}{suffix}"));
         write_atomically(vfs, path, |file| {
@@ -193,15 +240,6 @@ impl Archive for ArchiveDir {
             }
         })
     }
-
-    fn directory(&self) -> Option<&Path> {
-        Some(&self.path)
-    }
-}
-
-/// The directory of the log `uid` in an archive.
-fn directory_of(archive: &Path, uid: LogUid) -> PathBuf {
-    archive.join(format!("{:032x}", u128::from_be_bytes(uid.0)))
 }
 
 /// Opens a segment or a copy of one for reading. A compressed copy is decompressed on the fly.
@@ -271,29 +309,16 @@ pub(super) fn newest_segments(
     uid: LogUid,
     removed: &Removed,
 ) -> (BTreeMap<SegmentNo, PathBuf>, Option<Fault>) {
-    let list = |archive: &Path| files.vfs.list(&directory_of(archive, uid));
+    let (vfs, mut candidates) = (files.vfs.as_ref(), Candidates::default());
     let recorded = recorded_path(files);
-    let (mut paths, error) = match recorded.as_deref().map(list) {
-        Some(Ok(paths)) => (paths, None),
-        Some(Err(error)) => (Vec::new(), Some(error)),
-        None => (Vec::new(), None),
-    };
+    let error = recorded.as_deref().and_then(|archive| candidates.add(vfs, archive, uid).err());
     // The log and its archive may have been moved together. Then the archive is next to the log.
     if let Some(name) = recorded.as_deref().and_then(Path::file_name) {
-        paths.extend(list(&parent_of(&files.dir).join(name)).unwrap_or_default());
+        let _usually_absent = candidates.add(vfs, &parent_of(&files.dir).join(name), uid);
     }
     let restored = files.dir.join(RESTORED_DIR);
-    paths.extend(list(&restored).unwrap_or_default());
-
-    let number_of = |path: &Path| {
-        let name = path.file_name()?.to_str()?;
-        SUFFIXES.iter().find_map(|suffix| SegmentNo::from_file_name(name.strip_suffix(*suffix)?))
-    };
-    let mut archived: BTreeMap<SegmentNo, PathBuf> = paths
-        .into_iter()
-        .filter_map(|path| Some((number_of(&path)?, path)))
-        .filter(|(number, _)| removed.contains(*number))
-        .collect();
+    let _usually_absent = candidates.add(vfs, &restored, uid);
+    let mut archived = candidates.of_log(files, uid, removed);
     // The missing segments, from the beginning of their range of removed ones to the newest.
     let hole = removed.ranges().rev().find_map(|range| {
         let mut numbers = (range.start.0..range.end.0).rev().map(SegmentNo);
@@ -319,7 +344,7 @@ pub(super) fn newest_segments(
         }
         _ => return (after_hole, None),
     };
-    let dir = recorded.map_or(restored, |archive| directory_of(&archive, uid));
+    let dir = recorded.map_or(restored, |archive| directory_of(&archive, uid, histories::FIRST));
     let place = Place { file: Arc::from(dir), offset_bytes: 0, len_bytes: 0 };
     let missing_files = Code::MISSING_FILES;
     let fault = Fault::new(missing_files, FaultKind::Note { found }).at(place);

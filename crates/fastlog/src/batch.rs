@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use crate::Refusal;
 use crate::format::{GroupNo, Payload, len_of};
+use crate::tables::sizes::{key_bytes, name_bytes, snapshot_bytes};
 use raftlog_model::{
     Entry, GroupId, HardState, IndexRange, LogId, LogIndex, SnapshotNote, StableValue, Term,
 };
@@ -54,12 +55,23 @@ pub(super) enum Change {
     StartAfter(LogId),
     /// Replaces term, vote and commit index.
     SetHardState(Arc<HardState>),
-    SetOrRemoveStableKey,
-    /// Records a snapshot.
-    Note,
+    /// Sets or removes a part of the group's state, which then takes `bytes` in a base.
+    State {
+        part: Box<StatePart>,
+        bytes: u64,
+    },
     /// Creates a group, or changes its name.
     Name(GroupId),
     Remove,
+}
+
+/// The parts of a group's state that vary in size.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum StatePart {
+    /// The name, the schema and the note.
+    Name,
+    Snapshot,
+    Key(Vec<u8>),
 }
 
 /// Effects in the order of their operations. Most batches have a single effect, which needs no
@@ -101,6 +113,8 @@ pub struct Batch {
     pub(super) entries: u32,
     /// Length of the longest payload or extensions field of any entry, in bytes.
     pub(super) largest_bytes: usize,
+    /// Whether the batch may change the size of a base.
+    pub(super) changes_base: bool,
 }
 
 impl Batch {
@@ -119,6 +133,11 @@ impl Batch {
         self.effects.as_slice().iter().any(|effect| {
             matches!(effect.change, Change::Truncate(_) | Change::Compact { .. } | Change::Remove)
         })
+    }
+
+    fn set_state(&mut self, group: GroupNo, part: StatePart, bytes: u64) {
+        self.effects.push(group, Change::State { part: Box::new(part), bytes });
+        self.changes_base = true;
     }
 
     /// Appends entries with consecutive indexes. Existing entries at or after the first new index
@@ -179,6 +198,7 @@ impl Batch {
         let through = LogId { index: snapshot.index, term: snapshot.term };
         let applied = applied.0;
         self.effects.push(group, Change::Compact { through, applied, may_pass_end: true });
+        self.set_state(group, StatePart::Snapshot, snapshot_bytes(snapshot));
         Ok(())
     }
 
@@ -192,7 +212,7 @@ impl Batch {
         snapshot: &SnapshotNote,
     ) -> Result<(), Refusal> {
         self.payload.snapshot_note(group, snapshot)?;
-        self.effects.push(group, Change::Note);
+        self.set_state(group, StatePart::Snapshot, snapshot_bytes(snapshot));
         Ok(())
     }
 
@@ -223,7 +243,7 @@ impl Batch {
         value: &StableValue,
     ) -> Result<(), Refusal> {
         self.payload.stable_put(group, key, value)?;
-        self.effects.push(group, Change::SetOrRemoveStableKey);
+        self.set_state(group, StatePart::Key(key.to_vec()), key_bytes(key, value));
         Ok(())
     }
 
@@ -233,7 +253,7 @@ impl Batch {
     /// `TooLarge`.
     pub fn remove_stable(&mut self, group: GroupNo, key: &[u8]) -> Result<(), Refusal> {
         self.payload.stable_delete(group, key)?;
-        self.effects.push(group, Change::SetOrRemoveStableKey);
+        self.set_state(group, StatePart::Key(key.to_vec()), 0);
         Ok(())
     }
 
@@ -250,6 +270,7 @@ impl Batch {
     ) -> Result<(), Refusal> {
         self.payload.group(group, id, schema, note)?;
         self.effects.push(group, Change::Name(id.clone()));
+        self.set_state(group, StatePart::Name, name_bytes(id, schema, note));
         Ok(())
     }
 
@@ -257,6 +278,7 @@ impl Batch {
     pub fn remove_group(&mut self, group: GroupNo) {
         self.payload.group_removal(group);
         self.effects.push(group, Change::Remove);
+        self.changes_base = true;
     }
 }
 
@@ -297,7 +319,7 @@ impl GroupExtent {
                 }
                 Ok(GroupExtent { compacted: Some(last_dropped.index), ..self })
             }
-            Change::SetHardState(_) | Change::SetOrRemoveStableKey | Change::Note => Ok(self),
+            Change::SetHardState(_) | Change::State { .. } => Ok(self),
             Change::Name(_) => Ok(GroupExtent { exists: true, ..self }),
             Change::Remove => Ok(GroupExtent::default()),
         }

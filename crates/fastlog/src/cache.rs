@@ -100,7 +100,7 @@ pub(super) struct FrameCache {
     /// Memory used by `blocks`, in bytes.
     held_bytes: u64,
     /// Cache misses that are queued for loading.
-    misses: VecDeque<FramePlace>,
+    misses: VecDeque<(FramePlace, u64)>,
     /// The end of the written part of the log.
     end: FramePlace,
     publisher: Publisher,
@@ -323,14 +323,12 @@ impl FrameCache {
         self.recent.front().is_some_and(|first| first.place <= place)
     }
 
-    /// After a cache miss, queues the frame at `place` to be loaded along with the frames after it.
+    /// After a cache miss, queues the frames in the `len` bytes at `place` to be loaded.
     /// Returns whether this is a new request.
-    pub(super) fn request_load(&mut self, place: FramePlace) -> bool {
-        let is_new = matches!(self.memory, Memory::Lazy { .. })
-            && self.misses.len() < MISSES_MAX
-            && !self.misses.contains(&place);
+    pub(super) fn request_load(&mut self, place: FramePlace, len: u64) -> bool {
+        let is_new = self.misses.len() < MISSES_MAX && !self.misses.contains(&(place, len));
         if is_new {
-            self.misses.push_back(place);
+            self.misses.push_back((place, len));
         }
         is_new
     }
@@ -344,7 +342,7 @@ impl FrameCache {
     pub(super) fn next_miss(&mut self) -> Option<(FramePlace, u64)> {
         let Memory::Lazy { prefetch_bytes, .. } = self.memory else { return None };
         loop {
-            let place = self.misses.pop_front()?;
+            let (place, wanted) = self.misses.pop_front()?;
             let before = self.blocks.range(..=place).next_back();
             let is_loaded = before.is_some_and(|(_, (block, _))| block.holds(place));
             if place >= self.end || self.is_recent(place) || is_loaded {
@@ -356,7 +354,7 @@ impl FrameCache {
             // If `end` is in a later segment, this segment can be read to its end.
             let end = end.filter(|end| end.segment == place.segment);
             let len = end.map_or(u64::MAX, |end| end.offset - place.offset);
-            return Some((place, len.min(prefetch_bytes)));
+            return Some((place, len.min(wanted).min(prefetch_bytes)));
         }
     }
 }
@@ -442,6 +440,7 @@ pub(super) fn load(files: &Files, uid: LogUid, place: FramePlace, len: u64) -> O
     let mut reader = SegmentReader::new(files.segment(segment).ok()?, uid, place).ok()?;
     let len = len.min(reader.size().checked_sub(offset)?);
     let mut bytes = Vec::with_capacity(usize::try_from(len).ok()?);
+    reader.read_bytes = reader.read_bytes.min(bytes.capacity());
     while reader.place().offset < offset + len
         && let Ok(Found::Frame(frame)) = reader.peek()
     {

@@ -73,6 +73,7 @@ pub(super) struct Core {
     pub(super) promise: Promise,
     level: Durability,
     stepping: Stepping,
+    memory: Memory,
     purges: Mutex<Purges>,
     /// Gets a copy of each segment before a purge removes it.
     pub(super) archive: Mutex<Option<Arc<dyn Archive>>>,
@@ -133,6 +134,7 @@ impl Core {
             promise,
             level,
             stepping: options.stepping,
+            memory: options.memory,
             archive: Mutex::new(None),
         };
         (core, loaded_bytes, took)
@@ -242,8 +244,14 @@ impl Core {
             if let Some(receipt) = self.accept_after_flush(state, batch, may_ride)? {
                 return Ok(receipt);
             }
-            self.find_room(batch.payload.bytes().len() as u64)?;
+            let demand = self.state().demand(batch);
+            self.state().check_state_size(demand)?;
+            let found = self.find_room(demand.room_bytes());
             state = self.state();
+            match found {
+                Err(error) if error.is_full() && state.fits_in_reserve(demand) => {}
+                found => found?,
+            }
         }
     }
 
@@ -308,12 +316,18 @@ impl Core {
         if !state.has_room(&batch) {
             // The caller will try again, and should not have to wait out the flush interval.
             state.hurry();
-            let fits = state.fits_on_disk(&batch);
-            state.wanted_room =
-                (!fits).then(|| batch.payload.bytes().len() as u64).max(state.wanted_room);
             self.wake_thread(&mut state, Chore::Flush);
+            if state.fits_on_disk(&batch) {
+                return Ok(Err(batch));
+            }
+            let demand = state.demand(&batch);
+            state.check_state_size(demand)?;
+            state.wanted_room = Some(demand.room_bytes()).max(state.wanted_room);
             self.wake_thread(&mut state, Chore::Space);
-            return state.refusal_of_appends.clone().filter(|_| !fits).map_or(Ok(Err(batch)), Err);
+            return match &state.refusal_of_appends {
+                Some(error) if !state.fits_in_reserve(demand) => Err(error.clone()),
+                _ => Ok(Err(batch)),
+            };
         }
         let receipt = state.accept(&mut batch, true)?;
         Ok(Ok(self.ticket(state, &batch, receipt)))
@@ -661,7 +675,7 @@ impl Core {
             Err(_) if puts_back => state.put_back(taken.split_off(done)),
             Err(error) => state.fail_batches(error, Tail::of(writer)),
         }
-        room.into_iter().for_each(|room| state.record_room(room));
+        room.into_iter().for_each(|room| state.record_room(room, needs));
         if durably {
             let (ended, threads) = (state.clock.now(), state.waiting_submitters + waiting);
             let took = ended.saturating_sub(begun);
@@ -776,11 +790,20 @@ impl Lookup for Core {
     }
 
     fn block(&self, place: FramePlace) -> Option<Block> {
+        if self.memory == Memory::Index && self.promise.visible != Ack::Accepted {
+            return None;
+        }
+        self.state().cache.find(place).cloned()
+    }
+
+    fn loads_frames(&self) -> bool {
+        matches!(self.memory, Memory::Lazy { .. })
+    }
+
+    fn request_load(&self, place: FramePlace, len: u64) {
         let mut state = self.state();
-        let found = state.cache.find(place).cloned();
-        if found.is_none() && state.cache.request_load(place) {
+        if state.cache.request_load(place, len) {
             self.wake_thread(&mut state, Chore::Load);
         }
-        found
     }
 }

@@ -39,6 +39,12 @@ pub struct Counters {
     pub segments: u64,
     /// Bytes of the batches in these segments, whether they are still needed or not.
     pub log_bytes: u64,
+    /// Bytes of `log_bytes` that hold entries which are neither compacted nor truncated. If only some
+    /// entries of an append were removed, the size of the others is estimated, and may be too low.
+    pub live_bytes: u64,
+    /// About the size of the names, stable keys and snapshot notes of all groups. Each purge writes
+    /// them again.
+    pub state_bytes: u64,
     /// Bytes of `written_bytes` that purges wrote to copy entries forward.
     pub copied_bytes: u64,
     /// Free space on the log's file system when it was last measured, which is done ten times a
@@ -52,8 +58,8 @@ pub struct Counters {
     pub is_full: bool,
     /// Number of purges that failed or freed too little, including those that an append began.
     pub failed_purges: u64,
-    /// The group that stopped the last purge: its entries are the oldest, or cannot be read. Compact it
-    /// to let the next purge go further.
+    /// The group that had the most live bytes at the last purge, or whose entries that purge could not
+    /// read. Compact it to let the next purge go further.
     pub needed_by: Option<GroupNo>,
 }
 

@@ -209,8 +209,6 @@ impl Follower {
                 let (files, lookup) = (Arc::clone(&self.files), Arc::new(index));
                 let source = Source { files, lookup, uid: self.uid, live: true };
                 let mut reader = RangeReader::new(source, group, range);
-                // Only the frames of these entries are new, so reading ahead is useless.
-                reader.read_bytes = 0;
                 while let Some(entry) = reader.next_entry() {
                     if visit(name, entry?).is_break() {
                         return Ok(ControlFlow::Break(()));

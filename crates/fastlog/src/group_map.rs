@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use crate::format::GroupNo;
 
-const PAGE_GROUPS: u32 = 64;
+pub(super) const PAGE_GROUPS: u32 = 64;
 
 type Page<T> = [Option<Box<T>>; PAGE_GROUPS as usize];
 
@@ -22,7 +22,7 @@ impl<T> Default for GroupMap<T> {
 }
 
 /// The page of a group, and its position there.
-fn place_of(number: GroupNo) -> (u32, usize) {
+pub(super) fn place_of(number: GroupNo) -> (u32, usize) {
     (number.0 / PAGE_GROUPS, (number.0 % PAGE_GROUPS) as usize)
 }
 
@@ -73,6 +73,10 @@ impl<T: Default> GroupMap<T> {
 
     pub(super) fn iter(&self) -> impl Iterator<Item = (GroupNo, &T)> {
         self.iter_from(GroupNo(0))
+    }
+
+    pub(super) fn values_mut(&mut self) -> impl Iterator<Item = &mut T> {
+        self.pages.values_mut().flat_map(|page| page.iter_mut().filter_map(Option::as_deref_mut))
     }
 
     pub(super) fn values(&self) -> impl Iterator<Item = &T> {

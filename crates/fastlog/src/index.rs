@@ -13,8 +13,10 @@ use std::collections::{BTreeSet, VecDeque};
 use std::ops::Range;
 use std::sync::Arc;
 
-use crate::format::{EntriesRecord, EntryView, Malformed, Op, Records, SegmentNo};
-use crate::segment::FramePlace;
+use crate::format::{
+    EntriesRecord, EntryView, FRAME_HEADER_BYTES, Malformed, Op, Records, SegmentNo,
+};
+use crate::segment::{FramePlace, READ_BYTES};
 use raftlog_model::{AppendTime, EntryKind, HeadRun, IndexRange, LogIndex, Term};
 
 const CHUNK_SPANS: usize = 256;
@@ -28,6 +30,8 @@ const WIDE_BYTES_MAX: u64 = 32 << 10;
 const RECORD_HEAD_BYTES: u32 = 8;
 /// An entry has at least its flags and its kind.
 const ENTRY_BYTES_MIN: u64 = 2;
+/// What may lie between two appends of a group that has the log to itself: headers and a hard state.
+pub(super) const BETWEEN_SPANS_BYTES: u64 = 96;
 /// Set in [`Slot::at`] if its other bits are [`Span::wide_bytes`]. No payload is that long.
 const WIDE: u32 = 1 << 31;
 
@@ -258,6 +262,16 @@ struct Shared {
     bytes: u32,
 }
 
+/// Consecutive spans that are close enough in their file to be read with one call.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Stretch {
+    /// From the beginning of the first span's frame to the end of the last span.
+    pub(super) bytes: u64,
+    pub(super) spans: usize,
+    /// Whether the next span is far away.
+    pub(super) ends_at_gap: bool,
+}
+
 /// Spans of consecutive entries. Chunks are copied on write, so a reader that holds one keeps
 /// seeing the old entries.
 #[derive(Clone, Debug)]
@@ -357,6 +371,50 @@ impl Chunk {
         (0..self.slots.len()).filter_map(|number| self.span_at(number))
     }
 
+    /// The stretch that begins with the entry `first`, and ends with `last` at the latest. It is at most
+    /// `spread` times as long as its entries, apart from their headers.
+    pub(super) fn stretch(&self, first: LogIndex, last: LogIndex, spread: u64) -> Option<Stretch> {
+        let slots = self.slots.get(self.slot_of(first)?..=self.slot_of(last.min(self.last))?)?;
+        let (begin, mut stretch, mut allowed) = (slots.first()?, Stretch::default(), 0);
+        for slot in slots {
+            let end = if slot.at & WIDE == 0 {
+                FRAME_HEADER_BYTES as u64 + u64::from(slot.at) + u64::from(slot.encoded)
+            } else {
+                u64::from(slot.at & !WIDE)
+            };
+            let bytes =
+                (u64::from(slot.frame_offset) + end).saturating_sub(begin.frame_offset.into());
+            allowed += (spread * u64::from(slot.encoded))
+                .max(u64::from(slot.encoded) + BETWEEN_SPANS_BYTES);
+            let is_near =
+                self.are_in_one_segment(begin, slot) && bytes > stretch.bytes && bytes <= allowed;
+            if stretch.spans > 0 && (!is_near || bytes > READ_BYTES as u64) {
+                stretch.ends_at_gap = !is_near;
+                break;
+            }
+            (stretch.bytes, stretch.spans) = (bytes, stretch.spans + 1);
+        }
+        Some(stretch)
+    }
+
+    /// The part of a frame's payload from the span with the entry `first` to the group's last span in
+    /// that frame. `None` if its end is unknown.
+    pub(super) fn part_of_frame(&self, first: LogIndex) -> Option<Range<usize>> {
+        let slots = self.slots.get(self.slot_of(first)?..)?;
+        let begin = slots.first().filter(|slot| slot.at & WIDE == 0)?;
+        let is_in_frame = |it: &&Slot| {
+            it.frame_offset == begin.frame_offset && self.are_in_one_segment(begin, it)
+        };
+        let last = slots.iter().take_while(is_in_frame).max_by_key(|slot| slot.at)?;
+        let end = usize::try_from(last.at.checked_add(last.encoded)?).ok()?;
+        (last.payload != UNKNOWN).then_some(usize::try_from(begin.at).ok()?..end)
+    }
+
+    fn are_in_one_segment(&self, one: &Slot, other: &Slot) -> bool {
+        let segment = |slot: &Slot| self.shared.get(usize::from(slot.shared)).map(|it| it.segment);
+        one.shared == other.shared || segment(one) == segment(other)
+    }
+
     /// Summarizes the leading entries of `range` that have the same term and kind. A span counts
     /// only if it is completely in `range` and its lengths are known. `None` if the first span does
     /// not count.
@@ -454,6 +512,14 @@ impl EntryIndex {
         }
     }
 
+    /// Like [`EntryIndex::push`]. Returns what the span adds to [`EntryIndex::live_bytes`].
+    #[inline]
+    pub(super) fn push_and_measure(&mut self, span: &Span) -> u64 {
+        self.push(span);
+        let slot = self.0.back().and_then(|(first, chunk)| Some(chunk.slots.last()?.bytes(*first)));
+        slot.map_or(0, u64::from)
+    }
+
     /// Removes all entries from `first_removed` on.
     pub(super) fn truncate(&mut self, first_removed: LogIndex) {
         let kept_chunks = self.0.partition_point(|(first, _)| *first < first_removed);
@@ -494,9 +560,24 @@ impl EntryIndex {
     }
 
     /// Calls `visit` with segments and the bytes that the entries from `first` on take in them. A
-    /// segment may come several times.
-    pub(super) fn live_bytes(&self, first: LogIndex, mut visit: impl FnMut(SegmentNo, u64)) {
-        self.0.iter().for_each(|(_, chunk)| chunk.live_bytes(first, &mut visit));
+    /// segment may come several times. Only the chunks that overlap `window` count.
+    pub(super) fn live_bytes(
+        &self,
+        first: LogIndex,
+        window: IndexRange,
+        mut visit: impl FnMut(SegmentNo, u64),
+    ) {
+        let begin = self.0.partition_point(|(_, chunk)| chunk.last < window.first());
+        let chunks = self.0.range(begin..).take_while(|(start, _)| *start <= window.last());
+        chunks.for_each(|(_, chunk)| chunk.live_bytes(first, &mut visit));
+    }
+
+    /// `range`, extended by the chunks that a change of its entries may rebuild.
+    pub(super) fn chunks_around(&self, range: IndexRange) -> IndexRange {
+        let before = range.first().previous().and_then(|index| self.chunk(index));
+        let first = before.map_or(range.first(), |chunk| chunk.first);
+        let last = self.chunk(range.last()).map_or(range.last(), |chunk| chunk.last);
+        IndexRange::new(first, last).unwrap_or(range)
     }
 
     /// The spans in `segments` that have entries at or after `from`.
@@ -507,9 +588,17 @@ impl EntryIndex {
     ) -> impl Iterator<Item = Span> + 'i {
         let begin = self.0.partition_point(|(_, chunk)| chunk.last < from);
         let chunks = self.0.range(begin..).filter(|(_, chunk)| chunk.touches(segments));
-        let spans = chunks.flat_map(|(_, chunk)| chunk.spans());
-        spans
-            .filter(move |span| segments.contains(&span.frame.segment) && span.range.last() >= from)
+        chunks.flat_map(move |(_, chunk)| {
+            let is_wanted = move |number: &usize| {
+                let shared = chunk
+                    .slots
+                    .get(*number)
+                    .and_then(|it| chunk.shared.get(usize::from(it.shared)));
+                shared.is_some_and(|shared| segments.contains(&shared.segment))
+            };
+            let numbers = chunk.slot_of(from).unwrap_or(0)..chunk.slots.len();
+            numbers.filter(is_wanted).filter_map(|number| chunk.span_at(number))
+        })
     }
 
     /// Removes the chunks in which all entries are compacted. `last` is the last compacted index.

@@ -39,6 +39,7 @@ mod group_map;
 mod index;
 #[doc(hidden)]
 pub mod limits;
+mod live_bytes;
 mod log;
 mod monotonic_clock;
 mod old_files;
@@ -53,6 +54,7 @@ mod reserve;
 mod runs;
 mod scan;
 mod segment;
+mod shared_frames;
 mod size_limit;
 mod space;
 mod spare;

@@ -48,8 +48,8 @@ pub struct FastLog {
 pub struct Purged {
     /// Number of segment files that were removed.
     pub segments: u64,
-    /// A group that has entries in the oldest segment that is still needed. Compact this group to let
-    /// the next purge remove more. `None` if only the active segment is needed.
+    /// The group with the most live bytes. Compact this group to let the next purge remove more.
+    /// `None` if only the active segment is needed.
     pub needed_by: Option<GroupNo>,
 }
 
@@ -386,6 +386,11 @@ impl FastLog {
         let (mut state, stable) = self.core.state().tables.group(group)?.state();
         state.stable = Arc::unwrap_or_clone(stable);
         Some(state)
+    }
+
+    /// A group's part of [`Counters::live_bytes`]; 0 if there is no such group.
+    pub fn live_bytes(&self, group: GroupNo) -> u64 {
+        self.core.state().tables.live.of_group(group)
     }
 
     /// One entry, or `None` if it does not exist. Its payload may share memory with entries that

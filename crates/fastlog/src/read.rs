@@ -14,12 +14,19 @@ use crate::fault::{frame_fault, missing_segment_fault, unreadable_words};
 use crate::format::{
     EntryView, FRAME_HEADER_BYTES, Found, GroupNo, LogUid, Masked, SegmentNo, Sequence,
 };
-use crate::index::{Chunk, Span};
+use crate::index::{BETWEEN_SPANS_BYTES, Chunk, Span, Stretch};
 use crate::segment::{Files, FramePlace, READ_BYTES, SegmentReader};
 use raftlog_model::{
     Code, Entry, EntryHead, EntryKind, Fault, FaultKind, HeadRun, IndexRange, IoError, LogIndex,
     Place, SharedBytes,
 };
+
+/// How many bytes a running log reads for each byte of entries, if that saves calls.
+const SPREAD_OF_LOG: u64 = 12;
+/// The same for a view. It is lower, because a job reads the bytes between again for their own groups.
+const SPREAD_OF_VIEW: u64 = 2;
+/// After so many adjacent spans, the frames that follow probably belong to the group too.
+const DENSE_SPANS: usize = 8;
 
 /// Access to each group's index and to cached frames. A running log has both. A
 /// [`LogView`](crate::LogView) caches no frames.
@@ -53,6 +60,12 @@ pub(super) trait Lookup: Send + Sync {
     fn block(&self, _place: FramePlace) -> Option<Block> {
         None
     }
+    /// Whether frames that were read from a file should be loaded into memory.
+    fn loads_frames(&self) -> bool {
+        false
+    }
+    /// Asks for the frames that begin in the `len` bytes at `place` to be loaded.
+    fn request_load(&self, _place: FramePlace, _len: u64) {}
 }
 
 /// Whether the entry `index`, as it was in `old`, belongs to the history that its group has now.
@@ -92,8 +105,8 @@ pub(super) struct RangeReader {
     /// The most recently used block of cached frames, or the frames of a wide span.
     block: Option<Block>,
     reader: Option<SegmentReader>,
-    /// Minimum number of bytes that are read from the file at once.
-    pub(super) read_bytes: usize,
+    /// How many bytes may be read for each byte of entries.
+    spread: u64,
     /// The most recently used segment path, with its segment number.
     path: Option<(SegmentNo, Arc<Path>)>,
 }
@@ -102,6 +115,19 @@ pub(super) struct RangeReader {
 struct Frame {
     place: FramePlace,
     records: SharedBytes,
+    /// Where `records` begin in the payload, if only a part of the frame was read.
+    part_at: Option<usize>,
+}
+
+impl Frame {
+    fn holds(&self, span: &Span) -> bool {
+        let is_inside = |start: usize| {
+            let skip = u64::from(span.at).checked_sub(start as u64);
+            let end = skip.zip(span.lengths).map(|(skip, it)| skip + u64::from(it.encoded));
+            end.is_some_and(|end| end <= self.records.len() as u64)
+        };
+        self.place == span.frame && self.part_at.is_none_or(is_inside)
+    }
 }
 
 /// An entry and its position in the files.
@@ -116,7 +142,16 @@ pub struct PlacedEntry {
 impl RangeReader {
     /// Creates a reader for `range`, which must be within the group's bounds.
     pub(super) fn new(source: Source, group: GroupNo, range: IndexRange) -> RangeReader {
+        let spread = if !source.live {
+            SPREAD_OF_VIEW
+        } else if source.lookup.loads_frames() {
+            // The frames are read a second time for the cache.
+            SPREAD_OF_LOG / 2
+        } else {
+            SPREAD_OF_LOG
+        };
         RangeReader {
+            spread,
             source,
             group,
             next: Some(range.first()),
@@ -128,7 +163,6 @@ impl RangeReader {
             frame: None,
             block: None,
             reader: None,
-            read_bytes: if range.count() == 1 { 0 } else { READ_BYTES },
             path: None,
         }
     }
@@ -204,7 +238,7 @@ impl RangeReader {
 
     #[inline]
     fn placed(&mut self, view: &EntryView, span: &Span) -> Result<PlacedEntry, Error> {
-        let place = self.place_of(span, view.span.start, view.span.len());
+        let place = self.place_of(span, self.records_at() + view.span.start, view.span.len());
         let records = self.frame.as_ref().map(|frame| &frame.records);
         match records.and_then(|records| view.to_entry(records)) {
             Some(entry) => Ok(PlacedEntry { entry, place }),
@@ -221,7 +255,7 @@ impl RangeReader {
             kind_code: view.kind_code,
             payload_len_bytes: view.payload.as_ref().map_or(0, |payload| payload.len() as u64),
             extensions_len_bytes: view.extensions.as_ref().map_or(0, |bytes| bytes.len() as u64),
-            place: Some(self.place_of(&span, view.span.start, view.span.len())),
+            place: Some(self.place_of(&span, self.records_at() + view.span.start, view.span.len())),
         }))
     }
 
@@ -252,18 +286,26 @@ impl RangeReader {
         // Start decoding at the nearest known offset: the cursor, or else the start of the span.
         let (nearest, at) = match self.cursor {
             (next, at) if next == index && at > 0 => (index, at),
-            _ => (span.range.first(), usize::try_from(span.at).unwrap_or(usize::MAX)),
+            _ => (
+                span.range.first(),
+                usize::try_from(span.at).unwrap_or(usize::MAX) - self.records_at(),
+            ),
         };
         let term = span.shape.term;
         let skip = index.0 - nearest.0;
         let Ok(view) = EntryView::decode_after(records, at, skip, index, term) else {
             let kind = FaultKind::field("entry", "a valid value", "invalid");
-            let place = self.place_of(&span, at, 0);
+            let place = self.place_of(&span, self.records_at() + at, 0);
             return Err(Fault::new(Code::UNDECODABLE, kind).at(place).at_index(index).into());
         };
         let is_last = index == span.range.last();
         self.cursor = (index.next().unwrap_or(index), if is_last { 0 } else { view.span.end });
         Ok(Some((view, span)))
+    }
+
+    /// Where the records of `self.frame` begin in its payload.
+    fn records_at(&self) -> usize {
+        self.frame.as_ref().and_then(|frame| frame.part_at).unwrap_or_default()
     }
 
     /// Where the entry `index` is now, if a purge has copied it forward from `old`.
@@ -281,7 +323,7 @@ impl RangeReader {
     /// a frame, which is then read only once.
     pub(super) fn read_span(&mut self, span: Span, first: LogIndex) -> Result<Vec<Entry>, Error> {
         (self.span, self.next, self.last) = (Some(span), Some(first), span.range.last());
-        (self.cursor.1, self.read_bytes, self.part) = (0, 0, None);
+        (self.cursor.1, self.part) = (0, None);
         std::iter::from_fn(|| self.next_entry()).map(|placed| Ok(placed?.entry)).collect()
     }
 
@@ -314,6 +356,7 @@ impl RangeReader {
                 None => {
                     let before = u32::try_from(place.offset - span.frame.offset).unwrap_or(0);
                     let rest = Span { frame: place, wide_bytes: span.wide_bytes - before, ..*span };
+                    self.request_load(index, place);
                     Block { place, bytes: self.read_frame(index, &rest)? }
                 }
             };
@@ -321,7 +364,7 @@ impl RangeReader {
             if let Some(part) = block.parts(*span, place).find(|part| part.range.contains(index))
                 && let Some(records) = block.records(part.frame)
             {
-                self.frame = Some(Frame { place: part.frame, records });
+                self.frame = Some(Frame { place: part.frame, records, part_at: None });
                 (self.part, self.cursor.1) = (Some(part), 0);
                 return Ok(part);
             }
@@ -334,7 +377,7 @@ impl RangeReader {
     /// Sets `self.frame` to the frame that holds `span`, from memory or from the file.
     fn load_frame(&mut self, index: LogIndex, span: &Span) -> Result<(), Error> {
         let place = span.frame;
-        if self.frame.as_ref().is_some_and(|frame| frame.place == place) {
+        if self.frame.as_ref().is_some_and(|frame| frame.holds(span)) {
             return Ok(());
         }
         self.cursor.1 = 0;
@@ -343,12 +386,58 @@ impl RangeReader {
             self.block = self.source.lookup.block(place);
             self.block.as_ref()?.records(place)
         });
-        let records = match in_memory {
-            Some(records) => records,
-            None => self.read_frame(index, span)?,
-        };
-        self.frame = Some(Frame { place, records });
+        self.frame = Some(match in_memory {
+            Some(records) => Frame { place, records, part_at: None },
+            None => self.frame_from_file(index, span)?,
+        });
         Ok(())
+    }
+
+    fn frame_from_file(&mut self, index: LogIndex, span: &Span) -> Result<Frame, Error> {
+        let place = span.frame;
+        let is_buffered = self.reader.as_ref().is_some_and(|it| it.holds(place, least_bytes(span)));
+        if !is_buffered && let Some(part) = self.read_own_part(index, place) {
+            return Ok(part);
+        }
+        let records = self.read_frame(index, span)?;
+        let is_mostly_foreign =
+            |own_bytes: u64| records.len() as u64 > self.spread * (own_bytes + BETWEEN_SPANS_BYTES);
+        if span.lengths.is_some_and(|lengths| is_mostly_foreign(lengths.encoded.into()))
+            && let Some(own) = self.chunk.as_ref().and_then(|chunk| chunk.part_of_frame(index))
+            && is_mostly_foreign(own.len() as u64)
+        {
+            self.source.files.shared_frames.add(place, &records, own.len());
+        }
+        if !is_buffered {
+            self.request_load(index, place);
+        }
+        Ok(Frame { place, records, part_at: None })
+    }
+
+    /// Reads only this group's entries from `index` on, if the frame is known to be shared.
+    fn read_own_part(&self, index: LogIndex, place: FramePlace) -> Option<Frame> {
+        let pieces = self.source.files.shared_frames.get(place)?;
+        let own = self.chunk.as_ref()?.part_of_frame(index)?;
+        let (file, part_at) = (self.source.files.segment(place.segment).ok()?, Some(own.start));
+        Some(Frame { place, records: pieces.read(&file, place.offset, own)?, part_at })
+    }
+
+    fn stretch(&self, first: LogIndex, last: LogIndex) -> Stretch {
+        self.chunk.as_ref().and_then(|it| it.stretch(first, last, self.spread)).unwrap_or_default()
+    }
+
+    /// Has the entry `index` loaded into memory, with those of its group that follow it in the file.
+    fn request_load(&self, index: LogIndex, place: FramePlace) {
+        if !self.source.lookup.loads_frames() {
+            return;
+        }
+        let Stretch { bytes, spans, ends_at_gap } = self.stretch(index, LogIndex(u64::MAX));
+        let is_dense = !ends_at_gap && (spans >= DENSE_SPANS || 2 * bytes >= READ_BYTES as u64);
+        // Waking a thread for each scattered entry of a range would cost more than reading it again.
+        let is_passing = self.span.is_some_and(|span| span.range.last() < self.last);
+        if !(is_passing && ends_at_gap && spans < DENSE_SPANS) {
+            self.source.lookup.request_load(place, if is_dense { u64::MAX } else { bytes });
+        }
     }
 
     fn read_frame(&mut self, index: LogIndex, span: &Span) -> Result<SharedBytes, Error> {
@@ -357,7 +446,7 @@ impl RangeReader {
         let [at, len] = [span.at, encoded].map(|len| usize::try_from(len).unwrap_or(usize::MAX));
         let mut may_retry = self.source.live;
         loop {
-            match self.read_at(span, FRAME_HEADER_BYTES + at + len) {
+            match self.read_at(index, span) {
                 Ok((Found::Frame(_), records)) => return Ok(records),
                 // The segment was purged during the read, and its file may have been reused.
                 _ if self.source.live && self.source.files.is_purged(segment) => {
@@ -365,7 +454,12 @@ impl RangeReader {
                 }
                 // The reader may have filled its buffer before the frame was written, so try once
                 // more with a new reader.
-                Ok(_) if may_retry => (self.reader, may_retry) = (None, false),
+                Ok(_) if may_retry => {
+                    let file = self.reader.take().map(|reader| Arc::clone(reader.file()));
+                    let renew = |file| SegmentReader::new(file, self.source.uid, span.frame);
+                    self.reader = file.map(renew).transpose()?;
+                    may_retry = false;
+                }
                 Ok((other, _)) => {
                     // The index stores neither sequence nor checksum, so zeros stand in for them.
                     let kind = frame_fault(&other, Sequence(0), Masked(0));
@@ -384,18 +478,25 @@ impl RangeReader {
         }
     }
 
-    /// Reads at least `len` bytes where `span` begins. Returns what was found there and, for a valid
+    /// Reads where `span`, with the entry `index`, begins. Returns what was found there and, for a valid
     /// frame, its records. For a wide span, these are its whole frames, as far as they are valid.
-    fn read_at(&mut self, span: &Span, len: usize) -> Result<(Found, SharedBytes), IoError> {
+    fn read_at(&mut self, index: LogIndex, span: &Span) -> Result<(Found, SharedBytes), IoError> {
         let (place, wide_bytes) = (span.frame, usize::try_from(span.wide_bytes).unwrap_or(0));
         let mut reader = match self.reader.take() {
             Some(reader) if reader.place().segment == place.segment => reader,
             _ => {
                 let file = self.source.files.segment(place.segment)?;
-                SegmentReader::new(file, self.source.uid, place)?
+                // Asking for the size would double the calls that a scattered entry costs.
+                let size = file.known_size(place.offset + least_bytes(span) as u64)?;
+                SegmentReader::with_size(file, self.source.uid, place, size)
             }
         };
-        reader.read_bytes = self.read_bytes.max(len).max(wide_bytes);
+        reader.read_bytes = least_bytes(span);
+        if !reader.holds(place, reader.read_bytes) {
+            // The last frame may go on after its entries, usually with a hard state.
+            let ahead = self.stretch(index, self.last).bytes + BETWEEN_SPANS_BYTES / 2;
+            reader.read_bytes = reader.read_bytes.max(usize::try_from(ahead).unwrap_or(0));
+        }
         reader.seek(place.offset);
         let found = reader.peek()?;
         let records = match &found {
@@ -429,4 +530,11 @@ impl RangeReader {
         let offset_bytes = offset + (FRAME_HEADER_BYTES + at) as u64;
         Place { file, offset_bytes, len_bytes: len as u64 }
     }
+}
+
+/// The bytes from the beginning of a span's frame to the end of the span, as far as that is known.
+fn least_bytes(span: &Span) -> usize {
+    let encoded = span.lengths.map_or(0, |lengths| lengths.encoded);
+    let end = FRAME_HEADER_BYTES as u64 + u64::from(span.at) + u64::from(encoded);
+    usize::try_from(end.max(span.wide_bytes.into())).unwrap_or(usize::MAX)
 }

@@ -119,6 +119,12 @@ impl Removed {
         self.gaps.get(next).filter(|gap| gap.segments.contains(&number))
     }
 
+    /// Where the first gap after the segment `number` begins.
+    pub(super) fn next_gap(&self, number: SegmentNo) -> Option<SegmentNo> {
+        let next = self.gaps.partition_point(|gap| gap.segments.start <= number);
+        Some(self.gaps.get(next)?.segments.start)
+    }
+
     pub(super) fn contains(&self, number: SegmentNo) -> bool {
         number < self.oldest || self.gap_with(number).is_some()
     }

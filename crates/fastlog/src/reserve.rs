@@ -15,8 +15,13 @@ use raftlog_vfs::OpenMode;
 
 /// Room for one small batch of a group, such as a vote or a compaction.
 const GROUP_BYTES: u64 = 128;
+/// The most that is kept for the headers of the segments over which a large base extends.
+const BASE_HEADERS_BYTES_MAX: u64 = 512 << 10;
 /// The most that is kept for the snapshot notes that compactions may bring.
 const SNAPSHOT_BYTES_MAX: u64 = 64 << 20;
+/// These notes get only the space beyond so many times the state: the state itself, its base, and as
+/// much again for entries.
+const STATES_BEFORE_SNAPSHOTS: u64 = 4;
 
 /// How much of the reserve a batch may use. Each kind leaves enough for the kinds after it, so that
 /// many elections cannot keep a node from freeing its disk.
@@ -26,7 +31,7 @@ pub(super) enum Claim {
     Append,
     /// Votes, keys and whatever else has no entries.
     Vote,
-    /// Batches that remove entries, the copies of a purge, and what is acknowledged already.
+    /// Batches that remove entries or state, the copies of a purge, and what is acknowledged already.
     Compaction,
     /// A base: all of it.
     Base,
@@ -48,20 +53,20 @@ pub(super) struct Shares {
 impl Shares {
     /// The margin for a log. It depends on the size of the disk and not on its free space, because the
     /// reserve must not shrink when another program fills the disk.
-    pub(super) fn margin_for(segment_bytes: u64, files: &Files) -> u64 {
-        (segment_bytes / 8)
-            .min(files.disk_bytes().unwrap_or(u64::MAX) / 256)
-            .clamp(32 << 10, 1 << 20)
+    pub(super) fn margin_for(segment_bytes: u64, disk_bytes: u64) -> u64 {
+        (segment_bytes / 8).min(disk_bytes / 256).clamp(32 << 10, 1 << 20)
     }
 
-    pub(super) fn new(margin: u64, groups: u64, state_bytes: u64) -> Shares {
+    pub(super) fn new(margin: u64, groups: u64, state_bytes: u64, disk_bytes: u64) -> Shares {
+        let spare_bytes = disk_bytes.saturating_sub(STATES_BEFORE_SNAPSHOTS * state_bytes);
+        let snapshot_bytes = state_bytes.min(SNAPSHOT_BYTES_MAX).min(spare_bytes);
         // Rounding keeps the size of the file steady.
         let part = |bytes: u64| margin + bytes.next_multiple_of(32 << 10);
         Shares {
             margin,
             votes: part(groups * GROUP_BYTES),
-            compactions: part(groups * GROUP_BYTES + state_bytes.min(SNAPSHOT_BYTES_MAX)),
-            base: part(state_bytes),
+            compactions: part(groups * GROUP_BYTES + snapshot_bytes),
+            base: part(state_bytes + (state_bytes / 8).min(BASE_HEADERS_BYTES_MAX)),
             ..Shares::default()
         }
     }
@@ -84,9 +89,19 @@ impl Shares {
         self.queue + self.copies
     }
 
+    /// Room for a base, and for compactions without snapshots, which are as small as votes.
+    fn way_out(self) -> u64 {
+        self.base + self.votes
+    }
+
     /// What votes must leave of a reserve that had `whole_bytes` before the disk was full.
     pub(super) fn kept_from_votes(self, whole_bytes: u64) -> u64 {
-        self.kept_from(Claim::Vote).max(whole_bytes.saturating_sub(self.votes + self.queue))
+        self.way_out().max(whole_bytes.saturating_sub(self.votes + self.queue))
+    }
+
+    /// The space that must stay after a large batch with this claim, so that small ones can follow.
+    pub(super) fn kept_from_large(self, claim: Claim) -> u64 {
+        self.kept_from(claim).max(self.way_out()) + self.votes / 2
     }
 
     /// How much of the reserve must stay after a batch with this claim.

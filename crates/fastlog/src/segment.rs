@@ -16,6 +16,7 @@ use crate::format::{
     SegmentNo, Sequence, SyncSlot,
 };
 use crate::removed::Removed;
+use crate::shared_frames::SharedFrames;
 use crate::size_limit::{Growth, SizeLimit};
 use raftlog_model::bytes::first_nonzero;
 use raftlog_model::{IoError, Place};
@@ -49,9 +50,25 @@ pub(super) struct NamedFile {
     broken_batches: Vec<Range<u64>>,
     meter: Option<Arc<SyncMeter>>,
     limit: Option<Arc<SizeLimit>>,
+    /// See [`NamedFile::known_size`].
+    known_size: AtomicU64,
 }
 
 impl NamedFile {
+    /// Opens a segment, or a copy of one in an archive.
+    pub(super) fn for_reading(vfs: &dyn Vfs, path: &Path) -> Result<NamedFile, IoError> {
+        let file = archive::open(vfs, path).map_err(|error| IoError::new("open", path, error))?;
+        let path = Arc::from(path);
+        Ok(NamedFile {
+            path,
+            file,
+            broken_batches: Vec::new(),
+            meter: None,
+            limit: None,
+            known_size: AtomicU64::new(0),
+        })
+    }
+
     pub(super) fn error(&self, action: &'static str) -> impl FnOnce(std::io::Error) -> IoError {
         move |source| IoError::new(action, self.path.as_ref(), source)
     }
@@ -82,6 +99,15 @@ impl NamedFile {
 
     pub(super) fn size(&self) -> Result<u64, IoError> {
         self.file.size().map_err(self.error("access"))
+    }
+
+    /// The size at an earlier call if that was at least `least`, or else the current size.
+    pub(super) fn known_size(&self, least: u64) -> Result<u64, IoError> {
+        let known = self.known_size.load(Ordering::Relaxed);
+        if known >= least {
+            return Ok(known);
+        }
+        self.size().inspect(|size| _ = self.known_size.fetch_max(*size, Ordering::Relaxed))
     }
 
     /// Gives the space after the first `bytes` back, if it can. Nothing there is part of the log, so
@@ -196,6 +222,7 @@ pub(super) struct Files {
     /// The last answer of [`Files::measure_free_bytes`]; `u64::MAX` if there is none.
     free_bytes: AtomicU64,
     pub(super) limit: Option<Arc<SizeLimit>>,
+    pub(super) shared_frames: SharedFrames,
 }
 
 impl Files {
@@ -212,6 +239,7 @@ impl Files {
             open_dir: None,
             free_bytes: AtomicU64::new(u64::MAX),
             limit: None,
+            shared_frames: SharedFrames::default(),
         }
     }
 
@@ -255,6 +283,7 @@ impl Files {
             broken_batches: Vec::new(),
             meter: self.meter.clone(),
             limit: self.limit.clone(),
+            known_size: AtomicU64::new(0),
         })
     }
 
@@ -274,18 +303,11 @@ impl Files {
             return Ok(Arc::clone(file));
         }
         let path = self.segment_path(number);
-        let opened = archive::open(self.vfs.as_ref(), &path);
-        let file = opened.map_err(|error| IoError::new("open", &path, error))?;
+        let file = NamedFile::for_reading(self.vfs.as_ref(), &path)?;
         let broken_batches = self.broken_batches.iter().filter(|place| *place.file == *path);
         let end = |place: &Place| place.offset_bytes.saturating_add(place.len_bytes);
         let broken_batches = broken_batches.map(|place| place.offset_bytes..end(place)).collect();
-        let file = Arc::new(NamedFile {
-            path: Arc::from(path),
-            file,
-            broken_batches,
-            meter: self.meter.clone(),
-            limit: None,
-        });
+        let file = Arc::new(NamedFile { broken_batches, meter: self.meter.clone(), ..file });
         while open.len() >= self.open_max {
             open.pop_first();
         }
@@ -379,10 +401,13 @@ impl Files {
         self.open_dir.as_ref()?.free_bytes().ok()
     }
 
-    /// If the log was opened above its size limit, the space that it may borrow to get below it.
+    pub(super) fn is_limit_lifted(&self) -> bool {
+        self.limit.as_ref().is_some_and(|limit| limit.is_lifted())
+    }
+
+    /// While the size limit is lifted, the space that the log may borrow to get below it.
     pub(super) fn room_beyond_limit(&self) -> Option<u64> {
-        self.limit.as_ref().filter(|limit| limit.is_shrinking())?;
-        Some(self.reported_free_bytes().unwrap_or(u64::MAX) / 2)
+        self.is_limit_lifted().then(|| self.reported_free_bytes().unwrap_or(u64::MAX) / 2)
     }
 
     /// The size of the file system, or the size limit if that is less.
@@ -424,8 +449,19 @@ impl SegmentReader {
         uid: LogUid,
         place: FramePlace,
     ) -> Result<SegmentReader, IoError> {
-        Ok(SegmentReader {
-            size: file.size()?,
+        let size = file.size()?;
+        Ok(SegmentReader::with_size(file, uid, place, size))
+    }
+
+    /// Like [`SegmentReader::new`], for a file that has or once had `size` bytes.
+    pub(super) fn with_size(
+        file: Arc<NamedFile>,
+        uid: LogUid,
+        place: FramePlace,
+        size: u64,
+    ) -> SegmentReader {
+        SegmentReader {
+            size,
             file,
             number: place.segment,
             salt: Salt::new(uid, place.segment),
@@ -434,7 +470,7 @@ impl SegmentReader {
             filled: 0,
             next: place.offset,
             read_bytes: READ_BYTES,
-        })
+        }
     }
 
     pub(super) fn file(&self) -> &Arc<NamedFile> {
@@ -451,6 +487,13 @@ impl SegmentReader {
 
     pub(super) fn seek(&mut self, offset: u64) {
         self.next = offset;
+    }
+
+    /// Whether the `len` bytes at `place` are in the buffer.
+    pub(super) fn holds(&self, place: FramePlace, len: usize) -> bool {
+        place.segment == self.number
+            && place.offset >= self.start
+            && place.offset.saturating_add(len as u64) <= self.start + self.filled as u64
     }
 
     fn remaining(&self) -> u64 {

@@ -1,5 +1,7 @@
 //! Counts the sizes of a log's files against a limit. To the rest of the log, the limit looks like a
 //! disk of that size: it lowers the free space, and a file that would exceed it cannot grow.
+//!
+//! Unlike a disk, the limit can be lifted for the writes that make the log smaller.
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
@@ -11,10 +13,6 @@ use crate::format::PAGE_BYTES;
 /// A smaller limit would leave no room beside the reserve.
 const BYTES_MIN: u64 = 8 << 20;
 
-/// A log that was above its limit is held to it again once one part in so many is free. That is enough
-/// for the reserve and the copies of a round.
-const SLACK_PARTS: u64 = 16;
-
 pub(super) struct SizeLimit {
     pub(super) bytes: u64,
     sizes: Mutex<Sizes>,
@@ -25,8 +23,8 @@ struct Sizes {
     /// In whole pages, as a file system counts them.
     files: BTreeMap<PathBuf, u64>,
     sum: u64,
-    /// Whether the log was above the limit when it was opened, and has had no slack since.
-    is_shrinking: bool,
+    /// Whether writes may exceed the limit. Appends are refused all the same.
+    is_lifted: bool,
 }
 
 /// Why a file grows.
@@ -50,11 +48,22 @@ impl SizeLimit {
         self.bytes.saturating_sub(self.sizes().sum)
     }
 
-    /// Whether the log was opened above the limit, and may still exceed it to compact and purge.
-    pub(super) fn is_shrinking(&self) -> bool {
-        let mut sizes = self.sizes();
-        sizes.is_shrinking &= sizes.sum > self.bytes - self.bytes / SLACK_PARTS;
-        sizes.is_shrinking
+    /// Whether `bytes` fit below the limit once the reserve has given up its `reserve_bytes`.
+    pub(super) fn has_room(&self, reserve_bytes: u64, bytes: u64) -> bool {
+        self.sizes().sum.saturating_sub(reserve_bytes).saturating_add(bytes) <= self.bytes
+    }
+
+    pub(super) fn is_lifted(&self) -> bool {
+        self.sizes().is_lifted
+    }
+
+    /// Lets writes exceed the limit until [`SizeLimit::enforce`]. Returns whether that is a change.
+    pub(super) fn lift(&self) -> bool {
+        !std::mem::replace(&mut self.sizes().is_lifted, true)
+    }
+
+    pub(super) fn enforce(&self) {
+        self.sizes().is_lifted = false;
     }
 
     /// Begins to count a file that has `bytes`.
@@ -62,7 +71,7 @@ impl SizeLimit {
         let (mut sizes, bytes) = (self.sizes(), in_pages(bytes));
         let before = sizes.files.insert(path.to_owned(), bytes).unwrap_or_default();
         sizes.sum = sizes.sum.saturating_sub(before).saturating_add(bytes);
-        sizes.is_shrinking |= sizes.sum > self.bytes;
+        sizes.is_lifted |= sizes.sum > self.bytes;
     }
 
     pub(super) fn remove(&self, path: &Path) {
@@ -80,7 +89,7 @@ impl SizeLimit {
 
     /// Counts a file as at least `bytes` large, unless that exceeds the limit.
     pub(super) fn grow(&self, path: &Path, bytes: u64, growth: Growth) -> io::Result<()> {
-        let may_exceed = growth == Growth::Write && self.is_shrinking();
+        let may_exceed = growth == Growth::Write && self.is_lifted();
         let Sizes { files, sum, .. } = &mut *self.sizes();
         let Some(size) = files.get_mut(path) else { return Ok(()) };
         let more = in_pages(bytes).saturating_sub(*size);

@@ -19,7 +19,7 @@ const MEASURE_AFTER_BYTES: u64 = 1 << 20;
 pub(super) struct Space {
     reserve: Reserve,
     shares: Shares,
-    /// The size of the reserve before the disk was full.
+    /// The size of the reserve before the disk was full, less what compactions and purges have used.
     whole_bytes: u64,
     /// Bytes that may be written before the next measurement.
     unmeasured_bytes: u64,
@@ -37,6 +37,8 @@ pub(super) struct Room {
     /// How much may be appended.
     pub(super) bytes: u64,
     pub(super) reserve_bytes: u64,
+    /// The part of the reserve that votes cannot use.
+    pub(super) kept_from_votes: u64,
     /// The size at which a segment is full.
     pub(super) segment_bytes: u64,
     pub(super) is_full: bool,
@@ -88,7 +90,10 @@ impl Space {
             self.reserve.shrink_to(with_extras);
         }
         let missing = with_extras.saturating_sub(self.reserve.bytes);
-        self.grow_to(whole)?;
+        self.grow_to(whole).inspect_err(|_| {
+            // The state may have grown. Other writes must not take the room for its base.
+            let _as_far_as_possible = self.grow_to(self.shares.kept_from(Claim::Compaction));
+        })?;
         if !self.is_full && free_bytes.is_none_or(|free| free / 4 > missing) {
             let _works_without = self.grow_to(with_extras);
         }
@@ -120,6 +125,10 @@ impl Writer {
         Room {
             bytes: if is_full { 0 } else { disk.map_or(u64::MAX, |disk| disk.for_appends()) },
             reserve_bytes: self.space.as_ref().map_or(0, |space| space.reserve.bytes),
+            kept_from_votes: self
+                .space
+                .as_ref()
+                .map_or(0, |it| it.shares.kept_from_votes(it.whole_bytes)),
             segment_bytes: self.options.segment_bytes,
             is_full,
         }
@@ -164,6 +173,9 @@ impl Writer {
         }
         let room = self.try_to_make_room(needs, bytes, proof);
         self.space.iter_mut().for_each(|space| space.is_full = room.is_err());
+        if room.as_ref().is_ok_and(|room| room.bytes > bytes) {
+            self.files.limit.iter().for_each(|limit| limit.enforce());
+        }
         room
     }
 
@@ -230,6 +242,14 @@ impl Writer {
             claim => shares.kept_from(claim),
         };
         let rest = reserve.bytes.saturating_sub(batch.bytes.len() as u64 + shares.margin / 2);
-        self.spares.clear() || reserve.shrink_to(rest.max(kept))
+        let before = reserve.bytes;
+        if self.spares.clear() || reserve.shrink_to(rest.max(kept)) {
+            if matches!(batch.claim, Claim::Compaction | Claim::Base) {
+                *whole_bytes = whole_bytes.saturating_sub(before - reserve.bytes);
+            }
+            return true;
+        }
+        // Without its base, the log could never get below its size limit.
+        batch.claim == Claim::Base && self.files.limit.as_ref().is_some_and(|limit| limit.lift())
     }
 }

@@ -140,9 +140,11 @@ impl Spares {
         }
     }
 
-    /// The spare as its name finds it; `None` if somebody who needed space has removed or cut it.
+    /// The spare as its name finds it; `None` if somebody who needed space has removed or cut it,
+    /// or if it has been given a second name.
     fn by_name(&self, spare: Spare) -> Option<Spare> {
         match self.files.open(&spare.file.path, OpenMode::ReadWrite) {
+            Ok(file) if file.file.has_other_names() => None,
             Ok(file) => {
                 (file.size().ok()? == spare.filled).then(|| Spare { file: Arc::new(file), ..spare })
             }
@@ -166,8 +168,8 @@ impl Spares {
     /// with zeros, then renames it. Returns the new number. The caller must then sync the directory
     /// and call [`Spares::record_durable_names`].
     ///
-    /// Returns `None` if there are `count_max` spares or if this failed. Then the segment either still
-    /// has its old name or was removed.
+    /// Returns `None` if there are `count_max` spares, if the file has a second name, or if this failed.
+    /// Then the segment either still has its old name or was removed.
     pub(super) fn recycle(&self, purged: SegmentNo, count_max: u64) -> Option<SegmentNo> {
         let mut state = self.state();
         if state.ready.len() as u64 >= count_max {
@@ -175,6 +177,10 @@ impl Spares {
         }
         let number = SegmentNo(state.next.0.checked_add(state.ready.len() as u64)?);
         let file = self.files.open(&self.files.segment_path(purged), OpenMode::ReadWrite).ok()?;
+        // Another name may be somebody's backup.
+        if file.file.has_other_names() {
+            return None;
+        }
         let filled = file.size().ok()?;
         write_zeros(&file, 0, FRAMES_OFFSET).ok()?;
         // This sync is not needed for safety: if a crash brought the old header back, recovery

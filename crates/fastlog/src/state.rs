@@ -9,6 +9,7 @@
 //! learn a commit index again, so a rider is not worth a flush: it stays in the queue until another
 //! batch causes one, or until the log has been idle for a while.
 
+mod admission;
 mod room;
 mod segments;
 
@@ -16,19 +17,21 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use crate::batch::{Batch, Change, Effect, GroupExtent};
+use crate::batch::{Batch, Change, Effect, GroupExtent, StatePart};
 use crate::cache::FrameCache;
 use crate::core::Chore;
 use crate::disk::{Copies, Needs};
 use crate::format::{
-    GroupNo, Payload, REUSABLE_BYTES_MAX, SegmentNo, Settings, TooLarge, keep_for_reuse,
+    FRAMES_OFFSET, GroupNo, Payload, REUSABLE_BYTES_MAX, SegmentNo, Settings, TooLarge,
+    keep_for_reuse,
 };
 use crate::group_commit::GroupCommit;
+use crate::group_map::GroupMap;
 use crate::monotonic_clock::MonotonicClock;
 use crate::open::Opened;
 use crate::policy::{Ack, Flush, Promise};
 use crate::reserve::{Claim, Reserve, Shares};
-use crate::segment::FramePlace;
+use crate::segment::{Files, FramePlace};
 use crate::space::{Room, Space};
 use crate::syncs::{IDLE_AFTER, Syncs};
 use crate::tables::Tables;
@@ -42,6 +45,7 @@ use raftlog_model::{Durability, GroupId, HardState, LogIndex};
 use raftlog_vfs::Held;
 use raftlog_vfs::os::processors;
 
+use admission::Overdraft;
 pub(super) use segments::Extent;
 
 /// How long batches are held back so that several can be written together. This is only done at
@@ -92,19 +96,26 @@ pub(super) struct Receipt {
 struct Amount {
     entries: u64,
     bytes: u64,
+    /// What the batches add to the base, unless the tables show that already.
+    growth_bytes: u64,
 }
 
 impl Amount {
     /// A batch without entries counts as one entry, so that the queue limit also applies to such
     /// batches.
     fn of(batch: &Batch) -> Amount {
-        Amount { entries: batch.entries.max(1).into(), bytes: batch.payload.bytes().len() as u64 }
+        Amount {
+            entries: batch.entries.max(1).into(),
+            bytes: batch.payload.bytes().len() as u64,
+            growth_bytes: 0,
+        }
     }
 
     fn plus(self, other: Amount) -> Amount {
         Amount {
             entries: self.entries.saturating_add(other.entries),
             bytes: self.bytes.saturating_add(other.bytes),
+            growth_bytes: self.growth_bytes.saturating_add(other.growth_bytes),
         }
     }
 }
@@ -139,8 +150,11 @@ struct Rules {
 
 impl Rules {
     fn new(promise: Promise, settings: &Settings, options: &Options) -> Rules {
-        let queue_max =
-            Amount { entries: promise.unflushed_entries.into(), bytes: options.queue_bytes };
+        let queue_max = Amount {
+            entries: promise.unflushed_entries.into(),
+            bytes: options.queue_bytes,
+            growth_bytes: 0,
+        };
         let writers_wait = promise.visible != Ack::Accepted;
         let (entries, flush_delay) = match settings.flush {
             // Writers that wait for the disk share a flush without any delay.
@@ -155,7 +169,11 @@ impl Rules {
         Rules {
             promise,
             queue_max,
-            flush_at: Amount { entries: entries.max(1), bytes: bytes.min(queue_max.bytes / 2) },
+            flush_at: Amount {
+                entries: entries.max(1),
+                bytes: bytes.min(queue_max.bytes / 2),
+                growth_bytes: 0,
+            },
             flush_delay,
             follows_load: options.follow_load,
             entry_bytes_max: options.entry_bytes_max,
@@ -187,6 +205,7 @@ pub(super) struct State {
     /// threads.
     pub(super) writer: Option<Box<Writer>>,
     syncs: Arc<Syncs>,
+    files: Arc<Files>,
     rules: Rules,
     /// Accepted batches that no flush has taken yet.
     waiting: Vec<Accepted>,
@@ -216,6 +235,9 @@ pub(super) struct State {
     pub(super) segments: BTreeMap<SegmentNo, Extent>,
     /// The last measurement of the disk, less what was accepted since.
     pub(super) room: Room,
+    overdraft: Overdraft,
+    /// The size of the disk or of the size limit when the log was opened; `u64::MAX` if it is unknown.
+    disk_bytes: u64,
     /// The size of a batch that `try_submit` handed back for lack of room on the disk.
     pub(super) wanted_room: Option<u64>,
     /// The error of the last append, if not even a purge has found room, and nothing was removed since.
@@ -254,7 +276,7 @@ pub(super) struct State {
     /// The error of an operation whose ticket was dropped. The next `sync` or `close` returns it.
     pub(super) unreported: Option<Error>,
     /// For each group, its pending state and the operations that determine its watermarks.
-    pub(super) groups: BTreeMap<GroupNo, (Pending, GroupOps)>,
+    pub(super) groups: GroupMap<(Pending, GroupOps)>,
     /// Groups whose removal may not be durable yet.
     removed_groups: Vec<GroupNo>,
     /// Undo log of the batch being checked: the previous pending state of each changed group.
@@ -304,7 +326,7 @@ impl State {
         options: &Options,
     ) -> State {
         let Opened { mut writer, mut tables, mut segments, settings, lock, .. } = opened;
-        tables.count_state_bytes();
+        tables.begin_counting();
         let end = writer.end();
         segments.entry(end.place.segment).or_insert(Extent::empty(end.head));
         if writer.files.vfs.can_fill_up() || writer.files.limit.is_some() {
@@ -312,8 +334,9 @@ impl State {
                 Some(Space::new(Reserve::open(Arc::clone(&writer.files)), settings.segment_bytes));
         }
         let groups = tables.groups.len() as u64;
-        let margin = Shares::margin_for(settings.segment_bytes, &writer.files);
-        let shares = Shares::new(margin, groups, tables.state_bytes);
+        let disk_bytes = writer.files.disk_bytes().unwrap_or(u64::MAX);
+        let margin = Shares::margin_for(settings.segment_bytes, disk_bytes);
+        let shares = Shares::new(margin, groups, tables.state_bytes, disk_bytes);
         let sizes = || segments.values().map(|extent| extent.bytes);
         let (log_bytes, largest_segment_bytes) = (sizes().sum(), sizes().max().unwrap_or_default());
         let (base_bytes, copies) = (tables.state_bytes, Copies::default());
@@ -324,6 +347,12 @@ impl State {
             base_bytes,
             copies,
         });
+        // The limit may be new or lower, or an earlier release has let a large value take the reserve.
+        if let Some(limit) = &writer.files.limit
+            && !limit.has_room(room.reserve_bytes, shares.kept_from(Claim::Vote))
+        {
+            limit.lift();
+        }
         let newest_header = FramePlace { offset: 0, ..writer.end().place };
         let may_poll = options.follow_load && options.stepping == Stepping::Thread;
         State {
@@ -348,6 +377,8 @@ impl State {
             margin,
             queue_peak_bytes: 0,
             room,
+            overdraft: Overdraft::default(),
+            disk_bytes,
             retry_at: Duration::ZERO,
             purger: None,
             active_segment: writer.end().place.segment,
@@ -356,6 +387,7 @@ impl State {
             abandoned: OpNo(0),
             unreported: None,
             syncs: Arc::clone(&writer.syncs),
+            files: Arc::clone(&writer.files),
             writer: Some(Box::new(writer)),
             rules: Rules::new(promise, &settings, options),
             tables,
@@ -370,7 +402,7 @@ impl State {
             waiting_since: Duration::ZERO,
             urgent: false,
             reusable: Vec::new(),
-            groups: BTreeMap::new(),
+            groups: GroupMap::default(),
             removed_groups: Vec::new(),
             undo: Vec::new(),
             names: BTreeMap::new(),
@@ -390,19 +422,21 @@ impl State {
     }
 
     pub(super) fn group_marks(&self, group: GroupNo) -> Watermarks {
-        let known = self.groups.get(&group);
+        let known = self.groups.get(group);
         known.map(|(_, ops)| ops.watermarks(&self.marks)).unwrap_or_default()
     }
 
     /// All counters except the number and the time of the syncs.
     pub(super) fn counters(&self) -> Counters {
-        let Amount { entries, bytes } = self.queued.plus(self.in_flight);
+        let Amount { entries, bytes, .. } = self.queued.plus(self.in_flight);
         let segments = self.segments.len() as u64 + self.old_files;
         Counters {
             queued_entries: entries,
             queued_bytes: bytes,
             segments,
             log_bytes: self.log_bytes,
+            live_bytes: self.tables.live.total,
+            state_bytes: self.tables.state_bytes,
             reserve_bytes: self.room.reserve_bytes,
             is_full: self.room.is_full,
             ..self.counted
@@ -479,8 +513,11 @@ impl State {
     /// makes the batch visible to readers. `may_ride` is false if the caller is going to wait.
     ///
     /// # Errors
-    /// `Refused` (nothing was changed); `Poisoned` if the batch cannot be applied.
+    /// `Refused`, or `Io` if the state would be too large (nothing was changed); `Poisoned` if the
+    /// batch cannot be applied.
     pub(super) fn accept(&mut self, batch: &mut Batch, may_ride: bool) -> Result<Receipt, Error> {
+        let demand = self.demand(batch);
+        self.check_state_size(demand)?;
         let op = OpNo(self.marks.accepted.0 + 1);
         let Checked { is_vote, changes_more, .. } = self.check(batch, op)?;
         let rides = may_ride && !changes_more && !batch.is_empty();
@@ -491,7 +528,7 @@ impl State {
         }
         let watermarks = [self.marks.durable, self.syncing, self.marks.written, self.flushing];
         for Effect { group, change } in batch.effects.as_slice() {
-            if let Some((_, ops)) = self.groups.get_mut(group) {
+            if let Some((_, ops)) = self.groups.get_mut(*group) {
                 ops.push(op, &watermarks);
             }
             match change {
@@ -510,16 +547,19 @@ impl State {
         let promise = &self.rules.promise;
         let ack = promise.ack_of(batch.entries, is_vote);
         self.urgent |= ack > promise.ack;
-        let claim = match batch.entries {
-            0 if batch.removes_entries() => {
-                self.refusal_of_appends = None;
-                Claim::Compaction
-            }
-            0 => Claim::Vote,
+        let is_visible = promise.visible == Ack::Accepted;
+        if !is_visible {
+            amount.growth_bytes = demand.growth_bytes;
+        }
+        if demand.claim == Claim::Compaction {
+            self.refusal_of_appends = None;
+        }
+        let claim = match demand.claim {
             // These entries are acknowledged before the write finds the disk full.
-            _ if promise.visible == Ack::Accepted => Claim::Compaction,
-            _ => Claim::Append,
+            Claim::Append if is_visible => Claim::Compaction,
+            claim => claim,
         };
+        self.take_room(demand);
         let payload = std::mem::take(&mut batch.payload);
         self.queue(payload, amount, (batch.entries, rides, claim), (op, ack))?;
         // A watcher may have been added before its operation was submitted.
@@ -561,7 +601,7 @@ impl State {
     #[cold]
     fn undo(&mut self, refusal: Refusal) -> Refusal {
         for (group, before) in self.undo.drain(..).rev() {
-            self.groups.entry(group).or_default().0 = before;
+            self.groups.get_or_default(group).0 = before;
         }
         refusal
     }
@@ -575,7 +615,7 @@ impl State {
     ) -> Result<(), Refusal> {
         let (group, change) = (effect.group, &effect.change);
         let State { tables, groups, undo, marks, names, rules, .. } = self;
-        let slot = groups.get_mut(&group).map(|(pending, _)| pending);
+        let slot = groups.get_mut(group).map(|(pending, _)| pending);
         let known = slot.as_deref();
         let ends = known.and_then(|known| known.extent).unwrap_or_else(|| tables.extent(group));
         let mut changes_vote = false;
@@ -597,7 +637,7 @@ impl State {
                 checked.owners.get_or_insert_default().extend(removed);
                 checked.removed += 1;
             }
-            Change::SetOrRemoveStableKey => changes_vote = true,
+            Change::State { part, .. } => changes_vote = matches!(**part, StatePart::Key(_)),
             Change::SetHardState(hard) => {
                 let in_tables = || tables.group(group).map(|group| &group.hard);
                 let old = known.and_then(|known| known.hard.as_deref()).or_else(in_tables);
@@ -619,7 +659,7 @@ impl State {
         let ends = ends.after(effect, term_at)?;
         let pending = match slot {
             Some(pending) => pending,
-            None => &mut groups.entry(group).or_default().0,
+            None => &mut groups.get_or_default(group).0,
         };
         undo.push((group, pending.clone()));
         pending.extent = Some(ends);
@@ -629,7 +669,7 @@ impl State {
         }
         match change {
             Change::SetHardState(hard) => pending.hard = Some(Arc::clone(hard)),
-            Change::SetOrRemoveStableKey | Change::Note | Change::Name(_) => {}
+            Change::State { .. } | Change::Name(_) => {}
             Change::Remove => (pending.hard, pending.entries_op) = (Some(Arc::default()), op),
             _ => pending.entries_op = op,
         }
@@ -644,7 +684,7 @@ impl State {
             matches!(effect.change, Change::Compact { .. })
                 && self
                     .groups
-                    .get(&effect.group)
+                    .get(effect.group)
                     .is_some_and(|(pending, _)| pending.entries_op > visible)
         })
     }
@@ -682,7 +722,9 @@ impl State {
     ) -> Result<(), Error> {
         let accepted = self.tail.add(payload, &self.syncs, (op, ack), self.reusable.pop());
         let accepted = Accepted { entries, rides, claim, ..accepted };
-        self.room.bytes = self.room.bytes.saturating_sub(amount.bytes);
+        if accepted.place.offset == FRAMES_OFFSET && op > OpNo(0) {
+            self.room.bytes = self.room.bytes.saturating_sub(self.segment_overhead_bytes());
+        }
         if self.waiting.is_empty() && (rides || !self.rules.flush_delay.is_zero()) {
             self.waiting_since = self.clock.now();
         }
@@ -777,7 +819,7 @@ impl State {
         for batch in &mut batches {
             (batch.rides, batch.skips_sync) = (false, false);
             let (entries, bytes) = (batch.entries.max(1).into(), batch.bytes.len() as u64);
-            self.queued = self.queued.plus(Amount { entries, bytes });
+            self.queued = self.queued.plus(Amount { entries, bytes, growth_bytes: 0 });
         }
         self.waiting.splice(..0, batches);
         (self.in_flight, self.flushing) = (Amount::default(), self.marks.written);
@@ -884,9 +926,9 @@ impl State {
         }
         let State { removed_groups, groups, tables, marks, .. } = self;
         removed_groups.retain(|group| {
-            let is_durable = groups.get(group).is_none_or(|(_, ops)| ops.last() <= marks.durable);
+            let is_durable = groups.get(*group).is_none_or(|(_, ops)| ops.last() <= marks.durable);
             if is_durable && tables.group(*group).is_none() {
-                groups.remove(group);
+                groups.remove(*group);
             }
             !is_durable
         });

@@ -8,6 +8,9 @@
 //! entries that were removed since, and keeps groups and keys that no longer exist. The first base that
 //! needs none of the removed segments corrects all that.
 
+mod history;
+pub(super) mod sizes;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 use std::sync::Arc;
@@ -18,17 +21,13 @@ use crate::format::{
 };
 use crate::group_map::GroupMap;
 use crate::index::{EntryIndex, Span, spans_of};
+use crate::live_bytes::LiveBytes;
 use crate::removed::Removed;
 use crate::segment::FramePlace;
 use raftlog_model::{
     Fault, GroupId, HardState, IndexRange, LogId, LogIndex, LogState, SharedBytes, SnapshotNote,
     StableMap, StableValue,
 };
-
-/// What a base needs for a group besides its names, notes and keys, with room for large numbers.
-const GROUP_BYTES: u64 = 96;
-/// What a base needs for a stable key besides the key and its value.
-const KEY_BYTES: u64 = 16;
 
 #[derive(Default)]
 pub(super) struct Group {
@@ -48,6 +47,8 @@ pub(super) struct Group {
     /// Compacted entries that could not be kept as history, because the group had no entry with the
     /// index and term at which the compaction ended.
     pub(super) skipped_history: Option<IndexRange>,
+    /// How many entries were read, but could not be kept as history.
+    hidden_entries: u64,
     /// What the stable keys take in a base.
     stable_bytes: u64,
     /// The frames that removed entries from the end, each with the first index that it removed. Both
@@ -94,17 +95,8 @@ impl Group {
         gaps
     }
 
-    /// About how many bytes the group takes in a base.
-    fn state_bytes(&self) -> u64 {
-        let text = |text: Option<&str>| text.map_or(0, str::len);
-        let snapshot = self.snapshot.as_ref();
-        let snapshot = snapshot.map_or(0, |it| text(it.id.as_deref()) + it.note.len());
-        let names = text(self.id.name()) + text(self.schema.as_deref()) + self.note.len();
-        GROUP_BYTES + self.stable_bytes + (names + snapshot) as u64
-    }
-
     fn set_stable(&mut self, key: &[u8], value: Option<StableValue>) {
-        let bytes = |value: &StableValue| KEY_BYTES + (key.len() + value.bytes.len()) as u64;
+        let bytes = |value: &StableValue| sizes::key_bytes(key, value);
         self.stable_bytes += value.as_ref().map_or(0, bytes);
         let stable = Arc::make_mut(&mut self.stable);
         let old = match value {
@@ -142,6 +134,21 @@ impl Group {
         self.entries.truncate(if self.bounds.is_some() { first } else { LogIndex(0) });
     }
 
+    /// Sets the bounds, and removes the entries outside them.
+    fn keep_only(&mut self, bounds: Option<IndexRange>) {
+        self.bounds = bounds;
+        let Some(bounds) = bounds else {
+            self.entries = EntryIndex::default();
+            return;
+        };
+        if let Some(after) = bounds.last().next() {
+            self.entries.truncate(after);
+        }
+        if let Some(before) = bounds.first().previous() {
+            self.entries.compact(before);
+        }
+    }
+
     /// Removes the entries up to `through`, the last entry of a snapshot. With `keeps_history`,
     /// they are retained as history instead, provided that the group has an entry with the index
     /// and term of `through`. Without such an entry, the group's entries are not the ones that the
@@ -168,6 +175,7 @@ impl Group {
             return;
         };
         if keeps_history {
+            self.count_hidden(through.index);
             self.skipped_history =
                 IndexRange::new(bounds.first(), bounds.last().min(through.index));
         }
@@ -222,6 +230,10 @@ pub(super) struct Tables {
     /// Whether compacted entries are retained as history, so that a log can be shown together with
     /// its archive.
     pub(super) keeps_history: bool,
+    /// How many entries of each group are not shown because files of the archive are missing.
+    pub(super) hidden_history: BTreeMap<GroupNo, u64>,
+    /// The compaction in a base, until the bounds of its group follow.
+    base_compaction: Option<(GroupNo, LogId)>,
     /// Whether the files may end before their valid base, as those of an archive do. An older base is
     /// then the best source of names and keys.
     pub(super) may_lack_base: bool,
@@ -229,6 +241,9 @@ pub(super) struct Tables {
     pub(super) highest_group: GroupNo,
     /// About how many bytes a base takes.
     pub(super) state_bytes: u64,
+    pub(super) live: LiveBytes,
+    /// Whether `state_bytes` and `live` are up to date. They are not during a replay.
+    is_counting: bool,
     /// The lowest format that has all the records that were applied.
     pub(super) format: u32,
     base: BaseProgress,
@@ -270,9 +285,13 @@ impl Tables {
             has_skipped_damage: false,
             causes_of_gaps: BTreeMap::new(),
             keeps_history: false,
+            hidden_history: BTreeMap::new(),
+            base_compaction: None,
             may_lack_base: false,
             highest_group: GroupNo(0),
             state_bytes: 0,
+            live: LiveBytes::default(),
+            is_counting: false,
             format: 1,
             base: BaseProgress::None,
             base_parts: 0,
@@ -287,6 +306,7 @@ impl Tables {
     /// are missing, so the groups that it has not fully restored get their previous state back.
     pub(super) fn accept_missing_records(&mut self) {
         (self.is_complete, self.base_parts, self.has_skipped_damage) = (false, 0, true);
+        self.base_compaction = None;
         if let Some((number, hard, stable)) = self.cleared.take()
             && let Some(group) = self.groups.get_mut(number)
         {
@@ -306,11 +326,6 @@ impl Tables {
             self.names.entry(group.id.clone()).or_insert(number);
             *self.groups.get_or_default(number) = group;
         }
-    }
-
-    /// Sets `state_bytes`, which is not kept up to date during a replay.
-    pub(super) fn count_state_bytes(&mut self) {
-        self.state_bytes = self.groups.values().map(Group::state_bytes).sum();
     }
 
     pub(super) fn group(&self, group: GroupNo) -> Option<&Group> {
@@ -338,7 +353,8 @@ impl Tables {
                 AnyRecord::Copy { group, entries, .. } => {
                     let mut spans = Vec::new();
                     spans_of(place, &entries, |span| spans.push(span))?;
-                    self.relocate(group, entries.range, &spans)?;
+                    let range = entries.range;
+                    self.recounting(group, Some(range), |it| it.relocate(group, range, &spans))?;
                     continue;
                 }
                 AnyRecord::BasePart { part, .. } => {
@@ -354,20 +370,19 @@ impl Tables {
             if self.edits.is_some() {
                 self.note_edits(&record);
             }
+            let number = record.group;
             match &record.op {
-                Op::Entries(entries) => {
-                    self.append(place, record.group, entries.range, |index| {
-                        spans_of(place, entries, |span| index.push(&span))
-                    })?;
-                }
+                Op::Entries(entries) => self.append_record(place, number, entries)?,
                 // These are frequent, and do not change the size of a base.
-                Op::HardState(_) | Op::Compaction(_) => self.change_state(place, record)?,
+                Op::HardState(_) => self.change_state(place, record)?,
+                Op::Compaction(_) => {
+                    self.change_and_recount(place, record)?;
+                }
                 _ => {
-                    let number = record.group;
                     let bytes =
                         |tables: &Tables| tables.group(number).map_or(0, Group::state_bytes);
                     let others = self.state_bytes.saturating_sub(bytes(self));
-                    self.change_state(place, record)?;
+                    self.change_and_recount(place, record)?;
                     self.state_bytes = others.saturating_add(bytes(self));
                 }
             }
@@ -375,18 +390,19 @@ impl Tables {
         Ok(())
     }
 
+    #[inline(never)]
+    fn change_and_recount(
+        &mut self,
+        place: FramePlace,
+        record: Record<'_>,
+    ) -> Result<(), ApplyError> {
+        self.recounting(record.group, removed_by(&record.op), |it| it.change_state(place, record))
+    }
+
     /// Notes what `record` is about to do. A running log applies no base.
     fn note_edits(&mut self, record: &Record<'_>) {
-        let (group, last_index) = (record.group, LogIndex(u64::MAX));
+        let (group, removed) = (record.group, removed_by(&record.op));
         let bounds = self.group(group).and_then(|group| group.bounds);
-        let removed = match &record.op {
-            Op::Entries(entries) => IndexRange::new(entries.range.first(), last_index),
-            Op::Truncation(first) => IndexRange::new(*first, last_index),
-            Op::Compaction(through) => IndexRange::new(LogIndex(0), through.index),
-            Op::SnapshotMarker(snapshot) => IndexRange::new(LogIndex(0), snapshot.last.index),
-            Op::GroupRemoval => Some(IndexRange::ALL),
-            _ => None,
-        };
         let edits = self.edits.get_or_insert_default();
         let removed =
             removed.zip(bounds).and_then(|(removed, bounds)| removed.intersection(bounds));
@@ -424,6 +440,9 @@ impl Tables {
             Op::Group { id, schema, note } => self.name_group(number, id, schema, note),
             Op::GroupRemoval => self.remove_group(number),
             Op::Bounds(bounds) => self.apply_bounds(number, bounds)?,
+            Op::Compaction(through) if self.base_keeps_history() => {
+                self.base_compaction = Some((number, through));
+            }
             Op::Entries(_) => {}
             Op::Truncation(first) => self.group_mut(number)?.truncate(place, first),
             Op::Compaction(through) => self.group_mut(number)?.compact(through, keeps),
@@ -597,25 +616,40 @@ impl Tables {
             BaseProgress::Replacing(before) => before.remove(number),
             BaseProgress::None | BaseProgress::Skipping | BaseProgress::Adding { .. } => None,
         };
+        let compaction = self.base_compaction.take().filter(|(group, _)| *group == number);
         let group = self.groups.get_or_default(number);
         if let Some(before) = before {
-            group.entries = before.entries;
+            (group.entries, group.bounds) = (before.entries, before.bounds);
+            if compaction.is_some() {
+                (group.compacted, group.hidden_entries) = (before.compacted, before.hidden_entries);
+            }
         }
-        group.bounds = bounds;
-        let Some(bounds) = bounds else {
-            group.entries = EntryIndex::default();
-            return Ok(());
-        };
-        if let Some(after) = bounds.last().next() {
-            group.entries.truncate(after);
+        if let Some((_, through)) = compaction {
+            let first = group.bounds.into_iter().chain(bounds).map(IndexRange::first).min();
+            let last = bounds.map_or(through.index, IndexRange::last);
+            group.keep_only(first.and_then(|first| IndexRange::new(first, last)));
+            self.keep_history(number, through);
+        } else {
+            group.keep_only(bounds);
         }
-        if let Some(before) = bounds.first().previous() {
-            group.entries.compact(before);
-        }
+        let Some((group, bounds)) = self.group(number).zip(bounds) else { return Ok(()) };
         let present = group.entries.count(bounds);
         if present != bounds.count() && self.is_base_valid && !self.has_skipped_damage {
             return Err(ApplyError::Base { group: number, bounds, present });
         }
         Ok(())
+    }
+}
+
+/// The indexes at which `op` removes entries, if its group has any there.
+#[inline]
+fn removed_by(op: &Op<'_>) -> Option<IndexRange> {
+    match op {
+        Op::Entries(entries) => IndexRange::new(entries.range.first(), LogIndex(u64::MAX)),
+        Op::Truncation(first) => IndexRange::new(*first, LogIndex(u64::MAX)),
+        Op::Compaction(through) => IndexRange::new(LogIndex(0), through.index),
+        Op::SnapshotMarker(snapshot) => IndexRange::new(LogIndex(0), snapshot.last.index),
+        Op::GroupRemoval => Some(IndexRange::ALL),
+        _ => None,
     }
 }

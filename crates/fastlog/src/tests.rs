@@ -1,6 +1,7 @@
 //! Tests of a whole log, in a temporary directory or on a simulated disk. The submodules share this
 //! file's helpers.
 
+mod admission;
 mod ageing;
 mod anchors;
 mod batches;
@@ -11,10 +12,13 @@ mod creation;
 mod full_disk;
 mod gaps;
 mod harm;
+mod history;
+mod live_bytes;
 mod memory;
 mod modes;
 mod nonblocking;
 mod purges;
+mod range_reads;
 mod size_limit;
 mod spares;
 mod tight_disk;

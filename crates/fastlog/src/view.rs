@@ -10,6 +10,7 @@ use crate::Error;
 use crate::anchor::{AnchorSlots, missing_anchor_fault};
 use crate::archive;
 use crate::damage_search::end_of_data;
+use crate::error::group_words;
 use crate::fault::{refuse_newer, unreadable_words};
 use crate::format::{Anchor, ChainHead, GroupNo, LogUid, SegmentNo, Sequence, VERSION_WITH_GAPS};
 use crate::index::Chunk;
@@ -226,6 +227,7 @@ impl LogView {
             faults.push(Fault::new(Code::STRAY_FILES, kind).at(files.place(*number, 0, 0)));
         }
         faults.extend(walk.tables.groups.values().filter_map(skipped_history_fault));
+        faults.extend(hidden_history_fault(&walk.tables, &removed));
         let counts = Counts {
             segments: walk.walked.len() as u64,
             spares: spares.len() as u64,
@@ -319,8 +321,7 @@ impl LogView {
     /// The first segment after `number` that a purge has removed.
     #[doc(hidden)]
     pub fn next_removed(&self, number: SegmentNo) -> Option<SegmentNo> {
-        let gaps = &self.removed.gaps;
-        Some(gaps.get(gaps.partition_point(|gap| gap.segments.start <= number))?.segments.start)
+        self.removed.next_gap(number)
     }
 
     /// Whether damage begins at `offset` of the segment in `file`.
@@ -624,6 +625,22 @@ fn tail_fault(tail: &TornTail, case: Case, walk: &Walk<'_>) -> Fault {
     let begin = walk.unread.first().map(|segment| walk.files.place(*segment, 0, 0));
     let place = begin.unwrap_or_else(|| tail.place.clone());
     Fault::new(Code::STRAY_FILES, FaultKind::Note { found }).at(place)
+}
+
+/// Reports the entries that the files still hold, but that missing files separate from their log.
+fn hidden_history_fault(tables: &Tables, removed: &Removed) -> Option<Fault> {
+    let hidden = tables.hidden_history.iter();
+    let hidden = hidden.filter_map(|(number, count)| Some((tables.group(*number)?, *count)));
+    let total = hidden.clone().map(|(_, count)| count).fold(0, u64::saturating_add);
+    let (group, most) = hidden.max_by_key(|(_, count)| *count)?;
+    let found = format!(
+        "the archive is complete only from segment {} on, which also hides compacted entries in the \
+         remaining files: {total} in all, and {most} of {}, up to index {}",
+        removed.ranges().next_back()?.end.0,
+        group_words(&group.id),
+        group.compacted?.index
+    );
+    Some(Fault::new(Code::HOLE, FaultKind::Note { found }).as_severity(Severity::Info))
 }
 
 /// Reports archived entries that a gap separates from the log, because the log continued after a

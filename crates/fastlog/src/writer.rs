@@ -26,7 +26,7 @@ const ZEROS_BYTES: u64 = 64 << 10;
 static ZEROS: [u8; 64 << 10] = [0; 64 << 10];
 /// If no sync follows, a write that extends the file is padded with zeros until the file size is a
 /// multiple of this number.
-const PADDING_BYTES: u64 = 32 << 10;
+pub(super) const PADDING_BYTES: u64 = 32 << 10;
 /// Files are zero-filled in advance as long as the average flush is at most this large. If flushes
 /// are larger, zero-filling only slows them down, because the disk writes every byte twice: first
 /// as a zero and then as data.

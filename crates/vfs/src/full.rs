@@ -83,6 +83,7 @@ impl VfsFile for FullFile {
         read_at(offset: u64, buf: &mut [u8]) -> io::Result<usize>;
         size() -> io::Result<u64>;
         stored_from(offset: u64) -> io::Result<Option<Range<u64>>>;
+        has_other_names() -> bool;
         write_out(offset: u64, len: u64);
         sync_data() -> io::Result<()>;
         sync() -> io::Result<()>;

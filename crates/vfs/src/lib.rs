@@ -196,6 +196,11 @@ pub trait VfsFile: Send + Sync {
     fn has_no_name(&self) -> bool {
         false
     }
+    /// Whether the file has more than one hard link. False if the system does not tell.
+    #[doc(hidden)]
+    fn has_other_names(&self) -> bool {
+        false
+    }
     /// Hints that the system may start writeback of `len` bytes at `offset`, because they will not
     /// change soon. This guarantees nothing; the next sync reports any errors.
     fn write_out(&self, _offset: u64, _len: u64) {}

@@ -91,8 +91,11 @@ impl Core {
     pub(crate) fn purge(self: &Arc<Self>) -> Result<Purged, Error> {
         let has_archive = lock(&self.archive).is_some();
         if has_archive || self.state().purge_must_flush() {
-            let flushed = self.despite_full_disk(self.flush_all());
-            flushed.inspect_err(|error| self.count_failed_purge(error))?;
+            match self.flush_all() {
+                // The purge may find room for a queue that was put back, and fails if it does not.
+                Err(error @ Error::Io(_)) if error.is_full() => {}
+                flushed => flushed.inspect_err(|error| self.count_failed_purge(error))?,
+            }
         }
         let Some(turn) = self.wait_for_purge() else { return Ok(Purged::default()) };
         self.purge_for(&turn, Goal::Upkeep)
@@ -210,6 +213,10 @@ impl Core {
             }
         };
         self.state().stop_awaiting_room(found.is_ok());
+        if found.is_err() && purged.is_ok() {
+            let mut state = self.state();
+            state.counted.needed_by = state.tables.live.largest_group();
+        }
         purged.and(found.map_err(|error| self.too_little_freed(error)))
     }
 
@@ -236,14 +243,26 @@ impl Core {
     /// Adds to the error of a full disk what would free it.
     fn too_little_freed(&self, error: Error) -> Error {
         let state = self.state();
-        let group = state.counted.needed_by.and_then(|number| state.tables.group(number));
-        let text = match group {
-            Some(group) => format!(
-                "a purge would free too little space: compact {}, which has the oldest entries, or \
-                 free more disk space",
+        let Tables { groups, live, state_bytes, .. } = &state.tables;
+        let largest = live.largest_group().and_then(|number| Some((number, groups.get(number)?)));
+        let text = if let Some((number, group)) = largest {
+            format!(
+                "a purge would free too little space: compact {}, which has the most live entries \
+                 ({} of {} bytes), or give the log more space",
+                group_words(&group.id),
+                live.of_group(number),
+                live.total
+            )
+        } else if *state_bytes > state.needs().shares.margin
+            && let Some(group) = groups.values().max_by_key(|group| group.state_bytes())
+        {
+            format!(
+                "the log has no live entries, but a purge must rewrite {state_bytes} bytes of keys \
+                 and snapshots: store less in {}, which has the most, or give the log more space",
                 group_words(&group.id)
-            ),
-            None => "the log has nothing to purge: free more disk space".to_owned(),
+            )
+        } else {
+            "the log has nothing to purge: free more disk space".to_owned()
         };
         self.with_advice(error, text)
     }

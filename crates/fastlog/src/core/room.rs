@@ -1,4 +1,4 @@
-//! Finds room for an append that does not fit: the log first gives back what it can, and then purges.
+//! Finds room for a batch that does not fit: the log first gives back what it can, and then purges.
 
 use std::sync::Arc;
 
@@ -36,6 +36,12 @@ impl Core {
     /// `Io` if the disk is full; `Poisoned`, `Closed`.
     #[cold]
     pub(super) fn find_room(self: &Arc<Self>, bytes: u64) -> Result<(), Error> {
+        let found = self.search_room(bytes);
+        self.state().record_search(if found.is_ok() { 0 } else { bytes });
+        found
+    }
+
+    fn search_room(self: &Arc<Self>, bytes: u64) -> Result<(), Error> {
         // A callback of a purge cannot wait for that purge.
         if self.state().purger == Some(current().id()) {
             return self.make_room(bytes, Proof::Allocation);
@@ -78,7 +84,7 @@ impl Core {
             let measured = room.as_ref().map_or_else(|_| writer.measure_room(needs), |room| *room);
             made = room.map(drop);
             state = self.state();
-            state.record_room(measured);
+            state.record_room(measured, needs);
         }
         self.return_writer(state, guard);
         made

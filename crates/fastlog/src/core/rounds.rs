@@ -88,12 +88,18 @@ impl Core {
         // Dead segments go to the archive first. While it refuses them, copies would only fill the disk.
         let mut archived = self.archive_segments(archive, &dead, &mut released);
         if archived.is_ok() && !live.is_empty() {
+            if survey.reserve_lacks_base() {
+                let _shows_in_the_room = self.make_room(0, Proof::Report);
+            }
             self.state().begin_round(round.copied_bytes, self.files.free_bytes());
             copied = self.copy_forward(spans).unwrap_or_else(Copied::Unwritten);
-            // Only what the index shows to be free is removed.
             let survey = self.survey(&mut purges.measurements);
             let emptied = live.into_iter().filter(|number| survey.is_dead(*number)).collect();
             archived = self.archive_segments(archive, &emptied, &mut released);
+        }
+        // The counts have chosen the segments, but only what the index shows to be free is removed.
+        for (needed, _) in Listed::by_segment(&self.list_spans(&released)) {
+            released.remove(&needed);
         }
         let recorded = self.release_segments(purges, &released);
         self.state().end_round();
@@ -177,7 +183,7 @@ impl Core {
             return Ok(());
         }
         let removed = self.state().removed_with(released);
-        let base = self.write_base(&removed)?;
+        let base = self.write_base(&removed).map_err(|error| self.base_failed(error))?;
         self.record_removal(&removed, base)?;
         self.files.record_purge(removed);
         purges.old_files.add(released);
@@ -185,6 +191,19 @@ impl Core {
         state.cache.remove_segments(released);
         state.forget_segments(released);
         Ok(())
+    }
+
+    /// Adds to the error of a full disk how much space would end it.
+    fn base_failed(&self, error: Error) -> Error {
+        if !error.is_full() {
+            return error;
+        }
+        let bytes = self.state().needs().shares.kept_from(Claim::Compaction);
+        let text = format!(
+            "a purge must first rewrite all keys and snapshots: provide {bytes} bytes of free space, \
+             or replace the largest value with a smaller one"
+        );
+        self.with_advice(error, text)
     }
 
     /// Makes the copies and the base durable, and then records in the anchor which segments are

@@ -1,11 +1,12 @@
 //! Chooses the segments that the next round of a purge removes, by what they cost and what they free.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::convert::Infallible;
 
 use super::Core;
 use crate::disk::{Disk, copy_bytes};
 use crate::format::{GroupNo, SegmentNo};
+use crate::reserve::Claim;
+use crate::state::Extent;
 
 /// While there is room, a segment is removed if that frees this many times the size of its live
 /// entries. So copies add at most a seventh to what is written, and old segments take at most this
@@ -20,7 +21,7 @@ const URGENT_GAIN: u64 = 3;
 /// is full: it would do little else but copy.
 const COST_MAX: u64 = 32;
 
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug)]
 struct Segment {
     number: SegmentNo,
     bytes: u64,
@@ -29,8 +30,6 @@ struct Segment {
     estimated_bytes: u64,
     /// What they take, if that was measured.
     measured_bytes: Option<u64>,
-    /// The lowest group that has live entries here.
-    needed_by: Option<GroupNo>,
 }
 
 impl Segment {
@@ -75,6 +74,7 @@ pub(super) struct Survey {
     spare_bytes: u64,
     /// How much can be copied.
     copy_room_bytes: u64,
+    largest_group: Option<GroupNo>,
 }
 
 /// What a purge is for.
@@ -104,24 +104,16 @@ impl Core {
     pub(super) fn survey(&self, known: &mut Measurements) -> Survey {
         let (spare_bytes, disk) = (self.spares.bytes(), self.disk());
         // A log that was opened above its size limit can only shrink by copying beyond it.
-        let copy_room_bytes = self.files.room_beyond_limit().unwrap_or(disk.for_copies());
+        let copy_room_bytes = self.files.room_beyond_limit().unwrap_or(0).max(disk.for_copies());
         let state = self.state();
-        let segment = |number, bytes| (number, Segment { number, bytes, ..Segment::default() });
-        let segments = state.segments.iter().map(|(number, it)| segment(*number, it.bytes));
-        let (mut segments, active) = (BTreeMap::from_iter(segments), state.active_segment);
+        let mut segments = BTreeMap::new();
+        for (&number, &Extent { bytes, .. }) in &state.segments {
+            let estimated_bytes = state.tables.live.in_segment(number);
+            segments
+                .insert(number, Segment { number, bytes, estimated_bytes, measured_bytes: None });
+        }
+        let (active, largest_group) = (state.active_segment, state.tables.live.largest_group());
         drop(state);
-        // Writers go on meanwhile, but they add no entries to full segments.
-        let Ok(()) = self.each_group(|number, group| {
-            if let Some(bounds) = group.bounds {
-                group.entries.live_bytes(bounds.first(), |segment, bytes| {
-                    if let Some(segment) = segments.get_mut(&segment) {
-                        segment.estimated_bytes += bytes;
-                        segment.needed_by.get_or_insert(number);
-                    }
-                });
-            }
-            Ok::<(), Infallible>(())
-        });
         known.0.retain(|number, known| match segments.get_mut(number) {
             Some(segment) if segment.estimated_bytes == known.estimated_bytes => {
                 segment.measured_bytes = Some(known.measured_bytes);
@@ -129,21 +121,27 @@ impl Core {
             }
             _ => false,
         });
-        Survey { segments, active, disk, spare_bytes, copy_room_bytes }
+        Survey { segments, active, disk, spare_bytes, copy_room_bytes, largest_group }
     }
 }
 
 impl Survey {
-    /// The group that needs the oldest full segment with live entries. On a tight disk the active
-    /// segment counts too.
+    /// The group with the most live bytes, if a full segment has live entries. On a tight disk the
+    /// active segment counts too.
     pub(super) fn needed_by(&self) -> Option<GroupNo> {
         let end = if self.disk.is_tight() { self.active.next() } else { self.active };
-        self.segments.range(..end).find_map(|(_, segment)| segment.needed_by)
+        let is_needed = self.segments.range(..end).any(|(_, it)| it.estimated_bytes > 0);
+        if is_needed { self.largest_group } else { None }
     }
 
     /// Whether a full segment has no live entries.
     pub(super) fn is_dead(&self, number: SegmentNo) -> bool {
         number < self.active && self.segments.get(&number).is_some_and(|it| it.estimated_bytes == 0)
+    }
+
+    /// Whether copies could take the room for the base, because the reserve does not hold it.
+    pub(super) fn reserve_lacks_base(&self) -> bool {
+        self.disk.reserve_bytes < self.disk.needs.shares.kept_from(Claim::Compaction)
     }
 
     pub(super) fn is_measured(&self, number: SegmentNo) -> bool {

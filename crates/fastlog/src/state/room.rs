@@ -1,11 +1,13 @@
 //! What the shared state knows about the room on the disk between two measurements.
 
 use super::State;
-use crate::batch::Batch;
+use super::admission::RESERVED_STATES;
 use crate::disk::{Copies, Disk, Needs};
+use crate::format::FRAMES_OFFSET;
 use crate::policy::Ack;
 use crate::reserve::{Claim, Shares};
 use crate::space::Room;
+use crate::writer::PADDING_BYTES;
 
 /// About what a gap takes in a base. A log has fewer gaps than segments.
 const GAP_BYTES: u64 = 32;
@@ -19,12 +21,16 @@ impl State {
         // A disk that has no room for whole segments has none for a long queue either.
         let queue_max = Some(self.room.segment_bytes).filter(|bytes| *bytes < configured);
         let queue_bytes = self.queue_peak_bytes.min(queue_max.unwrap_or(u64::MAX));
-        let shares = Shares::new(self.margin, self.group_count, base_bytes).with_extras(
+        let shares = self.shares_for(base_bytes).with_extras(
             largest_segment_bytes.min(configured),
             log_bytes,
             queue_bytes,
         );
         Needs { shares, log_bytes, largest_segment_bytes, base_bytes, copies }
+    }
+
+    pub(super) fn shares_for(&self, base_bytes: u64) -> Shares {
+        Shares::new(self.margin, self.group_count, base_bytes, self.disk_bytes)
     }
 
     /// The disk once the queue is written, given the free space that the system reports.
@@ -39,12 +45,24 @@ impl State {
 
     /// The free space that the queue and the caller of a running purge need.
     pub(crate) fn promised_bytes(&self) -> u64 {
-        self.queued.bytes + self.awaited_bytes
+        let new_segments = self.tail.end.place.segment.0.saturating_sub(self.active_segment.0);
+        self.queued.bytes
+            + new_segments * self.segment_overhead_bytes()
+            + RESERVED_STATES * self.queued.growth_bytes
+            + self.awaited_bytes
     }
 
-    /// Records a measurement that does not count [`State::promised_bytes`].
-    pub(crate) fn record_room(&mut self, room: Room) {
-        self.room = Room { bytes: room.bytes.saturating_sub(self.promised_bytes()), ..room };
+    /// What a segment may take besides its frames. A long queue on a small disk begins many segments.
+    pub(super) fn segment_overhead_bytes(&self) -> u64 {
+        FRAMES_OFFSET + PADDING_BYTES.min(self.room.segment_bytes / 4)
+    }
+
+    /// Records a measurement that does not count [`State::promised_bytes`]. The base may have grown
+    /// since the log had the `needs` that were measured.
+    pub(crate) fn record_room(&mut self, room: Room, needs: Needs) {
+        let growth_bytes = self.needs().base_bytes.saturating_sub(needs.base_bytes);
+        let taken = self.promised_bytes() + RESERVED_STATES * growth_bytes;
+        self.room = Room { bytes: room.bytes.saturating_sub(taken), ..room };
         self.tail.segment_bytes = room.segment_bytes;
         self.refusal_of_appends.take_if(|_| !room.is_full);
     }
@@ -85,10 +103,5 @@ impl State {
     pub(super) fn record_copies(&mut self, bytes: u64) {
         self.counted.copied_bytes += bytes;
         self.copies.written_bytes += bytes;
-    }
-
-    /// Whether the disk has room for `batch`, as far as is known.
-    pub(crate) fn fits_on_disk(&self, batch: &Batch) -> bool {
-        batch.entries == 0 || batch.payload.bytes().len() as u64 <= self.room.bytes
     }
 }

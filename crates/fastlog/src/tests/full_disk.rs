@@ -13,7 +13,7 @@ fn modes() -> impl Iterator<Item = Options> {
     modes.map(move |(level, it)| Options { level: Some(level), strategy: Some(it), ..small_queue })
 }
 
-fn last_index(log: &FastLog, group: GroupNo) -> u64 {
+pub(super) fn last_index(log: &FastLog, group: GroupNo) -> u64 {
     let state = log.state(group).expect("a group");
     let last = state.bounds.map(IndexRange::last).or(state.compacted.map(|id| id.index));
     last.map_or(0, |last| last.0)
@@ -23,7 +23,7 @@ fn append(log: &FastLog, group: GroupNo) -> Result<(), Error> {
     log.write(append_batch(group, &[entry(last_index(log, group) + 1, 1, 1000)]))
 }
 
-fn vote(log: &FastLog, group: GroupNo, term: u64) -> Result<(), Error> {
+pub(super) fn vote(log: &FastLog, group: GroupNo, term: u64) -> Result<(), Error> {
     let mut batch = Batch::new();
     batch.hard_state(group, &HardState { term: Some(Term(term)), ..HardState::default() })?;
     log.submit(batch)?.wait_for(Ack::Durable)
@@ -86,12 +86,11 @@ fn on_a_full_disk_a_node_can_vote_compact_and_purge_also_after_a_restart() {
 #[test]
 fn neither_appends_nor_endless_elections_use_up_what_frees_the_disk() {
     let (_, log) = filled(&options());
-    let refused = (2..100_000).find_map(|term| {
-        // A later append would purge the old votes.
+    // These votes take several times their part of the reserve, so the old ones must be purged.
+    for term in 2..10_000 {
         assert!(term > 30 || append(&log, GroupNo(2)).is_err_and(|error| error.is_full()));
-        vote(&log, GroupNo(1), term).err().map(|error| (term, error))
-    });
-    assert!(matches!(&refused, Some((500.., error)) if error.is_full()), "{refused:?}");
+        vote(&log, GroupNo(1), term).expect("voted");
+    }
     rescue(&log);
 }
 
@@ -138,7 +137,7 @@ fn the_error_of_a_full_disk_names_a_group_and_has_the_error_of_the_system_as_its
     let batch = || append_batch(GroupNo(1), &[entry(2, 1, 1000)]);
     let errors = [log.write(batch()).err(), log.try_submit(batch()).err(), log.purge().err()];
     for error in errors.map(|error| error.expect("full")) {
-        assert!(error.to_string().contains("compact the group \"1\""), "{error}");
+        assert!(error.to_string().contains("compact the group \"2\""), "{error}");
         let source = std::error::Error::source(&error).and_then(|it| it.downcast_ref());
         let facts = |it: &std::io::Error| (it.raw_os_error(), it.kind(), it.to_string());
         assert_eq!(source.map(facts), Some(facts(&of_system)));

@@ -277,8 +277,8 @@ fn an_archive_fills_the_gaps_and_shows_what_follows_its_newest_hole() {
     let alone = LogView::open(Arc::new(fs.clone()), copies[0].parent().expect("a directory"));
     assert_eq!(alone.expect("opens").groups(), view(&fs).groups());
     fs.remove(&copies[1]).expect("removed");
-    assert_eq!(history(&fs), (90, vec![Severity::Warning]));
+    assert_eq!(history(&fs), (102, vec![Severity::Warning, Severity::Info]));
     // An operator who prunes the archive removes its oldest files.
     fs.remove(&copies[0]).expect("removed");
-    assert_eq!(history(&fs), (90, vec![]));
+    assert_eq!(history(&fs), (102, vec![Severity::Info]));
 }

@@ -13,7 +13,7 @@ fn limited(fs: &SimFs) -> FastLog {
     options.with_size_limit(LIMIT).open_or_create(fs, clock, Path::new("/log")).expect("opens")
 }
 
-fn size(fs: &SimFs) -> u64 {
+pub(super) fn size(fs: &SimFs) -> u64 {
     let size = |path: &std::path::PathBuf| fs.open(path, OpenMode::Read).ok()?.size().ok();
     fs.list(Path::new("/log")).expect("listed").iter().filter_map(size).sum()
 }

@@ -147,6 +147,11 @@ impl VfsFile for OsFile {
         self.system().and_then(|file| file.metadata().ok()).is_some_and(|found| found.nlink() == 0)
     }
 
+    fn has_other_names(&self) -> bool {
+        use std::os::unix::fs::MetadataExt;
+        self.system().and_then(|file| file.metadata().ok()).is_some_and(|found| found.nlink() > 1)
+    }
+
     fn lacks_blocks(&self) -> bool {
         use std::os::unix::fs::MetadataExt;
         let found = self.system().and_then(|file| file.metadata().ok());

@@ -51,14 +51,18 @@ pub(super) fn evidence_in(
 }
 
 /// Whether `dir` holds the archived segments of one log. Such a directory is named after the log's
-/// uid, and has a lock file but no anchor.
+/// uid, with a number after a restore, and has a lock file but no anchor.
 pub fn is_archive(dir: &Path, names: &[PathBuf]) -> bool {
     let is_uid = |name: &str| name.len() == 32 && name.bytes().all(|byte| byte.is_ascii_hexdigit());
     let is_archived_segment = |path: &PathBuf| {
         let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
         SegmentNo::from_file_name(name.strip_suffix(".lz4").unwrap_or(name)).is_some()
     };
-    dir.file_name().and_then(|name| name.to_str()).is_some_and(is_uid)
+    let is_history = |name: &str| match name.split_once('-') {
+        Some((uid, number)) => is_uid(uid) && number.parse::<u32>().is_ok(),
+        None => is_uid(name),
+    };
+    dir.file_name().and_then(|name| name.to_str()).is_some_and(is_history)
         && names.contains(&dir.join("lock"))
         && names.iter().any(is_archived_segment)
         && !names.contains(&dir.join(ANCHOR_FILE))
