@@ -32,10 +32,9 @@ pub(crate) fn full_text(
 ) -> String {
     let with_group = cluster.groups.iter().any(|verdict| verdict.group.name().is_some());
     let mut text = table(cluster, with_group, paint);
-    let has_left_out = cluster.nodes.iter().any(|node| node.left_out.is_some());
+    let has_left_out = cluster.has_left_out();
     for verdict in &cluster.groups {
-        let is_compared = |node: &&NodeView| node.group == verdict.group && node.left_out.is_none();
-        let mut nodes: Vec<&NodeView> = cluster.nodes.iter().filter(is_compared).collect();
+        let mut nodes = Vec::from_iter(cluster.compared_in(&verdict.group));
         nodes.sort_by(|a, b| a.path.cmp(&b.path));
         if with_group {
             let heading = format!("group {}", words::group(&verdict.group));

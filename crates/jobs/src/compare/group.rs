@@ -1,6 +1,7 @@
 //! Compares one group across two stores by reading both logs side by side in index order.
 
 use std::cmp::Ordering;
+use std::collections::BTreeSet;
 use std::iter::Peekable;
 use std::thread::Scope;
 
@@ -27,6 +28,8 @@ pub(super) struct Side<'s> {
     pub(super) unreadable: bool,
     /// Whether the store's single unnamed log stands in for a group of any name.
     ignores_group_name: bool,
+    /// The groups of the store, once they were needed.
+    groups: Option<BTreeSet<GroupId>>,
 }
 
 /// The state of a group in one store; `None` if the store does not have the group.
@@ -48,7 +51,7 @@ impl<'s> Side<'s> {
     pub(super) fn new(store: &'s dyn Store) -> Side<'s> {
         let mut findings = Findings::default();
         findings.extend(store.opening_findings());
-        Side { store, findings, unreadable: false, ignores_group_name: false }
+        Side { store, findings, unreadable: false, ignores_group_name: false, groups: None }
     }
 
     /// If the store holds a single unnamed log, lets that log match a group of any name. This is
@@ -65,7 +68,11 @@ impl<'s> Side<'s> {
 
     pub(super) fn state(&mut self, group: &GroupId) -> Result<GroupState, Error> {
         let group = self.own_name(group);
-        if !self.store.groups()?.contains(group) {
+        let groups = match &mut self.groups {
+            Some(groups) => groups,
+            none => none.insert(self.store.groups()?.into_iter().collect()),
+        };
+        if !groups.contains(group) {
             return Ok(GroupState(None));
         }
         match self.store.state(group) {

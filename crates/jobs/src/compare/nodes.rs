@@ -89,6 +89,24 @@ pub struct Cluster {
     pub not_comparable: Vec<String>,
 }
 
+impl Cluster {
+    /// The rows of the nodes that were compared in `group`.
+    #[doc(hidden)]
+    pub fn compared_in(&self, group: &GroupId) -> &[NodeView] {
+        let begin = self.nodes.partition_point(|it| it.left_out.is_none() && it.group < *group);
+        let rest = self.nodes.get(begin..).unwrap_or_default();
+        let count =
+            rest.iter().take_while(|it| it.left_out.is_none() && it.group == *group).count();
+        rest.get(..count).unwrap_or_default()
+    }
+
+    /// Whether any node was left out of the comparison.
+    #[doc(hidden)]
+    pub fn has_left_out(&self) -> bool {
+        self.nodes.last().is_some_and(|node| node.left_out.is_some())
+    }
+}
+
 /// The log of one group on one node.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, JsonSchema)]
 #[doc(hidden)]

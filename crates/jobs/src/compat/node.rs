@@ -89,13 +89,14 @@ impl From<&Node> for NodeState {
             product,
             identity,
             cluster,
-            logs,
+            mut logs,
             other_logs,
             recovery,
             container,
             damage,
             broken,
         } = node.clone();
+        logs.sort_by(|one, other| one.group.cmp(&other.group));
         let (server, keys) = (product.map(Owner::from), Keys::of(&logs));
         NodeState {
             state: None,

@@ -54,7 +54,7 @@ pub struct NodeState {
     pub identity: Option<Identity>,
     /// The cluster id, which only etcd records.
     pub cluster: Option<u64>,
-    /// One log for each Raft group.
+    /// One log for each Raft group, in ascending order of the groups.
     pub logs: Vec<Log>,
     /// What the stable keys of these logs show.
     pub(crate) keys: Keys,
@@ -186,7 +186,7 @@ impl NodeState {
 
     /// The log of `group`.
     pub fn log(&self, group: &GroupId) -> Option<&Log> {
-        self.logs.iter().find(|log| log.group == *group)
+        self.logs.get(self.logs.binary_search_by(|log| log.group.cmp(group)).ok()?)
     }
 
     /// Whether the server created a new, empty log next to an old snapshot, and so forgot its vote

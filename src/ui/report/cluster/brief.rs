@@ -211,12 +211,11 @@ fn group_notes(
     printed: &Findings,
     paint: Paint,
 ) -> String {
-    let all = &comparison.outcome.cluster.nodes;
-    let is_compared = |node: &&NodeView| node.group == verdict.group && node.left_out.is_none();
-    let mut nodes: Vec<&NodeView> = all.iter().filter(is_compared).collect();
+    let cluster = &comparison.outcome.cluster;
+    let mut nodes = Vec::from_iter(cluster.compared_in(&verdict.group));
     nodes.sort_by(|a, b| a.path.cmp(&b.path));
     let group = (verdict, comparison.joint_groups.get(&verdict.group));
-    let has_left_out = all.iter().any(|node| node.left_out.is_some());
+    let has_left_out = cluster.has_left_out();
     let mut text =
         missing_voters(group, &nodes, has_left_out) + &possibly_missing_voters(verdict, &nodes);
     if verdict.may_lead.is_empty() && nodes.len() > 1 {
@@ -249,8 +248,7 @@ enum Relation {
 
 fn relation(comparison: &Comparison, node: &NodeView) -> Relation {
     let cluster = &comparison.outcome.cluster;
-    let peers =
-        || cluster.nodes.iter().filter(|it| it.group == node.group && it.left_out.is_none());
+    let peers = cluster.compared_in(&node.group);
     let is_hindered = node.why_not.as_ref().is_some_and(|why| why.kind == WhyNotKind::Fault);
     let is_ahead = |it: &NodeView| it.differs_from.is_none() && it.last_index > node.last_index;
     match (error_of(comparison, node), node.differs_from) {
@@ -260,10 +258,10 @@ fn relation(comparison: &Comparison, node: &NodeView) -> Relation {
         (_, Some(index)) => Relation::LogDiffers(index.0),
         _ if is_hindered => Relation::CannotStart,
         _ if node.no_member_since.is_some() => Relation::NoMember,
-        _ if !node.lacks.is_empty() || node.last_index.is_some() && peers().any(is_ahead) => {
+        _ if !node.lacks.is_empty() || node.last_index.is_some() && peers.iter().any(is_ahead) => {
             Relation::Behind
         }
-        _ if node.agrees_through.is_none() || peers().nth(1).is_none() => Relation::NothingInCommon,
+        _ if node.agrees_through.is_none() || peers.len() < 2 => Relation::NothingInCommon,
         _ => Relation::Agrees,
     }
 }

@@ -196,10 +196,10 @@ impl Comparison {
         // An empty `may_lead` is normal in two cases: the logs record no terms, so eligibility is
         // unknown, or all logs are empty, so any node can lead.
         let has_no_leader = cluster.groups.iter().any(|group| {
-            let nodes = || cluster.nodes.iter().filter(|node| node.group == group.group);
+            let nodes = || cluster.compared_in(&group.group).iter();
             group.may_lead.is_empty()
                 && nodes().any(|node| node.last_index.is_some())
-                && nodes().all(|node| node.may_lead.is_some() || node.left_out.is_some())
+                && nodes().all(|node| node.may_lead.is_some())
         });
         let has_warning = findings.worst() == Some(Severity::Warning);
         let is_doubtful =

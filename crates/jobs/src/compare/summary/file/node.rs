@@ -86,8 +86,9 @@ impl NodeNote {
     ) -> Result<Summarized, NoSummary> {
         let format = named(&Format::ALL, Format::as_str, &self.format)?;
         let keys = LogNote::keys(&self.logs);
-        let logs: Vec<(Log, Outline)> =
+        let mut logs: Vec<(Log, Outline)> =
             self.logs.into_iter().map(LogNote::read).collect::<Result<_, _>>()?;
+        logs.sort_by(|(one, _), (other, _)| one.group.cmp(&other.group));
         let outlines =
             logs.iter().map(|(log, outline)| (log.group.clone(), outline.clone())).collect();
         let server = |name: String| {
