@@ -1,8 +1,9 @@
 //! Measures what becomes of a log with many groups over time: its size on disk, the bytes that it
-//! writes, how long a purge holds up a writer, and how long it takes to open.
+//! writes, how long a purge holds up a writer, how long it takes to open, and what reading it costs.
 
 mod fastlog;
 mod full_disk;
+mod interleaved;
 #[cfg(feature = "bench-peers")]
 mod raft_engine;
 mod workload;
@@ -15,6 +16,7 @@ use serde::Serialize;
 use crate::bench::ageing::workload::{Figure, Setup, Workload};
 use crate::bench::cell::Engine;
 use crate::bench::job_limits::io_error;
+use crate::bench::jobs::Launch;
 use crate::bench::rounds::{check_free_space, notify};
 use crate::bench::{BenchResult, Error, LogShape, Spread};
 use crate::event::{Event, Observer};
@@ -72,6 +74,8 @@ trait Log: Sync {
     fn append(&self, positions: &[Position], payload: &SharedBytes) -> Result<(), Error>;
     /// Drops the entries through each position.
     fn compact(&self, positions: &[Position]) -> Result<(), Error>;
+    /// Reads the entries of a group from index 1 through the position, as one range.
+    fn read_through(&self, position: Position) -> Result<(), Error>;
     fn purge(&self) -> Result<(), Error>;
     /// What purges have copied so far, if the engine tells.
     fn copied_bytes(&self) -> Option<u64>;
@@ -92,6 +96,7 @@ const ENGINES: &[(Engine, Open)] = &[
 pub(crate) fn run_ageing(
     (fs, clock): (&Arc<dyn Fs>, &Arc<dyn Clock>),
     (dir, log, rounds): (&Path, LogShape, u64),
+    launch: &mut Launch<'_>,
     observer: &mut dyn Observer,
     rows: &mut Vec<AgeingRow>,
 ) -> Result<(), Error> {
@@ -100,11 +105,12 @@ pub(crate) fn run_ageing(
     let dir = &dir.join(format!("raftlog-bench.{}", std::process::id()));
     for round in 1..=rounds {
         for workload in Workload::all(log).into_iter().filter(|it| round == 1 || it.is_timed()) {
-            for (engine, open) in ENGINES {
+            for (engine, open) in ENGINES.iter().filter(|(engine, _)| workload.is_for(*engine)) {
                 let message = format!("round {round} of {rounds}: {}, {workload}", engine.as_str());
                 notify(observer, &Event::Noted { message })?;
                 fs.create_dir(dir).map_err(io_error("create", dir))?;
-                let figures = workload.run(&workload.setup(fs, clock, dir), *open, observer);
+                let figures =
+                    workload.run(&workload.setup(fs, clock, dir), *open, launch, observer);
                 let removed = remove_tree(fs.as_ref(), dir);
                 figures?.into_iter().for_each(|figure| add(rows, engine.as_str(), figure));
                 removed?;

@@ -65,7 +65,7 @@ pub struct Bench {
     #[arg(long, value_name = "WORD", value_delimiter = ',', requires = "jobs")]
     #[arg(hide_short_help = true)]
     pub job: Vec<String>,
-    /// Measure a log with many groups over time: size, bytes written, write stalls and time to open
+    /// Measure a log with many groups over time: size, bytes written and read, stalls and time to open
     #[arg(long, hide_short_help = true)]
     #[arg(conflicts_with_all = ["jobs", "workload", "engine", "value_size", "durability"])]
     #[arg(conflicts_with_all = ["strategy", "flush", "seconds", "report", "cell"])]
@@ -152,6 +152,7 @@ fn measure_ageing(
     let ended = run_ageing(
         (&session.fs, &(Arc::new(OsClock) as Arc<dyn Clock>)),
         (dir, log, rounds),
+        &mut |program, arguments| launch_command(session, program, arguments),
         &mut session.watch(),
         &mut rows,
     );

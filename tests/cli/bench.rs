@@ -478,14 +478,30 @@ fn an_ageing_log_is_measured_and_removed() {
     let (code, json) = support::run_json(&[&["bench"], &flags[..]].concat());
     assert_eq!(code, 0, "{json}");
     let rows = json["result"]["ageing"].as_array().expect("figures");
-    for measure in ["most on disk", "written", "longest wait", "opening"] {
+    for measure in ["most on disk", "written", "longest wait", "opening", "range reads", "compare"]
+    {
         let is_it =
             |row: &&Value| row["measure"].as_str().is_some_and(|it| it.starts_with(measure));
         let row = rows.iter().find(is_it).expect(measure);
         assert!(row["value"]["median"].as_f64() > Some(0.0), "{row}");
     }
-    let ratios = rows.iter().filter(|row| row["unit"] == "ratio" && row["engine"] == "fastlog");
-    let ratios: Vec<f64> = ratios.filter_map(|row| row["value"]["median"].as_f64()).collect();
+    let ratios_of = |measure: &str| -> Vec<f64> {
+        let ratios = rows.iter().filter(|row| row["unit"] == "ratio" && row["engine"] == "fastlog");
+        let named =
+            ratios.filter(|row| row["measure"].as_str().is_some_and(|it| it.starts_with(measure)));
+        named.filter_map(|row| row["value"]["median"].as_f64()).collect()
+    };
+    // What is read of a log with interleaved groups does not depend on the load of the machine.
+    for (measure, most) in
+        [("range reads", 16.0), ("verify", 3.0), ("migrate", 8.0), ("backup", 10.0)]
+    {
+        let ratios = ratios_of(measure);
+        assert!(
+            ratios.len() == 2 && ratios.iter().all(|it| (0.9..most).contains(it)),
+            "{measure}: {ratios:?}"
+        );
+    }
+    let ratios = ratios_of("written");
     assert!(ratios.len() == 6 && ratios.iter().all(|it| (1.0..3.0).contains(it)), "{ratios:?}");
     let is_half_live = |row: &&Value| {
         row["measure"].as_str().is_some_and(|it| it.ends_with("half of 16 MiB live"))

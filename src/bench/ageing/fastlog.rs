@@ -8,7 +8,7 @@ use crate::bench::ageing::{Log, Position};
 use crate::bench::cell::Engine;
 use crate::fastlog::format::GroupNo;
 use crate::fastlog::{AppliedAndSynced, Batch, FastLog, Options};
-use crate::model::{Durability, Entry, GroupId, LogId, LogIndex, SharedBytes, Term};
+use crate::model::{Durability, Entry, GroupId, IndexRange, LogId, LogIndex, SharedBytes, Term};
 
 fn failed(error: impl std::fmt::Display) -> Error {
     crate::bench::engines::failed(Engine::FastLog)(&error)
@@ -48,6 +48,12 @@ impl Log for FastLog {
             batch.compact(number(*group), through, AppliedAndSynced::through(through.index));
         }
         self.write(batch).map_err(failed)
+    }
+
+    fn read_through(&self, (group, last): Position) -> Result<(), Error> {
+        let Some(range) = IndexRange::new(LogIndex(1), LogIndex(last)) else { return Ok(()) };
+        let entries: Result<Vec<_>, _> = self.entries(number(group), range).collect();
+        entries.map(drop).map_err(failed)
     }
 
     fn purge(&self) -> Result<(), Error> {

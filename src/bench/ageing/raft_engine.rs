@@ -108,6 +108,18 @@ impl Log for Peer {
         self.engine.write(&mut batch, self.syncs).map(drop).map_err(failed)
     }
 
+    fn read_through(&self, (group, last): Position) -> Result<(), Error> {
+        let entries = &mut Vec::new();
+        let read = self.engine.fetch_entries_to::<IndexAndValue>(
+            region(group),
+            1,
+            last + 1,
+            None,
+            entries,
+        );
+        read.map(drop).map_err(failed)
+    }
+
     fn purge(&self) -> Result<(), Error> {
         self.engine.purge_expired_files().map(drop).map_err(failed)
     }

@@ -8,7 +8,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use crate::bench::ageing::full_disk::{Shape, Share};
+use crate::bench::ageing::interleaved::Interleaved;
 use crate::bench::ageing::{Log, Open, Position, Unit};
+use crate::bench::cell::Engine;
+use crate::bench::jobs::Launch;
 use crate::bench::logs::noise;
 use crate::bench::rounds::notify;
 use crate::bench::{Error, LogShape};
@@ -45,6 +48,7 @@ pub(super) struct Setup<'a> {
 pub(super) enum Workload {
     Turns(Turns),
     Share(Share),
+    Interleaved(Interleaved),
 }
 
 #[derive(Clone, Copy)]
@@ -78,6 +82,7 @@ impl fmt::Display for Workload {
         match self {
             Workload::Turns(turns) => turns.fmt(f),
             Workload::Share(share) => share.fmt(f),
+            Workload::Interleaved(interleaved) => interleaved.fmt(f),
         }
     }
 }
@@ -85,13 +90,23 @@ impl fmt::Display for Workload {
 impl Workload {
     pub(super) fn all(log: LogShape) -> Vec<Workload> {
         let shares = Share::all(log).into_iter().map(Workload::Share);
-        shares.chain(Turns::all(log).into_iter().map(Workload::Turns)).collect()
+        let turns = Turns::all(log).into_iter().map(Workload::Turns);
+        shares
+            .chain(turns)
+            .chain(Interleaved::all(log).into_iter().map(Workload::Interleaved))
+            .collect()
+    }
+
+    /// raftlog's commands cannot decode the entries that the benchmark gives to other engines.
+    pub(super) fn is_for(&self, engine: Engine) -> bool {
+        engine == Engine::FastLog || !matches!(self, Workload::Interleaved(it) if it.runs_commands)
     }
 
     pub(super) fn is_timed(&self) -> bool {
         match self {
             Workload::Turns(turns) => turns.is_timed(),
             Workload::Share(share) => share.is_timed(),
+            Workload::Interleaved(_) => true,
         }
     }
 
@@ -106,11 +121,15 @@ impl Workload {
             Workload::Turns(turns) => (4 << 20, turns.disk_bytes()),
             // The size that FastLog chooses on this disk.
             Workload::Share(share) => (share.disk_bytes / 64, Some(share.disk_bytes)),
+            Workload::Interleaved(_) => (64 << 20, None),
         };
         // If the groups take turns, waiting until the disk is four fifths full spares it all copies.
         let waits = matches!(self, Workload::Share(Share { shape: Shape::InTurn, .. }));
         let purge_threshold_files = if waits { 52 } else { 4 };
-        let syncs = !matches!(self, Workload::Turns(Turns { kind: Kind::Opening, .. }));
+        let syncs = !matches!(
+            self,
+            Workload::Turns(Turns { kind: Kind::Opening, .. }) | Workload::Interleaved(_)
+        );
         Setup { fs, clock, dir, segment_bytes, disk_bytes, purge_threshold_files, syncs }
     }
 
@@ -118,11 +137,13 @@ impl Workload {
         &self,
         setup: &Setup<'_>,
         open: Open,
+        launch: &mut Launch<'_>,
         observer: &mut dyn Observer,
     ) -> Result<Vec<Figure>, Error> {
         match self {
             Workload::Turns(turns) => turns.run(setup, open, observer),
             Workload::Share(share) => share.run(setup, open, observer),
+            Workload::Interleaved(interleaved) => interleaved.run(setup, open, launch),
         }
     }
 }
@@ -296,9 +317,18 @@ pub(super) fn bytes_in(fs: &dyn Fs, dir: &Path) -> Option<u64> {
 
 /// The bytes that this process has passed to write calls; `None` if the system does not tell.
 pub(super) fn written_bytes(setup: &Setup<'_>) -> Option<u64> {
+    io_counter(setup, "wchar: ")
+}
+
+/// The bytes that this process and its finished children have read; `None` if the system does not tell.
+pub(super) fn read_bytes(setup: &Setup<'_>) -> Option<u64> {
+    io_counter(setup, "rchar: ")
+}
+
+fn io_counter(setup: &Setup<'_>, label: &str) -> Option<u64> {
     let mut bytes = [0; 512];
     let file = setup.fs.open(Path::new("/proc/self/io"), OpenMode::Read).ok()?;
     let len = file.read_at(0, &mut bytes).ok()?;
     let text = str::from_utf8(bytes.get(..len)?).ok()?;
-    text.lines().find_map(|line| line.strip_prefix("wchar: "))?.parse().ok()
+    text.lines().find_map(|line| line.strip_prefix(label))?.parse().ok()
 }
