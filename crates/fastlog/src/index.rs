@@ -242,6 +242,11 @@ impl Slot {
     fn bytes(&self, first: LogIndex) -> u32 {
         record_bytes(first, self.encoded)
     }
+
+    /// How much may be read for the sake of this span.
+    fn readable_bytes(&self, spread: u64) -> u64 {
+        (spread * u64::from(self.encoded)).max(u64::from(self.encoded) + BETWEEN_SPANS_BYTES)
+    }
 }
 
 /// About the size of a record whose entries begin near `first`, and take `encoded` bytes.
@@ -384,8 +389,7 @@ impl Chunk {
             };
             let bytes =
                 (u64::from(slot.frame_offset) + end).saturating_sub(begin.frame_offset.into());
-            allowed += (spread * u64::from(slot.encoded))
-                .max(u64::from(slot.encoded) + BETWEEN_SPANS_BYTES);
+            allowed += slot.readable_bytes(spread);
             let is_near =
                 self.are_in_one_segment(begin, slot) && bytes > stretch.bytes && bytes <= allowed;
             if stretch.spans > 0 && (!is_near || bytes > READ_BYTES as u64) {
@@ -397,15 +401,23 @@ impl Chunk {
         Some(stretch)
     }
 
-    /// The part of a frame's payload from the span with the entry `first` to the group's last span in
-    /// that frame. `None` if its end is unknown.
-    pub(super) fn part_of_frame(&self, first: LogIndex) -> Option<Range<usize>> {
-        let slots = self.slots.get(self.slot_of(first)?..)?;
-        let begin = slots.first().filter(|slot| slot.at & WIDE == 0)?;
-        let is_in_frame = |it: &&Slot| {
-            it.frame_offset == begin.frame_offset && self.are_in_one_segment(begin, it)
-        };
-        let last = slots.iter().take_while(is_in_frame).max_by_key(|slot| slot.at)?;
+    /// The part of a frame's payload that has the span with the entry `first`, and the group's next
+    /// spans as far as `spread` allows. `None` if its end is unknown.
+    pub(super) fn part_of_frame(&self, first: LogIndex, spread: u64) -> Option<Range<usize>> {
+        let (begin, later) = self.slots.get(self.slot_of(first)?..)?.split_first()?;
+        if begin.at & WIDE != 0 {
+            return None;
+        }
+        let (mut last, mut allowed) = (begin, u64::from(begin.at));
+        for slot in later {
+            allowed += last.readable_bytes(spread);
+            let is_in_frame =
+                slot.frame_offset == begin.frame_offset && self.are_in_one_segment(begin, slot);
+            if !is_in_frame || slot.at < last.at || u64::from(slot.at) > allowed {
+                break;
+            }
+            last = slot;
+        }
         let end = usize::try_from(last.at.checked_add(last.encoded)?).ok()?;
         (last.payload != UNKNOWN).then_some(usize::try_from(begin.at).ok()?..end)
     }

@@ -396,20 +396,21 @@ impl RangeReader {
     fn frame_from_file(&mut self, index: LogIndex, span: &Span) -> Result<Frame, Error> {
         let place = span.frame;
         let is_buffered = self.reader.as_ref().is_some_and(|it| it.holds(place, least_bytes(span)));
-        if !is_buffered && let Some(part) = self.read_own_part(index, place) {
-            return Ok(part);
+        if !is_buffered {
+            if let Some(part) = self.read_own_part(index, place) {
+                return Ok(part);
+            }
+            self.request_load(index, place);
         }
         let records = self.read_frame(index, span)?;
         let is_mostly_foreign =
             |own_bytes: u64| records.len() as u64 > self.spread * (own_bytes + BETWEEN_SPANS_BYTES);
         if span.lengths.is_some_and(|lengths| is_mostly_foreign(lengths.encoded.into()))
-            && let Some(own) = self.chunk.as_ref().and_then(|chunk| chunk.part_of_frame(index))
+            && let Some(own) =
+                self.chunk.as_ref().and_then(|chunk| chunk.part_of_frame(index, self.spread))
             && is_mostly_foreign(own.len() as u64)
         {
             self.source.files.shared_frames.add(place, &records, own.len());
-        }
-        if !is_buffered {
-            self.request_load(index, place);
         }
         Ok(Frame { place, records, part_at: None })
     }
@@ -417,7 +418,7 @@ impl RangeReader {
     /// Reads only this group's entries from `index` on, if the frame is known to be shared.
     fn read_own_part(&self, index: LogIndex, place: FramePlace) -> Option<Frame> {
         let pieces = self.source.files.shared_frames.get(place)?;
-        let own = self.chunk.as_ref()?.part_of_frame(index)?;
+        let own = self.chunk.as_ref()?.part_of_frame(index, self.spread)?;
         let (file, part_at) = (self.source.files.segment(place.segment).ok()?, Some(own.start));
         Some(Frame { place, records: pieces.read(&file, place.offset, own)?, part_at })
     }
