@@ -477,11 +477,12 @@ fn compare_logs(
             untold.extend(outlines::merge(&mut merge, (nodes, group), &outlines));
         }
         objections.extend(objections::of(nodes, group, &merge));
-        let (mut views, mut verdict, joint) = judge(nodes, group, merge);
+        let members = node::Cluster::of_nodes(nodes.iter().map(|node| node.content), group);
+        let (mut views, mut verdict, joint) = judge(nodes, &members, group, merge);
         // No order of starts helps if no node may start as it is.
         if objections.iter().all(|it: &Objection| it.keep_only.is_none()) {
-            let risk = quorums::check(nodes, &mut views, &mut verdict)
-                .or_else(|| lost_commits::check(nodes, &views, &mut verdict));
+            let risk = quorums::check(nodes, &members, &mut views, &mut verdict)
+                .or_else(|| lost_commits::check(nodes, &members, &views, &mut verdict));
             objections.extend(risk.map(Objection::of));
         }
         objections.extend(changed_ids(nodes, &views).map(Objection::of));

@@ -24,6 +24,7 @@ pub struct Cluster {
     nodes: Vec<ElectionFacts>,
     /// Upper bound on how many of the nodes with [`ElectionFacts::may_be_copy`] really are copies.
     copies_max: usize,
+    voter_count: Option<usize>,
 }
 
 /// Why a node cannot lead, no matter who votes for it.
@@ -69,9 +70,10 @@ impl Cluster {
             let has_file = node.recovery.as_ref().is_some_and(|it| !it.members.is_empty());
             !has_file && log.and_then(Log::recency).is_some()
         };
-        let old_members_stay = nodes.iter().any(lacks_file) && old.can_go_on_without_peers_json();
+        let old_members_stay =
+            || nodes.iter().any(lacks_file) && old.can_go_on_without_peers_json();
         match membership_of_peers_file(&nodes)
-            .filter(|_| group.name().is_none() && !old_members_stay)
+            .filter(|_| group.name().is_none() && !old_members_stay())
         {
             Some(members) => {
                 let new = Cluster::with_members(&nodes, group, Some(members));
@@ -89,7 +91,8 @@ impl Cluster {
     ) -> Cluster {
         let electorate = Electorate::of(nodes, group, membership.as_ref());
         let (copies_max, nodes) = (electorate.copies_max, electorate.facts());
-        Cluster { membership, is_replaced: false, nodes, copies_max }
+        let voter_count = membership.is_some().then_some(electorate.voter_count);
+        Cluster { membership, is_replaced: false, nodes, copies_max, voter_count }
     }
 
     /// The ids of the voters. During joint consensus there are two sets, and a majority of each
@@ -100,8 +103,7 @@ impl Cluster {
 
     /// Number of voters in the newest membership, if one is known.
     pub fn voter_count(&self) -> Option<usize> {
-        let all: BTreeSet<&str> = self.voter_sets().into_iter().flatten().collect();
-        self.membership.as_ref().map(|_| all.len())
+        self.voter_count
     }
 
     /// A node's member id, possibly only guessed from the name of its directory.
@@ -116,8 +118,10 @@ impl Cluster {
 
     /// Whether a node votes. If its id is not known, every member that it could be must be a voter.
     pub fn is_voter(&self, node: usize) -> bool {
-        let voters = self.voter_sets();
-        let is_voter = |id: &str| voters.is_empty() || voters.iter().any(|set| set.contains(id));
+        let is_voter = |id: &str| {
+            let voters = self.voter_sets();
+            voters.is_empty() || voters.iter().any(|set| set.contains(id))
+        };
         !self.is_doubtful(node) && self.certain_id(node).is_none_or(is_voter)
     }
 

@@ -85,7 +85,7 @@ pub(super) struct Electorate<'e> {
     group: &'e GroupId,
     membership: Option<&'e Membership>,
     non_voters: BTreeMap<String, NonVoter>,
-    voter_count: usize,
+    pub voter_count: usize,
     /// For each node, its member id, possibly only guessed from the name of its directory.
     likely_ids: Vec<Option<String>>,
     /// The same, where it is certain.
@@ -212,7 +212,7 @@ impl<'e> Electorate<'e> {
 
     /// The non-voters that a node without a certain id could be.
     fn possible_nonvoters(&self, given: Given<'_>) -> BTreeSet<String> {
-        if self.is_lone_leader(given) {
+        if self.non_voters.is_empty() || self.is_lone_leader(given) {
             return BTreeSet::new();
         }
         let candidates = self.members_to_choose_from(given);

@@ -108,8 +108,8 @@ impl NodeState {
     pub(crate) fn obstacles(&self, group: &GroupId) -> impl Iterator<Item = &Finding> {
         // In a cluster, starting is not enough: a node with an error in its log may have forgotten what
         // it has acknowledged, or be unable to send it.
-        let is_sole_voter = self.log(group).and_then(Log::is_only_voter) == Some(true);
         self.faults(group).filter(move |it| {
+            let is_sole_voter = self.log(group).and_then(Log::is_only_voter) == Some(true);
             let affects_others = !is_sole_voter && it.code != Rule::BROKEN_SNAPSHOT;
             affects_others || !self.starts_despite.contains(&it.code)
         })
@@ -117,19 +117,22 @@ impl NodeState {
 
     /// The obstacles, and the errors that need a repair although the server starts.
     pub(crate) fn faults(&self, group: &GroupId) -> impl Iterator<Item = &Finding> {
-        let has_snapshot = self
-            .log(group)
-            .is_some_and(|log| log.snapshots_in_view && log.state.snapshot.is_some());
+        let has_snapshot = move || {
+            self.log(group).is_some_and(|log| log.snapshots_in_view && log.state.snapshot.is_some())
+        };
         let is_obstacle = move |finding: &&Finding| {
             let affects_group = finding.group.as_ref().is_none_or(|of| of == group);
             let is_against_start =
                 finding.severity > Severity::Info && self.against_start.contains(&finding.code);
             // Most servers ignore a damaged snapshot if another one is sound, and an entry below the
             // first index that they use.
-            let is_ignored = (finding.code == Rule::BROKEN_SNAPSHOT && has_snapshot)
+            let is_ignored = (finding.code == Rule::BROKEN_SNAPSHOT && has_snapshot())
                 || finding.code == Rule::UNFIT_INDEX;
             affects_group && (is_against_start || finding.is_error() && !is_ignored)
         };
-        self.damage.iter().chain(self.broken.iter()).filter(is_obstacle)
+        // A sound node may have a note about each of thousands of groups, and is asked about each.
+        let may_have_obstacle = |it: &&Findings| it.errors() > 0 || !self.against_start.is_empty();
+        let findings = [&self.damage, &self.broken].into_iter().filter(may_have_obstacle);
+        findings.flat_map(Findings::iter).filter(is_obstacle)
     }
 }

@@ -105,18 +105,18 @@ impl<'n> Holding<'n> {
 /// The finding for such entries. If there are any, `verdict` no longer counts them as on a majority.
 pub(super) fn check(
     nodes: &[ComparedNode<'_>],
+    cluster: &Cluster,
     views: &[NodeView],
     verdict: &mut GroupVerdict,
 ) -> Option<Finding> {
     let has_two_histories =
         verdict.conflict.as_ref().is_some_and(|it| it.kind != ConflictKind::Diverged);
-    let cluster = Cluster::of_nodes(nodes.iter().map(|node| node.content), &verdict.group);
     // The members in a `peers.json` have not committed anything.
     if has_two_histories || cluster.is_replaced {
         return None;
     }
     let all: Vec<_> = nodes.iter().zip(views).map(|(node, view)| Holding::of(node, view)).collect();
-    proven_loss(&all, &cluster, verdict).or_else(|| possible_loss(&all, &cluster, verdict))
+    proven_loss(&all, cluster, verdict).or_else(|| possible_loss(&all, cluster, verdict))
 }
 
 /// The caution for entries that a majority lacks, where no file says whether they were committed. A leader

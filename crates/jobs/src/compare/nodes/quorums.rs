@@ -93,13 +93,13 @@ fn last_index(log: &Log) -> Option<LogIndex> {
 /// The finding for such nodes. If there are any, `views` and `verdict` no longer let them lead.
 pub(super) fn check(
     nodes: &[ComparedNode<'_>],
+    cluster: &Cluster,
     views: &mut [NodeView],
     verdict: &mut GroupVerdict,
 ) -> Option<Finding> {
     let group = &verdict.group;
     let has_two_histories =
         verdict.conflict.as_ref().is_some_and(|it| it.kind != ConflictKind::Diverged);
-    let cluster = Cluster::of_nodes(nodes.iter().map(|node| node.content), group);
     if has_two_histories || cluster.is_replaced {
         return None;
     }

@@ -21,10 +21,10 @@ type NodeFilter<'f> = dyn Fn(usize) -> bool + 'f;
 /// group is in joint consensus.
 pub(super) fn judge(
     nodes: &[ComparedNode<'_>],
+    cluster: &Cluster,
     group: &GroupId,
     merge: LogMerge<'_>,
 ) -> (Vec<NodeView>, GroupVerdict, Option<Joint>) {
-    let cluster = Cluster::of_nodes(nodes.iter().map(|node| node.content), group);
     let committed_through = cluster.committed();
     let lanes = &merge.lanes;
     let has_terms = merge.has_terms();
@@ -61,7 +61,7 @@ pub(super) fn judge(
         view.differs_term = lane.first_difference.map(|id| id.term);
         view.may_lead = has_terms.then(|| !contradicts_committed && cluster.may_lead(at));
         view.votes = cluster.is_voter(at);
-        view.why_not = cluster.hindrance(at).as_ref().map(|hindrance| why_not(hindrance, &cluster));
+        view.why_not = cluster.hindrance(at).as_ref().map(|hindrance| why_not(hindrance, cluster));
         view.member = cluster.likely_id(at).map(ToOwned::to_owned);
         view.no_member_since = cluster.not_member_since(at);
         // This flag is set if the membership comes from a `peers.json` that leaves this node out.
@@ -88,7 +88,7 @@ pub(super) fn judge(
             view.no_member_since.is_some()
                 && view.last_index >= Some(conflict.index)
                 && !has_wrong_id(at)
-                && !log(at).is_some_and(|log| was_deposed(at, log, lanes, &cluster))
+                && !log(at).is_some_and(|log| was_deposed(at, log, lanes, cluster))
         };
         // A wrong id takes a node's vote from now on, but its entries have counted.
         let were_majority = |holds: &NodeFilter<'_>| {
