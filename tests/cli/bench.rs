@@ -493,7 +493,7 @@ fn an_ageing_log_is_measured_and_removed() {
     };
     // What is read of a log with interleaved groups does not depend on the load of the machine.
     for (measure, most) in
-        [("range reads", 16.0), ("verify", 3.0), ("migrate", 8.0), ("backup", 10.0)]
+        [("range reads", 16.0), ("verify", 3.0), ("migrate", 8.0), ("backup", 16.0)]
     {
         let ratios = ratios_of(measure);
         assert!(

@@ -11,6 +11,7 @@ use crate::backup::read::{Halt, Input, ReadResult, read_through};
 use crate::backup::{Checked, Error, Foreign, Innermost, io_error};
 use crate::event::{Meter, Observer, Phase};
 use crate::model::{Finding, Findings, IoError, Rule};
+use crate::store::detect::Packing;
 use crate::store::etcd_wal::{check_etcdctl_backup, read_etcdctl_backup};
 use crate::store::{Level, StoreError};
 use crate::vfs::{FileKind, Fs, OpenMode};
@@ -118,6 +119,13 @@ fn checked_of(read: ReadResult, archive_bytes: Option<u64>) -> Checked {
 /// Whether the first member of the archive at `path` is a raftlog manifest. This can be false for a
 /// backup that another program has repacked, because the manifest may then come later.
 pub fn begins_as_backup(fs: &dyn Fs, path: &Path) -> bool {
+    // The unpacker reads megabytes ahead, and every segment of a log is tested here.
+    let mut head = [0; 512];
+    let read = fs.open(path, OpenMode::Read).and_then(|file| file.read_at(0, &mut head));
+    let is_tar = head.get(257..262) == Some(b"ustar") || head.starts_with(MANIFEST_NAME.as_bytes());
+    if read.is_ok() && !is_tar && Packing::of(&head).is_none() {
+        return false;
+    }
     let Ok(input) = file_input(fs, path) else { return false };
     first_name(input.source, path).is_some_and(|name| name == MANIFEST_NAME)
 }
