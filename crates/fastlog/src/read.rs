@@ -487,6 +487,7 @@ impl RangeReader {
             Some(reader) if reader.place().segment == place.segment => reader,
             _ => {
                 let file = self.source.files.segment(place.segment)?;
+                self.path = Some((place.segment, Arc::clone(&file.path)));
                 // Asking for the size would double the calls that a scattered entry costs.
                 let size = file.known_size(place.offset + least_bytes(span) as u64)?;
                 SegmentReader::with_size(file, self.source.uid, place, size)
