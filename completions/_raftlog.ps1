@@ -938,7 +938,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
             [CompletionResult]::new('--progress', '--progress', [CompletionResultType]::ParameterName, 'How to show progress, on standard error')
             [CompletionResult]::new('--color', '--color', [CompletionResultType]::ParameterName, 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)')
             [CompletionResult]::new('--jobs', '--jobs', [CompletionResultType]::ParameterName, 'Measure migrate, verify, inspect, backup and restore instead of engines')
-            [CompletionResult]::new('--ageing', '--ageing', [CompletionResultType]::ParameterName, 'Measure a log with many groups over time: size, bytes written, write stalls and time to open')
+            [CompletionResult]::new('--ageing', '--ageing', [CompletionResultType]::ParameterName, 'Measure a log with many groups over time: size, bytes written and read, stalls and time to open')
             [CompletionResult]::new('--json', '--json', [CompletionResultType]::ParameterName, 'Short for --output json')
             [CompletionResult]::new('-q', '-q', [CompletionResultType]::ParameterName, 'Print only errors and the requested output')
             [CompletionResult]::new('--quiet', '--quiet', [CompletionResultType]::ParameterName, 'Print only errors and the requested output')

@@ -909,7 +909,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
             cand --progress 'How to show progress, on standard error'
             cand --color 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)'
             cand --jobs 'Measure migrate, verify, inspect, backup and restore instead of engines'
-            cand --ageing 'Measure a log with many groups over time: size, bytes written, write stalls and time to open'
+            cand --ageing 'Measure a log with many groups over time: size, bytes written and read, stalls and time to open'
             cand --json 'Short for --output json'
             cand -q 'Print only errors and the requested output'
             cand --quiet 'Print only errors and the requested output'
