@@ -22,7 +22,7 @@ mod histories;
 #[cfg(feature = "lz4")]
 mod lz4;
 
-use histories::{Candidates, directory_of, end_of_frames};
+use histories::{Candidates, Unmatched, directory_of, has_frame_at};
 
 /// The file in the log directory that holds the archive's path.
 const PATH_FILE: &str = "archive.path";
@@ -205,7 +205,7 @@ impl ArchiveDir {
                 // Another history may have continued the segment where this one has ended it.
                 let end = FramePlace { segment: segment.number, offset: segment.file.size()? };
                 Ok(begins_with(found.as_ref(), segment.file)?
-                    && end_of_frames(vfs, &path, segment.uid, end).is_none())
+                    && !has_frame_at(vfs, &path, segment.uid, end))
             });
             match is_copy {
                 Ok(true) => return Ok(Archived::Same),
@@ -318,7 +318,7 @@ pub(super) fn newest_segments(
     }
     let restored = files.dir.join(RESTORED_DIR);
     let _usually_absent = candidates.add(vfs, &restored, uid);
-    let mut archived = candidates.of_log(files, uid, removed);
+    let (mut archived, unmatched) = candidates.of_log(files, uid, removed);
     // The missing segments, from the beginning of their range of removed ones to the newest.
     let hole = removed.ranges().rev().find_map(|range| {
         let mut numbers = (range.start.0..range.end.0).rev().map(SegmentNo);
@@ -326,16 +326,26 @@ pub(super) fn newest_segments(
     });
     let Some(hole) = hole else { return (archived, None) };
     let after_hole = archived.split_off(hole.end());
-    let before_hole = archived;
-    let found = match (before_hole.last_key_value(), error) {
-        (Some((last, _)), _) => {
+    let before_hole =
+        archived.keys().next_back().copied().or(unmatched.as_ref().map(|it| it.number));
+    let found = match (unmatched, before_hole, error) {
+        (Some(Unmatched { number, paths }), ..) if number == *hole.end() => {
+            let paths = Vec::from_iter(paths.iter().map(|path| path.display().to_string()));
+            format!(
+                "segment {} and earlier entries are not shown, because each archived copy of it may be \
+                 damaged or belong to another history of this log: {}",
+                number.0,
+                paths.join(", ")
+            )
+        }
+        (_, Some(last), _) => {
             let missing = match (last.next().max(*hole.start()).0, hole.end().0) {
                 (from, to) if from == to => format!("segment {from} is"),
                 (from, to) => format!("segments {from} to {to} are"),
             };
             format!("{missing} missing from the archive, so earlier entries are not shown")
         }
-        (None, Some(error)) if after_hole.is_empty() => {
+        (_, None, Some(error)) if after_hole.is_empty() => {
             format!(
                 "the archive of this log cannot be read, so only the log itself is read: {error}. If \
                  the archive was moved, write its new path into {}",

@@ -18,6 +18,8 @@ use raftlog_vfs::Vfs;
 
 /// The history of a log that was never restored.
 pub(super) const FIRST: u32 = 1;
+/// Limits the work on a reused file, whose old frames all look damaged.
+const DAMAGED_FRAMES_MAX: u64 = 64;
 
 /// The directory of a history of the log `uid`.
 pub(super) fn directory_of(archive: &Path, uid: LogUid, history: u32) -> PathBuf {
@@ -43,6 +45,12 @@ pub(super) struct Candidates {
     has_later_history: bool,
 }
 
+/// Copies of a segment, of which each may be damaged or belong to another history.
+pub(super) struct Unmatched {
+    pub(super) number: SegmentNo,
+    pub(super) paths: Vec<PathBuf>,
+}
+
 impl Candidates {
     /// Adds the segments in `archive`, as far as its directories can be listed.
     pub(super) fn add(&mut self, vfs: &dyn Vfs, archive: &Path, uid: LogUid) -> io::Result<()> {
@@ -66,19 +74,21 @@ impl Candidates {
         listed
     }
 
-    /// The copies of the `removed` segments of the log in `files`.
+    /// The copies of the `removed` segments of the log in `files`. They end at the newest segment for which
+    /// no copy is known to be the log's own.
     pub(super) fn of_log(
         self,
         files: &Files,
         uid: LogUid,
         removed: &Removed,
-    ) -> BTreeMap<SegmentNo, PathBuf> {
+    ) -> (BTreeMap<SegmentNo, PathBuf>, Option<Unmatched>) {
         let vfs = files.vfs.as_ref();
         let mut chosen = BTreeMap::<SegmentNo, PathBuf>::new();
-        for (number, mut paths) in self.segments.into_iter().rev() {
+        for (number, paths) in self.segments.into_iter().rev() {
             if !removed.contains(number) {
                 continue;
             }
+            let mut own = paths.last();
             // The replay checks the chain anyway, so a segment is read here only to make a choice.
             let directory = chosen.values().next().and_then(|later| history_of(later));
             if self.has_later_history && paths.iter().any(|path| history_of(path) != directory) {
@@ -86,14 +96,21 @@ impl Candidates {
                 let next = next.unwrap_or_else(|| files.segment_path(number.next()));
                 let header = NamedFile::for_reading(vfs, &next).and_then(|file| file.header());
                 if let Ok(Ok(header)) = header {
-                    let begin = FramePlace { segment: number, offset: FRAMES_OFFSET };
                     let head = ChainHead::before(&header);
-                    paths.retain(|path| end_of_frames(vfs, path, uid, begin) == Some(head));
+                    let damage = |path: &Path| damaged_frames(vfs, path, uid, number, head);
+                    let matching = paths.iter().rev().filter_map(|it| Some((damage(it)?, it)));
+                    own = matching.min_by_key(|(damage, _)| *damage).map(|(_, path)| path);
+                } else if paths
+                    .iter()
+                    .any(|it| history_of(it) != own.and_then(|own| history_of(own)))
+                {
+                    own = None;
                 }
             }
-            chosen.extend(paths.pop().map(|path| (number, path)));
+            let Some(own) = own else { return (chosen, Some(Unmatched { number, paths })) };
+            chosen.insert(number, own.clone());
         }
-        chosen
+        (chosen, None)
     }
 }
 
@@ -101,22 +118,38 @@ fn history_of(segment: &Path) -> Option<&OsStr> {
     segment.parent()?.file_name()
 }
 
-/// The chain head after the frames that follow `from` in the segment at `path`. `None` if the file
-/// cannot be read, or if `from` is behind the last of its frames.
-pub(super) fn end_of_frames(
+/// How many frames with a wrong checksum the copy at `path` has. `None` unless its frames end at `end`.
+fn damaged_frames(
     vfs: &dyn Vfs,
     path: &Path,
     uid: LogUid,
-    from: FramePlace,
-) -> Option<ChainHead> {
+    segment: SegmentNo,
+    end: ChainHead,
+) -> Option<u64> {
     let file = Arc::new(NamedFile::for_reading(vfs, path).ok()?);
-    let header = file.header().ok()?.ok()?;
-    let mut head = (from.offset == FRAMES_OFFSET).then(|| ChainHead::before(&header));
-    let mut reader = SegmentReader::new(file, uid, from).ok()?;
-    while let Found::Frame(frame) = reader.peek().ok()? {
-        let next = Sequence(frame.sequence.0.checked_add(1)?);
-        head = Some(ChainHead { next, previous: frame.checksum });
-        reader.step(&frame);
+    let mut head = ChainHead::before(&file.header().ok()?.ok()?);
+    let mut place = FramePlace { segment, offset: FRAMES_OFFSET };
+    for damaged in 0..=DAMAGED_FRAMES_MAX {
+        let mut reader = SegmentReader::new(Arc::clone(&file), uid, place).ok()?;
+        while let Found::Frame(frame) = reader.peek().ok()? {
+            let next = Sequence(frame.sequence.0.checked_add(1)?);
+            head = ChainHead { next, previous: frame.checksum };
+            place.offset += frame.len_bytes() as u64;
+            reader.step(&frame);
+        }
+        if head == end {
+            return Some(damaged);
+        }
+        let Found::Checksum { stored, len, .. } = reader.peek().ok()? else { break };
+        head = ChainHead { next: Sequence(head.next.0.checked_add(1)?), previous: stored };
+        place.offset += len as u64;
     }
-    head
+    None
+}
+
+/// Whether a valid frame can be read at `place` in the copy at `path`.
+pub(super) fn has_frame_at(vfs: &dyn Vfs, path: &Path, uid: LogUid, place: FramePlace) -> bool {
+    let Ok(file) = NamedFile::for_reading(vfs, path) else { return false };
+    SegmentReader::new(Arc::new(file), uid, place)
+        .is_ok_and(|mut reader| matches!(reader.peek(), Ok(Found::Frame(_))))
 }

@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 use std::path::PathBuf;
 
 use super::*;
-use crate::ArchiveDir;
+use crate::{Archive, ArchiveDir, PurgedSegment};
 use raftlog_model::Severity;
 use raftlog_vfs::sim::{Dice, Seed};
 
@@ -115,4 +115,68 @@ fn restored_logs_and_their_original_each_keep_their_own_history() {
             assert_eq!(check(&fs, dir, model, SegmentNo(0)).faults(), []);
         }
     }
+}
+
+#[test]
+fn damage_in_the_archive_of_a_restored_log_is_reported_with_its_file() {
+    let (fs, mut model, mut dice) = (disk_with_archive(), Model::new(), Dice::new(Seed(0)));
+    run(&fs, "/log", &mut model, &mut dice, 100);
+    copy_log(&fs, "/log", "/second");
+    run(&fs, "/log", &mut model.clone(), &mut dice, 300);
+    run(&fs, "/second", &mut model, &mut dice, 300);
+    let paths = archived(&fs).into_values().flatten();
+    let own = Vec::from_iter(paths.filter(|path| path.to_string_lossy().contains("-2/")));
+    assert!(own.len() > 1);
+    let in_payload = FRAMES_OFFSET + FRAME_HEADER_BYTES as u64;
+    for (path, offset) in own.iter().flat_map(|path| [(path, in_payload), (path, 20)]) {
+        let (fs, mut byte) = (SimFs::on(fs.disk()), [0]);
+        let file = fs.open(path, OpenMode::ReadWrite).expect("opens");
+        file.read_at(offset, &mut byte).expect("read");
+        file.write_at(offset, &[byte[0] ^ 1]).expect("written");
+        let watch = &mut |_, _| ControlFlow::Continue(());
+        let view = LogView::open_with_archive(Arc::new(fs), Path::new("/second"), false, watch);
+        let view = view.expect("opens");
+        let faults = format!("{:?}", view.faults());
+        assert!(faults.contains(&*path.to_string_lossy()), "{path:?}, {offset}: {faults}");
+        if offset == in_payload {
+            let mut places = view.faults().iter().filter_map(|it| it.place.as_ref());
+            assert!(places.any(|it| *it.file == **path), "{faults}");
+        }
+    }
+}
+
+fn keep_first_segment(fs: &SimFs) {
+    let (path, uid) = (Path::new("/log/00000001.seg"), options().uid.expect("set"));
+    let file = fs.open(path, OpenMode::Read).expect("opens");
+    let segment = PurgedSegment { uid, number: SegmentNo(1), path, file: file.as_ref() };
+    ArchiveDir::on(Arc::new(fs.clone()), "/archive").keep(&segment).expect("kept");
+}
+
+#[test]
+fn the_copy_of_an_interrupted_purge_is_durable_after_the_next_one() {
+    let fs = disk_with_archive();
+    fs.sync_dir(Path::new("/")).expect("synced");
+    run(&fs, "/log", &mut Model::new(), &mut Dice::new(Seed(0)), 1);
+    for disk in purges::disks_during(&fs, || keep_first_segment(&fs)) {
+        let fs = SimFs::on(disk);
+        keep_first_segment(&fs);
+        let sampling = ImageSampling { samples: 32, ..ImageSampling::default() };
+        for image in fs.disk().images(sampling).distinct() {
+            assert_eq!(archived(&SimFs::on(image.disk)).len(), 1, "{:?}", image.no);
+        }
+    }
+}
+
+#[test]
+fn a_copy_with_more_frames_does_not_stand_for_a_segment() {
+    let (fs, log, group) = fresh(&options());
+    fs.create_dir(Path::new("/archive")).expect("created");
+    let end = log.core.state().tail.end.place.offset;
+    log.write(append_batch(group, &[entry(1, 1, 10)])).expect("written");
+    log.close().expect("closed");
+    keep_first_segment(&fs);
+    let file = fs.open(Path::new("/log/00000001.seg"), OpenMode::ReadWrite).expect("opens");
+    file.set_size(end).expect("shortened");
+    keep_first_segment(&fs);
+    assert_eq!(archived(&fs)[&SegmentNo(1)].len(), 2);
 }
