@@ -244,9 +244,14 @@ impl Core {
             if let Some(receipt) = self.accept_after_flush(state, batch, may_ride)? {
                 return Ok(receipt);
             }
-            let demand = self.state().demand(batch);
-            self.state().check_state_size(demand)?;
-            let found = self.find_room(demand.room_bytes());
+            state = self.state();
+            if state.must_wait_to_check_size(batch) {
+                continue;
+            }
+            let demand = state.demand(batch);
+            state.check_state_size(demand)?;
+            drop(state);
+            let found = self.find_room(demand);
             state = self.state();
             match found {
                 Err(error) if error.is_full() && state.fits_in_reserve(demand) => {}
@@ -317,12 +322,14 @@ impl Core {
             // The caller will try again, and should not have to wait out the flush interval.
             state.hurry();
             self.wake_thread(&mut state, Chore::Flush);
-            if state.fits_on_disk(&batch) {
+            if state.fits_on_disk(&batch) || state.must_wait_to_check_size(&batch) {
                 return Ok(Err(batch));
             }
             let demand = state.demand(&batch);
             state.check_state_size(demand)?;
-            state.wanted_room = Some(demand.room_bytes()).max(state.wanted_room);
+            if state.wanted_room.is_none_or(|it| it.room_bytes() < demand.room_bytes()) {
+                state.wanted_room = Some(demand);
+            }
             self.wake_thread(&mut state, Chore::Space);
             return match &state.refusal_of_appends {
                 Some(error) if !state.fits_in_reserve(demand) => Err(error.clone()),

@@ -48,7 +48,7 @@ pub struct FastLog {
 pub struct Purged {
     /// Number of segment files that were removed.
     pub segments: u64,
-    /// The group with the most live bytes. Compact this group to let the next purge remove more.
+    /// The group with the most live bytes, which need not be the one that keeps the oldest segment.
     /// `None` if only the active segment is needed.
     pub needed_by: Option<GroupNo>,
 }

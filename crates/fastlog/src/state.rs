@@ -9,7 +9,7 @@
 //! learn a commit index again, so a rider is not worth a flush: it stays in the queue until another
 //! batch causes one, or until the log has been idle for a while.
 
-mod admission;
+pub(super) mod admission;
 mod room;
 mod segments;
 
@@ -239,7 +239,7 @@ pub(super) struct State {
     /// The size of the disk or of the size limit when the log was opened; `u64::MAX` if it is unknown.
     disk_bytes: u64,
     /// The size of a batch that `try_submit` handed back for lack of room on the disk.
-    pub(super) wanted_room: Option<u64>,
+    pub(super) wanted_room: Option<admission::Demand>,
     /// The error of the last append, if not even a purge has found room, and nothing was removed since.
     pub(super) refusal_of_appends: Option<Error>,
     /// The room that threads wait for while another thread purges.
@@ -485,6 +485,9 @@ impl State {
     /// Whether a batch can be accepted now. A batch that exceeds the limits on its own is accepted
     /// once the queue is empty, apart from some riders.
     pub(super) fn has_room(&self, batch: &Batch) -> bool {
+        if self.must_wait_to_check_size(batch) {
+            return false;
+        }
         let (before, queue_max) = (self.queued.plus(self.in_flight), self.rules.queue_max);
         let after = before.plus(Amount::of(batch));
         let is_empty = before.entries == 0 && before.bytes < queue_max.bytes / 2;

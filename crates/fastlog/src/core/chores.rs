@@ -79,10 +79,10 @@ impl Core {
         let now = state.clock.now();
         let is_due = self.due(&state, chore).is_some_and(|due| due <= now);
         if chore == Chore::Space
-            && let Some(bytes) = state.wanted_room.take()
+            && let Some(demand) = state.wanted_room.take()
         {
             drop(state);
-            let _shows_in_the_state = self.find_room(bytes);
+            let _shows_in_the_state = self.find_room(demand);
             return Ok(None);
         }
         if chore == Chore::Space && std::mem::take(&mut state.is_purge_wanted) {

@@ -6,8 +6,10 @@ use super::Core;
 use super::survey::Goal;
 use crate::Error;
 use crate::batch::Batch;
+use crate::reserve::Claim;
 use crate::space::Proof;
 use crate::state::State;
+use crate::state::admission::Demand;
 use crate::threads::current;
 
 /// The disk is measured before a batch of this size. The reserve covers a smaller one if another
@@ -30,18 +32,19 @@ impl Core {
         }
     }
 
-    /// Makes room for `bytes`. Other threads may take it before the caller does.
+    /// Makes room for `demand`. Other threads may take it before the caller does.
     ///
     /// # Errors
     /// `Io` if the disk is full; `Poisoned`, `Closed`.
     #[cold]
-    pub(super) fn find_room(self: &Arc<Self>, bytes: u64) -> Result<(), Error> {
-        let found = self.search_room(bytes);
-        self.state().record_search(if found.is_ok() { 0 } else { bytes });
+    pub(super) fn find_room(self: &Arc<Self>, demand: Demand) -> Result<(), Error> {
+        let found = self.search_room(demand);
+        self.state().record_search(demand.room_bytes(), found.is_ok());
         found
     }
 
-    fn search_room(self: &Arc<Self>, bytes: u64) -> Result<(), Error> {
+    fn search_room(self: &Arc<Self>, demand: Demand) -> Result<(), Error> {
+        let bytes = demand.room_bytes();
         // A callback of a purge cannot wait for that purge.
         if self.state().purger == Some(current().id()) {
             return self.make_room(bytes, Proof::Allocation);
@@ -64,13 +67,22 @@ impl Core {
             // The next appends should not have to wait too.
             Ok(()) => self.request_purge(),
         };
+        if found.is_err() && demand.claim != Claim::Append && !self.state().fits_in_reserve(demand)
+        {
+            // A disk that refuses a large value may still have room for appends.
+            let _shows_in_the_room = self.make_room(self.step_bytes() as u64, Proof::Allocation);
+        }
         self.state().refusal_of_appends = found.clone().err();
         found
     }
 
     pub(crate) fn purge_if_full(self: &Arc<Self>) -> Result<(), Error> {
         let bytes = self.step_bytes() as u64;
-        if self.state().room.bytes < bytes { self.find_room(bytes) } else { Ok(()) }
+        if self.state().room.bytes < bytes {
+            self.find_room(Demand::of_append(bytes))
+        } else {
+            Ok(())
+        }
     }
 
     /// Lets the writer make the reserve whole and look for `bytes` more. The state then has the room.

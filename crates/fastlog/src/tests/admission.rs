@@ -239,3 +239,96 @@ fn a_full_log_names_its_largest_group() {
         assert!((counters.log_bytes * 99 / 100..counters.log_bytes).contains(&counters.live_bytes));
     }
 }
+
+#[test]
+fn small_keys_and_new_groups_cannot_leave_a_log_full() {
+    for (setting, adds_groups) in settings().zip([true, false, false, true]) {
+        let (_, log) = setting.create();
+        assert!(admits(&log, value(FIRST, 0, 8)));
+        assert!(admits(&log, value(FIRST, 1, DISK_BYTES / 3 - 1000)));
+        let add = |number: &u64| {
+            if adds_groups {
+                log.create_group(&GroupId::named(&number.to_string())).is_ok()
+            } else {
+                admits(&log, value(FIRST, *number, 200))
+            }
+        };
+        let count = (4..8000).take_while(add).count();
+        assert_recovers(&log);
+        assert!((100..7000).contains(&count), "{setting:?}: {count}");
+        // A vote in a key may get longer, and a compaction may bring a note.
+        assert!(admits(&log, snapshot(&log, FIRST, 200)));
+        assert!(admits(&log, value(FIRST, 0, 9)));
+    }
+}
+
+#[test]
+fn other_groups_cannot_keep_a_snapshot_out_of_a_full_log() {
+    for setting in settings() {
+        let (_, log) = setting.create();
+        assert!(admits(&log, next_entry(&log, GROUPS[1])));
+        assert!(admits(&log, snapshot(&log, FIRST, 500 << 10)));
+        while admits(&log, next_entry(&log, FIRST)) {}
+        let submit = || log.try_submit(snapshot(&log, FIRST, 500 << 10)).expect("not refused");
+        assert!(submit().is_err());
+        finish_due_work(&log);
+        while admits(&log, next_entry(&log, GROUPS[2])) {}
+        assert!(admits(&log, compacted(GROUPS[1], 1, 1)));
+        assert!(submit().is_ok(), "{setting:?}");
+    }
+}
+
+#[test]
+fn a_refused_snapshot_does_not_make_appends_fail() {
+    for setting in settings() {
+        let (_, log) = setting.create();
+        (0..375).for_each(|_| assert!(admits(&log, next_entry(&log, FIRST))));
+        let large = || snapshot(&log, FIRST, 1500 << 10);
+        let appends = || matches!(log.try_submit(next_entry(&log, GROUPS[1])), Ok(Ok(_)));
+        assert!(matches!(log.try_submit(large()), Ok(Err(_))));
+        finish_due_work(&log);
+        assert!(log.try_submit(large()).is_err_and(|it| it.is_full()));
+        assert!(appends(), "{setting:?}");
+        assert!(!admits(&log, large()));
+        assert!(appends(), "{setting:?}");
+    }
+}
+
+#[test]
+fn queued_overwrites_of_a_key_count_once() {
+    for (setting, blocks) in settings().flat_map(|it| [(it, true), (it, false)]) {
+        let (_, log) = setting.create();
+        assert!(admits(&log, value(FIRST, 0, DISK_BYTES / 3 - 25_000)));
+        log.purge().expect("purged");
+        for _ in 0..3 {
+            let batch = value(FIRST, 1, 10_000);
+            let error = if blocks { log.submit(batch).err() } else { log.try_submit(batch).err() };
+            assert!(error.is_none(), "{setting:?}: {error:?}");
+        }
+    }
+}
+
+#[test]
+fn a_log_above_its_limit_stops_growing_while_its_purges_fail() {
+    let (fs, log, group) = fresh(&Options { segment_bytes: Some(1 << 20), ..options() });
+    (0..550).for_each(|_| assert!(admits(&log, next_entry(&log, group))));
+    drop(log);
+    let log = Setting { strategy: Strategy::DiskFirst, has_limit: true }.open(&fs);
+    let archive = crate::ArchiveDir::on(Arc::new(fs.clone()), "/archive");
+    *log.core.archive.lock().expect("no panic") = Some(Arc::new(archive));
+    let count = (0..100).take_while(|_| admits(&log, value(group, 0, 100 << 10))).count();
+    assert!((70..=82).contains(&count), "{count}");
+    full_disk::vote(&log, group, 9).expect("voted");
+    assert!(admits(&log, compacted(group, 550, 1)));
+    fs.create_dir(Path::new("/archive")).expect("created");
+    assert!(admits(&log, next_entry(&log, group)));
+    assert!(size_limit::size(&fs) <= DISK_BYTES);
+}
+
+#[test]
+fn the_state_may_grow_with_its_disk() {
+    let (fs, log) = Setting { strategy: Strategy::DiskFirst, has_limit: false }.create();
+    assert!(!admits(&log, value(FIRST, 0, 3 << 20)));
+    fs.leave_free(4 * DISK_BYTES);
+    assert!(admits(&log, value(FIRST, 0, 3 << 20)));
+}
