@@ -10,10 +10,8 @@
 
 use crate::decode::Membership;
 use crate::model::{Server, Suffrage};
-use crate::store::servers::decoders::msgpack::{Input, Token};
+use crate::store::servers::decoders::msgpack::{Input, Token, number, string};
 
-/// Maximum nesting depth of arrays and maps in a skipped value. No known program exceeds it.
-const SKIPPED_DEPTH_MAX: usize = 16;
 /// A server takes at least this many bytes: a map header.
 const SERVER_BYTES_MIN: usize = 1;
 
@@ -25,7 +23,7 @@ pub(super) fn configuration(payload: &[u8]) -> Option<Membership> {
         if input.text()? == b"Servers" {
             servers = Some(input.servers()?);
         } else {
-            input.skip()?;
+            _ = input.0.encoded_value()?;
         }
     }
     let servers = input.0.rest.is_empty().then_some(servers)??;
@@ -76,8 +74,8 @@ impl<'b> Reader<'b> {
             match self.text()? {
                 b"ID" => id = String::from_utf8(self.text()?.to_vec()).ok()?,
                 b"Address" => address = String::from_utf8(self.text()?.to_vec()).ok()?,
-                b"Suffrage" => suffrage = self.unsigned()?,
-                _ => self.skip()?,
+                b"Suffrage" => suffrage = number(self.0.encoded_value()?)?,
+                _ => _ = self.0.encoded_value()?,
             }
         }
         Some(Server { id, address, suffrage: Suffrage::of_code(suffrage)? })
@@ -96,43 +94,7 @@ impl<'b> Reader<'b> {
     }
 
     fn text(&mut self) -> Option<&'b [u8]> {
-        match self.0.token()? {
-            Token::Text(bytes) | Token::Bytes(bytes) => Some(bytes),
-            _ => None,
-        }
-    }
-
-    fn unsigned(&mut self) -> Option<u64> {
-        match self.0.token()? {
-            Token::Unsigned(number) => Some(number),
-            Token::Signed(number) => u64::try_from(number).ok(),
-            _ => None,
-        }
-    }
-
-    /// Skips one value of any type, without recursion.
-    fn skip(&mut self) -> Option<()> {
-        // The number of unread values in each enclosing array or map.
-        let mut unread_values = vec![1usize];
-        while let Some(values) = unread_values.last_mut() {
-            if *values == 0 {
-                unread_values.pop();
-                continue;
-            }
-            *values -= 1;
-            let inside = match self.0.token()? {
-                Token::Array(count) => count,
-                Token::Map(count) => count.checked_mul(2)?,
-                _ => 0,
-            };
-            if inside > 0 {
-                if unread_values.len() > SKIPPED_DEPTH_MAX {
-                    return None;
-                }
-                unread_values.push(inside);
-            }
-        }
-        Some(())
+        string(self.0.encoded_value()?)
     }
 }
 

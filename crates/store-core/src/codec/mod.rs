@@ -9,7 +9,8 @@ pub mod d_engine;
 mod decoded;
 mod framed;
 mod json;
-pub(crate) mod msgpack;
+#[doc(hidden)]
+pub mod msgpack;
 mod note;
 pub(crate) mod openraft;
 mod projects;

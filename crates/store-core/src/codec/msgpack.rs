@@ -27,7 +27,7 @@ const MAP_32: u8 = 0xdf;
 
 /// A token. For a map or an array this is only its header.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Token {
+pub enum Token {
     Nil,
     /// A non-negative integer, even if its code is that of a signed type.
     Unsigned(u64),
@@ -61,18 +61,20 @@ impl Token {
 }
 
 /// A cursor over one encoded value. It never allocates based on a length in the input.
-pub(crate) struct Reader<'a> {
+pub struct Reader<'a> {
     bytes: &'a [u8],
     at: usize,
 }
 
 impl<'a> Reader<'a> {
-    pub(crate) fn new(bytes: &'a [u8]) -> Reader<'a> {
+    #[inline]
+    pub fn new(bytes: &'a [u8]) -> Reader<'a> {
         Reader { bytes, at: 0 }
     }
 
     /// Number of bytes that were read.
-    pub(crate) fn consumed(&self) -> usize {
+    #[inline]
+    pub fn consumed(&self) -> usize {
         self.at
     }
 
@@ -126,8 +128,12 @@ impl<'a> Reader<'a> {
         Ok(Token::Extension(kind, self.take(len)?))
     }
 
-    /// Reads the next token. Fails if the bytes end before the token does.
-    pub(crate) fn token(&mut self) -> Result<Token, FaultKind> {
+    /// Reads the next token.
+    ///
+    /// # Errors
+    /// If the bytes end before the token does.
+    #[inline]
+    pub fn token(&mut self) -> Result<Token, FaultKind> {
         let code = self.take(1)?.start;
         let code = self.bytes.get(code).copied().unwrap_or_default();
         match code {
@@ -233,7 +239,10 @@ impl<'a> Reader<'a> {
 
     /// Skips one value with everything in it, and returns its range. Avoids recursion, because a
     /// damaged value may be nested very deeply.
-    pub(super) fn skip_value(&mut self) -> Result<Range<usize>, FaultKind> {
+    ///
+    /// # Errors
+    /// As [`Reader::token`].
+    pub fn skip_value(&mut self) -> Result<Range<usize>, FaultKind> {
         let start = self.at;
         let mut pending = 1u64;
         while pending > 0 {

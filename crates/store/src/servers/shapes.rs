@@ -2,7 +2,7 @@
 //! decoder of hashicorp/go-msgpack skips a field that it does not know, so a changed name costs the
 //! value without any message.
 
-use crate::servers::decoders::msgpack::{Input, Token};
+use crate::servers::decoders::msgpack::{Input, Token, string};
 
 /// More than a changed length can make of a sound request.
 const ZEROS: [u8; 16] = [0; 16];
@@ -61,9 +61,7 @@ fn has_zeros_for_name(input: &mut Input<'_>, depth_left: usize) -> Option<bool> 
             return Some(true);
         }
         if has_keys {
-            let key = input.token()?;
-            has_names = text(&key).is_some();
-            skip_elements(input, &key)?;
+            has_names = string(input.encoded_value()?).is_some();
         }
         if has_zeros_for_name(input, depth_left.checked_sub(1)?)? {
             return Some(true);
@@ -88,8 +86,7 @@ pub(super) fn value_at<'b>(body: &'b [u8], path: &[&str]) -> Option<Token<'b>> {
             if text(&input.token()?)? == name.as_bytes() {
                 break;
             }
-            let value = input.token()?;
-            skip_elements(&mut input, &value)?;
+            input.encoded_value()?;
         }
     }
     input.token()
@@ -111,11 +108,13 @@ fn check(input: &mut Input<'_>, name: &str, shape: &Shape) -> Result<(), Flaw> {
     if let Shape::Optional(shape) = shape {
         return check(input, name, shape);
     }
+    if let Shape::Any = shape {
+        return input.encoded_value().map(drop).ok_or_else(broken);
+    }
     match (shape, input.token().ok_or_else(broken)?) {
         (_, Token::Nil)
         | (Shape::Text, Token::Text(_) | Token::Bytes(_))
         | (Shape::Number, Token::Unsigned(_) | Token::Signed(_)) => Ok(()),
-        (Shape::Any, token) => skip_elements(input, &token).ok_or_else(broken),
         (Shape::OneOf(words), Token::Text(found) | Token::Bytes(found)) => near_miss(words, found)
             .map_or(Ok(()), |word| {
                 Err(Flaw::Odd(format!(
@@ -165,18 +164,4 @@ fn near_miss(words: &[&'static str], found: &[u8]) -> Option<&'static str> {
     let alike = words.iter().filter(|word| word.len() == found.len());
     let changed = |word: &str| word.bytes().zip(found).filter(|(a, b)| a != *b).count();
     alike.min_by_key(|word| changed(word)).copied().filter(|word| changed(word) == 1)
-}
-
-/// Reads the rest of the value that begins with `first`.
-fn skip_elements(input: &mut Input<'_>, first: &Token<'_>) -> Option<()> {
-    let elements = |token: &Token<'_>| match token {
-        Token::Array(count) => *count,
-        Token::Map(count) => count.saturating_mul(2),
-        _ => 0,
-    };
-    let mut missing = elements(first);
-    while let Some(left) = missing.checked_sub(1) {
-        missing = left.saturating_add(elements(&input.token()?));
-    }
-    Some(())
 }

@@ -1,10 +1,11 @@
-//! Converts msgpack to JSON. `Input` splits bytes into tokens, and `Reader` turns the tokens into
+//! Converts msgpack to JSON. `Input` gives the codec's tokens their contents, and `Reader` turns the tokens into
 //! JSON.
 
 use jiff::Timestamp;
 use rmp::Marker;
 use serde_json::{Map, Value};
 
+use crate::codec::msgpack as codec;
 use crate::servers::decoders::readable;
 
 /// Maximum nesting depth of arrays and maps. No known program exceeds it.
@@ -61,7 +62,6 @@ pub fn each_field<'b>(
 pub fn number(bytes: &[u8]) -> Option<u64> {
     match (Input { rest: bytes }).token()? {
         Token::Unsigned(number) => Some(number),
-        Token::Signed(number) => u64::try_from(number).ok(),
         _ => None,
     }
 }
@@ -83,18 +83,10 @@ pub fn string(bytes: &[u8]) -> Option<&[u8]> {
 
 /// Whether `bytes` begin with a complete map, array or byte string. Nothing is built.
 pub fn begins_with_container(bytes: &[u8]) -> bool {
-    let (mut input, mut missing) = (Input { rest: bytes }, 1usize);
-    while let Some(left) = missing.checked_sub(1) {
-        let is_first = input.rest.len() == bytes.len();
-        missing = left.saturating_add(match input.token() {
-            Some(Token::Array(count)) => count,
-            Some(Token::Map(count)) => count.saturating_mul(2),
-            Some(Token::Text(_) | Token::Bytes(_) | Token::Nil) => 0,
-            Some(_) if !is_first => 0,
-            _ => return false,
-        });
+    match (Input { rest: bytes }).token() {
+        Some(Token::Array(_) | Token::Map(_)) => Input { rest: bytes }.encoded_value().is_some(),
+        first => matches!(first, Some(Token::Text(_) | Token::Bytes(_) | Token::Nil)),
     }
-    true
 }
 
 /// Decodes a Consul configuration entry: a byte string that contains the entry's kind followed by a
@@ -125,6 +117,7 @@ pub enum Token<'b> {
     Nil,
     Bool(bool),
     Unsigned(u64),
+    /// A negative number.
     Signed(i64),
     Float(f64),
     Text(&'b [u8]),
@@ -138,91 +131,32 @@ pub enum Token<'b> {
 
 impl<'b> Input<'b> {
     pub fn token(&mut self) -> Option<Token<'b>> {
-        Some(match Marker::from_u8(*self.take(1)?.first()?) {
-            Marker::Null => Token::Nil,
-            Marker::True => Token::Bool(true),
-            Marker::False => Token::Bool(false),
-            Marker::FixPos(number) => Token::Unsigned(number.into()),
-            Marker::U8 => Token::Unsigned(self.number(1)?),
-            Marker::U16 => Token::Unsigned(self.number(2)?),
-            Marker::U32 => Token::Unsigned(self.number(4)?),
-            Marker::U64 => Token::Unsigned(self.number(8)?),
-            Marker::FixNeg(number) => Token::Signed(number.into()),
-            Marker::I8 => Token::Signed(self.signed(1)?),
-            Marker::I16 => Token::Signed(self.signed(2)?),
-            Marker::I32 => Token::Signed(self.signed(4)?),
-            Marker::I64 => Token::Signed(self.signed(8)?),
-            Marker::F32 => {
-                Token::Float(f32::from_bits(u32::try_from(self.number(4)?).ok()?).into())
+        let mut reader = codec::Reader::new(self.rest);
+        let token = reader.token().ok()?;
+        let bytes = self.rest.split_off(..reader.consumed())?;
+        let (code, body) = bytes.split_first()?;
+        Some(match (token, Marker::from_u8(*code)) {
+            (codec::Token::Nil, _) => Token::Nil,
+            (codec::Token::Unsigned(number), _) => Token::Unsigned(number),
+            (codec::Token::Negative(number), _) => Token::Signed(number),
+            (codec::Token::Bytes(at), Marker::Bin8 | Marker::Bin16 | Marker::Bin32) => {
+                Token::Bytes(bytes.get(at)?)
             }
-            Marker::F64 => Token::Float(f64::from_bits(self.number(8)?)),
-            Marker::FixStr(len) => Token::Text(self.take(len.into())?),
-            Marker::Str8 => Token::Text(self.sized_bytes(1)?),
-            Marker::Str16 => Token::Text(self.sized_bytes(2)?),
-            Marker::Str32 => Token::Text(self.sized_bytes(4)?),
-            Marker::Bin8 => Token::Bytes(self.sized_bytes(1)?),
-            Marker::Bin16 => Token::Bytes(self.sized_bytes(2)?),
-            Marker::Bin32 => Token::Bytes(self.sized_bytes(4)?),
-            Marker::FixArray(count) => Token::Array(count.into()),
-            Marker::Array16 => Token::Array(self.count(2)?),
-            Marker::Array32 => Token::Array(self.count(4)?),
-            Marker::FixMap(count) => Token::Map(count.into()),
-            Marker::Map16 => Token::Map(self.count(2)?),
-            Marker::Map32 => Token::Map(self.count(4)?),
-            Marker::FixExt1 => self.extension(1)?,
-            Marker::FixExt2 => self.extension(2)?,
-            Marker::FixExt4 => self.extension(4)?,
-            Marker::FixExt8 => self.extension(8)?,
-            Marker::FixExt16 => self.extension(16)?,
-            Marker::Ext8 => self.count(1).and_then(|len| self.extension(len))?,
-            Marker::Ext16 => self.count(2).and_then(|len| self.extension(len))?,
-            Marker::Ext32 => self.count(4).and_then(|len| self.extension(len))?,
-            Marker::Reserved => return None,
+            (codec::Token::Bytes(at), _) => Token::Text(bytes.get(at)?),
+            (codec::Token::Extension(kind, at), _) => {
+                Token::Extension(kind.cast_unsigned(), bytes.get(at)?)
+            }
+            (codec::Token::Array(count), _) => Token::Array(count.try_into().ok()?),
+            (codec::Token::Map(count), _) => Token::Map(count.try_into().ok()?),
+            (_, Marker::F32) => Token::Float(f32::from_be_bytes(*body.first_chunk()?).into()),
+            (_, Marker::F64) => Token::Float(f64::from_be_bytes(*body.first_chunk()?)),
+            (codec::Token::Other(_), marker) => Token::Bool(marker == Marker::True),
         })
     }
 
     /// The bytes of the next value, with all its elements.
     pub fn encoded_value(&mut self) -> Option<&'b [u8]> {
-        let (start, mut missing) = (self.rest, 1usize);
-        while let Some(left) = missing.checked_sub(1) {
-            missing = left.saturating_add(match self.token()? {
-                Token::Array(count) => count,
-                Token::Map(count) => count.saturating_mul(2),
-                _ => 0,
-            });
-        }
-        start.get(..start.len() - self.rest.len())
-    }
-
-    fn take(&mut self, count: usize) -> Option<&'b [u8]> {
-        let (taken, rest) = self.rest.split_at_checked(count)?;
-        self.rest = rest;
-        Some(taken)
-    }
-
-    /// A big-endian number of `width` bytes, at most 8.
-    fn number(&mut self, width: usize) -> Option<u64> {
-        Some(self.take(width)?.iter().fold(0, |number, byte| (number << 8) | u64::from(*byte)))
-    }
-
-    fn signed(&mut self, width: usize) -> Option<i64> {
-        let unused_bits = 64 - 8 * width;
-        Some((self.number(width)? << unused_bits).cast_signed() >> unused_bits)
-    }
-
-    fn count(&mut self, width: usize) -> Option<usize> {
-        usize::try_from(self.number(width)?).ok()
-    }
-
-    /// Bytes with a length prefix of `width` bytes.
-    fn sized_bytes(&mut self, width: usize) -> Option<&'b [u8]> {
-        let len = self.count(width)?;
-        self.take(len)
-    }
-
-    fn extension(&mut self, len: usize) -> Option<Token<'b>> {
-        let kind = *self.take(1)?.first()?;
-        Some(Token::Extension(kind, self.take(len)?))
+        self.rest.split_off(..codec::Reader::new(self.rest).skip_value().ok()?.end)
     }
 }
 
