@@ -264,6 +264,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
         'raftlog;ls' {
             [CompletionResult]::new('--before', '--before', [CompletionResultType]::ParameterName, 'Use the state just before this entry [default: the state after the last entry]')
             [CompletionResult]::new('--until', '--until', [CompletionResultType]::ParameterName, 'Like --before, for the first entry after this time: 14:04, "2026-12-20 14:04", 2h')
+            [CompletionResult]::new('--revision', '--revision', [CompletionResultType]::ParameterName, 'Use this revision in the history of etcd''s store or snapshot')
             [CompletionResult]::new('--base', '--base', [CompletionResultType]::ParameterName, 'A backup or a saved snapshot that provides an earlier state or entries; may be repeated')
             [CompletionResult]::new('--pause', '--pause', [CompletionResultType]::ParameterName, 'If the files change too fast, pause the server for at most this long in total: 200ms')
             [CompletionResult]::new('--wal-dir', '--wal-dir', [CompletionResultType]::ParameterName, 'The value of etcd''s own --wal-dir flag; repeat it for each node, in the order of the nodes')
@@ -294,6 +295,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
         'raftlog;get' {
             [CompletionResult]::new('--before', '--before', [CompletionResultType]::ParameterName, 'Use the state just before this entry [default: the state after the last entry]')
             [CompletionResult]::new('--until', '--until', [CompletionResultType]::ParameterName, 'Like --before, for the first entry after this time: 14:04, "2026-12-20 14:04", 2h')
+            [CompletionResult]::new('--revision', '--revision', [CompletionResultType]::ParameterName, 'Use this revision in the history of etcd''s store or snapshot')
             [CompletionResult]::new('--base', '--base', [CompletionResultType]::ParameterName, 'A backup or a saved snapshot that provides an earlier state or entries; may be repeated')
             [CompletionResult]::new('--pause', '--pause', [CompletionResultType]::ParameterName, 'If the files change too fast, pause the server for at most this long in total: 200ms')
             [CompletionResult]::new('--wal-dir', '--wal-dir', [CompletionResultType]::ParameterName, 'The value of etcd''s own --wal-dir flag; repeat it for each node, in the order of the nodes')
@@ -866,6 +868,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
             [CompletionResult]::new('--namespace', '--namespace', [CompletionResultType]::ParameterName, 'Only this Kubernetes namespace and its objects; may be repeated')
             [CompletionResult]::new('--before', '--before', [CompletionResultType]::ParameterName, 'Use the state just before this entry [default: the state after the last entry]')
             [CompletionResult]::new('--until', '--until', [CompletionResultType]::ParameterName, 'Like --before, for the first entry after this time: 14:04, "2026-12-20 14:04", 2h')
+            [CompletionResult]::new('--revision', '--revision', [CompletionResultType]::ParameterName, 'Use this revision in the history of etcd''s store or snapshot')
             [CompletionResult]::new('--base', '--base', [CompletionResultType]::ParameterName, 'A backup or a saved snapshot that provides an earlier state or entries; may be repeated')
             [CompletionResult]::new('--pause', '--pause', [CompletionResultType]::ParameterName, 'If the files change too fast, pause the server for at most this long in total: 200ms')
             [CompletionResult]::new('--wal-dir', '--wal-dir', [CompletionResultType]::ParameterName, 'The value of etcd''s own --wal-dir flag; repeat it for each node, in the order of the nodes')

@@ -927,7 +927,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__export)
-            opts="-q -v -h --prefix --key --namespace --overwrite --before --until --base --escaped --live --pause --wal-dir --lock-timeout --output --json --progress --quiet --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color --help"
+            opts="-q -v -h --prefix --key --namespace --overwrite --before --until --revision --base --escaped --live --pause --wal-dir --lock-timeout --output --json --progress --quiet --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -950,6 +950,10 @@ _raftlog() {
                     return 0
                     ;;
                 --until)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --revision)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -1050,7 +1054,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__get)
-            opts="-q -v -h --before --until --base --escaped --live --pause --wal-dir --lock-timeout --output --json --progress --quiet --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color --help"
+            opts="-q -v -h --before --until --revision --base --escaped --live --pause --wal-dir --lock-timeout --output --json --progress --quiet --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1061,6 +1065,10 @@ _raftlog() {
                     return 0
                     ;;
                 --until)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --revision)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -1288,7 +1296,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__ls)
-            opts="-l -q -v -h --long --before --until --base --escaped --live --pause --wal-dir --lock-timeout --output --json --progress --quiet --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color --help"
+            opts="-l -q -v -h --long --before --until --revision --base --escaped --live --pause --wal-dir --lock-timeout --output --json --progress --quiet --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1299,6 +1307,10 @@ _raftlog() {
                     return 0
                     ;;
                 --until)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --revision)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;

@@ -256,6 +256,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
         &'raftlog;ls'= {
             cand --before 'Use the state just before this entry [default: the state after the last entry]'
             cand --until 'Like --before, for the first entry after this time: 14:04, "2026-12-20 14:04", 2h'
+            cand --revision 'Use this revision in the history of etcd''s store or snapshot'
             cand --base 'A backup or a saved snapshot that provides an earlier state or entries; may be repeated'
             cand --pause 'If the files change too fast, pause the server for at most this long in total: 200ms'
             cand --wal-dir 'The value of etcd''s own --wal-dir flag; repeat it for each node, in the order of the nodes'
@@ -285,6 +286,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
         &'raftlog;get'= {
             cand --before 'Use the state just before this entry [default: the state after the last entry]'
             cand --until 'Like --before, for the first entry after this time: 14:04, "2026-12-20 14:04", 2h'
+            cand --revision 'Use this revision in the history of etcd''s store or snapshot'
             cand --base 'A backup or a saved snapshot that provides an earlier state or entries; may be repeated'
             cand --pause 'If the files change too fast, pause the server for at most this long in total: 200ms'
             cand --wal-dir 'The value of etcd''s own --wal-dir flag; repeat it for each node, in the order of the nodes'
@@ -839,6 +841,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
             cand --namespace 'Only this Kubernetes namespace and its objects; may be repeated'
             cand --before 'Use the state just before this entry [default: the state after the last entry]'
             cand --until 'Like --before, for the first entry after this time: 14:04, "2026-12-20 14:04", 2h'
+            cand --revision 'Use this revision in the history of etcd''s store or snapshot'
             cand --base 'A backup or a saved snapshot that provides an earlier state or entries; may be repeated'
             cand --pause 'If the files change too fast, pause the server for at most this long in total: 200ms'
             cand --wal-dir 'The value of etcd''s own --wal-dir flag; repeat it for each node, in the order of the nodes'

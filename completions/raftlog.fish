@@ -519,6 +519,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -s v -l verbose -d
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l before -d 'Use the state just before this entry [default: the state after the last entry]' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l until -d 'Like --before, for the first entry after this time: 14:04, "2026-12-20 14:04", 2h' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l revision -d 'Use this revision in the history of etcd\'s store or snapshot' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l base -d 'A backup or a saved snapshot that provides an earlier state or entries; may be repeated' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
@@ -601,6 +602,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -s v -l verbose -d '
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l before -d 'Use the state just before this entry [default: the state after the last entry]' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l until -d 'Like --before, for the first entry after this time: 14:04, "2026-12-20 14:04", 2h' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l revision -d 'Use this revision in the history of etcd\'s store or snapshot' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l base -d 'A backup or a saved snapshot that provides an earlier state or entries; may be repeated' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
@@ -2316,6 +2318,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l key -d 'Only 
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l namespace -d 'Only this Kubernetes namespace and its objects; may be repeated' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l before -d 'Use the state just before this entry [default: the state after the last entry]' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l until -d 'Like --before, for the first entry after this time: 14:04, "2026-12-20 14:04", 2h' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l revision -d 'Use this revision in the history of etcd\'s store or snapshot' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l base -d 'A backup or a saved snapshot that provides an earlier state or entries; may be repeated' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F

@@ -40,7 +40,7 @@ pub use raftlog_fastlog as fastlog;
 pub use raftlog_jobs::dual;
 use raftlog_jobs::histogram;
 #[doc(hidden)]
-pub use raftlog_jobs::{archive, change, compact, decode, export, gate, keys, node, runbook};
+pub use raftlog_jobs::{archive, change, compact, decode, gate, keys, node, runbook};
 #[doc(no_inline)]
 pub use raftlog_jobs::{assess, backup, compare, inspect, live, migrate, repair, rewind, verify};
 #[doc(no_inline)]

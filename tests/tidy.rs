@@ -33,7 +33,7 @@ const ARCHITECTURE: [(&str, Layers); 4] = [
         &[
             &["archive", "copy", "decode", "histogram"],
             &["change", "node"],
-            &["compact", "compare", "dual", "export", "inspect", "live", "migrate", "runbook"],
+            &["compact", "compare", "dual", "inspect", "live", "migrate", "runbook"],
             &["backup"],
             &["repair"],
             &["rewind", "verify"],

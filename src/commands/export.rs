@@ -8,14 +8,16 @@ use std::path::PathBuf;
 
 use clap::{ArgGroup, Args};
 
-use crate::keys::{Error, Selection};
-use crate::store::Found;
+use crate::keys::{Error, Selection, State};
 use crate::store::Level;
-use crate::store::open::recognise;
+use crate::store::servers::{listed, names};
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{LiveArgs, OutputFormat, StoreArgs};
 use crate::ui::keys::{MomentArgs, SpellingArgs, for_keys};
-use crate::ui::report::Exit;
+use crate::ui::location;
+use crate::ui::quote::new_path;
+use crate::ui::remedy::beside;
+use crate::ui::report::{Exit, words};
 use crate::ui::session::Session;
 use crate::ui::step::Step;
 
@@ -51,10 +53,16 @@ impl Export {
         self.store.output.format == Some(OutputFormat::Script)
     }
 
-    /// Whether it has a flag that only keys can obey.
-    fn is_for_keys(&self) -> bool {
-        let selects = self.prefix.is_some() || self.key.is_some() || !self.namespace.is_empty();
-        selects || self.is_script() || self.moment.until.is_some() || !self.moment.base.is_empty()
+    fn has_selection(&self) -> bool {
+        self.prefix.is_some() || self.key.is_some() || !self.namespace.is_empty()
+    }
+}
+
+fn no_match(state: &State<'_>) -> &'static str {
+    if state.has_log() {
+        "warning: no key matches; to export deleted keys, pass the index of the deletion to --before\n"
+    } else {
+        "warning: no key matches\n"
     }
 }
 
@@ -77,12 +85,6 @@ pub fn run(session: &Session, arguments: &Export) -> Result<Exit> {
         return Err(Failure::new(Kind::Usage, "--overwrite requires --output script"));
     }
     let node = &arguments.node;
-    // Jobs are also saved from a log that is too damaged to open, so they have a reader of their own.
-    let has_jobs = matches!(recognise(&session.fs, node, &session.open_options()), Ok(Found::Store(found))
-        if found.server().is_some_and(|it| it.operation.state_machine.is_some()));
-    if has_jobs {
-        return jobs::run(session, arguments);
-    }
     let session = &session.without_pipe(node)?;
     let selection = match (&arguments.key, &arguments.prefix) {
         (Some(key), _) => Selection::Key(arguments.spelling.bytes(key)?),
@@ -91,19 +93,26 @@ pub fn run(session: &Session, arguments: &Export) -> Result<Exit> {
         }
     };
     let request = session.keys_request(&arguments.moment, selection, Level::Full)?;
-    match session.open_keys(node, request) {
-        Ok(opened) => match opened.reader.restore {
-            Some(restore) => keys::run(session, arguments, &opened, restore),
-            None => {
-                drop(opened);
-                jobs::run(session, arguments)
-            }
-        },
-        Err(Error::OtherServer) => jobs::run(session, arguments),
-        // Damage may have hidden that it is a log of jobs.
-        Err(error) if !arguments.is_for_keys() && !error.is_locked() => {
-            jobs::run(session, arguments).map_err(|_| for_keys(session, node, error))
-        }
-        Err(error) => Err(for_keys(session, node, error)),
+    let opened = session.open_keys(node, request).map_err(|error| match error {
+        Error::OtherServer => unsupported(session, arguments, None),
+        error => for_keys(session, node, error),
+    })?;
+    match (opened.reader.restore, opened.server.operation.state_machine) {
+        (Some(restore), _) => keys::run(session, arguments, &opened, restore),
+        (None, Some(machine)) => jobs::run(session, arguments, opened, machine),
+        (None, None) => Err(unsupported(session, arguments, arguments.moment.before)),
     }
+}
+
+/// `before` is set if the node can be rewound to that entry instead.
+fn unsupported(session: &Session, arguments: &Export, before: Option<u64>) -> Box<Failure> {
+    let (path, servers) = (&arguments.node, names(&listed(|it| it.operation.is_exported()), "and"));
+    let message = format!("{}: raftlog can export only the state of {servers}", words::path(path));
+    let copy = before.map(|before| {
+        let flags = format!(" --before {before} --out {}", new_path(&beside(path), ".earlier"));
+        let say = "to see the earlier state, start the server on a rewound copy of the node";
+        Step::both(say, location::command("rewind", path, &flags))
+    });
+    let entries = entries(session, arguments, "--payload auto --output json");
+    Failure::new(Kind::Unsupported, message).hints(copy).hints([entries])
 }

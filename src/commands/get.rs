@@ -12,7 +12,7 @@ use crate::keys::{Content, Selection, State};
 use crate::store::Level;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{LiveArgs, StoreArgs};
-use crate::ui::keys::{MomentArgs, SpellingArgs, for_keys};
+use crate::ui::keys::{MomentArgs, SpellingArgs, before_deletion, for_keys};
 use crate::ui::opening::source_at;
 use crate::ui::quote::quoted;
 use crate::ui::report::keys::{AsOf, Got, KeyLine, Uncertainties, escaped};
@@ -73,7 +73,7 @@ fn get(
     if found.is_none() && state.doubts.is_empty() {
         return Err(no_such_key(session, arguments, &key, &state));
     }
-    let mut uncertain = Uncertainties::new(false);
+    let mut uncertain = Uncertainties::new(session.flags.messages.verbose);
     found
         .iter()
         .filter_map(|(_, record)| record.doubt)
@@ -89,24 +89,19 @@ fn get(
     } else if let Some((value, _)) = &found {
         let _reported_by_finish = output.fill(|buffer| buffer.extend_from_slice(value));
     }
-    let written = output.finish();
-    if !state.doubts.is_empty() {
-        let verdict = if found.is_some() {
-            "may have had another value"
-        } else {
-            "was not found, but may have existed"
-        };
-        tell(&format!("UNCERTAIN  {} {verdict}\n", escaped(&key)));
+    if found.is_none() {
+        tell(&format!("UNCERTAIN  {} was not found, but may have existed\n", escaped(&key)));
+        answer.next.steps(before_deletion(&session.context(source), &state));
     }
     if !session.flags.messages.quiet || answer.exit != Exit::Ok {
         tell(&uncertain.text(&state));
     }
-    Ok(written)
+    Ok(output.finish())
 }
 
 fn no_such_key(session: &Session, arguments: &Get, key: &[u8], state: &State<'_>) -> Box<Failure> {
     let (context, source) = (session.context(&arguments.source), words::path(&arguments.source));
-    let message = format!("{source} has no key {} after entry {}", escaped(key), state.index);
+    let message = format!("{source} has no key {} {}", escaped(key), state.moment());
     let history = str::from_utf8(key).ok().filter(|_| state.has_log()).map(|key| {
         let key = quoted(OsStr::from_bytes(key.as_bytes()));
         let search = format!("{} --entries --key={key}", context.on_path("inspect"));
@@ -117,7 +112,7 @@ fn no_such_key(session: &Session, arguments: &Get, key: &[u8], state: &State<'_>
         )
     });
     let mut failure = Failure::new(Kind::NotFound, message)
-        .hints(history)
+        .hints(history.or(before_deletion(&context, state)))
         .hints([Step::both("to list the keys", context.on_path("ls"))]);
     failure.seen.extend(state.unread_keys().map(|keys| format!("raftlog does not read {keys}")));
     failure.seen.extend(state.notes.iter().cloned());

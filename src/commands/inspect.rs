@@ -322,6 +322,10 @@ fn show_overview(
             overview::text_with_gaps(view, &source, shown, &findings, session.out, is_verbose)
         }
     };
+    let counts_state = view == View::Stats && !options.alone && contents.store.is_none();
+    let counted = counts_state.then(|| lone_state::of_node(&reached.session, &opened));
+    let (state, text) = counted.flatten().unwrap_or_default();
+    answer.text += &text;
     let node = if reached.backup.is_none() { session.node(path).ok() } else { None };
     let changes = node.as_ref().map(|node| node.kept_changes()).unwrap_or_default();
     let imported_stores = node.map(|node| node.imported_stores()).unwrap_or_default();
@@ -346,7 +350,7 @@ fn show_overview(
     answer.next.extend(layout_file::suggestion(opened.store.as_ref(), &context));
     answer.next.explain(&findings);
     answer.sources = Sources::One(source);
-    answer.result = Some(Inspected { overview, contents, state: None, changes, imported_stores });
+    answer.result = Some(Inspected { overview, contents, state, changes, imported_stores });
     answer.findings = findings;
     Ok(())
 }

@@ -116,11 +116,7 @@ fn list(session: &Session, arguments: &Ls, prefix: &[u8], has_begun: &mut bool) 
         } else {
             format!(" that begin with {}", escaped(prefix))
         };
-        tell(&format!(
-            "{}{below} after entry {}\n",
-            words::count(count, "key", "keys"),
-            state.index
-        ));
+        tell(&format!("{}{below} {}\n", words::count(count, "key", "keys"), state.moment()));
     }
     if !messages.quiet || exit != Exit::Ok {
         tell(&uncertain.text(&state));

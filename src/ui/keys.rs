@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 
 use crate::inspect::UtcTime;
-use crate::keys::{Error, KeySources, Moment, Request, Selection};
+use crate::keys::{Error, KeySources, Moment, Request, Selection, State};
 use crate::model::LogIndex;
 use crate::rewind::{self, Refusal};
 use crate::store::open::recognise;
@@ -33,6 +33,9 @@ pub struct MomentArgs {
     /// Like --before, for the first entry after this time: 14:04, "2026-12-20 14:04", 2h
     #[arg(long, value_name = "TIME", value_parser = When::of, allow_hyphen_values = true)]
     pub until: Option<When>,
+    /// Use this revision in the history of etcd's store or snapshot
+    #[arg(long, value_name = "REVISION", conflicts_with_all = ["before", "until", "base"])]
+    pub revision: Option<u64>,
     /// A backup or a saved snapshot that provides an earlier state or entries; may be repeated
     #[arg(long, value_name = "BACKUP")]
     pub base: Vec<PathBuf>,
@@ -84,7 +87,7 @@ impl Session {
             }
             (Some(index), _) => Moment::Before(LogIndex(index)),
             (None, Some(when)) => Moment::Until(self.end_of(when)?),
-            (None, None) => Moment::End,
+            (None, None) => given.revision.map_or(Moment::End, Moment::Revision),
         };
         let (bases, live, scratch) = (given.base.clone(), self.live_options(), self.scratch_dir());
         Ok(Request { moment, bases, level, live, scratch, ..Request::new(selection) })
@@ -136,44 +139,32 @@ pub fn for_keys(session: &Session, source: &Path, error: Error) -> Box<Failure> 
             return Failure::new(Kind::Unsupported, message)
                 .hints([Step::both("to print the entries of a log", entries)]);
         }
-        Error::Gap { missing, readable } => vec![
-            Step::both("read the first state after the gap", before(&context, readable)),
-            with_base(
-                &context,
-                &format!(
-                    "a backup that contains {}, unless the gap was caused by a restore",
-                    missing.words()
-                ),
-            ),
-        ],
-        Error::TooEarly { earliest, state_fault, .. } => {
-            let earlier =
-                with_base(&context, "a backup or a saved snapshot from before that point");
-            let later =
-                earliest.map(|it| Step::both("or read the earliest state", before(&context, it)));
-            let damaged = state_fault.map(|_| {
-                Step::say(
-                    "to read the intact parts of a damaged state, specify its file or directory as \
-                     the source",
-                )
-            });
-            [Some(earlier), later, damaged].into_iter().flatten().collect()
+        Error::NoRevisions => {
+            vec![Step::both("for the newest state", context.without("--revision"))]
         }
+        Error::Revision(_) => vec![Step::say(
+            "choose one of these, or read a data directory or its backup with --before",
+        )],
     };
     Failure::new(Kind::Refused, message).hints(hints)
 }
 
-fn with_base(context: &Context, what: &str) -> Step {
-    Step::both(format!("provide {what}"), context.rerun_with("--base BACKUP"))
-}
-
-/// The same command for the moment before `index`.
-pub fn before(context: &Context, index: LogIndex) -> String {
+/// The same command for another `moment`, such as `--before 7`.
+pub fn at_moment(context: &Context, moment: &str) -> String {
     let mut context = context.clone();
-    for flag in ["--before", "--until"] {
+    for flag in ["--before", "--until", "--revision"] {
         context.arguments = context.arguments_without(Some(flag));
     }
-    context.rerun_with(&format!("--before {index}"))
+    context.rerun_with(moment)
+}
+
+/// The step to the selected keys, if they are deleted but still in the history of the store.
+pub fn before_deletion(context: &Context, state: &State<'_>) -> Option<Step> {
+    let moment = format!("--revision {}", state.revision_before_deletion()?);
+    Some(Step::both(
+        "to read the history from before the last deletion",
+        at_moment(context, &moment),
+    ))
 }
 
 fn hints_for(refusal: Refusal, context: &Context) -> Vec<Step> {
@@ -182,13 +173,10 @@ fn hints_for(refusal: Refusal, context: &Context) -> Vec<Step> {
         Refusal::BeyondLog { .. } => {
             Step::both("for the newest state", context.without("--before"))
         }
-        Refusal::Missing { missing, .. } => with_base(
-            context,
-            &format!("an additional backup whose log contains {}", missing.words()),
+        Refusal::TimeInGap(index) => Step::both(
+            "to read the state at the end of the gap",
+            at_moment(context, &format!("--before {index}")),
         ),
-        Refusal::TimeInGap(_) | Refusal::Undecodable { .. } => {
-            with_base(context, "a backup from before that point")
-        }
         Refusal::TimeAfterLog { .. } => {
             let zone = Step::say(
                 "a time without a zone is in UTC: add your UTC offset, as in 14:04+01:00",
@@ -206,10 +194,15 @@ fn hints_for(refusal: Refusal, context: &Context) -> Vec<Step> {
             "leave out --base {}, or provide a different backup",
             quoted_path(&base)
         )),
-        Refusal::Replaced { base, .. } | Refusal::Apart(base) | Refusal::IsState(base) => {
+        Refusal::Replaced { base, .. } => {
             Step::say(format!("specify {} as the source instead", quoted_path(&base)))
         }
-        Refusal::MayPrecedeRestore { step, .. } => Step::say(step),
+        Refusal::MayPrecedeRestore { step, .. } => {
+            return vec![
+                Step::both("to read the node alone", context.without("--base")),
+                Step::say(step),
+            ];
+        }
         _ => Step::run(last_entries()),
     }]
 }

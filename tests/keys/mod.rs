@@ -1,5 +1,7 @@
 //! `ls`, `get`, and the keys of `export`. `tests/drills/keys.py` runs the same comparisons on real servers.
 
+mod gaps;
+mod jobs;
 mod recorded;
 mod script;
 mod sources;
@@ -12,6 +14,9 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 
 use crate::support::{archives, raftlog_in};
+
+/// What a stand-in for `etcdctl` runs to accept a transaction.
+pub const ETCD_SUCCEEDS: &str = r#"echo '"Succeeded" : true'"#;
 
 /// An unpacked fixture.
 struct Files {

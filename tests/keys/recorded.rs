@@ -60,8 +60,13 @@ fn compare(files: &Files, arguments: &str, served: &Served) -> u64 {
             assert_eq!(found, served, "{arguments}: {row}");
         }
     }
-    assert_eq!(rest, Served::new(), "{arguments}");
-    assert_eq!(code == 3, rows.iter().any(|it| !it["uncertain"].is_null()), "{arguments}");
+    let has_gap = report["result"]["doubts"] != json!([]);
+    assert!(has_gap || rest.is_empty(), "{arguments}: {rest:?}");
+    assert_eq!(
+        code == 3,
+        has_gap || rows.iter().any(|it| !it["uncertain"].is_null()),
+        "{arguments}"
+    );
     code
 }
 
@@ -105,21 +110,8 @@ fn keys_that_depend_on_the_release_are_marked() {
 fn a_log_that_begins_late_is_read_from_a_snapshot_or_from_history() {
     for name in ["etcd-3.6-late", "consul-late"] {
         let codes = codes(name);
-        assert!(
-            codes[0] == 0 && codes.iter().all(|it| [0, 3, 12].contains(it)),
-            "{name}: {codes:?}"
-        );
+        assert!(codes[0] == 0 && codes.iter().all(|it| [0, 3].contains(it)), "{name}: {codes:?}");
     }
-}
-
-#[test]
-fn a_refusal_names_the_earliest_entry_that_the_history_reaches() {
-    let files = Files::of("etcd-3.6-late");
-    let refusal = files.run(12, "ls n1 --before 10").1;
-    let after = refusal.split_once("just before entry ").unwrap().1;
-    let earliest: u64 = after.split_whitespace().next().unwrap().parse().unwrap();
-    files.out(&format!("ls n1 --before {earliest}"));
-    files.run(12, &format!("ls n1 --before {}", earliest - 1));
 }
 
 #[test]

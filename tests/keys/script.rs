@@ -6,24 +6,21 @@ use std::fs;
 use serde_json::{Value, json};
 
 use crate::keys::recorded::{Served, bytes, digest, served};
-use crate::keys::{Files, install_client};
+use crate::keys::{ETCD_SUCCEEDS, Files, install_client};
 use crate::support::run_printed;
 
-/// Keeps each key as a file `kv/HEX` with its flags and its value. It is as old as Consul 1.7 if `OLD` is set.
-const CONSUL: &str = r#"
-verb=$2 cas= flags= decode=cat
-while [ "$1" != -- ]; do
-    case $1 in -cas) cas=yes ;; -flags=*) flags=${1#*=} ;; -base64=true) decode='base64 -d' ;; esac
-    shift
-done
-file=kv/$(printf %s "$2" | od -An -v -tx1 | tr -d ' \n')
-[ -z "$DOWN" ] || { echo 'Error querying Consul agent' >&2; exit 1; }
-[ -z "$cas" ] || [ -z "$OLD" ] || { echo 'Must specify -modify-index with -cas!' >&2; exit 1; }
-[ -z "$cas" ] || [ ! -e "$file" ] || { echo "Error! Did not write to $2: CAS failed" >&2; exit 1; }
-[ "$verb" = put ] || [ -e "$file" ] || { echo "Error! No key exists at: $2" >&2; exit 1; }
-[ "$verb" = get ] || { echo "$flags"; $decode; } > "$file"
+/// Records each transaction. It answers with the file `answer` once, and fails if `REFUSED` is in the request.
+const CURL: &str = r#"
+body=$(cat)
+for url; do :; done
+case $url in */v1/kv/*) echo "$url" >> urls; printf 'true 200'; exit ;; esac
+[ ! -e answer ] || { cat answer; rm answer; exit; }
+case $body in *"${REFUSED-none of them}"*) printf 'Permission denied 403'; exit ;; esac
+printf '%s\n' "$body" >> transactions
+printf '{} 200'
 "#;
-const CURL: &str = r#"cat >> transactions; echo >> transactions; echo '{"Errors":null}'"#;
+/// How Consul 1.7 refuses a transaction whose second key exists.
+const SECOND_EXISTS: &str = r#"{"Results":null,"Errors":[{"OpIndex":1,"What":"failed to set key \"k\", index is stale"}]} 409"#;
 
 impl Files {
     /// Writes `restore.sh` for the recorded moment with the most odd names, and returns the keys then.
@@ -36,61 +33,76 @@ impl Files {
         keys
     }
 
-    /// The exit code and the standard output of `restore.sh`.
+    fn export(&self, code: i32, arguments: &str) {
+        let script = self.run(code, &format!("export {arguments} --output script")).0;
+        fs::write(self.dir.join("restore.sh"), script).unwrap();
+    }
+
+    /// The exit code and the standard output of `restore.sh`. It never gets a real client.
     fn restore(&self, variables: &str) -> (i32, String) {
+        install_client(&self.dir, "curl", CURL);
+        install_client(&self.dir, "etcdctl", &format!("cat >> transactions; {ETCD_SUCCEEDS}"));
+        fs::write(self.dir.join("transactions"), "").unwrap();
         let (code, out, _) =
             run_printed(&self.dir, &format!("{variables} PATH=$PWD/bin:$PATH sh restore.sh"));
         assert!(!self.dir.join("x").exists(), "a name or a value was run");
         (code, out)
     }
 
-    fn consul_keys(&self) -> BTreeMap<Vec<u8>, Value> {
-        let of_file = |file: std::io::Result<fs::DirEntry>| {
-            let (file, hex) = (file.unwrap(), data_encoding::HEXLOWER);
-            let content = fs::read(file.path()).unwrap();
-            let (flags, value) =
-                content.split_at(content.iter().position(|it| *it == b'\n').unwrap());
-            let flags: Value = serde_json::from_slice(flags).unwrap();
-            (
-                hex.decode(file.file_name().as_encoded_bytes()).unwrap(),
-                json!([digest(&value[1..]), flags]),
-            )
+    fn transactions(&self) -> String {
+        fs::read_to_string(self.dir.join("transactions")).unwrap()
+    }
+
+    /// The keys that Consul has accepted with this verb, each with its digest and its flags.
+    fn consul_keys(&self, verb: &str) -> BTreeMap<Vec<u8>, Value> {
+        let transactions = self.transactions();
+        let all =
+            transactions.lines().flat_map(|it| serde_json::from_str::<Vec<Value>>(it).unwrap());
+        let wanted =
+            all.map(|it| it["KV"].clone()).filter(|it| it["Verb"] == verb && it["Index"] == 0);
+        let row = |it: Value| {
+            (it["Key"].as_str().unwrap().into(), json!([digest(&bytes(&it["Value"])), it["Flags"]]))
         };
-        let of_request = |line: &str| {
-            let operation = serde_json::from_str::<Value>(line).unwrap()[0]["KV"].take();
-            assert_eq!((&operation["Verb"], &operation["Index"]), (&json!("cas"), &json!(0)));
-            let key = operation["Key"].as_str().unwrap().as_bytes().to_vec();
-            (key, json!([digest(&bytes(&operation["Value"])), operation["Flags"]]))
-        };
-        let requests = fs::read_to_string(self.dir.join("transactions")).unwrap_or_default();
-        fs::read_dir(self.dir.join("kv"))
-            .unwrap()
-            .map(of_file)
-            .chain(requests.lines().map(of_request))
-            .collect()
+        wanted.map(row).collect()
     }
 }
 
 #[test]
-fn the_script_for_consul_creates_missing_keys_and_keeps_later_writes() {
+fn the_script_for_consul_writes_every_name_and_value() {
     let files = Files::of("consul-secure");
-    install_client(&files.dir, "consul", CONSUL);
-    install_client(&files.dir, "curl", CURL);
-    let free = files.export_most().into_iter().filter(|(_, it)| it[3] == false);
-    let mut wanted: BTreeMap<_, _> = free.map(|(key, it)| (key, json!([it[0], it[2]]))).collect();
-    let later = wanted.keys().next().unwrap().clone();
-    wanted.insert(later.clone(), json!([digest(b"later"), 5]));
-    for client in ["OLD=", "OLD=yes"] {
-        let _missing_at_first = fs::remove_dir_all(files.dir.join("kv"));
-        fs::create_dir(files.dir.join("kv")).unwrap();
-        fs::write(files.dir.join("kv").join(data_encoding::HEXLOWER.encode(&later)), "5\nlater")
-            .unwrap();
-        for _ in 0..2 {
-            assert_eq!(files.restore(client).0, 0);
-            assert_eq!(files.consul_keys(), wanted);
-        }
-    }
-    assert_eq!(files.restore("DOWN=yes").0, 1);
+    let served = files.export_most();
+    assert_eq!(files.restore("").0, 0);
+    let written = files.consul_keys("cas");
+    assert!(written.iter().all(|(key, it)| *it == json!([served[key][0], served[key][2]])));
+    let large = served.iter().filter(|(key, it)| it[3] == false && !written.contains_key(*key));
+    let urls = fs::read_to_string(files.dir.join("urls")).unwrap_or_default();
+    assert_eq!(large.count(), urls.matches("&cas=0\n").count());
+}
+
+#[test]
+fn a_transaction_is_repeated_without_existing_keys_or_else_split() {
+    let files = Files::of("consul-small");
+    files.export(0, "node --before 18 --prefix app/payments/");
+    let outcome = |variables| {
+        let code = files.restore(variables).0;
+        let keys: String = files.consul_keys("cas").keys().map(|it| char::from(it[14])).collect();
+        (code, files.transactions().lines().count(), keys)
+    };
+    assert_eq!(outcome(""), (0, 1, "12345".into()));
+    fs::write(files.dir.join("answer"), SECOND_EXISTS).unwrap();
+    assert_eq!(outcome(""), (0, 1, "1345".into()));
+    assert_eq!(outcome("REFUSED=/k3"), (1, 4, "1245".into()));
+}
+
+#[test]
+fn a_transaction_has_at_most_64_keys() {
+    let files = Files::of("kubernetes-namespace");
+    files.export(0, "member1 --before 114");
+    assert_eq!(files.restore("").0, 0);
+    let transactions = files.transactions();
+    let counts =
+        transactions.split("\n\n").map(|it| it.lines().filter(|it| it.starts_with("put")).count());
+    assert_eq!(counts.max(), Some(64));
 }
 
 /// Reads a string in the quotes of Go from the beginning of `text`.
@@ -112,7 +124,6 @@ fn unquote(text: &str) -> (Vec<u8>, &str) {
 #[test]
 fn the_script_for_etcd_puts_each_key_if_it_is_missing_and_names_the_leased_ones() {
     let files = Files::of("etcd-3.4-plain");
-    install_client(&files.dir, "etcdctl", "cat >> transactions; echo SUCCESS");
     let (leased, free): (Served, Served) =
         files.export_most().into_iter().partition(|(_, it)| it[3] == true);
     let (code, printed) = files.restore("");
@@ -120,10 +131,10 @@ fn the_script_for_etcd_puts_each_key_if_it_is_missing_and_names_the_leased_ones(
         (code, printed.lines().filter(|it| it.starts_with("skipped")).count()),
         (0, leased.len())
     );
-    let transactions = fs::read_to_string(files.dir.join("transactions")).unwrap();
-    let written = transactions.split_terminator("\n\n\n").map(|transaction| {
-        let (compared, rest) = unquote(transaction.strip_prefix("create(").unwrap());
-        let (key, rest) = unquote(rest.strip_prefix(") = \"0\"\n\nput -- ").unwrap());
+    let transactions = files.transactions();
+    let lines = |start| transactions.lines().filter_map(move |it| it.strip_prefix(start));
+    let written = lines("create(").zip(lines("put -- ")).map(|(condition, put)| {
+        let ((compared, _), (key, rest)) = (unquote(condition), unquote(put));
         assert_eq!(compared, key);
         (key, json!(digest(&unquote(&rest[1..]).0)))
     });
@@ -132,83 +143,59 @@ fn the_script_for_etcd_puts_each_key_if_it_is_missing_and_names_the_leased_ones(
 
 #[test]
 fn a_script_that_was_cut_short_fails_and_writes_no_part_of_a_value() {
-    let files = Files::of("consul-small");
-    install_client(&files.dir, "consul", "cat >> values; echo >> values");
-    for value in [b"pay-new", b"pay'new"] {
-        files.patch("node/raft/raft.db", b"pay-new", value);
-        assert_fails_when_cut(&files, "node --before 18 --prefix app/payments/k1");
+    let files = Files::of("deleted-keys");
+    for source in ["consul --before 74", "etcd --before 36"] {
+        let script = files.out(&format!("export {source} --prefix app/ --output script"));
+        for len in (0..=script.rfind('}').unwrap()).rev().take(45) {
+            fs::write(files.dir.join("restore.sh"), &script[..len]).unwrap();
+            assert_ne!(files.restore("").0, 0, "{len}");
+            assert_eq!(files.transactions(), "");
+        }
     }
-    let files = Files::of("etcd-history");
-    install_client(&files.dir, "etcdctl", "cat >> values; echo SUCCESS");
-    let key = files.out("ls member1").lines().next().unwrap().to_owned();
-    assert_fails_when_cut(&files, &format!("member1 --key {key}"));
-}
-
-/// Cuts the script for one key at each of the last bytes of its line.
-fn assert_fails_when_cut(files: &Files, arguments: &str) {
-    let script = files.out(&format!("export {arguments} --output script"));
-    let (start, end) = (script.rfind("\nput ").unwrap(), script.rfind("'\n").unwrap());
-    for len in (start..=end).rev().take(60) {
-        fs::write(files.dir.join("restore.sh"), &script[..len]).unwrap();
-        assert_ne!(files.restore("").0, 0, "{len}");
-    }
-    assert!(!files.dir.join("values").exists());
 }
 
 #[test]
 fn a_key_that_exists_is_replaced_only_with_overwrite() {
-    let files = Files::of("consul-small");
-    install_client(&files.dir, "consul", CONSUL);
-    let key = b"app/payments/k1";
-    fs::create_dir(files.dir.join("kv")).unwrap();
-    fs::write(files.dir.join("kv").join(data_encoding::HEXLOWER.encode(key)), "5\nlater").unwrap();
-    let export = "export node --before 18 --key app/payments/k1";
-    for (flag, value, flags) in [("", "later", 5), (" --overwrite", "pay-new", 0)] {
-        let script = files.out(&format!("{export} --output script{flag}"));
-        fs::write(files.dir.join("restore.sh"), script).unwrap();
-        assert_eq!(files.restore("").0, 0);
-        assert_eq!(files.consul_keys()[&key[..]], json!([digest(value.as_bytes()), flags]));
-    }
-    files.run(2, &format!("{export} --overwrite"));
-    files.run(2, "export node --output script --overwrite");
-
-    let files = Files::of("etcd-history");
-    install_client(&files.dir, "etcdctl", "cat >> transactions; echo SUCCESS");
-    let key = files.out("ls member1").lines().next().unwrap().to_owned();
-    let script = files.out(&format!("export member1 --key {key} --output script --overwrite"));
-    fs::write(files.dir.join("restore.sh"), script).unwrap();
+    let files = Files::of("deleted-keys");
+    files.export(0, "consul --before 74 --key app/today --overwrite");
+    assert_eq!((files.restore("").0, files.consul_keys("set").len()), (0, 1));
+    files.export(0, "etcd --before 36 --key app/db --overwrite");
     assert_eq!(files.restore("").0, 0);
-    let transaction = fs::read_to_string(files.dir.join("transactions")).unwrap();
-    assert!(transaction.starts_with("\nput -- "), "{transaction}");
+    assert_eq!(files.transactions(), "\nput -- \"app/db\" \"new-host\"\n\n\n");
+    files.run(2, "export etcd --key app/db --overwrite");
+    files.run(2, "export etcd --output script --overwrite");
 }
 
 #[test]
-fn an_uncertain_key_that_may_have_a_session_is_marked_and_never_written() {
-    let files = Files::of("consul-ambiguous");
-    install_client(&files.dir, "consul", "cat > values");
-    install_client(&files.dir, "curl", "cat > values");
-    files.run(3, "export n1 --prefix c/ --output script");
-    let (script, named) = files.run(3, "export n1 --key c/%41?# --output script");
-    assert!(named.contains("c/%41?#: UNCERTAIN"), "{named}");
-    fs::write(files.dir.join("restore.sh"), script).unwrap();
-    assert!(files.restore("RESTORE_UNCERTAIN=yes").1.starts_with("skipped"));
-    assert!(!files.dir.join("values").exists());
+fn a_script_fails_while_an_uncertain_key_is_missing() {
+    let files = Files::of("deleted-keys");
+    let outcome = |variables| (files.restore(variables).0, files.consul_keys("cas").len());
+    files.export(3, "consul-leader --before 17 --prefix app/");
+    assert_eq!([outcome(""), outcome("RESTORE_UNCERTAIN=yes")], [(1, 0), (0, 5)]);
+    files.export(3, "consul-leader --before 17 --key app/k0");
+    let exists = r#"{"Errors":[{"OpIndex":0,"What":"key \"app/k0\" exists"}]} 409"#;
+    fs::write(files.dir.join("answer"), exists).unwrap();
+    assert_eq!(outcome(""), (0, 0));
 }
 
 #[test]
-fn uncertain_keys_are_written_only_on_request() {
-    let files = Files::of("consul-small");
-    install_client(&files.dir, "consul", "cat > /dev/null");
-    files.patch("node/raft/raft.db", b"\xabdelete-tree", b"\xabdelxte-tree");
-    fs::write(
-        files.dir.join("restore.sh"),
-        files.run(3, "export node --before 19 --prefix app/payments/ --output script").0,
-    )
-    .unwrap();
-    let written = |variables| {
-        files.restore(variables).1.lines().filter(|it| it.starts_with("written")).count()
-    };
-    assert_eq!([written(""), written("RESTORE_UNCERTAIN=yes")], [0, 5]);
+fn a_script_fails_if_its_list_is_empty_or_may_be_incomplete() {
+    let files = Files::of("deleted-keys");
+    let outcome = |variables| (files.restore(variables).0, files.consul_keys("cas").len());
+    files.export(3, "consul --prefix app/");
+    assert_eq!(outcome(""), (1, 0));
+    files.export(3, "consul-trimmed --before 74 --prefix app/t");
+    assert_eq!([outcome(""), outcome("RESTORE_UNCERTAIN=yes")], [(1, 1), (0, 1)]);
+}
+
+#[test]
+fn only_a_key_that_ends_with_its_session_is_skipped() {
+    let files = Files::of("deleted-keys");
+    files.export(0, "consul --before 74 --key app/offset");
+    assert_eq!((files.restore("").0, files.consul_keys("cas").len()), (0, 1));
+    files.patch("consul/raft/raft.db", b"\xa7release", b"\xd9\x06delete");
+    files.export(3, "consul --before 74 --key app/offset");
+    assert_eq!((files.restore("").0, files.consul_keys("cas").len()), (0, 0));
 }
 
 #[test]

@@ -76,24 +76,18 @@ fn a_snapshot_folder_and_a_store_file_are_sources() {
 }
 
 #[test]
-fn files_that_do_not_reach_back_say_how_far_they_reach() {
+fn a_later_snapshot_gives_the_keys_that_it_dates_earlier_as_uncertain() {
     let files = Files::of("consul-small");
-    let report = files.json("ls saved.snap --before 18");
-    assert_eq!((&report["exit_code"], &report["result"]), (&json!(12), &Value::Null));
-    let earliest = report["next"][1]["command"].as_str().unwrap();
-    assert!(earliest.ends_with("--before 20"), "{report}");
-    assert_eq!(run_printed(&files.dir, earliest).0, 0);
-    fits("ls", &report);
+    assert_eq!(files.run(3, "ls saved.snap --before 11").0, "app/web/k1\napp/web/k2\n");
+    fits("ls", &files.json("ls saved.snap --before 11"));
 }
 
 #[test]
-fn the_gap_of_a_restore_leads_to_the_first_state_after_it() {
+fn keys_are_uncertain_from_the_gap_of_a_restore_until_its_snapshot() {
     let files = Files::of("consul-restored");
-    files.out("ls n1 --before 20");
-    let report = files.json("ls n1 --before 23");
-    let later = report["next"][0]["command"].as_str().unwrap();
-    assert!(report["exit_code"] == 12 && later.ends_with("--before 25"), "{report}");
-    assert_eq!(run_printed(&files.dir, later).0, 0);
+    for (before, code) in [(20, 0), (23, 3), (25, 0)] {
+        files.run(code, &format!("ls n1 --before {before}"));
+    }
 }
 
 #[test]

@@ -23,16 +23,17 @@ fn an_unknown_operation_makes_only_its_keys_uncertain() {
 }
 
 #[test]
-fn a_damaged_operation_makes_all_keys_uncertain_until_a_snapshot() {
+fn a_damaged_operation_makes_the_keys_uncertain_that_no_snapshot_confirms() {
     let files = Files::of("consul-small");
     files.patch("node/raft/raft.db", b"\xabdelete-tree", b"\xabdelxte-tree");
     let marked = uncertain(&files.json("ls node --before 19"));
     let count =
         |start, end| marked.iter().filter(|it| it.starts_with(start) && it.ends_with(end)).count();
-    assert_eq!([count("app/payments/", " damaged"), count("app/web/", " all")], [5, 5]);
+    assert_eq!([count("app/payments/", " damaged"), count("app/web/", " all")], [5, 0]);
     let (value, named) = files.run(3, "get node app/payments/k2 --before 19");
     assert!(value == "pay-2" && named.contains("app/payments/k2"), "{named}");
-    files.run(3, "get node app/web/k2 --before 19");
+    // The later snapshot shows that this key has not changed since.
+    files.out("get node app/web/k2 --before 19");
     files.out("ls node --before 18");
     // The snapshot has the outcome.
     files.out("ls node");
@@ -75,7 +76,7 @@ fn the_last_writes_of_a_leader_without_a_majority_are_marked() {
 #[test]
 fn an_earlier_moment_does_not_make_an_uncommitted_write_certain() {
     let files = Files::of("consul-deposed");
-    assert!(files.run(3, "get leader ghost --before 17").1.contains("entry 16"));
+    assert!(files.run(3, "get leader ghost --before 17 -v").1.contains("entry 16"));
     assert_eq!(files.run(3, "export leader --key ghost --before 17").0.trim(), "[\n]");
     files.out("get follower key4 --before 15");
     files.out("get leader key4 --before 15 --base follower");

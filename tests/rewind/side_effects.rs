@@ -163,7 +163,7 @@ fn the_step_for_many_namespaces_has_them_all_and_fails_with_etcd() {
     let case = Case::of("etcd-namespaces");
     let report = case.json("rewind n1 --before 19 --out copy");
     let step = commands(&report).into_iter().find(|it| it.contains("--namespace")).unwrap();
-    let (code, printed) = run_with_etcd(&case, step, "echo SUCCESS");
+    let (code, printed) = run_with_etcd(&case, step, crate::keys::ETCD_SUCCEEDS);
     let has = |name: &str| printed.contains(&format!("put -- \"/registry/configmaps/{name}/c\""));
     assert_eq!((code, has("s1"), has("s7"), has("other")), (0, true, true, false), "{printed}");
     assert_eq!(run_with_etcd(&case, step, "exit 1").0, 1);
@@ -181,7 +181,7 @@ fn a_namespace_that_was_written_after_the_cut_gets_its_own_cut_and_no_step() {
     assert!(has_step(&case.json("rewind n1 --before 102 --out late"), "bank"));
 
     let step = commands(&early).into_iter().find(|it| it.contains("--namespace")).unwrap();
-    let (code, printed) = run_with_etcd(&case, step, "echo SUCCESS");
+    let (code, printed) = run_with_etcd(&case, step, crate::keys::ETCD_SUCCEEDS);
     let has = |name: &str| printed.contains(&format!("put -- \"/registry/namespaces/{name}\""));
     assert_eq!((code, has("shop"), has("bank")), (0, true, false), "{printed}");
 }
@@ -356,7 +356,8 @@ fn the_steps_of_etcd_fail_with_the_cluster_and_name_leased_keys() {
     let case = Case::of("etcd-namespaces");
     let report = case.json("rewind n1 --before 19 --out copy");
     for selection in [("PREFIX", "/registry/"), ("KEY", "/registry/namespaces/s7")] {
-        let codes = ["exit 1", "echo SUCCESS"].map(|it| run(&case, &report, selection, it).0);
+        let codes =
+            ["exit 1", crate::keys::ETCD_SUCCEEDS].map(|it| run(&case, &report, selection, it).0);
         assert_eq!(codes, [1, 0], "{selection:?}");
     }
     // The steps of a refusal read from the history.
@@ -364,7 +365,7 @@ fn the_steps_of_etcd_fail_with_the_cluster_and_name_leased_keys() {
     let report = case.json("rewind n1 --before 150 --out copy");
     for variable in ["PREFIX", "KEY"] {
         let key = r#""$(printf 'c/\377\376')""#;
-        let (code, printed) = run(&case, &report, (variable, key), "echo SUCCESS");
+        let (code, printed) = run(&case, &report, (variable, key), crate::keys::ETCD_SUCCEEDS);
         assert_eq!((code, printed.contains(r"c/\xff\xfe")), (3, true), "{printed}");
     }
 }

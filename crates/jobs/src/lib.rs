@@ -17,8 +17,6 @@ mod copy;
 pub mod decode;
 pub mod dual;
 #[doc(hidden)]
-pub mod export;
-#[doc(hidden)]
 pub mod gate;
 #[doc(hidden)]
 pub mod histogram;

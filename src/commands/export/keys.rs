@@ -1,10 +1,10 @@
 //! Prints keys as JSON or as a script.
 
-use crate::commands::export::Export;
+use crate::commands::export::{Export, no_match};
 use crate::keys::{Form, KeySources, LeftOut, Restoration, Restored};
 use crate::store::servers::keys::Restore;
 use crate::ui::failure::{Failure, Kind, Result};
-use crate::ui::keys::{before, for_keys};
+use crate::ui::keys::{at_moment, before_deletion, for_keys};
 use crate::ui::report::escapes::escaped_json;
 use crate::ui::report::keys::{NAMED_MAX, Uncertainties, escaped, hints};
 use crate::ui::report::output::tell;
@@ -45,8 +45,7 @@ pub(super) fn run(
     let restored =
         Restoration { restore, form, namespaces }.write(&state, &mut session.watch(), write);
     let (restored, written) = (restored.map_err(failed)?, output.finish());
-    let has_selection =
-        arguments.prefix.is_some() || arguments.key.is_some() || !namespaces.is_empty();
+    let has_selection = arguments.has_selection();
     let misses_selection = has_selection && restored.written == 0;
     let is_complete =
         restored.uncertain + restored.unfit == 0 && half_done.is_empty() && !misses_selection;
@@ -56,19 +55,16 @@ pub(super) fn run(
         written if written < all => format!("{} of ", words::grouped(written)),
         _ => String::new(),
     };
-    let mut text =
-        format!("{part}{} after entry {}\n", words::count(all, "key", "keys"), state.index);
+    let mut text = format!("{part}{} {}\n", words::count(all, "key", "keys"), state.moment());
     if let Some(key) = &restored.unimportable {
         text.push_str(&format!(
             "note: the server's own import cannot write the key {}; --output script can\n",
             escaped(key)
         ));
     }
+    let context = session.context(&arguments.node);
     if misses_selection && restored.left_out.is_empty() {
-        text.push_str(
-            "warning: no key matches; to export deleted keys, pass the index of the deletion to \
-             --before\n",
-        );
+        text.push_str(no_match(&state));
     }
     text.push_str(&left_out(&restored, form, session.flags.messages.verbose));
     text.push_str(&Uncertainties::new(false).text(&state));
@@ -80,10 +76,13 @@ pub(super) fn run(
             deletion.begins
         ));
     }
+    if has_selection {
+        text.extend(before_deletion(&context, &state).map(|it| it.lines("next:", session.err)));
+    }
     if let Some(begins) = half_done.iter().map(|it| it.begins).min() {
         let earlier = Step::both(
             "export the state before the deletion",
-            before(&session.context(&arguments.node), begins),
+            at_moment(&context, &format!("--before {begins}")),
         );
         text.push_str(&earlier.lines("next:", session.err));
     }
@@ -110,12 +109,10 @@ fn left_out(restored: &Restored, form: Form, names_all: bool) -> String {
     }
     text.push_str(&hints(|cause| {
         let mut all = restored.left_out.iter();
-        all.any(|(_, why)| matches!(why, LeftOut::Uncertain(Some(it)) if it.cause == cause))
+        all.any(|(_, why)| matches!(why, LeftOut::Uncertain(it) if it.cause == cause))
     }));
     if restored.uncertain > 0 && form != Form::Json {
-        text.push_str(
-            "hint: with RESTORE_UNCERTAIN=yes, the script also writes uncertain keys that have no lease or session\n",
-        );
+        text.push_str("hint: with RESTORE_UNCERTAIN=yes, the script also writes uncertain keys\n");
     }
     text
 }

@@ -7,10 +7,10 @@ use std::path::Path;
 
 use crate::commands::inspect::{EntryArgs, Inspect, close_output, notes, output_of};
 use crate::inspect::{self, Contents, EntryQuery, Overview, SnapshotLine, SpaceView};
-use crate::keys::{Content, KeySources, Request, Selection};
+use crate::keys::{Content, KeySources, LoneState, Request, Revisions, Selection};
 use crate::model::Findings;
-use crate::store::Snapshots;
 use crate::store::servers::decoders::{Wanted, readable};
+use crate::store::{OpenStore, Snapshots};
 use crate::ui::errors;
 use crate::ui::failure::{Context, Failure, Kind, Result};
 use crate::ui::keys::for_keys;
@@ -95,6 +95,32 @@ pub fn describe(
     Ok(())
 }
 
+/// The statistics of a node's newest snapshot or state file, with their text.
+pub fn of_node(session: &Session, node: &OpenStore) -> Option<(Option<LoneState>, String)> {
+    let snapshots = node.description.server()?.operation.keys.and(node.snapshots.as_ref())?;
+    let path = snapshots.path_of(snapshots.list().first()?);
+    let request =
+        Request { scratch: session.scratch_dir(), ..Request::new(Selection::Prefix(Vec::new())) };
+    let opened = session.open_keys(&path, request);
+    Some(match opened.and_then(|it| it.describe(true, &mut session.watch())) {
+        Ok((state, damage)) => {
+            let damage = damage.into_iter().collect();
+            let text = lone_state::text(
+                (&path, false),
+                &state,
+                &Contents::default(),
+                &damage,
+                session.out,
+            );
+            (Some(state), format!("\n{text}"))
+        }
+        Err(error) => (
+            None,
+            format!("\nnote: the state is not counted: {}\n", words::escaped(&error.to_string())),
+        ),
+    })
+}
+
 /// The same command for the whole node, if `path` is the store file of one.
 fn step_to_node(path: &Path, context: &Context) -> Option<Step> {
     let command = errors::on_member_of(path, context)
@@ -158,7 +184,7 @@ pub fn search(
             if session.out.width.is_some() { stream.flush() } else { ControlFlow::Continue(()) }
         }),
     };
-    let damage =
+    let (damage, revisions) =
         opened.search(query, visit, &mut &watch).map_err(|error| for_keys(session, path, error))?;
     drop(watch);
     let _reported_by_end = stream.release();
@@ -181,6 +207,17 @@ pub fn search(
     } else if stream.shown_count() == 0 {
         notes += &Step::both("no key matches; to list the keys", context.on_path("ls"))
             .lines("note:", session.err);
+    }
+    if let Some(Revisions { of_key, readable, .. }) = revisions
+        && !of_key.is_empty()
+    {
+        let listed = of_key.iter().map(|(revision, is_deletion)| {
+            format!("{revision}{}", if *is_deletion { " (deleted)" } else { "" })
+        });
+        let (listed, oldest) = (listed.collect::<Vec<_>>().join(", "), readable.start());
+        notes += &format!(
+            "note: the key's latest revisions are {listed}; get accepts --revision {oldest} or later\n"
+        );
     }
     notes.extend(
         step_to_node(path, &context).map(|step| step.escaped().lines("note:", session.err)),

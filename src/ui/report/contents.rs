@@ -25,7 +25,8 @@ pub struct Inspected {
     pub overview: Overview,
     #[serde(flatten)]
     pub contents: Contents,
-    /// Only for a saved snapshot, a store file or a snapshot folder, which have no groups.
+    /// A saved snapshot, a store file or a snapshot folder, which have no groups. With `--stats`, also
+    /// the newest snapshot or the state file of a node.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub state: Option<LoneState>,
     /// The changes to the node whose old files are kept; absent if there are none.

@@ -60,10 +60,10 @@ pub fn unescaped(mut text: &str) -> Option<Vec<u8>> {
 /// Why a key may be missing, or may have another value.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct Uncertain {
-    /// The entry whose outcome is not known; null if all keys are uncertain.
+    /// The entry whose outcome is not known; null after a gap.
     pub entry: Option<LogIndex>,
-    /// `uncommitted`, `damaged`, `unknown-request`, `release`, `unrecorded`, or `all` if all keys
-    /// are uncertain.
+    /// `uncommitted`, `damaged`, `unknown-request`, `release`, `unrecorded`, or `all` after a gap,
+    /// which may have changed any key.
     pub cause: &'static str,
     /// The cause as a sentence.
     pub message: String,
@@ -108,12 +108,13 @@ pub fn last_change(record: &Record) -> Option<u64> {
 impl KeyLine {
     pub fn of(key: &[u8], record: &Record, opened: &KeySources, state: &State<'_>) -> KeyLine {
         let (reader, text) = (opened.reader, str::from_utf8(key).ok());
-        let own = record.doubt.map(|doubt| Uncertain {
-            entry: Some(doubt.entry),
-            cause: doubt.cause.as_str(),
-            message: doubt.to_string(),
+        let uncertain = record.doubt.map(|doubt| {
+            let cause = doubt.cause.as_str();
+            match (doubt, state.doubts.last()) {
+                (Doubt::GAP, Some(why)) => Uncertain { entry: None, cause, message: why.clone() },
+                _ => Uncertain { entry: Some(doubt.entry), cause, message: doubt.to_string() },
+            }
         });
-        let of_all = |why: &String| Uncertain { entry: None, cause: "all", message: why.clone() };
         KeyLine {
             key: text.map_or_else(|| escaped(key), str::to_owned),
             key_base64: text.is_none().then(|| BASE64.encode(key)),
@@ -123,7 +124,7 @@ impl KeyLine {
             flags: Some(record.flags).filter(|flags| *flags != 0),
             held_by: reader.restore.filter(|_| !record.holder.is_empty()).map(|it| it.holder),
             records: matches!(reader.content, Content::Kinds(_)).then_some(record.count),
-            uncertain: own.or_else(|| state.doubts.first().map(of_all)),
+            uncertain,
         }
     }
 }
@@ -133,14 +134,14 @@ impl KeyLine {
 pub struct AsOf {
     /// The server.
     pub server: &'static str,
-    /// The last entry that was applied to the keys.
+    /// The last entry that was applied to the keys. With `--revision`, the last entry in the store.
     pub index: LogIndex,
     /// The server's revision at that entry; null if the server has no revisions, or the revision is
     /// not known.
     pub revision: Option<u64>,
     /// What the field `changed` of a key counts: `revision` or `index`.
     pub change_unit: Option<&'static str>,
-    /// Why any key may be missing or wrong.
+    /// The gaps because of which keys may be missing from the result, or are uncertain.
     pub doubts: Vec<String>,
     /// What is left out, or was not checked.
     pub notes: Vec<String>,
@@ -233,23 +234,34 @@ impl Uncertainties {
     /// For standard error. Empty if all is certain, and nothing is left out.
     pub fn text(&self, state: &State<'_>) -> String {
         let mut text = String::new();
+        let count = words::count(self.count, "key", "keys");
+        let note = |it: &String| format!("note: {}\n", words::escaped_except_backslashes(it));
+        let notes: String = state.notes.iter().map(note).collect();
+        // Every healthy leader has such entries.
+        if self.causes == [Cause::Uncommitted]
+            && state.doubts.is_empty()
+            && self.named_max == NAMED_MAX
+        {
+            return format!(
+                "note: the last entries, which change {count}, may not be committed yet (-v for details)\n{notes}"
+            );
+        }
         if !state.doubts.is_empty() {
-            text.push_str("UNCERTAIN  any key may be missing, outdated, or deleted since\n");
+            text.push_str("UNCERTAIN  the history has a gap, so keys may be missing, outdated, or deleted since\n");
             let line = |why: &String| format!("  {}\n", words::escaped_except_backslashes(why));
             text.extend(state.doubts.iter().map(line));
         }
         if self.count > 0 {
-            let count = words::count(self.count, "key", "keys");
             text.push_str(&format!("UNCERTAIN  {count} may be missing, or have another value\n"));
             text.push_str(&self.lines);
         }
         if let more @ 1.. = self.count.saturating_sub(self.named_max as u64) {
             text.push_str(&format!("  and {} more; -v lists them\n", words::grouped(more)));
         }
-        text.push_str(&hints(|cause| self.causes.contains(&cause)));
-        let note = |it: &String| format!("note: {}\n", words::escaped_except_backslashes(it));
-        text.extend(state.notes.iter().map(note));
-        text
+        if !state.doubts.is_empty() && state.has_log() {
+            text.push_str("hint: a backup, a saved snapshot or another node as --base may fill the gap; each can also be read alone\n");
+        }
+        text + &hints(|cause| self.causes.contains(&cause)) + &notes
     }
 }
 

@@ -9,10 +9,11 @@ use serde_json::Value;
 use crate::event::{Meter, Observer, Phase};
 use crate::inspect::tally::{Counted, Row, Tally};
 use crate::inspect::{EntryQuery, SnapshotLine};
-use crate::keys::{Content, Error, KeySources, Selection};
+use crate::keys::{Content, Error, KeySources, Revisions, Selection};
 use crate::model::{Finding, LogIndex, Rule, Server, Severity, Term};
 use crate::rewind::input::Kind;
 use crate::store::servers::decoders::{Wanted, readable};
+use crate::store::servers::state_machine::Source;
 use crate::store::servers::{listed, names};
 use crate::store::snapshots::STATE;
 use crate::store::{StoreError, place_of};
@@ -42,7 +43,7 @@ pub struct LoneState {
     pub keys: Option<u64>,
     /// The size of their values.
     pub value_bytes: Option<u64>,
-    /// Its records by kind, with the most bytes first. Empty unless the server has such kinds.
+    /// Its records by kind, with the most bytes first. With `--stats` they add up to `state_bytes`.
     pub by_kind: Vec<Share>,
     /// Only with `--stats`: up to 200 prefixes, with the most bytes first. These rows overlap.
     pub by_prefix: Vec<Share>,
@@ -66,6 +67,29 @@ pub struct Share {
     pub exact: bool,
 }
 
+impl Share {
+    fn exact(name: String, count: u64, bytes: u64) -> Share {
+        Share { name, count, bytes, exact: true }
+    }
+}
+
+/// Counts a row under the first part of its key.
+fn add_to_kind(kinds: &mut Vec<Share>, key: &[u8], value_bytes: u64) {
+    const KINDS_MAX: usize = 50;
+    let end = key.iter().skip(1).position(|it| b"/:".contains(it));
+    let name = end.and_then(|end| key.get(..end + 2)).map(readable::text);
+    let name =
+        name.filter(|name| kinds.len() < KINDS_MAX || kinds.iter().any(|it| it.name == *name));
+    let (name, bytes) = (
+        name.unwrap_or_else(|| "other keys".to_owned()),
+        value_bytes.saturating_add(key.len() as u64),
+    );
+    match kinds.iter_mut().find(|it| it.name == name) {
+        Some(kind) => (kind.count, kind.bytes) = (kind.count + 1, kind.bytes.saturating_add(bytes)),
+        None => kinds.push(Share::exact(name, 1, bytes)),
+    }
+}
+
 impl KeySources {
     /// What the state of a source without a log holds, and its damage. `with_stats` adds its prefixes and keys.
     ///
@@ -79,35 +103,43 @@ impl KeySources {
         let (state, mut tally) = (self.read(observer)?, Tally::default());
         let (mut keys, mut value_bytes, mut by_kind) = (0, 0_u64, Vec::new());
         let has_keys = !matches!(self.reader.content, Content::Kinds(_));
+        let file = self.state_file().ok_or(Error::OtherServer)?;
+        let source = Source::open(file.fs.as_ref(), &file.path)?;
+        let (state_bytes, machine) = (source.size_bytes, self.server.operation.state_machine);
+        let mut count = |key: &[u8], bytes| {
+            tally.add(key, Counted { bytes, is_live: true, range: None });
+            add_to_kind(&mut by_kind, key, bytes);
+        };
         state.each(observer, &mut |key, record| {
-            let bytes = record.size_bytes;
-            (keys, value_bytes) = (keys + 1, value_bytes.saturating_add(bytes));
-            if !has_keys {
-                by_kind.push(Share {
-                    name: readable::text(key),
-                    count: record.count,
-                    bytes,
-                    exact: true,
-                });
-            } else if with_stats {
-                tally.add(key, Counted { bytes, is_live: true, range: None });
+            (keys, value_bytes) = (keys + 1, value_bytes.saturating_add(record.size_bytes));
+            if with_stats && has_keys && machine.is_none() {
+                count(key, record.size_bytes);
             }
             Ok(ControlFlow::Continue(()))
         })?;
-        let file = self.state_file().ok_or(Error::OtherServer)?;
-        let state_bytes = file.fs.metadata(&file.path).map_or(0, |found| found.size_bytes);
-        if let Some(records) = self.reader.records.filter(|_| has_keys && with_stats) {
+        // Such a snapshot has other rows besides the items that are its keys.
+        if with_stats && let Some(machine) = machine {
+            Meter::over(Phase::Reading, state_bytes, observer, |progress| {
+                (machine.rows)(&source, &mut |key, value, at| {
+                    count(key.as_bytes(), value.len() as u64);
+                    progress(at)
+                })
+            })??;
+        }
+        if (with_stats || !has_keys)
+            && let Some(records) = self.reader.records
+        {
             let (kinds, _) =
                 Meter::over(Phase::Reading, state_bytes, observer, |it| records.sums(file, it))??;
-            let shares = kinds.into_iter();
-            by_kind.extend(shares.map(|it| Share {
-                name: it.name,
-                count: it.count,
-                bytes: it.bytes,
-                exact: true,
-            }));
+            by_kind =
+                kinds.into_iter().map(|it| Share::exact(it.name, it.count, it.bytes)).collect();
         }
-        by_kind.sort_by_key(|share| std::cmp::Reverse(share.bytes));
+        by_kind.sort_by_key(|share| (std::cmp::Reverse(share.bytes), share.name.clone()));
+        if with_stats {
+            let rest = by_kind.iter().fold(state_bytes, |rest, it| rest.saturating_sub(it.bytes));
+            let history = if state.revisions().is_some() { "old revisions, " } else { "" };
+            by_kind.push(Share::exact(format!("({history}structure and free space)"), 0, rest));
+        }
         let newest = self.own.states.iter().max_by_key(|it| it.index);
         let is_snapshot = match newest.and_then(|it| it.files.as_ref()).map(|it| &it.kind) {
             Some(Kind::Archive(_)) => true,
@@ -123,6 +155,9 @@ impl KeySources {
             bytes: sums.bytes,
             exact: is_exact,
         };
+        // The key of each run of a job has a prefix of its own.
+        let is_shared =
+            |it: &Row| machine.is_none() || it.sums.writes > 1 || it.name.ends_with(':');
         let described = LoneState {
             server: names(&listed(is_alike), "or"),
             kind: if is_snapshot { "snapshot" } else { "store" },
@@ -134,7 +169,7 @@ impl KeySources {
             keys: has_keys.then_some(keys),
             value_bytes: has_keys.then_some(value_bytes),
             by_kind,
-            by_prefix: tally.prefixes.heaviest().map(share).collect(),
+            by_prefix: tally.prefixes.heaviest().filter(is_shared).map(share).collect(),
             by_key: tally.keys.heaviest().map(share).collect(),
             notes: state.notes.clone(),
         };
@@ -152,7 +187,7 @@ impl KeySources {
     }
 
     /// Passes the keys that `query` selects by name or by text to `visit`, with the bytes of their values if
-    /// those are not encrypted. Returns the damage of the state.
+    /// those are not encrypted. Returns the damage of the state, and its history.
     ///
     /// # Errors
     /// See [`Error`].
@@ -161,7 +196,7 @@ impl KeySources {
         query: &EntryQuery,
         visit: &mut VisitLine<'_>,
         observer: &mut dyn Observer,
-    ) -> Result<Vec<Finding>, Error> {
+    ) -> Result<(Vec<Finding>, Option<Revisions>), Error> {
         let (wanted, reader) = (query.wanted().unwrap_or(Wanted::Prefix("")), self.reader);
         self.request.selection = match wanted {
             _ if reader.alias.is_some() => Selection::Prefix(Vec::new()),
@@ -213,6 +248,6 @@ impl KeySources {
                 Ok(show(key, record.size_bytes, data, value.as_deref()))
             })?,
         }
-        Ok(self.findings(&state.doubts))
+        Ok((self.findings(&state.doubts), state.revisions().cloned()))
     }
 }

@@ -3,32 +3,33 @@
 
 mod commits;
 mod contents;
-mod replay;
+mod jobs;
 mod restore;
+mod salvage;
 mod source;
 mod start;
-mod values;
 
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, RangeInclusive};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::event::{Meter, Observer, Phase, Stopped};
 use crate::inspect::UtcTime;
 use crate::live;
-use crate::model::{IndexRange, LogIndex, Term};
+use crate::model::{LogIndex, Term};
 use crate::rewind::chain::Chain;
 use crate::rewind::input::Input;
+use crate::rewind::replay::Replayed;
 use crate::rewind::{self, Refusal};
-use crate::store::servers::keys::{KeyReader, Keys, Scratch, StateFile};
+use crate::store::servers::keys::{KeyReader, Scratch, StateFile};
 use crate::store::servers::undo::Deletion;
 use crate::store::servers::{listed, names};
 use crate::store::{Level, OpenOptions, Owner, StoreError};
 use crate::vfs::{Clock, Fs};
-use values::Values;
 
-pub use crate::store::servers::keys::{Cause, Content, Doubt, Record, Selection};
+pub use crate::store::servers::keys::{Cause, Content, Doubt, Record, Revisions, Selection};
 pub use contents::{LoneState, Share};
+pub use jobs::JobList;
 pub use restore::{Form, LeftOut, Restoration, Restored};
 
 /// The moment whose keys are wanted.
@@ -39,6 +40,8 @@ pub enum Moment {
     Before(LogIndex),
     /// Before the first entry that was appended after this time.
     Until(UtcTime),
+    /// At this revision in the history of the source's own store.
+    Revision(u64),
 }
 
 /// What an operator asks for.
@@ -67,30 +70,10 @@ pub enum Error {
     /// The server's entries cannot be applied, and no state ends just before the wanted entry.
     #[error("raftlog reads only the snapshots of {}, and does not apply its entries", .0.name)]
     NoReplay(Owner),
-    #[error("{}", too_early(*before, *earliest, state_fault.as_deref()))]
-    TooEarly {
-        before: LogIndex,
-        /// The lowest index before which the keys can be read.
-        earliest: Option<LogIndex>,
-        /// What is wrong with a state of the source.
-        state_fault: Option<String>,
-    },
-    /// A restore of a snapshot skips at least one index in a log of hashicorp/raft.
-    #[error("no log contains {}: either data was lost, or the restore of a snapshot left this gap", missing.words())]
-    Gap {
-        missing: IndexRange,
-        /// The lowest later index before which the keys can be read.
-        readable: LogIndex,
-    },
-}
-
-fn too_early(before: LogIndex, earliest: Option<LogIndex>, state_fault: Option<&str>) -> String {
-    let reach = match earliest {
-        Some(earliest) => format!("the earliest available state is just before entry {earliest}"),
-        None => "they contain no intact state from which the log continues".to_owned(),
-    };
-    let fault = state_fault.map_or(String::new(), |it| format!(" ({it})"));
-    format!("the keys before entry {before} cannot be read from these files: {reach}{fault}")
+    #[error("it contains no store that keeps revisions")]
+    NoRevisions,
+    #[error("its history has only the revisions {} to {}", .0.start(), .0.end())]
+    Revision(RangeInclusive<u64>),
 }
 
 impl Error {
@@ -145,6 +128,8 @@ impl Request {
 pub struct KeySources {
     pub server: Owner,
     pub reader: &'static KeyReader,
+    /// Whether entries that may not be committed are applied with a note, instead of making keys uncertain.
+    pub assumes_commits: bool,
     request: Request,
     scratch: Scratch,
     own: Input,
@@ -167,20 +152,25 @@ impl KeySources {
     /// # Errors
     /// See [`Error`].
     pub fn read(&self, observer: &mut dyn Observer) -> Result<State<'_>, Error> {
-        let chain = Chain::of(&self.own, &self.bases, None, observer)
+        let mut chain = Chain::of(&self.own, &self.bases, None, observer)
             .map_err(|error| rewind::history::explain_restore(error, &self.own, &self.bases))?;
+        rewind::proof::check_bases(&mut chain, self.server, &self.scratch, observer)?;
+        chain.add_apart()?;
         let replayed = start::replay_best(self, &chain, observer)?;
         let term = chain.entry(replayed.index)?.map(|entry| entry.term);
         let of_state = || chain.states.iter().find(|it| it.index == replayed.index)?.term;
         Ok(State {
             index: replayed.index,
             term: term.or_else(of_state),
-            revision: replayed.revision,
-            doubts: [&self.doubts, replayed.keys.doubts()].concat(),
+            revision: replayed.machine.revision(),
+            doubts: if replayed.keys.has_open_gap()? {
+                replayed.keys.doubts().to_vec()
+            } else {
+                Vec::new()
+            },
             notes: [&self.notes, replayed.keys.notes()].concat(),
             opened: self,
-            keys: replayed.keys,
-            values: replayed.values,
+            replayed,
             chain,
         })
     }
@@ -193,14 +183,13 @@ pub struct State<'o> {
     pub term: Option<Term>,
     /// The server's revision, if it counts one and that is known.
     pub revision: Option<u64>,
-    /// Why any key may be missing or wrong, a sentence each. A [`Record`] has the doubt about its own key.
+    /// The gaps that affect the selected keys, a sentence each. A [`Record`] has the doubt about its own key.
     pub doubts: Vec<String>,
     /// What is left out or was not checked, a sentence each.
     pub notes: Vec<String>,
     opened: &'o KeySources,
     chain: Chain<'o>,
-    keys: Keys,
-    values: Values,
+    replayed: Replayed,
 }
 
 /// See [`State::each`].
@@ -213,7 +202,7 @@ impl State<'_> {
     /// Those of `visit` and of a temporary file, and `Stopped`.
     pub fn each(&self, observer: &mut dyn Observer, visit: &mut Visit<'_>) -> Result<(), Error> {
         let mut meter = Meter::start(Phase::Reading, None, None, observer)?;
-        self.keys.each(self.opened.request.selection.span(), &mut |key, record| {
+        self.replayed.keys.each(self.opened.request.selection.span(), &mut |key, record| {
             meter.entry(record.size_bytes, observer).map_err(|_| StoreError::Stopped)?;
             visit(key, &record)
         })?;
@@ -222,7 +211,33 @@ impl State<'_> {
 
     /// False if no selected key is uncertain.
     pub fn may_have_doubts(&self) -> bool {
-        self.keys.has_doubts()
+        self.replayed.keys.has_doubts()
+    }
+
+    /// The history in the store that was read, if it keeps one.
+    pub fn revisions(&self) -> Option<&Revisions> {
+        self.replayed.later.as_ref().unwrap_or(&self.replayed.machine).revisions()
+    }
+
+    /// The revision before the deletion of the selected keys, if the log cannot lead there.
+    pub fn revision_before_deletion(&self) -> Option<u64> {
+        let needs_history =
+            self.opened.bases.is_empty() && !(self.has_log() && self.doubts.is_empty());
+        if needs_history { self.revisions()?.before_deletion } else { None }
+    }
+
+    /// Whether the server would delete the key when its lease or session ends.
+    fn ends_with_holder(&self, record: &Record) -> bool {
+        let mut machines = self.replayed.later.iter().chain([&self.replayed.machine]);
+        !record.holder.is_empty() && machines.any(|it| it.deletes_keys_of(&record.holder))
+    }
+
+    /// Such as "after entry 17".
+    pub fn moment(&self) -> String {
+        match self.opened.request.moment {
+            Moment::Revision(revision) => format!("at revision {revision}"),
+            _ => format!("after entry {}", self.index),
+        }
     }
 
     pub fn has_log(&self) -> bool {
@@ -234,7 +249,7 @@ impl State<'_> {
     /// # Errors
     /// When its file cannot be read.
     pub fn value(&self, record: &Record) -> Result<Vec<u8>, StoreError> {
-        self.values.read(&self.chain, record)
+        self.replayed.values.read(&self.chain, record)
     }
 
     /// The deletions of many entries that have begun before this moment, and end after it.

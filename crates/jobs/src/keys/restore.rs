@@ -3,45 +3,62 @@
 use std::ops::ControlFlow;
 
 use crate::event::Observer;
-use crate::keys::{Doubt, Error, Record, State};
+use crate::keys::{Doubt, Error, State};
 use crate::store::quoted;
-use crate::store::servers::keys::{Item, Restore};
+use crate::store::servers::keys::{Arguments, Item, Restore, TRANSACTION_BYTES_MAX};
 
 /// So many of the keys that are left out are named in the result. A script names all.
 const NAMED_MAX: usize = 1_000;
 
-const FUNCTIONS: &str = r#"written=0 existing=0 skipped=0 failed=0 failed_in_a_row=0
+/// Consul 1.7 accepts so many operations in a transaction, and etcd twice as many.
+const TRANSACTION_KEYS_MAX: usize = 64;
 
-# report written|exists|failed NAME
+const FUNCTIONS: &str = r#"written=0 existing=0 skipped=0 missing=0 failed=0 failed_in_a_row=0
+
+# report written|exists|skipped|missing|failed NAME [REASON]
 report() {
-    printf '%-8s %s\n' "$1" "$2"
+    printf '%-8s %s\n' "$1" "$2${3:+: $3}"
     case $1 in
     written) written=$((written + 1)) failed_in_a_row=0 ;;
     exists) existing=$((existing + 1)) failed_in_a_row=0 ;;
+    skipped) skipped=$((skipped + 1)) ;;
+    missing) missing=$((missing + 1)) ;;
     *) failed=$((failed + 1)) failed_in_a_row=$((failed_in_a_row + 1)) ;;
     esac
-    if [ $failed_in_a_row -ge 10 ]; then
-        echo 'stopped after 10 failures in a row: fix their cause, and run this script again' >&2
-        finish
+    [ $failed_in_a_row -lt 10 ] || finish 'stopped after 10 failures in a row: fix their cause, and run this script again'
+}
+
+# write KEY VALUE...: after a failure, it leaves out the keys that exist, or else tries each key alone.
+write() {
+    present= at=0 count=$(($# / 2))
+    if [ $mode = check ] && [ $wanted = overwrite ] || transact "$@"; then
+        while [ $# -gt 0 ]; do
+            if [ $mode = check ]; then report missing "$1" "$unless"; else report written "$1"; fi
+            shift 2
+        done
+    elif [ -n "$present" ]; then
+        while [ $((at += 1)) -le $count ]; do
+            case " $present " in *" $at "*) report exists "$1" ;; *) set -- "$@" "$1" "$2" ;; esac
+            shift 2
+        done
+        [ $# = 0 ] || write "$@"
+    elif [ $count = 1 ]; then
+        report failed "$1"
+    else
+        while [ $# -gt 0 ]; do write "$1" "$2"; shift 2; done
     fi
 }
 
-# skip NAME REASON
-skip() {
-    printf 'skipped  %s: %s\n' "$1" "$2"
-    skipped=$((skipped + 1))
-}
-
-# uncertain NAME REASON: whether to write a key that may have been different.
-uncertain() {
-    [ "${RESTORE_UNCERTAIN-}" = yes ] || { skip "$1" "uncertain, because $2"; false; }
-}
-
+# finish [FAILURE]
 finish() {
     trap - EXIT
-    echo "$written written, $existing already there, $skipped skipped, $failed failed"
-    exit $((failed > 0))
+    echo "$written written, $existing already there, $skipped skipped, $failed failed, $missing still missing"
+    [ $# = 0 ] || echo "$1" >&2
+    exit $((failed + missing + $# > 0))
 }
+
+uncertain=check unless='uncertain; RESTORE_UNCERTAIN=yes accepts that'
+[ "${RESTORE_UNCERTAIN-}" != yes ] || uncertain=$wanted
 "#;
 
 /// Without this, a script that a full disk has cut short would look like a success.
@@ -70,7 +87,7 @@ pub struct Restoration<'r> {
 pub enum LeftOut {
     /// It ends with its lease or session, and would come back without one. The text says which of them.
     Held(&'static str),
-    Uncertain(Option<Doubt>),
+    Uncertain(Doubt),
     /// The form cannot hold it, for this reason.
     Unfit(&'static str),
 }
@@ -79,10 +96,7 @@ impl std::fmt::Display for LeftOut {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             LeftOut::Held(holder) => write!(out, "it belongs to a {holder}"),
-            LeftOut::Uncertain(Some(doubt)) => doubt.fmt(out),
-            LeftOut::Uncertain(None) => {
-                out.write_str("the files are damaged or contain data that raftlog cannot interpret")
-            }
+            LeftOut::Uncertain(doubt) => doubt.fmt(out),
             LeftOut::Unfit(why) => out.write_str(why),
         }
     }
@@ -123,6 +137,31 @@ fn word(text: &[u8]) -> String {
     quoted(shown.collect::<String>().as_ref())
 }
 
+/// The keys of the next transaction.
+#[derive(Default)]
+struct Batch {
+    lines: Vec<String>,
+    size_bytes: usize,
+}
+
+impl Batch {
+    /// Returns the command for the earlier keys, if this one does not fit.
+    fn add(&mut self, words: &str, size_bytes: usize, mode: &str) -> String {
+        let fits = self.lines.len() < TRANSACTION_KEYS_MAX
+            && self.size_bytes + size_bytes < TRANSACTION_BYTES_MAX;
+        let command = if fits { String::new() } else { self.take(mode) };
+        self.lines.push(format!(" \\\n    {words}"));
+        self.size_bytes += size_bytes;
+        command
+    }
+
+    /// The braces make a command that was cut short a syntax error.
+    fn take(&mut self, mode: &str) -> String {
+        let lines = std::mem::take(self).lines.concat();
+        if lines.is_empty() { lines } else { format!("{{ mode=${mode}; write{lines}\n}}\n") }
+    }
+}
+
 impl Restoration<'_> {
     /// Passes the text to `write`, which may end the work.
     ///
@@ -135,6 +174,7 @@ impl Restoration<'_> {
         write: &mut dyn FnMut(&str) -> ControlFlow<()>,
     ) -> Result<Restored, Error> {
         let mut restored = Restored::default();
+        let mut batches = <[Batch; 2]>::default();
         let _seen_at_next_write = write(&self.beginning(state));
         state.each(observer, &mut |key, record| {
             let namespace = self.restore.namespace_of.and_then(|of| of(key));
@@ -145,7 +185,7 @@ impl Restoration<'_> {
             let item = Item { key, record, value: &state.value(record)? };
             let (text, left_out) = match self.form {
                 Form::Json => self.element(&item, restored.written == 0),
-                Form::Script | Form::OverwritingScript => self.line(&item, state),
+                Form::Script | Form::OverwritingScript => self.line(&item, state, &mut batches),
             };
             if self.form == Form::Json && left_out.is_none() && !(self.restore.is_importable)(key) {
                 restored.unimportable.get_or_insert_with(|| key.to_vec());
@@ -153,65 +193,85 @@ impl Restoration<'_> {
             restored.add(key, left_out);
             Ok(write(&text))
         })?;
-        let _seen_by_caller = write(if self.form == Form::Json { "\n]\n" } else { "\nfinish\n" });
+        let [certain, uncertain] = &mut batches;
+        let ending = if self.form == Form::Json {
+            "\n]\n"
+        } else if restored.written == 0 && restored.left_out.is_empty() {
+            "\n{ finish 'no key was selected'; }\n"
+        } else if !state.replayed.keys.is_complete(state.opened.request.selection.span())? {
+            "\n{ [ $uncertain != check ] || finish \"the list of keys is $unless\"; finish; }\n"
+        } else {
+            "\nfinish\n"
+        };
+        let _seen_by_caller =
+            write(&(certain.take("wanted") + &uncertain.take("uncertain") + ending));
         Ok(restored)
     }
 
     fn beginning(&self, state: &State<'_>) -> String {
-        let (overwrite, effect) = match self.form {
+        let (mode, effect) = match self.form {
             Form::Json => return "[".to_owned(),
             Form::Script => (
-                "no",
+                "create",
                 "It creates only the keys that are missing, so it keeps later writes and can be \
                  run again",
             ),
-            Form::OverwritingScript => ("yes", "IT OVERWRITES THE CURRENT VALUES of these keys"),
+            Form::OverwritingScript => {
+                ("overwrite", "IT OVERWRITES THE CURRENT VALUES of these keys")
+            }
         };
         let Restore { about_client, functions, .. } = self.restore;
         format!(
-            "#!/bin/sh\n# Restores keys of {} as they were after entry {}.\n# {effect}.\n{about_client}\
-             # It skips uncertain keys unless RESTORE_UNCERTAIN is yes, and exits with 1 if a write has failed.\n\n\
-             {GUARD}overwrite={overwrite}\n{FUNCTIONS}\n{functions}\n",
-            state.opened.server.name, state.index
+            "#!/bin/sh\n# Restores keys of {} as they were {}.\n# {effect}.\n{about_client}\
+             # It skips uncertain keys unless RESTORE_UNCERTAIN is yes, and exits with 1 if a key is still missing.\n\n\
+             {GUARD}wanted={mode}\n{FUNCTIONS}\n{functions}\n",
+            state.opened.server.name,
+            state.moment()
         )
     }
 
-    fn uncertainty(record: &Record, state: &State<'_>) -> Option<LeftOut> {
-        // A key inherits its holder, so it may be free although its value is certain.
-        let doubt = if record.holder.is_empty() { record.doubt } else { record.any_doubt() };
-        (doubt.is_some() || !state.doubts.is_empty()).then_some(LeftOut::Uncertain(doubt))
-    }
-
-    /// JSON cannot mark a key, so it lacks those that are uncertain by themselves. If all are, it has all.
+    /// JSON cannot mark a key, so it lacks those that are uncertain by themselves. It has those that a gap affects.
     fn element(&self, item: &Item<'_>, is_first: bool) -> (String, Option<LeftOut>) {
-        match ((self.restore.json)(item), item.record.doubt) {
-            (_, doubt @ Some(_)) => (String::new(), Some(LeftOut::Uncertain(doubt))),
+        match ((self.restore.json)(item), item.record.doubt.filter(|it| *it != Doubt::GAP)) {
+            (_, Some(doubt)) => (String::new(), Some(LeftOut::Uncertain(doubt))),
             (Err(why), None) => (String::new(), Some(LeftOut::Unfit(why))),
             (Ok(json), None) => (format!("{}\n  {json}", if is_first { "" } else { "," }), None),
         }
     }
 
-    fn line(&self, item: &Item<'_>, state: &State<'_>) -> (String, Option<LeftOut>) {
-        let Item { key, record, .. } = *item;
-        let call = |name, why: &LeftOut| {
-            format!("{name} {} {}", word(key), word(why.to_string().as_bytes()))
+    fn line(
+        &self,
+        item: &Item<'_>,
+        state: &State<'_>,
+        [certain, uncertain]: &mut [Batch; 2],
+    ) -> (String, Option<LeftOut>) {
+        let Item { key, record, value } = *item;
+        let report = |outcome, why: LeftOut| {
+            (
+                format!("report {outcome} {} {}\n", word(key), word(why.to_string().as_bytes())),
+                Some(why),
+            )
         };
-        let command = match record.holder.as_str() {
-            "" => (self.restore.command)(item).map_err(LeftOut::Unfit),
+        if state.ends_with_holder(record) {
             // Whoever knows the id of a session can use it, so it is not printed.
-            _ => Err(LeftOut::Held(self.restore.holder)),
-        };
-        match (command, Restoration::uncertainty(record, state)) {
-            (Err(LeftOut::Held(holder)), Some(why)) => {
-                let reason =
-                    format!("it may belong to a {holder}, and is uncertain, because {why}");
-                (format!("skip {} {}\n", word(key), word(reason.as_bytes())), Some(why))
-            }
-            (Err(why), _) => (call("skip", &why) + "\n", Some(why)),
-            (Ok(command), Some(why)) => {
-                (format!("{} &&\n    {command}\n", call("uncertain", &why)), Some(why))
-            }
-            (Ok(command), None) => (command + "\n", None),
+            let (skip, held) = report("skipped", LeftOut::Held(self.restore.holder));
+            // A key may inherit its holder, and so may be free although its value is certain.
+            let Some(doubt) = record.any_doubt() else { return (skip, held) };
+            let (fail, why) = report("missing", LeftOut::Uncertain(doubt));
+            return (format!("if [ $uncertain = check ]; then {fail}else {skip}fi\n"), why);
         }
+        let Arguments { words, is_alone } = match (self.restore.arguments)(item) {
+            Ok(arguments) => arguments,
+            Err(why) => return report("missing", LeftOut::Unfit(why)),
+        };
+        let size_bytes = if is_alone { TRANSACTION_BYTES_MAX } else { key.len() + value.len() };
+        let Some(doubt) = record.doubt else {
+            return (certain.add(&words, size_bytes, "wanted"), None);
+        };
+        let earlier = uncertain.add(&words, size_bytes, "uncertain");
+        (
+            format!("{earlier}# {} is uncertain, because {doubt}.\n", word(key)),
+            Some(LeftOut::Uncertain(doubt)),
+        )
     }
 }

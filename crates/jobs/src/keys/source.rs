@@ -5,17 +5,16 @@ use std::sync::Arc;
 
 use crate::backup;
 use crate::event::Observer;
-use crate::keys::{Error, KeySources, Request};
+use crate::keys::{Error, KeySources, Request, salvage};
 use crate::live;
-use crate::model::LogIndex;
+use crate::model::{LogIndex, Rule};
 use crate::node::check_snapshots;
-use crate::rewind::input::{Files, Input, Kind, Opening, State};
-use crate::rewind::{self, saved};
+use crate::rewind::input::{Input, Kind, Opening, State};
+use crate::rewind::{self, indexes::after};
 use crate::store::etcd_wal::{SavedStore, read_etcdctl_backup};
 use crate::store::open::{lock_shared, recognise};
 use crate::store::servers::keys::{Scratch, StateFile};
 use crate::store::servers::{SavedForm, all};
-use crate::store::snapshots::STATE;
 use crate::store::{Found, Level, OpenError, Owner, Snapshots, StoreError};
 use crate::vfs::{Clock, FileKind, Fs};
 
@@ -24,6 +23,7 @@ const UNCHECKED: &str = "the checksum of this large file was not verified";
 /// A source, and what its check has found or left out.
 struct Checked {
     input: Input,
+    /// Why its newest keys may be missing or wrong.
     doubts: Vec<String>,
     notes: Vec<String>,
 }
@@ -45,47 +45,49 @@ pub(super) fn open(
     let caught = request.live.as_ref().map(catch).transpose().map_err(rewind::Error::from)?;
     let Checked { input: own, doubts, mut notes } =
         open_one(request, caught.as_ref().unwrap_or(fs), clock, path, observer)?;
+    own.opened().map(|it| it.description.refuse_set_aside()).transpose()?;
     let mut bases = Vec::new();
     for path in &request.bases {
         let mut base = open_one(request, fs, clock, path, observer)?;
-        if let Some(why) = base.doubts.pop() {
+        if base.input.parts.is_empty()
+            && let Some(why) = base.doubts.pop()
+        {
             return Err(rewind::Refusal::UnsoundBase { base: path.clone(), why }.into());
         }
         notes.extend(base.notes.iter().map(|note| format!("{}: {note}", path.display())));
         bases.push(base.input);
     }
     let scratch = Scratch { fs: Arc::clone(fs), dir: request.scratch.clone() };
-    let newest = own.states.iter().max_by_key(|it| it.index).filter(|_| own.log.is_none());
+    let has_log = own.log.is_some() || own.salvaged.is_some();
+    let newest = if has_log { None } else { own.states.iter().max_by_key(|it| it.index) };
     let files = newest.and_then(|state| state.files.as_ref());
-    let lone_state = files.map(|files| state_file(files, &scratch, observer)).transpose()?;
+    let lone_state = files.map(|files| files.state_file(&scratch, observer)).transpose()?;
     let server = match &lone_state {
         Some(file) => owner_of(file, own.saved),
         None => own.server(),
     };
+    // The state of a node that has lost its log is not what the operator has named.
+    let lone_state = if own.name == path { lone_state } else { None };
     let (server, reader) =
         server.and_then(|it| Some((it, it.operation.keys?))).ok_or(Error::OtherServer)?;
     let request = request.clone();
-    Ok(KeySources { server, reader, request, scratch, own, bases, lone_state, doubts, notes })
+    Ok(KeySources {
+        server,
+        reader,
+        assumes_commits: false,
+        request,
+        scratch,
+        own,
+        bases,
+        lone_state,
+        doubts,
+        notes,
+    })
 }
 
 fn owner_of(file: &StateFile, form: Option<SavedForm>) -> Option<Owner> {
     let servers = form.map_or_else(|| all().collect(), SavedForm::servers);
     servers.into_iter().find(|it| it.operation.keys.is_some_and(|it| (it.is_own_state)(file)))
-}
-
-/// The file that a reader can seek in. An archive is unpacked for that.
-pub(super) fn state_file(
-    files: &Files,
-    scratch: &Scratch,
-    observer: &mut dyn Observer,
-) -> Result<StateFile, Error> {
-    let is_folder = files.fs.metadata(&files.path).is_ok_and(|it| it.kind == FileKind::Dir);
-    let (fs, path) = match files.kind {
-        Kind::Archive(_) => saved::unpack_state(files, (&scratch.fs, &scratch.dir), observer)?,
-        _ if is_folder => (Arc::clone(&files.fs), files.path.join(STATE)),
-        _ => (Arc::clone(&files.fs), files.path.clone()),
-    };
-    Ok(StateFile { fs, path })
 }
 
 fn open_one(
@@ -95,56 +97,82 @@ fn open_one(
     path: &Path,
     observer: &mut dyn Observer,
 ) -> Result<Checked, Error> {
-    let is_file = fs.metadata(path).is_ok_and(|it| it.kind == FileKind::File);
-    match recognise(fs, path, &request.open) {
-        Ok(Found::Store(_)) => {}
-        found => {
-            // A running server changes its database in place.
-            let timeout = request.open.lock_timeout;
-            let lock = is_file.then(|| lock_shared(fs.as_ref(), clock, path, timeout)).transpose();
-            let unopened =
-                |it| rewind::Error::Source(path.to_owned(), Box::new(OpenError::from(it)));
-            let lock = lock.map_err(unopened)?.flatten();
-            let lone = match found {
-                Ok(_) => database(request.level, fs, path, observer)?,
-                Err(_) => folder(fs, path, observer)?,
-            };
-            let mut checked = match lone {
-                Some(checked) => checked,
-                None => open_as_for_rewind(request, fs, clock, path, observer)?,
-            };
-            checked.input.lock = lock;
-            return Ok(checked);
-        }
+    if let Some(state) = open_state(request, fs, clock, path, observer)? {
+        return Ok(state);
     }
-    open_as_for_rewind(request, fs, clock, path, observer)
+    let (options, scratch) = (&request.open, request.scratch.as_path());
+    let mut input = Input::empty(fs, path);
+    let failure = match input.read(
+        clock,
+        Opening { options, scratch, database_level: request.level },
+        observer,
+    ) {
+        Err(rewind::Error::Source(_, error)) if !error.is_locked() => Some(error),
+        read => read.map(|()| None)?,
+    };
+    let may_lack_end = salvage::read(&mut input, clock, options, observer)?;
+    if let Some(failure) = failure
+        && input.salvaged.is_none()
+    {
+        for place in all().filter_map(|it| it.operation.keys).flat_map(|it| it.state_paths) {
+            if let Ok(Some(mut state)) =
+                open_state(request, &input.fs, clock, &input.path.join(place), observer)
+            {
+                state
+                    .doubts
+                    .push(format!("entries after {} may be lost: {failure}", state.input.last()));
+                return Ok(state);
+            }
+        }
+        return Err(rewind::Error::Source(path.to_owned(), failure).into());
+    }
+    // A server may not start without its state file, but a whole log still has all its writes.
+    if input.first() == LogIndex(1) && input.states.iter().all(|it| it.files.is_some()) {
+        input.states.push(State { index: LogIndex(1), ..State::default() });
+    }
+    let of_salvage = may_lack_end.then(|| format!("entries after {} may be lost", input.last()));
+    let doubts = Vec::from_iter(of_salvage.or(doubt_about_end(&input)));
+    Ok(Checked { doubts, ..input.into() })
 }
 
-fn open_as_for_rewind(
+/// Why the log may have had entries after its last one.
+fn doubt_about_end(node: &Input) -> Option<String> {
+    let last = node.last();
+    let at_end = node.damage.iter().find(|it| {
+        let is_last = it.index.map_or(node.parts.len() <= 1, |it| it >= last);
+        it.code == Rule::OLDER_COMMIT || (it.is_error() && is_last)
+    });
+    let beyond = after(last, node.last_known());
+    let lost =
+        beyond.map(|it| format!("the node had {}, which the log does not contain", it.words()));
+    lost.or(at_end.map(|it| format!("entries after {last} may be lost: {it}")))
+}
+
+/// `None` unless `path` is a database or a snapshot folder.
+fn open_state(
     request: &Request,
     fs: &Arc<dyn Fs>,
     clock: &dyn Clock,
     path: &Path,
     observer: &mut dyn Observer,
-) -> Result<Checked, Error> {
-    let (options, scratch) = (&request.open, request.scratch.as_path());
-    let opening = Opening { options, scratch, database_level: request.level };
-    let mut input = Input::open(fs, clock, path, opening, observer)?;
-    // Such a server cannot start without its state file, but a whole log still has all its writes.
-    if input.first() == LogIndex(1)
-        && input.server().is_some_and(|it| it.files.state_file.is_some())
-    {
-        let (index, needs_after, members) = (LogIndex(1), LogIndex(0), Vec::new());
-        input.states.push(State {
-            index,
-            needs_after,
-            term: None,
-            members,
-            revision: 0,
-            files: None,
-        });
+) -> Result<Option<Checked>, Error> {
+    let found = recognise(fs, path, &request.open);
+    if let Ok(Found::Store(_)) = found {
+        return Ok(None);
     }
-    Ok(input.into())
+    // A running server changes its database in place.
+    let is_file = fs.metadata(path).is_ok_and(|it| it.kind == FileKind::File);
+    let lock = is_file.then(|| lock_shared(fs.as_ref(), clock, path, request.open.lock_timeout));
+    let unopened = |it| rewind::Error::Source(path.to_owned(), Box::new(OpenError::from(it)));
+    let lock = lock.transpose().map_err(unopened)?.flatten();
+    let mut state = match found {
+        Ok(_) => database(request.level, fs, path, observer)?,
+        Err(_) => folder(fs, path, observer)?,
+    };
+    if let Some(state) = &mut state {
+        state.input.lock = lock;
+    }
+    Ok(state)
 }
 
 /// An etcd store, or a saved copy of one. It is read even if it is damaged, because it may be the only one.
@@ -200,7 +228,7 @@ fn folder(
     checked.input.add_snapshots(&snapshots, &findings);
     let fault = findings.iter().find(|it| it.is_error()).or(findings.first());
     if checked.input.states.is_empty() {
-        checked.input.add_snapshots(&snapshots, &[]);
+        checked.input.states = std::mem::take(&mut checked.input.damaged_states);
         checked.doubts.extend(fault.map(ToString::to_string));
     } else {
         checked.notes.extend(fault.filter(|it| it.is_error()).map(|it| format!("not used: {it}")));

@@ -1,253 +1,190 @@
 //! Chooses the state from which the entries are applied.
 
-use std::cell::RefCell;
 use std::cmp::Reverse;
+use std::ops::ControlFlow;
 
-use crate::event::{Meter, Observer, Phase};
-use crate::keys::replay::{Origin, Replay, Replayed};
-use crate::keys::source::state_file;
-use crate::keys::{Error, KeySources, Moment, commits};
-use crate::model::{Entry, IndexRange, LogIndex, Rule};
+use crate::event::Observer;
+use crate::keys::{Doubt, Error, KeySources, Moment, commits};
 use crate::rewind::chain::Chain;
 use crate::rewind::indexes::{after, next, previous};
 use crate::rewind::input::State;
 use crate::rewind::plan::refuse_replaced;
+use crate::rewind::replay::{Origin, Replay, Replayed, unproven};
 use crate::rewind::{Refusal, until};
-use crate::store::servers::keys::StateFile;
-use crate::store::servers::snapshots::is_hashicorp_format;
-
-const FIRST_PROBE_ENTRIES: u64 = 4_096;
-
-/// Reads entries in blocks, because a log finds a single one only by passing those before it.
-#[derive(Default)]
-struct Block {
-    first: Option<u64>,
-    entries: Vec<Entry>,
-}
-
-impl Block {
-    const ENTRIES: u64 = 128;
-    const BYTES_MAX: usize = 1 << 20;
-
-    fn entry(&mut self, chain: &Chain<'_>, index: LogIndex) -> Option<Entry> {
-        let first = index.0 - index.0 % Block::ENTRIES;
-        if self.first.replace(first) != Some(first) {
-            let range = IndexRange::new(LogIndex(first), LogIndex(first + (Block::ENTRIES - 1)));
-            let mut bytes = 0;
-            let fits = |entry: &Entry| {
-                bytes += entry.payload_bytes().len();
-                bytes <= Block::BYTES_MAX
-            };
-            self.entries = chain.entries(range).map_while(Result::ok).take_while(fits).collect();
-        }
-        let at = self.entries.binary_search_by_key(&index, |it| it.index).ok();
-        at.and_then(|at| self.entries.get(at).cloned()).or_else(|| chain.entry(index).ok()?)
-    }
-}
-
-/// The last entry whose effect `state` has. The empty state has none.
-fn end_of(state: &State) -> LogIndex {
-    if state.files.is_some() { state.index } else { LogIndex(0) }
-}
+use crate::store::servers::keys::{Past, Truth, Value};
 
 pub(super) fn replay_best(
     opened: &KeySources,
     chain: &Chain<'_>,
     observer: &mut dyn Observer,
 ) -> Result<Replayed, Error> {
+    let KeySources { reader, scratch, request, doubts, .. } = opened;
     let end = chain.node.last();
-    let cut = match opened.request.moment {
-        Moment::End => next(end),
+    let cut = match request.moment {
+        Moment::End | Moment::Revision(_) => next(end),
         Moment::Before(index) => index,
         Moment::Until(time) => until::first_after(chain, time, observer)?,
     };
-    if cut > next(end) {
+    if cut > next(end) && doubts.is_empty() {
         return Err(Refusal::BeyondLog { index: cut, last: end }.into());
     }
-    let mut states: Vec<&State> = chain.states.clone();
-    states.retain(|state| end_of(state) < cut);
-    states.sort_by_key(|state| Reverse(end_of(state)));
-    if !opened.reader.replays {
-        return newest_state(opened, chain, &states, cut, observer);
-    }
-    let last = previous(cut);
-    refuse_replaced(chain, last)?;
-    let replay = Replay { opened, chain, last, uncommitted: commits::first_doubtful(chain, last)? };
-    let mut replayed = replay.best_of(&states, observer)?;
-    if last == end {
-        doubts_about_end(chain).for_each(|why| replayed.keys.doubt_all(why));
+    let (last, selection) = (previous(cut).min(end), &request.selection);
+    let replay = Replay { reader, scratch, selection, chain, last, uncommitted: None };
+    let mut replayed = if let Moment::Revision(revision) = request.moment {
+        at_revision(replay, revision, observer)?
+    } else if reader.replays {
+        refuse_replaced(chain, last)?;
+        let mut uncommitted = commits::first_doubtful(chain, last)?;
+        let assumed = if opened.assumes_commits { uncommitted.take() } else { None };
+        let mut replayed = best_of(opened, Replay { uncommitted, ..replay }, observer)?;
+        if let Some(first) = assumed {
+            replayed.keys.note(&format!(
+                "this node does not record whether the entries from {first} on were committed"
+            ));
+        }
+        replayed
+    } else {
+        newest_state(opened, replay, observer)?
+    };
+    if replayed.index == end || chain.node.parts.is_empty() {
+        doubts.iter().for_each(|why| replayed.keys.doubt_all(why));
     }
     Ok(replayed)
+}
+
+fn at_revision(
+    replay: Replay<'_>,
+    revision: u64,
+    observer: &mut dyn Observer,
+) -> Result<Replayed, Error> {
+    let node = replay.chain.node;
+    let state = node.states.iter().chain(&node.damaged_states).find(|it| it.files.is_some());
+    let origin = replay.origin(state.ok_or(Error::NoRevisions)?, observer)?;
+    let origin = Origin { revision: Some(revision), doubt: node.state_fault.clone(), ..origin };
+    let replayed = replay.load(&origin, observer)?;
+    let readable = replayed.machine.revisions().ok_or(Error::NoRevisions)?.readable.clone();
+    if readable.contains(&revision) { Ok(replayed) } else { Err(Error::Revision(readable)) }
 }
 
 /// For a server whose entries raftlog does not apply.
 fn newest_state(
     opened: &KeySources,
-    chain: &Chain<'_>,
-    states: &[&State],
-    cut: LogIndex,
+    replay: Replay<'_>,
     observer: &mut dyn Observer,
 ) -> Result<Replayed, Error> {
-    let is_wanted = |it: &&&State| opened.request.moment == Moment::End || next(it.index) == cut;
-    let found = states.iter().filter(|it| it.files.is_some()).find(is_wanted);
-    let state = found.ok_or(Error::NoReplay(opened.server))?;
-    let replay = Replay { opened, chain, last: state.index, uncommitted: None };
-    let mut replayed = replay.run(&replay.origin(state, observer)?, observer)?;
-    if let Some(later) = after(state.index, previous(cut)) {
-        let index = state.index;
-        replayed.keys.note(&format!(
-            "this is the snapshot at entry {index}; it does not include {}",
-            later.words()
-        ));
+    let states = replay.chain.states.iter().filter(|it| it.files.is_some());
+    let wanted =
+        states.filter(|it| opened.request.moment == Moment::End || it.index == replay.last);
+    let state = wanted.max_by_key(|it| it.index).ok_or(Error::NoReplay(opened.server))?;
+    let mut replayed = replay.load(&replay.origin(state, observer)?, observer)?;
+    if let Some(later) = after(state.index, replay.last) {
+        let (index, later) = (state.index, later.words());
+        replayed
+            .keys
+            .note(&format!("this is the snapshot at entry {index}; it does not include {later}"));
     }
     Ok(replayed)
 }
 
-/// Why the log may have had entries after its last one.
-fn doubts_about_end(chain: &Chain<'_>) -> impl Iterator<Item = String> {
-    let (node, last) = (chain.node, chain.node.last());
-    let beyond = after(last, node.last_known()).filter(|_| node.log.is_some());
-    let damage = node.damage.iter().filter(|it| it.is_error() || it.code == Rule::OLDER_COMMIT);
-    let at_end = damage.into_iter().find(|it| {
-        it.code == Rule::OLDER_COMMIT || it.index.map_or(node.parts.len() <= 1, |it| it >= last)
-    });
-    let lost =
-        beyond.map(|it| format!("the node had {}, which the log does not contain", it.words()));
-    lost.or(at_end.map(|it| format!("entries after {last} may be lost: {it}"))).into_iter()
+/// Prefers a state from which no entry is missing, then the history in a later state, and then whatever there is.
+fn best_of(
+    opened: &KeySources,
+    replay: Replay<'_>,
+    observer: &mut dyn Observer,
+) -> Result<Replayed, Error> {
+    let Replay { chain, last, .. } = replay;
+    let complete = chain.complete_after(last)..=last;
+    let mut exact: Vec<&State> =
+        chain.proven_states().filter(|it| complete.contains(&it.end())).collect();
+    exact.sort_by_key(|state| Reverse(state.end()));
+    // Such a snapshot may hold later writes, so the oldest state is the most exact.
+    let is_loose = opened.server.operation.undo.is_some_and(|it| it.has_loose_snapshots);
+    if is_loose && opened.request.moment != Moment::End {
+        exact.reverse();
+    }
+    let mut best = None;
+    for state in exact {
+        if !best.insert(replay.run(&replay.origin(state, observer)?, observer)?).is_state_damaged {
+            break;
+        }
+    }
+    if let Some(certain) = best.take_if(|it| !it.keys.has_doubts()) {
+        return Ok(certain);
+    }
+    let (past, origin) = replay.history(observer)?;
+    if let Some(origin) = origin {
+        let replayed = replay.run(&origin, observer)?;
+        if best.is_none() || !replayed.keys.has_doubts() {
+            return Ok(replayed);
+        }
+    }
+    let mut replayed = match best {
+        Some(replayed) => replayed,
+        None => replay.run(&nearest_origin(replay, observer)?, observer)?,
+    };
+    if replayed.keys.has_open_gap()? {
+        add_unchanged(replay, past, &mut replayed, observer)?;
+    }
+    Ok(replayed)
 }
 
-impl Replay<'_> {
-    fn file_of(
-        &self,
-        state: &State,
-        observer: &mut dyn Observer,
-    ) -> Result<Option<StateFile>, Error> {
-        let KeySources { own, lone_state, scratch, .. } = self.opened;
-        match (&state.files, lone_state) {
-            (Some(files), Some(file)) if files.source == own.name && state.index == own.last() => {
-                Ok(Some(file.clone()))
-            }
-            (files, _) => files.as_ref().map(|it| state_file(it, scratch, observer)).transpose(),
+/// The newest earlier state, however doubtful it is.
+fn nearest_origin(replay: Replay<'_>, observer: &mut dyn Observer) -> Result<Origin, Error> {
+    let chain = replay.chain;
+    let sound = chain.states.iter().chain(&chain.unlinked).map(|state| {
+        let base = state.files.as_ref().map(|it| unproven(&it.source));
+        (*state, if chain.is_proven(state) { None } else { base })
+    });
+    let inputs = chain.bases.iter().chain([chain.node]);
+    let damaged = inputs.flat_map(|input| {
+        let fault = input.state_fault.as_deref().unwrap_or("it is older than its log");
+        let why = format!("a state in {} may be wrong: {fault}", input.name.display());
+        input.damaged_states.iter().map(move |state| (state, Some(why.clone())))
+    });
+    let mut states: Vec<_> =
+        sound.chain(damaged).filter(|(it, _)| it.end() <= replay.last).collect();
+    states.sort_by_key(|(state, _)| Reverse(state.end()));
+    for (state, doubt) in states {
+        let origin = Origin { doubt, ..replay.origin(state, observer)? };
+        if origin.file.as_ref().is_none_or(|it| it.fs.metadata(&it.path).is_ok()) {
+            return Ok(origin);
         }
     }
+    let index = chain.links.first().map_or(replay.last, |it| previous(it.range.first()));
+    let fault = chain.node.state_fault.as_ref().map(|it| format!(" ({it})")).unwrap_or_default();
+    let doubt =
+        Some(format!("the files contain no state from before entry {}{fault}", next(replay.last)));
+    Ok(Origin { index: index.min(replay.last), doubt, ..Origin::default() })
+}
 
-    fn origin(&self, state: &State, observer: &mut dyn Observer) -> Result<Origin, Error> {
-        let file = self.file_of(state, observer)?;
-        let is_foreign = file.as_ref().is_some_and(|it| !(self.opened.reader.is_own_state)(it));
-        match state.files.as_ref().filter(|it| is_foreign && it.source != self.opened.own.name) {
-            Some(files) => {
-                let why = "it belongs to another kind of server".to_owned();
-                Err(Refusal::Foreign { base: files.source.clone(), why }.into())
+/// Takes the keys from a later state whose last change there precedes the wanted moment.
+fn add_unchanged(
+    replay: Replay<'_>,
+    past: Option<Past>,
+    replayed: &mut Replayed,
+    observer: &mut dyn Observer,
+) -> Result<(), Error> {
+    let Some(state) = replay.reader.change_unit.and(replay.later_state()) else { return Ok(()) };
+    let origin = replay.origin(state, observer)?;
+    let Some(file) = &origin.file else { return Ok(()) };
+    let (later, offsets) = (replay.load(&origin, observer)?, replayed.values.add_state(file)?);
+    // Missing entries may hide the restore of a snapshot, which brings old numbers with it.
+    let is_linked = replay.chain.complete_after(state.index) <= replay.last;
+    later.keys.each(replay.selection.span(), &mut |key, mut record| {
+        let is_earlier = record.entry.is_some_and(|it| it <= replay.last)
+            || past.is_some_and(|it| record.changed <= it.reached_revision);
+        if is_earlier && replayed.keys.get(key)?.is_some_and(|it| it.doubt.is_some()) {
+            if let Value::InState(offset) = &mut record.value {
+                *offset += offsets.start;
             }
-            None => Ok(Origin { file, index: end_of(state), revision: None }),
+            replayed.keys.write(
+                key,
+                record,
+                Truth::from(is_linked).or(Truth::Maybe(Doubt::GAP)),
+            )?;
         }
-    }
-
-    /// The first answer without a doubt, or else the first answer. `states` are the early ones, newest first.
-    fn best_of(&self, states: &[&State], observer: &mut dyn Observer) -> Result<Replayed, Error> {
-        let complete_after = self.chain.complete_after(self.last);
-        let mut usable: Vec<&State> = states.to_vec();
-        usable.retain(|state| complete_after <= end_of(state));
-        // Such a snapshot may hold later writes, so the oldest state is the most exact.
-        let is_loose = self.opened.server.operation.undo.is_some_and(|it| it.has_loose_snapshots);
-        if is_loose && self.last < self.chain.node.last() {
-            usable.reverse();
-        }
-        let mut first = None;
-        for state in usable {
-            let replayed = self.run(&self.origin(state, observer)?, observer)?;
-            if !replayed.keys.has_doubts() {
-                return Ok(replayed);
-            }
-            let is_worth_another = replayed.is_state_damaged;
-            first = first.filter(|_| is_worth_another).or(Some(replayed));
-            if !is_worth_another {
-                break;
-            }
-        }
-        if let Some(origin) = self.in_history(observer)? {
-            let replayed = self.run(&origin, observer)?;
-            if first.is_none() || !replayed.keys.has_doubts() {
-                return Ok(replayed);
-            }
-        }
-        match (first, self.before_damage(states)) {
-            (Some(first), _) => Ok(first),
-            (None, Some(state)) => self.run(&self.origin(state, observer)?, observer),
-            (None, None) => Err(self.why_none(observer)?),
-        }
-    }
-
-    /// A later state, as it was at the last point up to the wanted one that its history shows.
-    fn in_history(&self, observer: &mut dyn Observer) -> Result<Option<Origin>, Error> {
-        let Some(find) = self.opened.reader.earlier_point else { return Ok(None) };
-        let mut later: Vec<&State> = self.chain.states.clone();
-        later.retain(|state| end_of(state) > self.last);
-        later.sort_by_key(|state| state.index);
-        for state in later {
-            let Some(file) = self.file_of(state, observer)? else { continue };
-            let meter = Meter::start(Phase::Reading, None, None, observer)?;
-            let watch = RefCell::new((meter, &mut *observer, Ok(())));
-            let block = RefCell::new(Block::default());
-            let point = find(&file, next(self.last), &|index| {
-                let (meter, observer, stopped) = &mut *watch.borrow_mut();
-                *stopped = stopped.and_then(|()| meter.entry(0, *observer));
-                stopped.ok().and_then(|()| block.borrow_mut().entry(self.chain, index))
-            });
-            let (meter, observer, stopped) = watch.into_inner();
-            stopped.and_then(|()| meter.finish(observer))?;
-            if let Some(point) = point {
-                let revision = Some(point.revision);
-                return Ok(Some(Origin { file: Some(file), index: point.index, revision }));
-            }
-        }
-        Ok(None)
-    }
-
-    /// The newest state after which only damage has taken entries. Entries that were trimmed are too many to guess.
-    fn before_damage<'s>(&self, states: &[&'s State]) -> Option<&'s State> {
-        let is_damaged = !self.chain.broken.is_empty() || !self.chain.node.damage.is_empty();
-        let reaches_log = |state: &&State| next(end_of(state)) >= self.chain.node.first();
-        states.iter().copied().find(reaches_log).filter(|_| is_damaged)
-    }
-
-    fn why_none(&self, observer: &mut dyn Observer) -> Result<Error, Error> {
-        let (chain, before) = (self.chain, next(self.last));
-        Ok(match chain.state_before(before, self.last, false) {
-            Ok(_) | Err(Refusal::NoState { .. }) => {
-                let earliest = chain.states.iter().map(|state| next(end_of(state))).min();
-                let earliest = earliest.map(|it| self.earliest_cut(it, observer)).transpose()?;
-                Error::TooEarly { before, earliest, state_fault: chain.node.state_fault.clone() }
-            }
-            Err(Refusal::Missing { missing, .. }) if let Some(readable) = self.after_restore() => {
-                Error::Gap { missing, readable }
-            }
-            Err(refusal) => refusal.into(),
-        })
-    }
-
-    /// The cut after the next snapshot, if a gap before it may be that of a restore.
-    fn after_restore(&self) -> Option<LogIndex> {
-        self.chain.node.opened().filter(|it| is_hashicorp_format(it.description.format))?;
-        let ends = self.chain.states.iter().map(|state| end_of(state));
-        ends.filter(|end| *end > self.last).min().map(next)
-    }
-
-    /// Searches the history for a cut between the refused one and `works`.
-    fn earliest_cut(
-        &self,
-        LogIndex(mut works): LogIndex,
-        observer: &mut dyn Observer,
-    ) -> Result<LogIndex, Error> {
-        // A probe reads the log back to its cut, so the near ones come first.
-        let (mut fails, mut step) = (next(self.last).0, FIRST_PROBE_ENTRIES);
-        while self.opened.reader.earlier_point.is_some() && works.saturating_sub(fails) > 1 {
-            let cut = fails.midpoint(works).max(works.saturating_sub(step));
-            match (Replay { last: previous(LogIndex(cut)), ..*self }).in_history(observer)? {
-                Some(_) => (works, step) = (cut, step.saturating_mul(4)),
-                None => fails = cut,
-            }
-        }
-        Ok(LogIndex(works))
-    }
+        Ok(ControlFlow::Continue(()))
+    })?;
+    replayed.later = Some(later.machine);
+    Ok(())
 }

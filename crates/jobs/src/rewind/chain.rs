@@ -27,9 +27,13 @@ pub(crate) struct Chain<'s> {
     pub agreeing: Vec<&'s Input>,
     /// Ascending, and without overlap.
     pub links: Vec<Link<'s>>,
-    /// The states that are known to be of this history.
+    /// The states that the entries reach.
     pub states: Vec<&'s State>,
-    /// Those of which no entry shows that.
+    /// Those of them that may be of another history. See [`super::proof`].
+    pub unproven: Vec<&'s State>,
+    /// The links that may be of another history. See [`Chain::add_apart`].
+    pub apart: Vec<Link<'s>>,
+    /// The states that no entry reaches.
     pub unlinked: Vec<&'s State>,
     /// Entries that were never committed, each range with the base that shows it.
     pub replaced: Vec<Link<'s>>,
@@ -49,9 +53,20 @@ impl<'s> Chain<'s> {
     ) -> Result<Chain<'s>, Error> {
         let links = node.parts.iter().map(|range| Link { range: *range, input: node }).collect();
         let states = node.states.iter().collect();
-        let (agreeing, unlinked, replaced, restored, broken) = Default::default();
-        let mut chain =
-            Chain { node, bases, agreeing, links, states, unlinked, replaced, restored, broken };
+        let (agreeing, unproven, apart, unlinked, replaced, restored, broken) = Default::default();
+        let mut chain = Chain {
+            node,
+            bases,
+            agreeing,
+            links,
+            states,
+            unproven,
+            apart,
+            unlinked,
+            replaced,
+            restored,
+            broken,
+        };
         // An older base may reach the node only through a newer one.
         let mut newest_first: Vec<&Input> = bases.iter().collect();
         newest_first.sort_by_key(|base| Reverse(base.last()));
@@ -74,7 +89,9 @@ impl<'s> Chain<'s> {
             overlaps.push(overlap);
         }
         for (base, overlap) in newest_first.into_iter().zip(overlaps) {
-            chain.add_states(base, overlap.last_common.is_some())?;
+            // Every restore writes the same first entries, whichever snapshot it restores.
+            let has_common_entry = overlap.last_common > Some(LogIndex(base.reach.needs_state_at));
+            chain.add_states(base, has_common_entry)?;
         }
         chain.remove_broken(skipped);
         // After a restore or a downgrade, the log alone does not give the state.
@@ -132,10 +149,33 @@ impl<'s> Chain<'s> {
                 continue;
             }
             if !has_common_entry {
-                history::refuse_state(self, base, state)?;
+                history::refuse_state(self, &base.name, history::contradiction(self, state)?)?;
+                self.unproven.extend(state.files.is_some().then_some(state));
             }
             self.states.push(state);
         }
+        Ok(())
+    }
+
+    pub fn is_proven(&self, state: &State) -> bool {
+        !self.unproven.iter().chain(&self.unlinked).any(|it| ptr::eq(*it, state))
+    }
+
+    pub fn proven_states(&self) -> impl Iterator<Item = &'s State> {
+        self.states.iter().copied().filter(|it| self.is_proven(it))
+    }
+
+    /// Adds the entries of the bases that end before the log begins. Only a reader that marks their effect as
+    /// uncertain may use them.
+    pub fn add_apart(&mut self) -> Result<(), Error> {
+        let first = self.links.first().map_or(self.node.last(), |it| it.range.first());
+        for base in self.agreeing.clone().into_iter().filter(|it| it.last() < first) {
+            for state in &base.states {
+                history::refuse_state(self, &base.name, history::contradiction(self, state)?)?;
+            }
+            self.add_entries(base, base.last());
+        }
+        self.apart = self.links.iter().copied().filter(|it| it.range.last() < first).collect();
         Ok(())
     }
 

@@ -3,6 +3,8 @@
 //! An index and a term identify an entry only within one cluster: after a restore, a log begins anew,
 //! with the same numbers. So overlapping entries are compared in full.
 
+use std::path::Path;
+
 use crate::event::{Meter, Observer, Phase};
 use crate::model::{Entry, EntryKind, IndexRange, LogIndex};
 use crate::rewind::chain::Chain;
@@ -76,7 +78,7 @@ pub(super) fn refuse_stranger(node: &Input, base: &Input) -> Result<(), Error> {
         return Err(foreign(base, "it belongs to another kind of server".to_owned()));
     }
     let cluster = |input: &Input| input.log.as_ref().and_then(|(_, node)| node.cluster);
-    if cluster(base).is_some_and(|id| Some(id) != cluster(node)) {
+    if cluster(base).is_some_and(|id| node.log.is_some() && Some(id) != cluster(node)) {
         return Err(foreign(base, "it has a different cluster id".to_owned()));
     }
     let first_entry = base.parts.first().map(|part| part.first());
@@ -243,15 +245,23 @@ pub(super) fn end_in_hole(
     Ok((last.term == following.term && is_tied).then_some(end))
 }
 
-/// Refuses a state without a log of its own, if the entries around its end contradict it.
-pub(super) fn refuse_state(chain: &Chain<'_>, base: &Input, state: &State) -> Result<(), Error> {
-    match contradiction(chain, state)? {
-        Some(why) => Err(foreign(base, format!("{why}. {AFTER_RESTORE}"))),
-        None => Ok(()),
-    }
+/// Refuses the state in `base`, if there is a `contradiction`.
+pub(super) fn refuse_state(
+    chain: &Chain<'_>,
+    base: &Path,
+    contradiction: Option<&str>,
+) -> Result<(), Error> {
+    let Some(why) = contradiction else { return Ok(()) };
+    let refusal =
+        Refusal::Foreign { base: base.to_owned(), why: format!("{why}. {AFTER_RESTORE}") };
+    Err(explain_restore(refusal.into(), chain.node, chain.bases))
 }
 
-fn contradiction(chain: &Chain<'_>, state: &State) -> Result<Option<&'static str>, Error> {
+/// How the members or the term of a state contradict the log.
+pub(super) fn contradiction(
+    chain: &Chain<'_>,
+    state: &State,
+) -> Result<Option<&'static str>, Error> {
     if has_other_members(chain, state) {
         return Ok(Some("it has different members"));
     }
@@ -261,9 +271,15 @@ fn contradiction(chain: &Chain<'_>, state: &State) -> Result<Option<&'static str
         let term_would_fall = following.is_some_and(|it| it.term < term);
         ends_otherwise || term_would_fall
     });
-    if has_other_term {
-        return Ok(Some("its last entry has a different term"));
-    }
+    Ok(has_other_term.then_some("its last entry has a different term"))
+}
+
+/// A weaker test than a replay, for a node that has no state to compare with.
+pub(super) fn last_write_differs(
+    chain: &Chain<'_>,
+    state: &State,
+) -> Result<Option<&'static str>, Error> {
+    let last = chain.entry(state.index)?;
     let probed_after = LogIndex(state.index.0.saturating_sub(PROBED_ENTRIES));
     let earlier =
         chain.entries(after(chain.complete_after(state.index).max(probed_after), state.index));

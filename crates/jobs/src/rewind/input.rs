@@ -1,5 +1,6 @@
 //! Opens the node or a base, and lists the states and the entries that it can supply.
 
+use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -17,11 +18,14 @@ use crate::rewind::{Error, Refusal, saved};
 use crate::store::etcd_wal::SavedStore;
 use crate::store::etcd_wal::snapshot_beyond_log;
 use crate::store::open::recognise;
+use crate::store::salvage::Salvage;
+use crate::store::servers::keys::{Scratch, StateFile};
 use crate::store::servers::{EntryCheck, SavedForm};
+use crate::store::snapshots::STATE;
 use crate::store::{
     Found, HeadPiece, Level, OpenOptions, OpenStore, Owner, Reach, Snapshot, Snapshots, StoreError,
 };
-use crate::vfs::{self, Clock, Fs, Held, parent_of};
+use crate::vfs::{self, Clock, FileKind, Fs, Held, parent_of};
 
 /// Of a log with more holes, only the newest parts are used.
 const PARTS_MAX: usize = 1_000;
@@ -29,6 +33,7 @@ const PARTS_MAX: usize = 1_000;
 const CHANGES_MAX: usize = 4_096;
 
 /// A state from which a server can start.
+#[derive(Default)]
 pub(crate) struct State {
     /// The last entry that it holds. For the empty state, the last of those that found the cluster.
     pub index: LogIndex,
@@ -43,6 +48,11 @@ pub(crate) struct State {
 }
 
 impl State {
+    /// The last entry whose effect it has. The empty state has none.
+    pub fn end(&self) -> LogIndex {
+        if self.files.is_some() { self.index } else { LogIndex(0) }
+    }
+
     /// Whether it is a file that the server has saved for an operator.
     pub fn is_saved_file(&self) -> bool {
         matches!(self.files, Some(Files { kind: Kind::Archive(_) | Kind::SavedStore(_), .. }))
@@ -55,6 +65,27 @@ pub(crate) struct Files {
     pub fs: Arc<dyn Fs>,
     pub path: PathBuf,
     pub kind: Kind,
+    unpacked: OnceCell<StateFile>,
+}
+
+impl Files {
+    /// The file that a reader can seek in. An archive is unpacked for that, once.
+    pub fn state_file(
+        &self,
+        scratch: &Scratch,
+        observer: &mut dyn Observer,
+    ) -> Result<StateFile, Error> {
+        if let Some(file) = self.unpacked.get() {
+            return Ok(file.clone());
+        }
+        let is_folder = self.fs.metadata(&self.path).is_ok_and(|it| it.kind == FileKind::Dir);
+        let (fs, path) = match self.kind {
+            Kind::Archive(_) => saved::unpack_state(self, (&scratch.fs, &scratch.dir), observer)?,
+            _ if is_folder => (Arc::clone(&self.fs), self.path.join(STATE)),
+            _ => (Arc::clone(&self.fs), self.path.clone()),
+        };
+        Ok(self.unpacked.get_or_init(|| StateFile { fs, path }).clone())
+    }
 }
 
 pub(crate) enum Kind {
@@ -110,6 +141,11 @@ pub(crate) struct Input {
     pub damage: Vec<Finding>,
     /// The sound ones.
     pub states: Vec<State>,
+    pub damaged_states: Vec<State>,
+    /// If set, its entries are read from this salvaged log of this server.
+    pub salvaged: Option<(Box<dyn Salvage>, Owner)>,
+    /// Where its files are in `fs`.
+    pub path: PathBuf,
     /// For a database without a log: keeps its server from starting.
     pub lock: Option<Box<dyn Held>>,
 }
@@ -137,6 +173,9 @@ impl Input {
             state_fault: None,
             damage,
             states,
+            damaged_states: Vec::new(),
+            salvaged: None,
+            path: name.to_owned(),
             lock: None,
         }
     }
@@ -145,41 +184,54 @@ impl Input {
         fs: &Arc<dyn Fs>,
         clock: &dyn Clock,
         name: &Path,
-        Opening { options, scratch, database_level }: Opening<'_>,
+        opening: Opening<'_>,
         observer: &mut dyn Observer,
     ) -> Result<Input, Error> {
-        let unopened = |error| Error::Source(name.to_owned(), Box::new(error));
-        let (mut input, mut path) = (Input::empty(fs, name), name.to_owned());
+        let mut input = Input::empty(fs, name);
+        input.read(clock, opening, observer).map(|()| input)
+    }
+
+    /// Fills an empty input. A backup stays mounted even if its log cannot be opened.
+    pub fn read(
+        &mut self,
+        clock: &dyn Clock,
+        Opening { options, scratch, database_level }: Opening<'_>,
+        observer: &mut dyn Observer,
+    ) -> Result<(), Error> {
+        let (fs, path) = (&Arc::clone(&self.fs), self.name.clone());
+        let unopened = |error| Error::Source(path.clone(), Box::new(error));
         match recognise(fs, &path, options) {
             Ok(Found::Archive(_)) => {
                 let unread = |error| Error::Archive(path.clone(), Box::new(error));
                 let file =
                     Innermost::of(fs, &path, (Level::Full, scratch), observer).map_err(unread)?;
                 if file.snapshot().is_some() {
-                    return input.with_saved_file(file, observer);
+                    return self.add_saved_file(file, observer);
                 }
                 let mounted = backup::mount_innermost(file, scratch, observer).map_err(unread)?;
-                (input.fs, path, input.is_backup) = (mounted.fs, mounted.path, true);
-                input.recorded_owners = mounted.owners;
+                (self.fs, self.path, self.is_backup) = (mounted.fs, mounted.path, true);
+                self.recorded_owners = mounted.owners;
             }
             Ok(_) => {}
             Err(error) => {
                 let copy = Snapshots::of_state_file(fs, &path)?.ok_or_else(|| unopened(error))?;
                 let findings = check_snapshots(Some(&copy), Level::Full, observer)?.findings;
-                input.add_snapshots(&copy, &findings);
-                return Ok(Input { saved: Some(SavedForm::Sealed), ..input });
+                self.add_snapshots(&copy, &findings);
+                self.saved = Some(SavedForm::Sealed);
+                return Ok(());
             }
         }
-        let opened =
-            watching(observer, |watch| OpenStore::open(&input.fs, clock, &path, options, watch));
-        input.with_log(opened.map_err(unopened)?, database_level, observer)
+        let opened = watching(observer, |watch| {
+            OpenStore::open(&self.fs, clock, &self.path, options, watch)
+        });
+        self.add_log(opened.map_err(unopened)?, database_level, observer)
     }
 
-    fn with_saved_file(
-        mut self,
+    fn add_saved_file(
+        &mut self,
         file: Innermost,
         observer: &mut dyn Observer,
-    ) -> Result<Input, Error> {
+    ) -> Result<(), Error> {
         let path = file.path.clone();
         self.fs = Arc::clone(&file.fs);
         let unread = |error| Error::Archive(path.clone(), Box::new(error));
@@ -210,15 +262,15 @@ impl Input {
         let revision = if let Kind::SavedStore(store) = &kind { store.revision()? } else { 0 };
         let files = Some(self.files(path, kind));
         self.states.push(State { revision, index, needs_after: index, term, members, files });
-        Ok(self)
+        Ok(())
     }
 
-    fn with_log(
-        mut self,
+    fn add_log(
+        &mut self,
         mut opened: OpenStore,
         database_level: Level,
         observer: &mut dyn Observer,
-    ) -> Result<Input, Error> {
+    ) -> Result<(), Error> {
         let layout =
             opened.description.server().and_then(|server| server.operation.undo?.own_layout);
         let level = if layout.is_some() { database_level } else { Level::Full };
@@ -261,23 +313,16 @@ impl Input {
             let founding =
                 self.changes.iter().zip(1..).take_while(|(index, at)| index.0 == *at).count();
             let index = LogIndex((founding as u64).max(1));
-            self.states.push(State {
-                index,
-                needs_after: LogIndex(0),
-                term: None,
-                members: Vec::new(),
-                revision: 0,
-                files: None,
-            });
+            self.states.push(State { index, ..State::default() });
         }
         let server = opened.description.server();
         self.entry_check = server.and_then(|it| EntryCheck::of(&it, opened.store.as_ref()));
         self.log = Some((opened, node));
-        self.flawed = Flawed::of(&self, observer)?;
-        Ok(self)
+        self.flawed = Flawed::of(self, observer)?;
+        Ok(())
     }
 
-    fn add_run(&mut self, run: &HeadRun) {
+    pub fn add_run(&mut self, run: &HeadRun) {
         let first = run.range.first().max(LogIndex(self.reach.doubtful_to.saturating_add(1)));
         let Some(range) = IndexRange::new(first, run.range.last()) else { return };
         let continued = self.parts.pop_if(|part| part.last().next() == Some(first));
@@ -294,14 +339,16 @@ impl Input {
         let spoils =
             |it: &&Finding| snapshots.list().iter().any(|one| !snapshots.is_sound(one, [*it]));
         self.state_fault = findings.iter().find(spoils).map(|it| it.facts.to_string());
-        for snapshot in snapshots.list().iter().filter(|it| snapshots.is_sound(it, findings)) {
-            let Snapshot { index, term, servers, .. } = snapshot.clone();
+        for snapshot in snapshots.list() {
+            let Snapshot { index, term, servers: members, .. } = snapshot.clone();
             let files = Some(self.files(snapshots.path_of(snapshot), Kind::InPlace));
-            self.states.push(State {
+            let is_sound = snapshots.is_sound(snapshot, findings);
+            let list = if is_sound { &mut self.states } else { &mut self.damaged_states };
+            list.push(State {
                 index,
                 needs_after: index,
                 term: Some(term),
-                members: servers,
+                members,
                 revision: 0,
                 files,
             });
@@ -330,6 +377,9 @@ impl Input {
                 (opened.store.applied_members(), Some(self.files(path, Kind::Store(snapshot))));
             let revision = node.state.map_or(0, |mark| mark.revision);
             self.states.push(State { revision, index, needs_after, term: None, members, files });
+        } else if let Some(index) = self.applied {
+            let files = Some(self.files(path, Kind::InPlace));
+            self.damaged_states.push(State { index, files, ..State::default() });
         }
         Ok(())
     }
@@ -352,7 +402,13 @@ impl Input {
     }
 
     pub fn files(&self, path: PathBuf, kind: Kind) -> Files {
-        Files { source: self.name.clone(), fs: Arc::clone(&self.fs), path, kind }
+        Files {
+            source: self.name.clone(),
+            fs: Arc::clone(&self.fs),
+            path,
+            kind,
+            unpacked: OnceCell::new(),
+        }
     }
 
     pub fn opened(&self) -> Option<&OpenStore> {
@@ -361,7 +417,8 @@ impl Input {
 
     pub fn server(&self) -> Option<Owner> {
         let by_file = || self.saved?.servers().first().copied();
-        self.opened().map_or_else(by_file, |opened| opened.description.server())
+        let by_log = || self.opened().map_or_else(by_file, |opened| opened.description.server());
+        self.salvaged.as_ref().map(|(_, server)| *server).or_else(by_log)
     }
 
     /// What was read of its log.
@@ -388,17 +445,17 @@ impl Input {
         &self,
         range: Option<IndexRange>,
     ) -> impl Iterator<Item = Result<Entry, StoreError>> {
-        self.opened().zip(range).into_iter().flat_map(|(opened, range)| {
-            let (entries, error) = match opened.store.entries(&GroupId::Unnamed, range) {
-                Ok(entries) => (Some(entries), None),
-                Err(error) => (None, Some(Err(error))),
+        range.into_iter().flat_map(|range| {
+            let opened = match (&self.salvaged, self.opened()) {
+                (Some((salvage, _)), _) => salvage.entries(&GroupId::Unnamed),
+                (None, Some(opened)) => opened.store.entries(&GroupId::Unnamed, range),
+                (None, None) => Ok(Box::new(std::iter::empty()) as _),
             };
+            let entries = opened.unwrap_or_else(|error| Box::new(std::iter::once(Err(error))));
             // The damage between two parts is known.
-            let readable = entries
-                .into_iter()
-                .flatten()
-                .filter(|read| !matches!(read, Err(StoreError::Fault(_))));
-            readable.map(|read| Ok(read?.entry)).chain(error)
+            let readable = entries.filter(|read| !matches!(read, Err(StoreError::Fault(_))));
+            let entries = readable.map(|read| Ok(read?.entry));
+            entries.filter(move |read| !matches!(read, Ok(it) if !range.contains(it.index)))
         })
     }
 

@@ -13,11 +13,14 @@ mod outcome;
 mod own_layout;
 pub(crate) mod plan;
 mod procedures;
+pub(crate) mod proof;
+pub(crate) mod replay;
 mod rescue;
-pub(crate) mod saved;
+mod saved;
 mod skip;
 mod states;
 pub(crate) mod until;
+mod values;
 mod warnings;
 
 use std::path::{Path, PathBuf};
@@ -29,6 +32,7 @@ use crate::inspect::UtcTime;
 use crate::live;
 use crate::model::LogIndex;
 use crate::model::change::Losses;
+use crate::store::servers::keys::Scratch;
 use crate::store::target::{PartialTarget, Target};
 use crate::store::{Level, OpenOptions};
 use crate::vfs::{Clock, Fs};
@@ -152,8 +156,10 @@ impl Request {
         let bases = self.bases.iter().map(|base| Input::open(fs, clock, base, opening, observer));
         let bases = bases.collect::<Result<Vec<_>, _>>()?;
         let skipped = if let Cut::Skip(index) = self.cut { Some(index) } else { None };
-        let chain = Chain::of(&own, &bases, skipped, observer)
+        let mut chain = Chain::of(&own, &bases, skipped, observer)
             .map_err(|error| history::explain_restore(error, &own, &bases))?;
+        let scratch = Scratch { fs: Arc::clone(fs), dir: self.scratch.clone() };
+        proof::check_bases(&mut chain, server, &scratch, observer)?;
         let plan = Plan::of(self, server, &chain, observer)?;
         beyond::refuse_loss(&plan)?;
         let mut rewound = Rewound::of(&plan, observer)?;
@@ -162,6 +168,7 @@ impl Request {
         let directory = Directory::of(&plan, self.member.as_deref())?;
         rewound.member = directory.member();
         rewound.conditions = procedures::conditions(&plan);
+        rewound.conditions.extend(plan.unproven_base());
         let Some(target) = target else { return Ok(rewound) };
         let mut sources =
             self.bases.iter().map(PathBuf::as_path).chain([if own.is_backup { node } else { top }]);

@@ -5,7 +5,10 @@ use crate::model::{Entry, EntryKind, Finding, IndexRange, LogId, LogIndex, Rule}
 use crate::rewind::chain::Chain;
 use crate::rewind::indexes::{after, next, previous};
 use crate::rewind::input::{Input, State};
-use crate::rewind::{Cut, Error, Refusal, Request, chunks, own_layout, procedures, skip, until};
+use crate::rewind::{
+    Cut, Error, Refusal, Request, chunks, own_layout, procedures, replay, skip, until,
+};
+use crate::store::servers::keys::StateFile;
 use crate::store::servers::undo::{Deletion, Undo};
 use crate::store::servers::{Membership, Voters};
 use crate::store::{Owner, StoreError};
@@ -62,8 +65,8 @@ impl<'p> Plan<'p> {
         let state = match chain.state_before(first_changed, last, undo.has_loose_snapshots) {
             Err(
                 Refusal::NoState { .. } | Refusal::Missing { .. } | Refusal::UnsoundBase { .. },
-            ) if let Some(revision) =
-                revision_before(chain, undo, cut).filter(|_| skipped.is_none()) =>
+            ) if skipped.is_none()
+                && let Some(revision) = revision_before(chain, server, cut, observer)? =>
             {
                 let steps = procedures::from_history(chain.node, cut, &deletions);
                 return Err(Refusal::InHistory {
@@ -138,6 +141,12 @@ impl<'p> Plan<'p> {
         let is_in_state = |it: &IndexRange| is_applied(it.last()) && it.last() <= self.state.index;
         self.chain.restored.iter().any(|it| is_applied(it.range.last()))
             || node.flawed.doubtful.iter().any(is_in_state)
+    }
+
+    /// A sentence, if the server starts from a base that could not be compared with the node.
+    pub fn unproven_base(&self) -> Option<String> {
+        let base = &self.state.files.as_ref()?.source;
+        (!self.chain.is_proven(self.state)).then(|| replay::unproven(base))
     }
 
     pub fn replaces_node(&self) -> bool {
@@ -237,9 +246,16 @@ pub(crate) fn deletions(
 }
 
 /// The revision under which the node's own database still has its keys as they were before `cut`.
-fn revision_before(chain: &Chain<'_>, undo: &Undo, cut: LogIndex) -> Option<u64> {
-    let files = chain.node.states.iter().find_map(|state| state.files.as_ref())?;
-    (undo.own_layout?.revision_before)(files.fs.as_ref(), &files.path, cut, &|index| {
-        chain.entry(index).ok()?
-    })
+fn revision_before(
+    chain: &Chain<'_>,
+    server: Owner,
+    cut: LogIndex,
+    observer: &mut dyn Observer,
+) -> Result<Option<u64>, Error> {
+    let files = chain.node.states.iter().find_map(|state| state.files.as_ref());
+    let Some((files, reader)) = files.zip(server.operation.keys) else { return Ok(None) };
+    let file = StateFile { fs: files.fs.clone(), path: files.path.clone() };
+    let point = replay::past_of(chain, reader, Some(file), previous(cut), observer)?
+        .and_then(|it| it.point);
+    Ok(point.filter(|it| next(it.index) == cut).map(|it| it.revision))
 }

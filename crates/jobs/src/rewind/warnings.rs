@@ -34,6 +34,8 @@ pub enum WarningKind {
     LogEndsEarly,
     /// The node has keys that the saved state, from which the copy is made, cannot hold.
     UnsavedKeys,
+    /// The node has no state with which the base could be compared. This kind alone leaves the exit code at 0.
+    UnprovenBase,
 }
 
 pub(super) fn of(plan: &Plan<'_>, beyond: Option<&BeyondLog>) -> Vec<Warning> {
@@ -54,6 +56,9 @@ pub(super) fn of(plan: &Plan<'_>, beyond: Option<&BeyondLog>) -> Vec<Warning> {
             plan.state.index
         );
         warnings.push(Warning { kind: WarningKind::UnsavedKeys, message, before: None });
+    }
+    if let Some(message) = plan.unproven_base() {
+        warnings.push(Warning { kind: WarningKind::UnprovenBase, message, before: None });
     }
     if plan.replaces_node() {
         return warnings;

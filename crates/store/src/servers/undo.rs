@@ -81,8 +81,6 @@ pub struct OwnLayout {
     /// own database at this path, or these earlier entries, show such keys.
     pub unsaved_keys: FindUnsavedKeys,
     pub new_node: fn(&Draft<'_>) -> Result<Box<dyn NewNode>, Unfit>,
-    /// The revision in the history of the database at this path that shows it as it was before this entry.
-    pub revision_before: fn(&dyn Fs, &Path, LogIndex, &ReadEntry<'_>) -> Option<u64>,
 }
 
 /// See [`OwnLayout::unsaved_keys`].

@@ -61,9 +61,6 @@ type Row = (Vec<u8>, Vec<u8>);
 /// Gets the key and the value of a row.
 pub type VisitRow<'v> = dyn FnMut(&[u8], &[u8]) -> Result<(), StoreError> + 'v;
 
-/// The first keys that one revision changes, each with its value unless it was deleted.
-pub type Revision = Vec<(Vec<u8>, Option<Vec<u8>>)>;
-
 /// Whether etcd takes its members and the cluster's version from the store. Through 3.5 it takes them from
 /// the `.snap` file and the log (`Recover` in `membership/cluster.go`).
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -284,24 +281,6 @@ fn is_initial_member(member: u64, applied: u64, log: &Log) -> Result<bool, Store
     Ok(false)
 }
 
-/// Adds the changes of `revision` that are in `leaf`. Returns whether no later leaf is needed.
-fn add_changes(leaf: &Leaf, revision: u64, changes: &mut Revision) -> bool {
-    /// Enough to tell one revision from another, and a value may have more than a megabyte.
-    const CHANGES_MAX: usize = 8;
-    for row in leaf.elements() {
-        let found = revision_of(leaf.slice(&row.key));
-        if found > Some(revision) || changes.len() == CHANGES_MAX {
-            return true;
-        }
-        if found == Some(revision)
-            && let Some(it) = Change::read(leaf.slice(&row.value))
-        {
-            changes.push((it.key.to_vec(), (it.revision > 0).then(|| it.value.to_vec())));
-        }
-    }
-    false
-}
-
 impl Database {
     pub fn path(&self) -> PathBuf {
         self.pages.place(0, 0).file.to_path_buf()
@@ -367,50 +346,6 @@ impl Database {
     pub fn compacted_revision(&self) -> Result<u64, StoreError> {
         let value = self.buckets().value("meta", "scheduledCompactRev")?;
         Ok(value.as_deref().and_then(revision_of).unwrap_or_default())
-    }
-
-    /// `recent` has the last pages that a call has read. Most revisions are in those of their neighbours.
-    pub fn changes_at(
-        &self,
-        revision: u64,
-        recent: &mut Vec<Leaf>,
-    ) -> Result<Revision, StoreError> {
-        const RECENT_MAX: usize = 3;
-        let mut changes = Vec::new();
-        let first =
-            recent.first().and_then(|leaf| revision_of(leaf.slice(&leaf.elements().next()?.key)));
-        if first.is_some_and(|first| first < revision)
-            && recent.iter().any(|leaf| add_changes(leaf, revision, &mut changes))
-        {
-            return Ok(changes);
-        }
-        changes.clear();
-        recent.clear();
-        let root = self.tree_of(b"key").map(|(_, root)| root);
-        let mut walk = Walk::new(&self.pages, root).starting_at(&revision.to_be_bytes());
-        while let Some(visited) = walk.step() {
-            let Visit::Leaf(leaf) = visited? else { continue };
-            let is_complete = add_changes(&leaf, revision, &mut changes);
-            recent.push(leaf);
-            recent.drain(..recent.len().saturating_sub(RECENT_MAX));
-            if is_complete {
-                break;
-            }
-        }
-        Ok(changes)
-    }
-
-    /// The highest revision below `revision` that still has a change.
-    pub fn previous_revision(&self, revision: u64) -> Result<Option<u64>, StoreError> {
-        let root = self.tree_of(b"key").map(|(_, root)| root);
-        let walk = Walk::new(&self.pages, root).starting_at(&revision.to_be_bytes()).backwards();
-        walk.find_leaf(|leaf| {
-            let changes = leaf.elements().filter(|row| !row.value.is_empty());
-            changes
-                .filter_map(|row| revision_of(leaf.slice(&row.key)))
-                .filter(|it| *it < revision)
-                .max()
-        })
     }
 
     /// Visits every row of a bucket. Returns whether all could be read.

@@ -47,7 +47,7 @@ use raftlog_model::EntryKind;
 
 pub(crate) use auth::Grants;
 pub(crate) use db::is_etcd_database;
-pub(crate) use db::{Database, Revision, open_file as open_database};
+pub(crate) use db::{Database, open_file as open_database};
 pub(crate) use driver::EtcdWalDriver;
 pub use format::{Metadata, is_segment};
 pub(crate) use member::{REFUSALS, is_cut_segment, reads_snap_files};
@@ -68,7 +68,7 @@ pub use segments::segment_paths;
 pub(crate) use start::snap_dir;
 #[doc(hidden)]
 pub use usage::{KeyValueFile, Measured, StoredRevision};
-pub(crate) use values::{Alarm, alarms};
+pub(crate) use values::{Alarm, Change, alarms, revision_of};
 
 #[doc(hidden)]
 pub use crate::compat::etcd_wal::*;

@@ -6,6 +6,7 @@ use std::collections::VecDeque;
 use crate::api::release::Release;
 use crate::formats::etcd_wal::db::parse_release;
 use crate::formats::etcd_wal::format::EntryParts;
+use crate::formats::etcd_wal::request::bytes_in;
 use crate::formats::etcd_wal::v2::is_refused_request;
 use raftlog_model::bytes::{Field, fields};
 use raftlog_model::{IndexRange, LogIndex};
@@ -95,20 +96,13 @@ impl Past {
     }
 }
 
-fn bytes_field(message: &[u8], number: u64) -> Option<&[u8]> {
-    fields(message).map_while(Result::ok).find_map(|field| match field {
-        (found, Field::Bytes(bytes)) if found == number => Some(bytes),
-        _ => None,
-    })
-}
-
 /// The version that a request sets. Through 3.5 that is a write to the v2 store.
 pub fn version_in(request: &[u8]) -> Option<Release> {
     const V2_ID: u8 = 0x08;
     const HIGH_FIELD: u8 = 0xa2;
     let text = match *request.first()? {
-        V2_ID if bytes_field(request, 3)? == b"/0/version" => bytes_field(request, 4),
-        HIGH_FIELD => bytes_field(bytes_field(request, 1300)?, 1),
+        V2_ID if bytes_in(request, 3)? == b"/0/version" => bytes_in(request, 4),
+        HIGH_FIELD => bytes_in(bytes_in(request, 1300)?, 1),
         _ => None,
     };
     parse_release(text?)
@@ -116,11 +110,12 @@ pub fn version_in(request: &[u8]) -> Option<Release> {
 
 /// Whether a request is a plain write of one key.
 pub fn is_put(request: &[u8]) -> bool {
-    bytes_field(request, 4).is_some() && request.first() == Some(&0x22)
+    bytes_in(request, 4).is_some() && request.first() == Some(&0x22)
 }
 
 /// Whether a request is a transaction that writes a key if its conditions hold.
 pub fn may_put(request: &[u8]) -> bool {
-    let is_put = |field| matches!(field, (2, Field::Bytes(operation)) if bytes_field(operation, 2).is_some());
-    bytes_field(request, 6).is_some_and(|txn| fields(txn).map_while(Result::ok).any(is_put))
+    let is_put =
+        |field| matches!(field, (2, Field::Bytes(operation)) if bytes_in(operation, 2).is_some());
+    bytes_in(request, 6).is_some_and(|txn| fields(txn).map_while(Result::ok).any(is_put))
 }

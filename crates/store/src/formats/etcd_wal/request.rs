@@ -39,7 +39,11 @@ const ON_SUCCESS: u64 = 2;
 const ON_FAILURE: u64 = 3;
 
 pub(crate) fn bytes_in(message: &[u8], number: u64) -> Option<&[u8]> {
-    fields(message).map_while(Result::ok).find_map(|field| match field {
+    repeated(message, number).next()
+}
+
+pub(crate) fn repeated(message: &[u8], number: u64) -> impl Iterator<Item = &[u8]> {
+    fields(message).map_while(Result::ok).filter_map(move |field| match field {
         (found, Field::Bytes(bytes)) if found == number => Some(bytes),
         _ => None,
     })

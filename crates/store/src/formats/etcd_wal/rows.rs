@@ -13,7 +13,7 @@ use raftlog_model::bytes::{fields, split_varint};
 /// The tag of the field with the value.
 const VALUE_TAG: u8 = 5 << 3 | 2;
 
-/// A change of a key. Its own `value` may be left out.
+/// A change of a key. Its own `value` may be left out, and a deletion has its revision too.
 pub(crate) struct StoredChange<'r> {
     pub change: Change<'r>,
     pub is_deletion: bool,
@@ -75,7 +75,8 @@ impl Database {
                     continue;
                 }
                 match change_in(pages, &row, &mut spare)? {
-                    Some(it) if it.is_deletion || Some(it.change.revision) == revision => {
+                    Some(mut it) if it.is_deletion || Some(it.change.revision) == revision => {
+                        it.change.revision = revision.unwrap_or_default();
                         visit(it)?
                     }
                     _ => {

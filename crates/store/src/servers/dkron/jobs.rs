@@ -13,7 +13,7 @@ use crate::api::{Entries, StoreError};
 use crate::io::window::{Source, Window};
 use crate::servers::decoders::{DKRON, Values};
 pub use crate::servers::state_machine::RowVisitor;
-use crate::servers::state_machine::{Items, StateMachine};
+use crate::servers::state_machine::StateMachine;
 use raftlog_model::{Entry, EntryKind};
 
 /// What stands before the name of a job in its key.
@@ -28,10 +28,10 @@ const PROBED_ENTRIES: usize = 64;
 const FOREIGN_ENTRIES_MIN: usize = PROBED_ENTRIES / 8;
 
 pub(super) static STATE_MACHINE: StateMachine = StateMachine {
-    empty: || Box::new(Jobs::default()),
     rows,
     name_in_key: |key| key.strip_prefix(KEY_PREFIX),
     item_in_row: from_snapshot,
+    parent_of: |job| job["parent_job"].as_str(),
     is_own_log,
 };
 
@@ -131,7 +131,7 @@ impl Jobs {
     /// Returns false if the entry is a command about jobs that does not decode.
     pub fn apply(&mut self, entry: &Entry) -> bool {
         let payload = entry.payload_bytes();
-        if entry.kind != EntryKind::Command || !matches!(payload.first(), Some(0 | 1 | 4)) {
+        if entry.kind != EntryKind::Command || !matches!(payload.first(), Some(0 | 1 | 3 | 4)) {
             return DKRON
                 .is_broken
                 .is_none_or(|it| entry.kind != EntryKind::Command || !it(payload));
@@ -141,6 +141,7 @@ impl Jobs {
         match (job, command["job_name"].as_str()) {
             (Some(job), _) if job["name"].is_string() => self.set(job),
             (Some(_), _) => return false,
+            (_, Some(name)) if command["command"] == "DeleteExecutions" => self.reset(name),
             // A job on which others depend stays.
             (_, Some(name)) if self.children.get(name).is_none_or(|count| *count == 0) => {
                 drop(self.take(name))
@@ -171,6 +172,13 @@ impl Jobs {
             }
         }
         self.put(job);
+    }
+
+    fn reset(&mut self, name: &str) {
+        if let Some(job) = self.jobs.get_mut(name).and_then(Value::as_object_mut) {
+            job.extend(["success_count", "error_count"].map(|it| (it.to_owned(), 0.into())));
+            job.extend(["last_success", "last_error"].map(|it| (it.to_owned(), Value::Null)));
+        }
     }
 
     fn count(&mut self, execution: &Value) {
@@ -225,27 +233,5 @@ impl Jobs {
             }
         }
         (self.jobs.into_values().collect(), orphans)
-    }
-}
-
-impl Items for Jobs {
-    fn load(&mut self, key: &str, value: &[u8]) -> bool {
-        Jobs::load(self, key, value)
-    }
-
-    fn apply(&mut self, entry: &Entry) -> bool {
-        Jobs::apply(self, entry)
-    }
-
-    fn note_missing_writes(&mut self) {
-        self.is_partial = true;
-    }
-
-    fn finish(self: Box<Self>) -> (Vec<Value>, Vec<String>) {
-        let (jobs, orphans) = self.into_list();
-        let changed = |name| {
-            format!("the parent of {name} is missing, so that job is disabled and has no parent")
-        };
-        (jobs, orphans.into_iter().map(changed).collect())
     }
 }

@@ -11,7 +11,7 @@ use crate::servers::decoders::{DKRON, Wanted, Write, Written};
 use crate::servers::dkron::jobs::{self, Jobs};
 use crate::servers::keys::{
     Cause, Command, Content, Doubt, KeyReader, Keys, Machine, Progress, Record, Start, StateFile,
-    Value,
+    Truth, Value,
 };
 use raftlog_model::{Entry, EntryKind, LogIndex, Term};
 use raftlog_vfs::parent_of;
@@ -25,6 +25,7 @@ pub(super) static READER: KeyReader = KeyReader {
     content: Content::Values,
     change_unit: None,
     is_own_state,
+    state_paths: &["raft/snapshots", "snapshots"],
     load,
     replays: true,
     earlier_point: None,
@@ -48,6 +49,8 @@ struct Scheduler {
     changes: BTreeMap<Vec<u8>, (LogIndex, Option<Doubt>)>,
     /// The jobs whose state in the snapshot may come from this later entry.
     overtaken: BTreeMap<Vec<u8>, LogIndex>,
+    /// The jobs that were certainly set since the last gap.
+    settled: BTreeSet<String>,
 }
 
 fn load(
@@ -124,13 +127,18 @@ fn has_settings_of(job: &Json, set: &Json) -> bool {
 }
 
 impl Machine for Scheduler {
+    fn resume(&mut self, _: &Start<'_>) -> Result<(), StoreError> {
+        self.jobs.is_partial = true;
+        self.settled.clear();
+        Ok(())
+    }
+
     fn apply(&mut self, command: &Command<'_>, keys: &mut Keys) -> Result<(), StoreError> {
         let (index, doubt) = (command.index, command.is_applied.doubt());
         let write = writes_of(command.payload).pop();
         let operation = write.as_ref().map(|write| write.operation.as_str());
         let name = write.as_ref().map(|write| write.names.text()).unwrap_or_default();
         let before = self.jobs.get(&name).cloned();
-        self.jobs.is_partial |= !keys.doubts().is_empty();
         // A job that may have been deleted stays on the list.
         let is_withheld = doubt.is_some() && operation == Some("DeleteJob");
         if !is_withheld && !self.jobs.apply(&Entry::command(index, Term(0), command.payload)) {
@@ -138,6 +146,13 @@ impl Machine for Scheduler {
         }
         if matches!(operation, Some("SetJob" | "DeleteJob")) {
             self.overtaken.remove(name.as_bytes());
+            // The server refuses a job whose parent is missing.
+            let parent = self.jobs.get(&name).and_then(jobs::STATE_MACHINE.parent_of);
+            if operation == Some("SetJob") && parent.is_none_or(|it| self.settled.contains(it)) {
+                self.settled.insert(name.clone());
+            } else {
+                self.settled.remove(&name);
+            }
         }
         match self.jobs.get(&name) {
             None => drop(self.changes.remove(name.as_bytes())),
@@ -151,31 +166,33 @@ impl Machine for Scheduler {
     }
 
     fn finish(&mut self, keys: &mut Keys) -> Result<(), StoreError> {
+        let has_gap = self.jobs.is_partial;
         let (jobs, orphans) = std::mem::take(&mut self.jobs).into_list();
+        for name in &orphans {
+            keys.doubt_all(format!(
+                "the parent of {name} is missing, so that job is disabled and has no parent"
+            ));
+        }
         let unrecorded = |entry| Doubt { entry, cause: Cause::Unrecorded };
         for job in jobs {
-            let name = job.get("name").and_then(Json::as_str).unwrap_or_default().as_bytes();
-            let (change, text) = (self.changes.get(name), job.to_string().into_bytes());
-            let size_bytes = text.len() as u64;
+            let name = job.get("name").and_then(Json::as_str).unwrap_or_default().to_owned();
+            let (change, text) = (self.changes.get(name.as_bytes()), job.to_string().into_bytes());
+            let is_unsettled =
+                (has_gap && !self.settled.contains(&name)) || orphans.binary_search(&name).is_ok();
+            let overtaken = self.overtaken.remove(name.as_bytes()).map(unrecorded);
+            let own_doubt = change.and_then(|(_, doubt)| *doubt).or(overtaken);
             let record = Record {
                 entry: change.map(|(index, _)| *index),
-                doubt: change
-                    .and_then(|(_, doubt)| *doubt)
-                    .or(self.overtaken.remove(name).map(unrecorded)),
-                ..Record::new(Value::Bytes(text), size_bytes)
+                doubt: is_unsettled.then_some(Doubt::GAP).or(own_doubt),
+                size_bytes: text.len() as u64,
+                value: Value::Bytes(text),
+                ..Record::default()
             };
-            keys.write(name, record, true.into())?;
+            keys.write(name.as_bytes(), record, true.into())?;
         }
         // What is left may have been deleted only after the wanted moment.
         for (name, entry) in &self.overtaken {
-            let record = Record {
-                doubt: Some(unrecorded(*entry)),
-                ..Record::new(Value::Bytes(Vec::new()), 0)
-            };
-            keys.write(name, record, true.into())?;
-        }
-        for name in orphans {
-            keys.doubt_all(format!("the parent of {name} is missing, so that job is shown as disabled and without a parent"));
+            keys.write(name, Record::default(), Truth::Maybe(unrecorded(*entry)))?;
         }
         Ok(())
     }

@@ -4,61 +4,100 @@
 //! A refused put, or the deletion of a missing key, looks like the request that has made the same change. So the
 //! revisions are matched twice: with the latest entries that fit, which gives the lowest revision that the store may
 //! have had after each entry, and with the earliest ones, which gives the highest. Where both agree, it is known.
+//!
+//! The log and the store are each read once, forwards. The matching uses checksums of their keys and values.
 
-use std::cell::{Cell, RefCell};
-use std::path::Path;
+use std::collections::BTreeSet;
 
-use crate::containers::bolt::Leaf;
-use crate::formats::etcd_wal::{Database, Revision, open_database};
-use crate::servers::etcd::request::{Operation, Request, operations};
-use crate::servers::keys::Point;
-use crate::servers::undo::ReadEntry;
-use raftlog_model::{Entry, EntryKind, LogIndex};
-use raftlog_vfs::Fs;
+use crate::api::StoreError;
+use crate::formats::etcd_wal::{Change, Database, open_database, revision_of};
+use crate::servers::etcd::request::{Keys, Operation, Request, operations};
+use crate::servers::keys::{Past, Point, Progress, Start};
+use raftlog_model::bytes::crc32c_resumed;
+use raftlog_model::{EntryKind, LogIndex};
 
-/// So many entries are read to find out whether deleted keys had a lease.
-const LEASE_READS_MAX: u64 = 200_000;
-/// The second matching begins at least so many entries and puts before the cut. It goes wrong only if all of
-/// these puts were refused, and repeat earlier ones in their order.
-const MARGIN_ENTRIES: u64 = 4_096;
-const MARGIN_PUTS: u64 = 8;
+/// A longer history is not matched. This is enough for more than a million entries.
+const MEMORY_BYTES_MAX: usize = 80 << 20;
+/// So many rows are enough to tell one revision from another.
+const ROWS_MAX: usize = 8;
 /// An empty store is at this revision.
 const EMPTY_REVISION: u64 = 1;
 
-/// `None` unless the history is still there, and only one revision fits.
-pub(super) fn revision_before(
-    fs: &dyn Fs,
-    path: &Path,
-    cut: LogIndex,
-    read: &ReadEntry<'_>,
-) -> Option<u64> {
-    let point = known_point(fs, path, cut, read)?;
-    (point.index.next() == Some(cut)).then_some(point.revision)
+fn checksum(bytes: &[u8]) -> u32 {
+    crc32c_resumed(0, bytes)
 }
 
-/// The last entry before `cut` whose revision is known, and is still in the history.
-pub(super) fn known_point(
-    fs: &dyn Fs,
-    path: &Path,
-    cut: LogIndex,
-    read: &ReadEntry<'_>,
-) -> Option<Point> {
-    let store = open_database(fs, path).ok()?.ok()?;
-    // The entries that the store has not applied make revisions of which it knows nothing.
-    let applied = store.applied.filter(|applied| applied.saturating_add(1) >= cut.0)?;
-    let floor = store.compacted_revision().ok()?.max(EMPTY_REVISION);
-    let (lease_reads_left, recent_pages) = (Cell::new(LEASE_READS_MAX), RefCell::default());
-    let history = History { store, floor, read, lease_reads_left, recent_pages };
-    history.walk_forward(&history.walk_back(applied, cut)?, cut)
+/// What an entry may do.
+enum Requested {
+    Put {
+        key: u32,
+        value: Option<u32>,
+    },
+    /// The first key, and the end.
+    Delete(Box<[Vec<u8>; 2]>),
+    Revoke,
 }
 
-struct History<'h> {
-    store: Database,
+/// What a revision has done.
+enum Stored {
+    Put { key: u32, value: u32 },
+    Deletion { key: Box<[u8]>, may_have_lease: bool },
+}
+
+#[derive(Default)]
+struct History {
     /// The lowest revision that can be read. Up to it, only some rows are left.
     floor: u64,
-    read: &'h ReadEntry<'h>,
-    lease_reads_left: Cell<u64>,
-    recent_pages: RefCell<Vec<Leaf>>,
+    /// The last entry that requests the compaction to the floor. An earlier one may have been refused.
+    compaction: Option<u64>,
+    /// By index.
+    requests: Vec<(u64, Requested)>,
+    /// By revision.
+    rows: Vec<(u64, Stored)>,
+    /// The newest revision that is too old for these entries.
+    older: u64,
+    memory_bytes: usize,
+}
+
+fn numbered<T>(all: &[(u64, T)], number: u64) -> impl Iterator<Item = &T> {
+    let from = all.iter().skip(all.partition_point(|(own, _)| *own < number));
+    from.take_while(move |(own, _)| *own == number).map(|(_, it)| it)
+}
+
+/// `None` unless the log has every entry from `start` up to the store's last one.
+pub(super) fn past(
+    start: &Start<'_>,
+    cut: LogIndex,
+    progress: &mut Progress<'_>,
+) -> Result<Option<Past>, StoreError> {
+    let store = start.file.map(|it| open_database(it.fs.as_ref(), &it.path)).transpose()?;
+    let Some(Ok(store)) = store else { return Ok(None) };
+    // The entries that the store has not applied make revisions of which it knows nothing.
+    let applied = store.applied.unwrap_or_default();
+    if !(start.index.0..=applied).contains(&cut.0.saturating_sub(1)) {
+        return Ok(None);
+    }
+    let floor = store.compacted_revision()?.max(EMPTY_REVISION);
+    let (mut history, mut last, mut read_bytes) =
+        (History { floor, ..History::default() }, start.index.0, 0);
+    let mut advance = |bytes: &[u8]| {
+        read_bytes += bytes.len() as u64;
+        progress(read_bytes).continue_value().ok_or(StoreError::Stopped)
+    };
+    for entry in (start.later)().take_while(|it| it.index.0 <= applied) {
+        advance(entry.payload_bytes())?;
+        last += 1;
+        if entry.kind == EntryKind::Command && history.memory_bytes < MEMORY_BYTES_MAX {
+            history.add_request(entry.index.0, entry.payload_bytes());
+        }
+    }
+    let newest = store.newest_revision()?.max(floor);
+    let too_old = newest.saturating_sub(applied - start.index.0);
+    if last != applied || !history.add_rows(&store, too_old, &mut advance)? {
+        return Ok(None);
+    }
+    let lowest = history.walk_back(start.index.0, applied, cut);
+    Ok(lowest.map(|it| Past { point: history.walk_forward(&it, cut), reached_revision: it.at_cut }))
 }
 
 /// The result of the first matching.
@@ -73,76 +112,109 @@ struct Lowest {
     floor_from: u64,
 }
 
-impl History<'_> {
-    fn changes_at(&self, revision: u64) -> Option<Revision> {
-        self.store.changes_at(revision, &mut self.recent_pages.borrow_mut()).ok()
-    }
-
-    /// The revision before `revision` that has rows, or 0.
-    fn previous(&self, revision: u64) -> Option<u64> {
-        match revision.checked_sub(1)? {
-            previous if previous > self.floor => Some(previous),
-            _ => Some(self.store.previous_revision(revision).ok()?.unwrap_or_default()),
+impl History {
+    fn add_request(&mut self, index: u64, request: &[u8]) {
+        if matches!(Request::read(request), Request::Compact(it) if it == self.floor) {
+            self.compaction = Some(index);
+        }
+        for operation in operations(request) {
+            let requested = match operation {
+                Operation::Put { key, value, .. } => {
+                    Requested::Put { key: checksum(key), value: value.map(checksum) }
+                }
+                Operation::Delete(Keys { first, end }) => {
+                    self.memory_bytes += size_of::<[Vec<u8>; 2]>() + first.len() + end.len();
+                    Requested::Delete(Box::new([first.into(), end.into()]))
+                }
+                Operation::RevokeLease => Requested::Revoke,
+                _ => continue,
+            };
+            self.memory_bytes += size_of::<(u64, Requested)>();
+            self.requests.push((index, requested));
         }
     }
 
-    fn walk_back(&self, applied: u64, cut: LogIndex) -> Option<Lowest> {
-        let newest = self.store.newest_revision().ok()?;
-        let mut number = self.previous(newest.max(self.floor).checked_add(1)?)?;
-        let mut revision = self.changes_at(number)?;
-        let floor_from = if self.floor == EMPTY_REVISION { 0 } else { applied };
-        let mut lowest = Lowest { matches: Vec::new(), at_cut: number, start: applied, floor_from };
-        let (mut puts, mut has_seen_compaction) = (0, false);
-        for index in (1..=applied).rev() {
-            let has_enough_puts = puts >= MARGIN_PUTS || number <= self.floor;
-            if has_enough_puts && cut.0.saturating_sub(index) > MARGIN_ENTRIES {
-                break;
+    /// Returns whether all rows could be read, and fit into memory.
+    fn add_rows(
+        &mut self,
+        store: &Database,
+        too_old: u64,
+        advance: &mut dyn FnMut(&[u8]) -> Result<(), StoreError>,
+    ) -> Result<bool, StoreError> {
+        let (mut leased, mut decodes) = (BTreeSet::new(), true);
+        let is_complete = store.each_row("key", &mut |name, row| {
+            let Some((revision, change)) = revision_of(name).zip(Change::read(row)) else {
+                decodes = false;
+                return Ok(());
+            };
+            let key = checksum(change.key);
+            leased.extend((change.lease != 0).then_some(key));
+            let has_enough =
+                self.rows.iter().nth_back(ROWS_MAX - 1).is_some_and(|it| it.0 == revision);
+            // A restore with --bump-revision writes a row without a value.
+            if revision <= too_old || row.is_empty() {
+                self.older = revision;
+            } else if !has_enough && self.memory_bytes < MEMORY_BYTES_MAX {
+                let stored = if change.revision > 0 {
+                    Stored::Put { key, value: checksum(change.value) }
+                } else {
+                    self.memory_bytes += change.key.len();
+                    let may_have_lease = revision <= self.floor || leased.contains(&key);
+                    Stored::Deletion { key: change.key.into(), may_have_lease }
+                };
+                self.memory_bytes += size_of::<(u64, Stored)>();
+                self.rows.push((revision, stored));
             }
-            let Some(entry) = (self.read)(LogIndex(index)) else { break };
-            lowest.start = index - 1;
-            // An earlier request for the same compaction may have been refused.
-            if !has_seen_compaction
-                && matches!(Request::read(request_in(&entry)), Request::Compact(it) if it == self.floor)
-            {
-                (lowest.floor_from, has_seen_compaction) = (lowest.floor_from.min(index), true);
-            }
-            if !self.may_have_written(&entry, &revision) {
+            advance(row)
+        })?;
+        Ok(is_complete && decodes && self.memory_bytes < MEMORY_BYTES_MAX)
+    }
+
+    /// The revision before `revision` that has rows, or 0.
+    fn previous(&self, revision: u64) -> u64 {
+        let at = self.rows.partition_point(|(own, _)| *own < revision).checked_sub(1);
+        at.and_then(|at| self.rows.get(at)).map_or(0, |it| it.0).max(self.older)
+    }
+
+    fn walk_back(&self, start: u64, applied: u64, cut: LogIndex) -> Option<Lowest> {
+        let (mut number, mut has_put) = (self.previous(u64::MAX), false);
+        let floor_from =
+            if self.floor == EMPTY_REVISION { 0 } else { self.compaction.unwrap_or(applied) };
+        let mut lowest = Lowest { matches: Vec::new(), at_cut: number, start, floor_from };
+        for index in (start.saturating_add(1)..=applied).rev() {
+            if !self.may_have_written(index, number) {
                 continue;
             }
             if number > self.floor {
                 lowest.floor_from = lowest.floor_from.min(index - 1);
             }
-            let previous = self.previous(number)?;
+            // Above the floor, a revision without rows is damage, and matches no entry.
+            let previous = if number - 1 > self.floor { number - 1 } else { self.previous(number) };
             if index < cut.0 {
                 lowest.matches.push(Point { index: LogIndex(index), revision: number });
-                puts += u64::from(revision.iter().any(|(_, value)| value.is_some()));
+                has_put |= numbered(&self.rows, number).any(|it| matches!(it, Stored::Put { .. }));
             } else {
                 lowest.at_cut = previous;
             }
-            (number, revision) = (previous, self.changes_at(previous)?);
+            number = previous;
         }
-        let is_anchored = puts > 0 || number <= self.floor;
-        (is_anchored && lowest.start < cut.0).then_some(lowest)
+        (has_put || number <= self.floor).then_some(lowest)
     }
 
     fn walk_forward(&self, lowest: &Lowest, cut: LogIndex) -> Option<Point> {
         let mut matches = lowest.matches.iter().rev().peekable();
         // Up to the floor, only the revisions that the first matching has found are expected.
-        let following = |revision: u64| match revision >= self.floor {
-            true => revision.saturating_add(1),
-            false => {
-                let mut later = lowest.matches.iter().rev().map(|it| it.revision);
-                later.find(|it| *it > revision).unwrap_or(self.floor.saturating_add(1))
-            }
+        let following = |revision: u64| {
+            let later = lowest.matches.partition_point(|it| it.revision > revision).checked_sub(1);
+            let found =
+                later.and_then(|at| lowest.matches.get(at)).map_or(u64::MAX, |it| it.revision);
+            found.min(revision.max(self.floor).saturating_add(1))
         };
         let mut low = matches.peek().map_or(lowest.at_cut, |oldest| oldest.revision - 1);
-        let mut number = following(low);
-        let (mut next, mut known) = (self.changes_at(number)?, None);
+        let (mut number, mut known) = (following(low), None);
         for index in lowest.start..cut.0 {
-            if index > lowest.start && self.may_have_written(&(self.read)(LogIndex(index))?, &next)
-            {
+            if self.may_have_written(index, number) {
                 number = following(number);
-                next = self.changes_at(number)?;
             }
             low = matches.next_if(|it| it.index.0 == index).map_or(low, |it| it.revision);
             let revision = if index >= lowest.floor_from { low.max(self.floor) } else { low };
@@ -153,41 +225,20 @@ impl History<'_> {
         known
     }
 
-    fn may_have_written(&self, entry: &Entry, revision: &Revision) -> bool {
-        let operations = operations(request_in(entry));
-        let is_explained = |(key, stored): &(Vec<u8>, Option<Vec<u8>>)| {
-            operations.iter().any(|operation| match (*operation, stored) {
-                (Operation::Put { key: own, value, .. }, Some(stored)) => {
-                    own == key.as_slice() && value.is_none_or(|it| it == stored.as_slice())
+    fn may_have_written(&self, index: u64, revision: u64) -> bool {
+        let is_explained = |stored: &Stored| {
+            numbered(&self.requests, index).any(|requested| match (requested, stored) {
+                (Requested::Put { key: own, value: given }, Stored::Put { key, value }) => {
+                    own == key && given.is_none_or(|it| it == *value)
                 }
-                (Operation::Delete(keys), None) => keys.contains(key),
-                (Operation::RevokeLease, None) => self.may_have_lease(key, entry.index.0),
+                (Requested::Delete(range), Stored::Deletion { key, .. }) => {
+                    Keys { first: &range[0], end: &range[1] }.contains(key)
+                }
+                (Requested::Revoke, Stored::Deletion { may_have_lease, .. }) => *may_have_lease,
                 _ => false,
             })
         };
-        !revision.is_empty() && revision.iter().all(is_explained)
+        let mut rows = numbered(&self.rows, revision).peekable();
+        rows.peek().is_some() && rows.all(is_explained)
     }
-
-    /// False only if the log has puts of `key` before this entry, and none of them has a lease. The last put
-    /// alone proves nothing, because it may have been refused.
-    fn may_have_lease(&self, key: &[u8], before: u64) -> bool {
-        let mut has_put = false;
-        for index in (1..before).rev() {
-            let Some(left) = self.lease_reads_left.get().checked_sub(1) else { return true };
-            self.lease_reads_left.set(left);
-            let Some(entry) = (self.read)(LogIndex(index)) else { break };
-            for operation in operations(request_in(&entry)) {
-                match operation {
-                    Operation::Put { key: own, lease: 0, .. } if own == key => has_put = true,
-                    Operation::Put { key: own, .. } if own == key => return true,
-                    _ => {}
-                }
-            }
-        }
-        !has_put
-    }
-}
-
-fn request_in(entry: &Entry) -> &[u8] {
-    if entry.kind == EntryKind::Command { entry.payload_bytes() } else { &[] }
 }

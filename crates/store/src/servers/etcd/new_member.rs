@@ -17,7 +17,6 @@ pub(super) static LAYOUT: OwnLayout = OwnLayout {
     restore_again: RESTORE_AGAIN,
     unsaved_keys: super::v2_keys::find,
     new_node,
-    revision_before: super::history::revision_before,
 };
 
 /// A restore rewrites the members and the index in the store, and may raise its revision by an amount that no

@@ -12,15 +12,18 @@ pub enum Cause {
     UnknownRequest,
     Release,
     Unrecorded,
+    /// See [`Doubt::GAP`].
+    Gap,
 }
 
 impl Cause {
-    pub(super) const ALL: [Cause; 5] = [
+    pub(super) const ALL: [Cause; 6] = [
         Cause::Uncommitted,
         Cause::Damaged,
         Cause::UnknownRequest,
         Cause::Release,
         Cause::Unrecorded,
+        Cause::Gap,
     ];
 
     /// Its name in JSON and CSV.
@@ -31,6 +34,7 @@ impl Cause {
             Cause::UnknownRequest => "unknown-request",
             Cause::Release => "release",
             Cause::Unrecorded => "unrecorded",
+            Cause::Gap => "all",
         }
     }
 }
@@ -42,9 +46,15 @@ pub struct Doubt {
     pub cause: Cause,
 }
 
+impl Doubt {
+    /// Writes are unknown that may have changed any key. [`super::Keys::doubts`] says which.
+    pub const GAP: Doubt = Doubt { entry: LogIndex(0), cause: Cause::Gap };
+}
+
 impl fmt::Display for Doubt {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let why = match self.cause {
+            Cause::Gap => return out.write_str("the files do not show all writes to it"),
             Cause::Uncommitted => "may never have been committed",
             Cause::Damaged => "is missing, or may be damaged",
             Cause::UnknownRequest => "is a request that raftlog cannot evaluate",

@@ -6,18 +6,19 @@
 
 mod batch;
 mod doubt;
+mod gaps;
 mod record;
 mod run;
 mod set;
 mod table;
 pub mod typed_records;
 
-use std::ops::ControlFlow;
+use std::collections::BTreeMap;
+use std::ops::{ControlFlow, RangeInclusive};
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use crate::api::StoreError;
-use crate::servers::undo::ReadEntry;
 pub use doubt::{Cause, Doubt, Truth};
 use raftlog_model::{Entry, LogIndex};
 use raftlog_vfs::Fs;
@@ -41,8 +42,9 @@ pub type Alias = fn(&[u8]) -> Option<&[u8]>;
 /// Finds the part of a key that names its namespace.
 pub type NamespaceOf = fn(&[u8]) -> Option<&[u8]>;
 
-/// Finds the point in a state's own history that corresponds to an earlier entry.
-pub type EarlierPoint = fn(&StateFile, LogIndex, &ReadEntry<'_>) -> Option<Point>;
+/// Finds the point in a state's own history that precedes an entry. The search begins at the [`Start`].
+pub type EarlierPoint =
+    fn(&Start<'_>, LogIndex, &mut Progress<'_>) -> Result<Option<Past>, StoreError>;
 
 /// How the state of one server is read.
 pub struct KeyReader {
@@ -51,6 +53,8 @@ pub struct KeyReader {
     pub change_unit: Option<&'static str>,
     /// Whether a file is a state of this server. Several servers save theirs in the same kind of archive.
     pub is_own_state: fn(&StateFile) -> bool,
+    /// Where a data directory may have its state or its snapshots.
+    pub state_paths: &'static [&'static str],
     /// Passes the keys of a state to [`Keys::load`]. Damage goes to [`Keys::doubt_all`].
     pub load: Load,
     /// Whether its machine applies requests. If not, only the states themselves can be read.
@@ -88,6 +92,25 @@ pub struct StateFile {
 pub struct Point {
     pub index: LogIndex,
     pub revision: u64,
+}
+
+/// What the history in a state shows about the moment before an entry.
+#[derive(Clone, Copy)]
+pub struct Past {
+    /// The last point up to that moment at which all keys can be read.
+    pub point: Option<Point>,
+    /// This revision was certainly written by then.
+    pub reached_revision: u64,
+}
+
+/// The history that a state keeps.
+#[derive(Clone)]
+pub struct Revisions {
+    pub readable: RangeInclusive<u64>,
+    /// If one key is selected: its newest revisions, each with whether it is a deletion.
+    pub of_key: BTreeMap<u64, bool>,
+    /// The readable revision before the deletions with which the history of the selected keys ends.
+    pub before_deletion: Option<u64>,
 }
 
 /// Where a replay begins.
@@ -134,6 +157,25 @@ pub trait Machine {
     /// When a value or a temporary file cannot be read or written.
     fn apply(&mut self, command: &Command<'_>, keys: &mut Keys) -> Result<(), StoreError>;
 
+    /// Is called after a gap that ends with the entry `start.index`, which may have changed all that the machine
+    /// knows. `start.file` is a later state, if the log has every entry up to one.
+    ///
+    /// # Errors
+    /// As [`Machine::apply`].
+    fn resume(&mut self, _start: &Start<'_>) -> Result<(), StoreError> {
+        Ok(())
+    }
+
+    /// Whether the server deletes the keys of this holder when the holder ends.
+    fn deletes_keys_of(&self, _holder: &str) -> bool {
+        true
+    }
+
+    /// The history in the loaded state, if it keeps one.
+    fn revisions(&self) -> Option<&Revisions> {
+        None
+    }
+
     /// Is called after the last command.
     ///
     /// # Errors
@@ -155,17 +197,29 @@ pub struct Item<'i> {
     pub value: &'i [u8],
 }
 
+/// A key and its value, as two words of a shell script.
+pub struct Arguments {
+    pub words: String,
+    /// Whether the key needs a request of its own.
+    pub is_alone: bool,
+}
+
+/// The keys and values of one transaction have at most this size. With its encoding, the request is then below
+/// the default limits of Consul (512 KiB) and etcd (1.5 MiB).
+pub const TRANSACTION_BYTES_MAX: usize = 256 << 10;
+
 /// How keys get back into a running server.
 pub struct Restore {
     /// What [`Record::holder`] names, such as "lease".
     pub holder: &'static str,
     /// The server's client and its environment, as a comment of a shell script.
     pub about_client: &'static str,
-    /// The shell functions that [`Restore::command`] calls. Each replaces an existing key only if `$overwrite` is
-    /// `yes`, and ends with `report written|exists|failed NAME`.
+    /// Defines the shell function `transact KEY VALUE...`, which writes all its keys or none. Unless `$mode` is
+    /// `overwrite`, it fails if keys exist, and sets `$present` to their positions, from 1. If `$mode` is `check`,
+    /// it writes nothing.
     pub functions: &'static str,
-    /// The line of a script that writes a key, or why no line can.
-    pub command: fn(&Item<'_>) -> Result<String, &'static str>,
+    /// The arguments of `transact` for a key, or why it cannot write the key.
+    pub arguments: fn(&Item<'_>) -> Result<Arguments, &'static str>,
     /// The key in the JSON of the server's own tools, or why that cannot hold it.
     pub json: fn(&Item<'_>) -> Result<serde_json::Value, &'static str>,
     /// Whether the server's own tool can import a key from that JSON.

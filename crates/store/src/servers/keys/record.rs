@@ -17,8 +17,14 @@ pub enum Value {
     Bytes(Vec<u8>),
 }
 
+impl Default for Value {
+    fn default() -> Value {
+        Value::Bytes(Vec::new())
+    }
+}
+
 /// A key that exists, or may exist.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Record {
     pub value: Value,
     pub size_bytes: u64,
@@ -48,21 +54,7 @@ const HAS_RARE_PARTS: u8 = 4;
 
 impl Record {
     pub fn new(value: Value, size_bytes: u64) -> Record {
-        let (changed, created, slack, entry, count, flags, holder, doubt, past_doubt) =
-            Default::default();
-        Record {
-            value,
-            size_bytes,
-            changed,
-            created,
-            slack,
-            entry,
-            count,
-            flags,
-            holder,
-            doubt,
-            past_doubt,
-        }
+        Record { value, size_bytes, ..Record::default() }
     }
 
     /// Whether the key of `record` exists.

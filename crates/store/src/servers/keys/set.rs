@@ -3,9 +3,11 @@
 use std::ops::ControlFlow;
 
 use crate::api::StoreError;
+use crate::servers::keys::gaps::Gaps;
 use crate::servers::keys::record::put_sized;
 use crate::servers::keys::table::Table;
 use crate::servers::keys::{Doubt, Record, Scratch, Truth};
+use raftlog_model::bytes::put_varint;
 
 /// The memory for the keys. A replay may need two such sets at once.
 const KEYS_BYTES_MAX: usize = 24 << 20;
@@ -27,7 +29,7 @@ pub enum Span<'k> {
 }
 
 impl<'k> Span<'k> {
-    fn first(self) -> &'k [u8] {
+    pub(super) fn first(self) -> &'k [u8] {
         let (Span::One(first) | Span::Prefix(first) | Span::Between(first, _) | Span::From(first)) =
             self;
         first
@@ -69,7 +71,7 @@ type Change<'c> = dyn FnMut(&mut Keys, &[u8], Record) -> Result<(), StoreError> 
 /// Every method that returns a `Result` fails only if a temporary file does, or with the error of its callback.
 pub struct Keys {
     scratch: Scratch,
-    selection: Selection,
+    pub selection: Selection,
     /// Whether commands will be applied. They may read any key.
     is_replayed: bool,
     table: Table,
@@ -77,6 +79,7 @@ pub struct Keys {
     held: Option<Table>,
     encoded: Vec<u8>,
     has_selected_doubt: bool,
+    gaps: Gaps,
     doubts: Vec<String>,
     notes: Vec<String>,
 }
@@ -93,6 +96,7 @@ impl Keys {
             held,
             encoded,
             has_selected_doubt,
+            gaps: Gaps::default(),
             doubts,
             notes,
         }
@@ -119,7 +123,7 @@ impl Keys {
         if !self.needs(key) {
             return Ok(());
         }
-        self.encode(record);
+        self.encode(record, 0);
         self.table.load(key, &self.encoded)
     }
 
@@ -128,13 +132,46 @@ impl Keys {
         self.table.end_loading()
     }
 
-    fn encode(&mut self, record: Option<&Record>) {
+    fn encode(&mut self, record: Option<&Record>, stamp: u64) {
         self.encoded.clear();
-        record.into_iter().for_each(|it| it.encode(&mut self.encoded));
+        if let Some(record) = record {
+            put_varint(&mut self.encoded, stamp);
+            record.encode(&mut self.encoded);
+        }
     }
 
-    /// Says why any key may be missing or wrong.
+    /// A number that rises with each gap; 0 before the first.
+    pub fn last_gap(&self) -> u64 {
+        self.gaps.last_gap
+    }
+
+    /// Whether every key that may exist in `span` has a record.
+    pub fn is_complete(&self, span: Span<'_>) -> Result<bool, StoreError> {
+        Ok(!self.gaps.may_hide(span)
+            || matches!(span, Span::One(key) if self.stored(key)?.is_some()))
+    }
+
+    /// Whether a gap still affects the selected keys.
+    pub fn has_open_gap(&self) -> Result<bool, StoreError> {
+        let mut is_open = !self.is_complete(self.selection.span())?;
+        if !is_open && self.last_gap() > 0 {
+            self.each(self.selection.span(), &mut |_, record| {
+                is_open |= record.doubt.is_some();
+                Ok(ControlFlow::Continue(()))
+            })?;
+        }
+        Ok(is_open)
+    }
+
+    /// Takes note that a holder may have ended which took its keys during a gap.
+    pub fn end_unknown_holder(&mut self) {
+        self.gaps.now += 1;
+        self.gaps.last_unknown_holder = self.gaps.now;
+    }
+
+    /// Records a gap, and its reason: each key is uncertain until its next unconditional write.
     pub fn doubt_all(&mut self, why: impl ToString) {
+        self.gaps.add();
         if self.doubts.len() < DOUBTS_MAX {
             self.doubts.push(why.to_string());
         }
@@ -161,8 +198,14 @@ impl Keys {
         &self.notes
     }
 
+    /// As [`Keys::stored`], but a key that a gap may have created has an empty, uncertain record.
     pub fn get(&self, key: &[u8]) -> Result<Option<Record>, StoreError> {
-        self.table.get(key, Record::decode)
+        let unknown = || Record { doubt: Some(Doubt::GAP), ..Record::default() };
+        Ok(self.stored(key)?.or_else(|| self.gaps.may_hide(Span::One(key)).then(unknown)))
+    }
+
+    pub fn stored(&self, key: &[u8]) -> Result<Option<Record>, StoreError> {
+        self.table.get(key, |row| self.gaps.record_in(row))
     }
 
     /// Visits the keys in `span`, in byte order.
@@ -177,10 +220,10 @@ impl Keys {
         visit: &mut Visit<'_>,
     ) -> Result<(), StoreError> {
         if let Span::One(key) = span {
-            return self.get(key)?.map_or(Ok(()), |record| visit(key, record).map(|_| ()));
+            return self.stored(key)?.map_or(Ok(()), |record| visit(key, record).map(|_| ()));
         }
         self.table.each(first, |key| span.contains(key), &mut |key, bytes| {
-            Record::decode(bytes).map_or(Ok(ControlFlow::Continue(())), |it| visit(key, it))
+            self.gaps.record_in(bytes).map_or(Ok(ControlFlow::Continue(())), |it| visit(key, it))
         })
     }
 
@@ -192,7 +235,7 @@ impl Keys {
                 held.set(&held_row(&record.holder, key), &[1])?;
             }
         }
-        self.encode(record);
+        self.encode(record, self.gaps.now);
         self.table.set(key, &self.encoded)
     }
 
@@ -203,7 +246,7 @@ impl Keys {
             Truth::Yes => {}
             Truth::Maybe(doubt) => {
                 new.doubt = new.doubt.or(Some(doubt));
-                if let Some(old) = self.get(key)?.filter(|old| !old.holder.is_empty()) {
+                if let Some(old) = self.stored(key)?.filter(|old| !old.holder.is_empty()) {
                     // The key must stay on the list of its old holder.
                     self.index_holders()?;
                     if new.holder.is_empty() {
@@ -231,10 +274,13 @@ impl Keys {
             })?;
             for (key, record) in part {
                 deleted = deleted.or(happens.and(Record::exists(Some(&record))));
-                let doubted =
-                    |doubt: Doubt| Record { doubt: record.doubt.or(Some(doubt)), ..record };
+                let earlier = record.doubt.filter(|it| *it != Doubt::GAP);
+                let doubted = |doubt| Record { doubt: earlier.or(Some(doubt)), ..record };
                 self.set(&key, happens.doubt().map(doubted).as_ref())?;
             }
+        }
+        if happens == Truth::Yes {
+            self.gaps.note_deleted(span);
         }
         Ok(deleted)
     }
@@ -274,7 +320,7 @@ impl Keys {
                 let may_be_held = |it: &Record| {
                     it.any_doubt().is_some() || it.holder.eq_ignore_ascii_case(holder)
                 };
-                match (self.get(&key)?.filter(may_be_held), &mut self.held) {
+                match (self.stored(&key)?.filter(may_be_held), &mut self.held) {
                     (Some(record), _) => visit(self, &key, record)?,
                     (None, Some(held)) => held.set(&held_row(holder, &key), &[])?,
                     (None, None) => {}

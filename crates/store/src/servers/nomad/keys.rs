@@ -11,6 +11,7 @@ pub(super) static READER: KeyReader = KeyReader {
     content: Content::Kinds("raftlog reads only the sizes of its records, by kind"),
     change_unit: None,
     is_own_state,
+    state_paths: &["server/raft/snapshots"],
     load,
     replays: false,
     earlier_point: None,

@@ -6,6 +6,7 @@ use std::io::{self, BufRead, Read};
 use crate::containers::bolt::{PAGE_BYTES_USUAL, Writer, key_length_error};
 use crate::servers::snapshots::Meta;
 use crate::servers::snapshots::vault::{CONFIG, INDEXES, MEMBERSHIP};
+use crate::servers::vault::request::{Operation, operations};
 use raftlog_model::Suffrage;
 use raftlog_model::bytes::{Field, fields, put_varint, split_varint};
 use raftlog_vfs::VfsFile;
@@ -55,13 +56,8 @@ fn pair(message: &[u8], first: u64) -> Option<(&[u8], &[u8])> {
 
 /// The key and the value, if a command does nothing but write one.
 pub fn only_write(command: &[u8]) -> Option<(&[u8], &[u8])> {
-    const PUT: u64 = 2;
-    let mut operations = fields(command).map_while(Result::ok).filter(|(number, _)| *number == 1);
-    let (Some((_, Field::Bytes(operation))), None) = (operations.next(), operations.next()) else {
-        return None;
-    };
-    let is_put = fields(operation).any(|field| matches!(field, Ok((1, Field::Number(PUT)))));
-    pair(operation, 3).filter(|_| is_put)
+    let [Operation::Put { key, value }] = *operations(command)? else { return None };
+    Some((key, value))
 }
 
 /// Writes and syncs `file`.

@@ -30,6 +30,7 @@ pub(in crate::servers) static READER: KeyReader = KeyReader {
     content: Content::Sizes("its values are encrypted, and raftlog never asks for a key"),
     change_unit: None,
     is_own_state: |file| is_database(file) || is_saved_state(file),
+    state_paths: &["vault.db"],
     load,
     replays: true,
     earlier_point: None,
@@ -168,6 +169,11 @@ impl Storage {
 }
 
 impl Machine for Storage {
+    fn resume(&mut self, start: &Start<'_>) -> Result<(), StoreError> {
+        *self = Storage { recent: VecDeque::new(), known_after: start.index };
+        Ok(())
+    }
+
     fn apply(&mut self, command: &Command<'_>, keys: &mut Keys) -> Result<(), StoreError> {
         let Some(operations) = operations(command.payload) else {
             keys.doubt_all(Doubt { entry: command.index, cause: Cause::UnknownRequest });

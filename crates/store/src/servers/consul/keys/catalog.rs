@@ -11,6 +11,8 @@ use raftlog_model::LogIndex;
 
 /// The check by which gossip says whether a node is alive.
 const SERF_CHECK: &str = "serfhealth";
+/// Stands for the sessions that may have locked keys during a gap. A plain write keeps such a lock.
+pub(super) const UNKNOWN_SESSION: &str = "?";
 
 fn name_of(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).to_lowercase()
@@ -104,6 +106,7 @@ struct KnownSession {
     node: String,
     checks: Vec<String>,
     deletes_keys: bool,
+    precedes_gap: bool,
     /// Set if it may not exist.
     doubt: Option<Doubt>,
 }
@@ -112,7 +115,13 @@ impl KnownSession {
     fn new(session: &Session<'_>, doubt: Option<Doubt>) -> KnownSession {
         let checks = session.checks.iter().map(|it| name_of(it)).collect();
         let deletes_keys = session.behavior == b"delete";
-        KnownSession { node: name_of(session.node), checks, deletes_keys, doubt }
+        KnownSession {
+            node: name_of(session.node),
+            checks,
+            deletes_keys,
+            precedes_gap: false,
+            doubt,
+        }
     }
 }
 
@@ -131,6 +140,8 @@ pub(in crate::servers) struct Catalog {
     sessions: BTreeMap<String, KnownSession>,
     /// The node and the id of each session.
     by_node: BTreeSet<(String, String)>,
+    /// Set after a gap, which may have created any node or session.
+    gap: Option<Doubt>,
 }
 
 impl Catalog {
@@ -161,6 +172,20 @@ impl Catalog {
         let doubt =
             session.is_elsewhere.then_some(Doubt { entry: index, cause: Cause::Unrecorded });
         self.set_session(name_of(session.id), Some(KnownSession::new(session, doubt)));
+    }
+
+    /// Takes note of a gap. The behaviour of a session never changes, so it stays known.
+    pub fn forget(&mut self) {
+        self.gap = Some(Doubt::GAP);
+        self.nodes.clear();
+        self.names.clear();
+        for session in self.sessions.values_mut() {
+            (session.doubt, session.precedes_gap) = (self.gap, true);
+        }
+    }
+
+    pub fn is_deleting_session(&self, id: &str) -> bool {
+        self.sessions.get(&id.to_lowercase()).is_some_and(|it| it.deletes_keys)
     }
 
     /// Returns the old node.
@@ -260,8 +285,9 @@ impl<'e> Edit<'e> {
 
     /// What `holds` says about a node. It does not hold for one that is missing.
     fn of_node(&self, name: &str, holds: impl FnOnce(&KnownNode) -> Truth) -> Truth {
-        let Some(node) = self.catalog.nodes.get(name) else { return Truth::No };
-        node.doubt.map_or_else(|| holds(node), Truth::Maybe)
+        let node = self.catalog.nodes.get(name);
+        let doubt = self.catalog.gap.or(node.and_then(|it| it.doubt));
+        doubt.map_or_else(|| node.map_or(Truth::No, holds), Truth::Maybe)
     }
 
     fn replace_head(&mut self, name: &str, head: KnownNode) {
@@ -291,7 +317,7 @@ impl<'e> Edit<'e> {
 
     pub fn has_session(&self, id: &[u8]) -> Truth {
         let session = self.catalog.sessions.get(&name_of(id));
-        session.map_or(Truth::No, |it| Truth::unless(it.doubt, true))
+        session.map_or(Truth::unless(self.catalog.gap, false), |it| Truth::unless(it.doubt, true))
     }
 
     pub fn create_session(&mut self, session: &Session<'_>) -> Truth {
@@ -311,8 +337,18 @@ impl<'e> Edit<'e> {
     }
 
     pub fn destroy_session(&mut self, id: &[u8]) -> Truth {
+        let known = self.catalog.sessions.get(&name_of(id));
+        if known.is_none_or(|it| it.precedes_gap && it.deletes_keys) {
+            self.end_unknown_sessions();
+        }
         self.end_session(name_of(id), Truth::Yes);
         Truth::Yes
+    }
+
+    fn end_unknown_sessions(&mut self) {
+        if let Some(is_certain) = self.catalog.gap.map(Truth::Maybe) {
+            self.ended.push(Ended { id: UNKNOWN_SESSION.into(), deletes_keys: true, is_certain });
+        }
     }
 
     fn end_session(&mut self, id: String, is_certain: Truth) {
@@ -329,6 +365,7 @@ impl<'e> Edit<'e> {
         ends: impl Fn(&KnownSession) -> bool,
         is_certain: Truth,
     ) {
+        self.end_unknown_sessions();
         let from_node = self.catalog.by_node.range((node.to_owned(), String::new())..);
         let ids = from_node.take_while(|(of, _)| of == node).map(|(_, id)| id);
         let ids = ids.filter(|id| self.catalog.sessions.get(*id).is_some_and(&ends));
@@ -389,6 +426,9 @@ impl<'e> Edit<'e> {
                 self.of_node(&old_name, |old| self.has_same_name(&old.name, node.name));
             succeeds = succeeds.and(self.of_node(&old_name, |_| Truth::Yes));
             self.delete_node(&old_name, !keeps_name);
+        } else if !id.is_empty() {
+            // It may rename a node from a gap.
+            self.end_unknown_sessions();
         }
         let old = self.catalog.nodes.get(&name);
         let changed = Changed::after_write(old.map(|it| it.changed), self.command.index);
@@ -421,6 +461,7 @@ impl<'e> Edit<'e> {
 
     fn delete_service(&mut self, name: &str, id: &str) {
         self.replace_service(name, id, None);
+        self.end_unknown_sessions();
         let Some(node) = self.catalog.nodes.get(name) else { return };
         if let Some(doubt) = node.doubt {
             // Any check may belong to the service.

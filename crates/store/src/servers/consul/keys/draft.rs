@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use crate::api::StoreError;
-use crate::servers::consul::keys::catalog::Ended;
+use crate::servers::consul::keys::catalog::{Ended, UNKNOWN_SESSION};
 use crate::servers::consul::model::{DirEntry, KeyOperation, Verb};
 use crate::servers::keys::{Cause, Command, Keys, Record, Span, Truth};
 
@@ -164,6 +164,7 @@ impl<'d> Draft<'d> {
                 Effect::Write(key, record) => keys.write(&key, record, happens)?,
                 Effect::Delete(key) => _ = keys.delete(Span::One(&key), happens)?,
                 Effect::DeleteTree(prefix) => _ = keys.delete(Span::Prefix(&prefix), happens)?,
+                Effect::End(ended) if ended.id == UNKNOWN_SESSION => keys.end_unknown_holder(),
                 Effect::End(ended) => {
                     let ended = Ended { is_certain: ended.is_certain.and(happens), ..ended };
                     keys.each_held(&ended.id, &mut |keys, key, record| match after_end(

@@ -29,6 +29,7 @@ pub(super) static READER: KeyReader = KeyReader {
     content: Content::Values,
     change_unit: Some("index"),
     is_own_state,
+    state_paths: &["raft/snapshots", "snapshots"],
     load,
     replays: true,
     earlier_point: None,
@@ -56,9 +57,7 @@ fn load(
             REGISTER if keys.is_replayed() => {
                 Registration::read(record.body).map(|it| catalog.load(&it, start.index))
             }
-            SESSION if keys.is_replayed() => {
-                Session::read(record.body).map(|it| catalog.load_session(&it, start.index))
-            }
+            SESSION => Session::read(record.body).map(|it| catalog.load_session(&it, start.index)),
             _ => Some(()),
         };
         first_broken = first_broken.or(decodes.is_none().then_some(record.offset));
@@ -95,6 +94,15 @@ fn load_key(entry: DirEntry<'_>, row: &TypedRecord<'_>, keys: &mut Keys) -> Resu
 }
 
 impl Machine for Catalog {
+    fn resume(&mut self, _: &Start<'_>) -> Result<(), StoreError> {
+        self.forget();
+        Ok(())
+    }
+
+    fn deletes_keys_of(&self, holder: &str) -> bool {
+        self.is_deleting_session(holder)
+    }
+
     fn apply(&mut self, command: &Command<'_>, keys: &mut Keys) -> Result<(), StoreError> {
         let request = Request::read(command.payload);
         if request.key_operations().iter().any(|it| it.entry.is_elsewhere) {

@@ -1,22 +1,18 @@
-//! Writes keys back with `consul kv put`.
-
-use std::ffi::OsStr;
-use std::os::unix::ffi::OsStrExt;
+//! Writes keys back through the HTTP API, because Consul's client has no transactions.
 
 use data_encoding::BASE64;
 use serde_json::json;
 
-use crate::io::shell::quoted;
-use crate::servers::keys::{Item, Restore};
+use crate::servers::keys::{Arguments, Item, Restore, TRANSACTION_BYTES_MAX};
 
 pub(super) static RESTORE: Restore = Restore {
     holder: "session",
     about_client: "\
-# It needs consul, which takes the cluster from CONSUL_HTTP_ADDR, and its credentials from CONSUL_HTTP_TOKEN, and from
-# CONSUL_CACERT, CONSUL_CLIENT_CERT and CONSUL_CLIENT_KEY. Only for a key that no URL can name, it needs curl.
+# It needs curl. It takes the cluster from CONSUL_HTTP_ADDR, and its credentials from CONSUL_HTTP_TOKEN, and from
+# CONSUL_CACERT, CONSUL_CLIENT_CERT and CONSUL_CLIENT_KEY.
 ",
     functions: FUNCTIONS,
-    command,
+    arguments,
     json: |Item { key, record, value }| {
         let key = str::from_utf8(key).map_err(|_| "its name is not valid UTF-8, which JSON requires")?;
         Ok(json!({ "key": key, "flags": record.flags, "value": BASE64.encode(value) }))
@@ -25,60 +21,44 @@ pub(super) static RESTORE: Restore = Restore {
     namespace_of: None,
 };
 
-const FUNCTIONS: &str = r#"can_create=yes
-
-# put KEY FLAGS text|base64 VALUE
-put() {
-    [ $# = 4 ] || exit 2
-    is_base64=false
-    [ "$3" = text ] || is_base64=true
-    if [ "$overwrite" = no ] && [ $can_create = yes ]; then
-        answer=$(printf %s "$4" | consul kv put -cas -modify-index=0 -flags="$2" -base64=$is_base64 -- "$1" - 2>&1) &&
-            { report written "$1"; return; }
-        case $answer in
-        *': CAS failed') report exists "$1"; return ;;
-        'Must specify -modify-index'*) can_create=no ;;
-        *) printf '%s\n' "$answer" >&2; report failed "$1"; return ;;
-        esac
-        echo 'note: this consul cannot create a key in one step, so a write between the check and the put is lost' >&2
-    fi
-    if [ "$overwrite" = no ]; then
-        answer=$(consul kv get -- "$1" 2>&1 > /dev/null < /dev/null) && { report exists "$1"; return; }
-        case $answer in
-        'Error! No key exists at: '*) ;;
-        *) printf '%s\n' "$answer" >&2; report failed "$1"; return ;;
-        esac
-    fi
-    if printf %s "$4" | consul kv put -flags="$2" -base64=$is_base64 -- "$1" - > /dev/null; then
-        report written "$1"
-    else
-        report failed "$1"
-    fi
-}
-
-# put_by_transaction KEY FLAGS VALUE: the key is a string of JSON, and the value is base64.
-put_by_transaction() {
-    [ $# = 3 ] || exit 2
-    name=$1 verb=cas url=${CONSUL_HTTP_ADDR:-127.0.0.1:8500} token=${CONSUL_HTTP_TOKEN-}
-    [ "$overwrite" = no ] || verb=set
-    body="[{\"KV\":{\"Verb\":\"$verb\",\"Index\":0,\"Key\":$1,\"Flags\":$2,\"Value\":\"$3\"}}]"
+const FUNCTIONS: &str = r#"# request METHOD PATH: sends standard input, and prints the answer and its status.
+request() {
+    path=$2 url=${CONSUL_HTTP_ADDR:-127.0.0.1:8500} token=${CONSUL_HTTP_TOKEN-}
     [ -z "${CONSUL_HTTP_TOKEN_FILE-}" ] || token=$(cat "$CONSUL_HTTP_TOKEN_FILE")
-    set -- ${CONSUL_CACERT:+--cacert "$CONSUL_CACERT"} ${CONSUL_CAPATH:+--capath "$CONSUL_CAPATH"} \
+    set -- -X "$1" ${CONSUL_CACERT:+--cacert "$CONSUL_CACERT"} ${CONSUL_CAPATH:+--capath "$CONSUL_CAPATH"} \
         ${CONSUL_CLIENT_CERT:+--cert "$CONSUL_CLIENT_CERT"} ${CONSUL_CLIENT_KEY:+--key "$CONSUL_CLIENT_KEY"}
     case $url,${CONSUL_HTTP_SSL-} in
     unix://*) set -- "$@" --unix-socket "${url#unix://}"; url=http://localhost ;;
     *://*) ;;
     *,true | *,1) url=https://$url ;;
     esac
-    # The token goes through a pipe, because every user can read the arguments of a process.
-    answer=$(printf 'X-Consul-Token: %s\n' "$token" | {
-        printf %s "$body" | curl -sS "$@" -X PUT -H @/dev/fd/3 --data-binary @- "$url/v1/txn"
-    } 3<&0)
-    case $answer in
-    *'"Errors":null'*) report written "$name" ;;
-    *', index is stale"'*) report exists "$name" ;;
-    *) printf '%s\n' "$answer" >&2; report failed "$name" ;;
+    case ${CONSUL_HTTP_SSL_VERIFY-} in false | 0) set -- "$@" --insecure ;; esac
+    case $url,${CONSUL_TLS_SERVER_NAME-} in
+    https://*,?*) set -- "$@" --connect-to "::${url#https://}"; url=https://$CONSUL_TLS_SERVER_NAME ;;
     esac
+    # The credentials go through a pipe, because every user can read the arguments of a process.
+    login=${CONSUL_HTTP_AUTH:+Authorization: Basic $(printf %s "$CONSUL_HTTP_AUTH" | base64 | tr -d '\n')}
+    { printf 'X-Consul-Token: %s\n%s\n' "$token" "$login" |
+        curl -sS "$@" -w ' %{http_code}' -H @/dev/fd/3 --data-binary @- "${url%/}$path" 3<&0 <&4; } 4<&0
+}
+
+# transact KEY VALUE...: both are parts of JSON. A key that no transaction can write is the path of a URL.
+transact() {
+    case $mode in create) verb=cas ;; overwrite) verb=set ;; check) verb=check-not-exists ;; esac
+    case $mode,$1 in
+    check,/*) answer=$(request GET "$1" < /dev/null) ;;
+    create,/*) answer=$(printf %s "$2" | base64 -d | request PUT "$1&cas=0") ;;
+    overwrite,/*) answer=$(printf %s "$2" | base64 -d | request PUT "$1") ;;
+    *) answer=$(printf ',{"KV":{"Verb":"'$verb'","Index":0,"Key":%s,%s}}' "$@" | sed 's/^,/[/; s/$/]/' | request PUT /v1/txn) ;;
+    esac
+    case $mode,$answer in
+    create,false*' 200' | check,\[*' 200') present=1 ;;
+    *' 200' | 'check, 404') return 0 ;;
+    *' 409') present=$(printf %s "$answer" | tr -d ' \n' |
+        grep -Eo '"OpIndex":[0-9]+,"What":"([^"\\]|\\.)*(indexisstale|exists)"' | awk -F '[:,]' '{ printf "%d ", $2 + 1 }') ;;
+    esac
+    [ -n "$present" ] || printf '%.500s\n' "$answer" >&2
+    false
 }
 "#;
 
@@ -90,21 +70,23 @@ fn fits_url(key: &[u8]) -> bool {
         && key.utf8_chunks().all(|chunk| chunk.valid().chars().all(is_printable))
 }
 
-fn command(Item { key, record, value }: &Item<'_>) -> Result<String, &'static str> {
-    let (word, flags) = (|bytes: &[u8]| quoted(OsStr::from_bytes(bytes)), record.flags);
-    // The quotes make a line that was cut short a syntax error. A quote in a text would end them too early.
-    let encoded = || format!("'{}'", BASE64.encode(value));
-    if !fits_url(key) {
+fn arguments(Item { key, record, value }: &Item<'_>) -> Result<Arguments, &'static str> {
+    // Base64 can make a value that the server accepts too large for a transaction.
+    let is_alone =
+        fits_url(key) && (value.len() > TRANSACTION_BYTES_MAX || str::from_utf8(key).is_err());
+    let (flags, value) = (record.flags, BASE64.encode(value));
+    let words = if is_alone {
+        let escaped = key.iter().map(|byte| match byte {
+            b'-'..=b'9' | b'A'..=b'Z' | b'a'..=b'z' => char::from(*byte).to_string(),
+            _ => format!("%{byte:02X}"),
+        });
+        format!("'/v1/kv/{}?flags={flags}' '{value}'", escaped.collect::<String>())
+    } else {
         let key = str::from_utf8(key)
             .map_err(|_| "its name cannot be represented in a URL or in JSON")?;
-        return Ok(format!("put_by_transaction '{}' {flags} {}", ascii_json(key), encoded()));
-    }
-    Ok(match str::from_utf8(value) {
-        Ok(text) if text.bytes().all(|it| matches!(it, b' '..=b'~') && it != b'\'') => {
-            format!("put {} {flags} text '{text}'", word(key))
-        }
-        _ => format!("put {} {flags} base64 {}", word(key), encoded()),
-    })
+        format!(r#"'{}' '"Flags":{flags},"Value":"{value}"'"#, ascii_json(key))
+    };
+    Ok(Arguments { words, is_alone })
 }
 
 /// A string of JSON that has only printable ASCII, and no quote of the shell.

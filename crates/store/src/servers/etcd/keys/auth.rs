@@ -4,9 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::api::StoreError;
 use crate::formats::etcd_wal::Database;
-use crate::servers::etcd::request::{AuthChange, Keys, Sender, number_in};
+use crate::servers::etcd::request::{AuthChange, Keys, Sender, number_in, repeated};
 use crate::servers::keys::{Doubt, Truth};
-use raftlog_model::bytes::{Field, fields};
 
 /// The user, and its role.
 const ROOT: &[u8] = b"root";
@@ -78,13 +77,6 @@ impl Default for Auth {
         let (is_enabled, users, roles, unknown, unknown_switch) = Default::default();
         Auth { is_enabled, revision: 1, users, roles, unknown, unknown_switch }
     }
-}
-
-fn repeated(message: &[u8], number: u64) -> impl Iterator<Item = &[u8]> {
-    fields(message).map_while(Result::ok).filter_map(move |field| match field {
-        (found, Field::Bytes(bytes)) if found == number => Some(bytes),
-        _ => None,
-    })
 }
 
 impl Auth {

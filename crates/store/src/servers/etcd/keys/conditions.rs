@@ -32,6 +32,9 @@ pub(super) fn holds(
         });
         Ok(if for_all == Truth::No { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
     })?;
+    if !keys.is_complete(span_of(condition.keys))? {
+        return Ok(for_all.and(Truth::Maybe(Doubt::GAP)));
+    }
     // Without a key, every number is 0, but no value is equal or unequal to anything.
     match (has_key, condition.operand) {
         (Truth::No, Operand::Value(_)) => Ok(Truth::No),

@@ -7,9 +7,14 @@ use crate::servers::etcd::keys::alarms::Alarms;
 use crate::servers::etcd::keys::auth::{Auth, is_proper};
 use crate::servers::etcd::keys::conditions::{holds, span_of};
 use crate::servers::etcd::keys::permissions::{ALWAYS_CHECKS, CHECKS_ALL_PARTS, Check, Verdict};
-use crate::servers::etcd::keys::{holder_of, lease_record};
+use crate::servers::etcd::keys::{holder_of, resume_rules};
 use crate::servers::etcd::request::{self, AuthChange, Part, Put, Request, Sender, Step};
-use crate::servers::keys::{Cause, Command, Doubt, Keys, Machine, Record, Span, Truth};
+use crate::servers::keys::{
+    Cause, Command, Doubt, Keys, Machine, Record, Revisions, Span, Start, Truth,
+};
+
+/// No store reaches this revision, and sums with it stay positive as signed numbers.
+const ANY_REVISION: u64 = 1 << 62;
 
 pub(super) struct Etcd {
     /// The lowest revision that the store may have.
@@ -26,6 +31,7 @@ pub(super) struct Etcd {
     pub leases: Keys,
     pub alarms: Alarms,
     pub auth: Auth,
+    pub revisions: Option<Revisions>,
 }
 
 /// A step that a request reaches, or may reach.
@@ -57,7 +63,7 @@ impl Machine for Etcd {
                 let is_refused = self.alarms.lacks_space().or(self.alarms.is_corrupt());
                 let happens = is_applied.and(is_valid.into()).and(!is_refused);
                 if self.has_lease(id)? != Truth::Yes {
-                    self.leases.write(&id.to_be_bytes(), lease_record(), happens)?;
+                    self.leases.write(&id.to_be_bytes(), Record::default(), happens)?;
                 }
             }
             Request::Compact(revision) => {
@@ -86,6 +92,16 @@ impl Machine for Etcd {
         Ok(())
     }
 
+    fn resume(&mut self, start: &Start<'_>) -> Result<(), StoreError> {
+        (self.revision, self.slack, self.revision_doubt) = (1, ANY_REVISION, Some(Doubt::GAP));
+        (self.compacted, self.compaction_doubt) = (ANY_REVISION, Some(Doubt::GAP));
+        resume_rules(start, self)
+    }
+
+    fn revisions(&self) -> Option<&Revisions> {
+        self.revisions.as_ref()
+    }
+
     fn revision(&self) -> Option<u64> {
         (self.slack == 0).then_some(self.revision)
     }
@@ -106,6 +122,7 @@ impl Etcd {
             leases,
             alarms,
             auth,
+            revisions: None,
         }
     }
 
@@ -243,7 +260,7 @@ impl Etcd {
             Step::Range(_, revision) => self.has_reached(revision),
             Step::Unreadable => {
                 keys.doubt_all(Doubt { entry: command.index, cause: Cause::UnknownRequest });
-                Truth::Yes
+                Truth::Maybe(Doubt::GAP)
             }
         })
     }
@@ -256,6 +273,10 @@ impl Etcd {
         command: &Command<'_>,
         keys: &mut Keys,
     ) -> Result<Truth, StoreError> {
+        // The value that such a put keeps was written during a gap.
+        if put.value.is_none() && !keys.is_complete(Span::One(put.key))? {
+            return Ok(happens);
+        }
         let changed = self.revision.saturating_add(1);
         let mut new = Record {
             changed,

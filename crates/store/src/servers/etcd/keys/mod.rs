@@ -11,28 +11,32 @@ mod machine;
 mod permissions;
 mod restore;
 
+use std::collections::BTreeMap;
+
 use crate::api::StoreError;
 use crate::formats::etcd_wal::{Database, open_database, version_in};
 use crate::servers::etcd::history;
 use crate::servers::etcd::request::{Request, number_in};
 use crate::servers::keys::{
-    Cause, Content, Doubt, KeyReader, Keys, Machine, Progress, Record, Start, StateFile, Truth,
-    Value,
+    Cause, Content, Doubt, KeyReader, Keys, Machine, Progress, Record, Revisions, Selection, Start,
+    StateFile, Truth, Value,
 };
 use alarms::Alarms;
 use auth::Auth;
 use machine::Etcd;
 use raftlog_model::{EntryKind, Severity};
 
+/// So many revisions of a key are listed.
+const LISTED_MAX: usize = 100;
+
 pub(super) static READER: KeyReader = KeyReader {
     content: Content::Values,
     change_unit: Some("revision"),
     is_own_state: |file| open(file).is_ok_and(|it| it.is_etcds().unwrap_or(false)),
+    state_paths: &["member/snap/db", "snap/db"],
     load,
     replays: true,
-    earlier_point: Some(|file, cut, read| {
-        history::known_point(file.fs.as_ref(), &file.path, cut, read)
-    }),
+    earlier_point: Some(history::past),
     restore: Some(&restore::RESTORE),
     records: None,
     alias: None,
@@ -51,11 +55,6 @@ fn lease_of(record: &Record) -> u64 {
     u64::from_str_radix(&record.holder, 16).unwrap_or_default()
 }
 
-/// A row in the set of leases.
-fn lease_record() -> Record {
-    Record::new(Value::InState(0), 0)
-}
-
 fn load(
     start: &Start<'_>,
     keys: &mut Keys,
@@ -65,9 +64,23 @@ fn load(
     let Some(file) = start.file else { return Ok(Box::new(etcd)) };
     let database = open(file)?;
     let last = start.revision.unwrap_or(u64::MAX);
+    etcd.compacted = database.compacted_revision()?;
+    let oldest = etcd.compacted.max(1);
+    let (mut of_key, mut before_deletion) = (BTreeMap::new(), None);
     let scanned = database.each_change(last, progress, |row| {
         if !keys.needs(row.change.key) {
             return Ok(());
+        }
+        if keys.selection.span().contains(row.change.key) {
+            let revision = row.change.revision;
+            let is_undoable = row.is_deletion && revision > oldest;
+            before_deletion = is_undoable.then(|| before_deletion.unwrap_or(revision - 1));
+            if let Selection::Key(_) = keys.selection {
+                of_key.insert(revision, row.is_deletion);
+            }
+            if of_key.len() > LISTED_MAX {
+                of_key.pop_first();
+            }
         }
         let record = Record {
             changed: row.change.revision,
@@ -82,8 +95,9 @@ fn load(
     if let Some(damage) = of_root.map(ToString::to_string).or(scanned.damage) {
         keys.doubt_all(format!("{} is damaged: {damage}", file.path.display()));
     }
-    etcd.compacted = database.compacted_revision()?;
-    etcd.revision = start.revision.unwrap_or(scanned.newest_revision.max(etcd.compacted).max(1));
+    let newest = scanned.newest_revision.max(database.newest_revision()?).max(oldest);
+    etcd.revision = start.revision.unwrap_or(newest);
+    etcd.revisions = Some(Revisions { readable: oldest..=newest, of_key, before_deletion });
     if keys.is_replayed() {
         if !load_rules(&database, &mut etcd)? {
             let path = file.path.display();
@@ -101,7 +115,7 @@ fn load(
 /// Returns whether all could be read.
 fn load_rules(database: &Database, etcd: &mut Etcd) -> Result<bool, StoreError> {
     let has_leases = database.each_row("lease", &mut |_, lease| {
-        etcd.leases.load(&number_in(lease, 1).to_be_bytes(), Some(&lease_record()))
+        etcd.leases.load(&number_in(lease, 1).to_be_bytes(), Some(&Record::default()))
     })?;
     etcd.leases.end_loading()?;
     etcd.release = database.release;
@@ -110,6 +124,22 @@ fn load_rules(database: &Database, etcd: &mut Etcd) -> Result<bool, StoreError> 
     let is_complete = has_leases && auth.is_some();
     etcd.auth = auth.unwrap_or_default();
     Ok(is_complete)
+}
+
+/// After a gap, a later store shows the rules that no later entry changes. Without one, etcd may have refused
+/// any request.
+fn resume_rules(start: &Start<'_>, etcd: &mut Etcd) -> Result<(), StoreError> {
+    etcd.leases = etcd.leases.side_set();
+    if let Some(database) = start.file.map(open).transpose()?
+        && load_rules(&database, etcd)?
+    {
+        return forget_later_rules(start, &database, etcd);
+    }
+    etcd.leases.doubt_all(Doubt::GAP);
+    etcd.alarms.forget(Doubt::GAP);
+    etcd.auth.forget(Doubt::GAP);
+    etcd.release = None;
+    Ok(())
 }
 
 /// The store has the history of its keys, but only the newest leases, alarms, users and roles.
@@ -123,11 +153,11 @@ fn forget_later_rules(
         let doubt = Doubt { entry: entry.index, cause: Cause::Unrecorded };
         match Request::read(entry.payload_bytes()) {
             Request::GrantLease { id, .. } | Request::RevokeLease(id) => {
-                etcd.leases.write(&id.to_be_bytes(), lease_record(), Truth::Maybe(doubt))?;
+                etcd.leases.write(&id.to_be_bytes(), Record::default(), Truth::Maybe(doubt))?;
             }
             Request::Alarm { .. } => etcd.alarms.forget(doubt),
             Request::Auth(_) if was_ever_enabled => etcd.auth.forget(doubt),
-            Request::Compact(_) => etcd.compaction_doubt = Some(doubt),
+            Request::Compact(_) => _ = etcd.compaction_doubt.get_or_insert(doubt),
             Request::Cluster if version_in(entry.payload_bytes()).is_some() => etcd.release = None,
             _ => {}
         }
@@ -144,7 +174,7 @@ fn doubt_uncounted_rules(start: &Start<'_>, etcd: &mut Etcd) -> Result<(), Store
         let doubt = Doubt { entry: entry.index, cause: Cause::Unrecorded };
         match Request::read(entry.payload_bytes()) {
             Request::GrantLease { id, .. } if etcd.leases.get(&id.to_be_bytes())?.is_some() => {
-                etcd.leases.write(&id.to_be_bytes(), lease_record(), Truth::Maybe(doubt))?;
+                etcd.leases.write(&id.to_be_bytes(), Record::default(), Truth::Maybe(doubt))?;
             }
             Request::Alarm { alarm, is_raised } => {
                 if is_first_alarm && !is_raised {

@@ -6,7 +6,7 @@ use crate::servers::etcd::keys::auth::{Access, is_proper};
 use crate::servers::etcd::keys::holder_of;
 use crate::servers::etcd::keys::machine::Etcd;
 use crate::servers::etcd::request::{self, Part, Sender, Step};
-use crate::servers::keys::{Cause, Command, Keys, Truth};
+use crate::servers::keys::{Cause, Command, Doubt, Keys, Truth};
 
 /// From this release on, permissions are also checked during an alarm, and root may revoke a lease with an old token.
 pub(super) const ALWAYS_CHECKS: Release = Release(3, 6, 0);
@@ -159,7 +159,8 @@ impl Check<'_> {
         {
             return Ok(Truth::Yes);
         }
-        let (holder, mut may_write_all) = (holder_of(lease), Truth::Yes);
+        let holder = holder_of(lease);
+        let mut may_write_all = Truth::from(keys.last_gap() == 0).or(Truth::Maybe(Doubt::GAP));
         keys.each_held(&holder, &mut |_, key, record| {
             let is_held = Truth::unless(record.doubt, record.holder == holder);
             let may_write = self.permits(request::Keys::one(key), Access::Write);

@@ -5,7 +5,7 @@ use serde_json::json;
 
 use crate::servers::etcd::keys::lease_of;
 use crate::servers::etcd::kubernetes;
-use crate::servers::keys::{Item, Restore};
+use crate::servers::keys::{Arguments, Item, Restore};
 
 pub(super) static RESTORE: Restore = Restore {
     holder: "lease",
@@ -13,27 +13,23 @@ pub(super) static RESTORE: Restore = Restore {
 # It needs etcdctl, which takes the cluster from ETCDCTL_ENDPOINTS, and its credentials from ETCDCTL_USER, or from
 # ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY.
 ",
-    functions: r#"# put KEY VALUE: both are in the quotes of Go, where \x0a stands for the byte 0a.
-put() {
-    [ $# = 2 ] || exit 2
-    condition="create($1) = \"0\"
-"
-    [ "$overwrite" = no ] || condition=
-    answer=$(ETCDCTL_WRITE_OUT=simple etcdctl txn <<END
-$condition
-put -- $1 $2
-
-
-END
-    )
-    case $answer in
-    SUCCESS*) report written "$1" ;;
-    FAILURE*) report exists "$1" ;;
-    *) report failed "$1" ;;
-    esac
+    functions: r#"# transact KEY VALUE...: both are in the quotes of Go, where \x0a stands for the byte 0a.
+transact() {
+    answer=$({
+        [ $mode = overwrite ] || printf 'create(%s) = "0"\n%.0s' "$@"
+        echo
+        [ $mode = check ] || printf 'put -- %s %s\n' "$@"
+        echo
+        [ $mode = overwrite ] || printf 'get --keys-only -- %s\n%.0s' "$@"
+        echo
+    } | ETCDCTL_WRITE_OUT=fields etcdctl txn) || return
+    present=$(printf '%s\n' "$answer" | awk '/^"Count" :/ { n++; if ($3) printf "%d ", n }')
+    case $answer in *'"Succeeded" : true'*) ;; *) false ;; esac
 }
 "#,
-    command: |item| Ok(format!("put {} {}", word(item.key), word(item.value))),
+    arguments: |Item { key, value, .. }| {
+        Ok(Arguments { words: format!("{} {}", word(key), word(value)), is_alone: false })
+    },
     json: |item| Ok(as_json(item)),
     is_importable: |_| true,
     namespace_of: Some(kubernetes::namespace_of),

@@ -2,49 +2,50 @@
 
 use std::cell::RefCell;
 use std::io;
+use std::ops::Range;
 use std::path::PathBuf;
 
 use crate::decode::Joined;
-use crate::keys::Record;
 use crate::model::{IoError, LogIndex};
 use crate::rewind::chain::Chain;
 use crate::store::StoreError;
 use crate::store::servers::decoders::Decoder;
-use crate::store::servers::keys::{StateFile, Value};
+use crate::store::servers::keys::{Record, StateFile, Value};
 use crate::vfs::{OpenMode, VfsFile, read_exact_at};
 
 /// The chunks of a request are joined up to this size. By default, no server accepts a twentieth of it.
-pub(super) const JOINED_BYTES_MAX: usize = 32 << 20;
+pub(crate) const JOINED_BYTES_MAX: usize = 32 << 20;
 
 struct OpenState {
     file: Box<dyn VfsFile>,
     path: PathBuf,
-    size_bytes: u64,
+    offsets: Range<u64>,
 }
 
-pub(super) struct Values {
-    state: Option<OpenState>,
-    decoder: Option<&'static Decoder>,
+pub(crate) struct Values {
+    /// The offsets of each file follow those of the previous file.
+    states: Vec<OpenState>,
+    pub decoder: Option<&'static Decoder>,
     /// The command that was read last. Keys that are next to each other were often written together.
     command: RefCell<(LogIndex, Vec<u8>)>,
 }
 
 impl Values {
-    pub fn open(
-        state: Option<&StateFile>,
-        decoder: Option<&'static Decoder>,
-    ) -> Result<Values, StoreError> {
-        let open = |StateFile { fs, path }: &StateFile| {
-            let failed = |error| IoError::new("open", path, error);
-            let file = fs.open(path, OpenMode::Read).map_err(failed)?;
-            let size_bytes = file.size().map_err(failed)?;
-            Ok::<_, IoError>(OpenState { file, path: path.clone(), size_bytes })
-        };
-        Ok(Values { state: state.map(open).transpose()?, decoder, command: RefCell::default() })
+    pub fn new(decoder: Option<&'static Decoder>) -> Values {
+        Values { states: Vec::new(), decoder, command: RefCell::default() }
     }
 
-    pub fn state_bytes(&self) -> u64 {
-        self.state.as_ref().map_or(0, |state| state.size_bytes)
+    /// Returns the offsets under which the bytes of this file are found.
+    pub fn add_state(
+        &mut self,
+        StateFile { fs, path }: &StateFile,
+    ) -> Result<Range<u64>, StoreError> {
+        let failed = |error| IoError::new("open", path, error);
+        let file = fs.open(path, OpenMode::Read).map_err(failed)?;
+        let start = self.states.last().map_or(0, |it| it.offsets.end);
+        let offsets = start..start.saturating_add(file.size().map_err(failed)?);
+        self.states.push(OpenState { file, path: path.clone(), offsets: offsets.clone() });
+        Ok(offsets)
     }
 
     pub fn read(&self, chain: &Chain<'_>, record: &Record) -> Result<Vec<u8>, StoreError> {
@@ -56,11 +57,13 @@ impl Values {
         match &record.value {
             Value::Bytes(bytes) => Ok(bytes.clone()),
             Value::InState(offset) => {
-                let state = self.state.as_ref().filter(|it| record.size_bytes <= it.size_bytes);
-                let OpenState { file, path, .. } = state.ok_or_else(gone)?;
+                let state = self.states.iter().rfind(|it| it.offsets.start <= *offset);
+                let state = state.filter(|it| record.size_bytes <= it.offsets.end);
+                let OpenState { file, path, offsets } = state.ok_or_else(gone)?;
+                let offset = offset - offsets.start;
                 let mut bytes = vec![0; size(record.size_bytes)];
-                read_exact_at(file.as_ref(), *offset, &mut bytes)
-                    .map_err(|error| IoError::new("read", path, error).at(*offset))?;
+                read_exact_at(file.as_ref(), offset, &mut bytes)
+                    .map_err(|error| IoError::new("read", path, error).at(offset))?;
                 Ok(bytes)
             }
             Value::InCommand { index, offset } => {

@@ -1,0 +1,67 @@
+//! Reads the jobs in a damaged log. A salvaged log can be read only from its beginning, which is too slow for
+//! the servers whose values stay in the log.
+
+use crate::event::{Meter, Observer, Phase};
+use crate::keys::Error;
+use crate::model::{GroupId, HeadRun, IndexRange, Rule};
+use crate::node::{check_snapshots, watching};
+use crate::rewind::input::Input;
+use crate::store::servers::{UNKNOWN_PROGRAM, all};
+use crate::store::snapshots::is_hashicorp_format;
+use crate::store::{DamagedStore, Level, OpenOptions, Owner, Snapshots, StoreError};
+use crate::vfs::Clock;
+
+/// Lets `input` read what can be salvaged, if it is a damaged log of jobs. Returns whether its end may be lost.
+pub(super) fn read(
+    input: &mut Input,
+    clock: &dyn Clock,
+    options: &OpenOptions,
+    observer: &mut dyn Observer,
+) -> Result<bool, Error> {
+    let named = input.server().filter(|it| *it != UNKNOWN_PROGRAM);
+    let is_sound = input.damage.is_empty() && input.summary().is_some_and(|it| !it.is_damaged);
+    let is_other_format =
+        input.opened().is_some_and(|it| !is_hashicorp_format(it.description.format));
+    if named.map_or(is_other_format, |it| is_sound || it.operation.state_machine.is_none()) {
+        return Ok(false);
+    }
+    let opened =
+        watching(observer, |it| DamagedStore::open(&input.fs, clock, &input.path, options, it));
+    let Ok(DamagedStore { salvage, description, .. }) = opened else { return Ok(false) };
+    // Damage may have hidden whose log it is.
+    let is_writer = |server: &Owner| {
+        let machine = server.operation.state_machine;
+        machine.is_some_and(|it| salvage.entries(&GroupId::Unnamed).is_ok_and(it.is_own_log))
+    };
+    let named = named.or(description.server().filter(|it| *it != UNKNOWN_PROGRAM));
+    let server = named.or_else(|| all().find(is_writer));
+    let Some(server) = server.filter(|it| it.operation.state_machine.is_some()) else {
+        return Ok(false);
+    };
+    description.refuse_set_aside()?;
+    if input.log.is_none()
+        && let Some(snapshots) = Snapshots::of(&input.fs, &description)?
+    {
+        input.add_snapshots(
+            &snapshots,
+            &check_snapshots(Some(&snapshots), Level::Full, observer)?.findings,
+        );
+    }
+    input.parts.clear();
+    let mut meter = Meter::start(Phase::Reading, None, None, observer)?;
+    let entries = salvage.entries(&GroupId::Unnamed)?;
+    for located in entries.filter(|it| !matches!(it, Err(StoreError::Fault(_)))) {
+        let entry = located?.entry;
+        meter.entry(entry.payload_bytes().len() as u64, observer)?;
+        input.add_run(&HeadRun::single(&entry.head(None)));
+    }
+    meter.finish(observer)?;
+    let salvaged = salvage.salvaged(&GroupId::Unnamed);
+    let end_of = |ranges: &[IndexRange]| ranges.last().map(|it| it.last());
+    let may_lack_end = salvaged.open_end.is_some()
+        || end_of(&salvaged.missing) > end_of(&input.parts)
+        || input.damage.iter().any(|it| [Rule::TORN_WRITE, Rule::OLDER_COMMIT].contains(&it.code));
+    input.damage.clear();
+    input.salvaged = Some((salvage, server));
+    Ok(may_lack_end)
+}

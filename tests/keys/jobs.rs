@@ -1,0 +1,97 @@
+//! The jobs of Dkron, and what else fills a state.
+
+use serde_json::{Value, json};
+
+use crate::keys::Files;
+use crate::support::run_printed;
+
+fn names(jobs: &Value) -> Vec<&str> {
+    jobs.as_array().unwrap().iter().map(|it| it["name"].as_str().unwrap()).collect()
+}
+
+#[test]
+fn jobs_are_selected_by_name_and_time_and_read_from_a_snapshot() {
+    let files = Files::of("dkron-jobs");
+    for flags in ["--before 141 --key", "--until 2026-12-26T17:13:22.420Z --prefix"] {
+        assert_eq!(
+            names(&files.json(&format!("export deleted-job {flags} ajob-003"))),
+            ["ajob-003"]
+        );
+    }
+    files.run(3, "export deleted-job --key ajob-003");
+    files.run(15, "export deleted-job --output script");
+    let of_snapshot = files.json("export deleted-job/raft/snapshots/2-112-1798304614158");
+    assert_eq!(names(&of_snapshot).len(), 110);
+    assert!(files.run(0, "export undead-job/n3").1.contains("committed"));
+}
+
+#[test]
+fn a_child_is_exported_with_its_parents() {
+    let files = Files::of("dkron-single");
+    let all = files.json("export .");
+    let child = all.as_array().unwrap().iter().rfind(|it| it["parent_job"].is_string()).unwrap();
+    let exported = files.json(&format!("export . --key {}", child["name"].as_str().unwrap()));
+    let jobs = exported.as_array().unwrap();
+    let parents: Vec<&str> = jobs.iter().filter_map(|it| it["parent_job"].as_str()).collect();
+    assert!(jobs.contains(child) && parents.iter().all(|it| names(&exported).contains(it)));
+    assert_eq!(jobs.len(), parents.len() + 1);
+}
+
+#[test]
+fn deleting_the_executions_of_a_job_resets_its_counters() {
+    let job = Files::of("dkron-single").json("export . --key shell-pipe")[0].take();
+    assert_eq!([&job["success_count"], &job["last_success"]], [&json!(0), &Value::Null]);
+}
+
+#[test]
+fn a_damaged_log_gives_the_same_jobs_to_every_command() {
+    let files = Files::of("dkron-damage");
+    for node in ["log-cut", "leaf-zero", "snap-all-flip", "log-deleted-snap"] {
+        let exported: Value =
+            serde_json::from_str(&files.run(4, &format!("export {node}")).0).unwrap();
+        let listed = files.run(3, &format!("ls {node}")).0;
+        assert_eq!(listed.lines().collect::<Vec<_>>(), names(&exported), "{node}");
+    }
+    files.out("export leaf-zero-covered");
+}
+
+#[test]
+fn entries_that_may_not_be_committed_take_one_line() {
+    let files = Files::of("dkron-3node");
+    assert_eq!(files.run(3, "ls n1").1.lines().count(), 1);
+    assert_eq!(files.run(3, "ls n1 -v").1.matches(": entry ").count(), 19);
+    assert_eq!(files.json("ls n1").to_string().matches("\"uncommitted\"").count(), 19);
+}
+
+#[test]
+fn a_long_listing_has_a_header_in_a_terminal() {
+    let files = Files::of("consul-small");
+    if run_printed(&files.dir, "script -qec true /dev/null").0 != 0 {
+        return skipped_tests::skip("there is no script here");
+    }
+    let list = format!("{} ls node -l --progress never", env!("CARGO_BIN_EXE_raftlog"));
+    let shown = run_printed(&files.dir, &format!("script -qec '{list}' /dev/null")).1;
+    assert_eq!(shown.split_whitespace().take(3).collect::<Vec<_>>(), ["bytes", "index", "key"]);
+}
+
+#[test]
+fn the_kinds_in_a_state_add_up_to_its_file() {
+    let dkron = Files::of("dkron-jobs");
+    let packed =
+        std::fs::read(crate::support::fixtures().join("keys/dkron-executions.tar.xz")).unwrap();
+    tar::Archive::new(liblzma::read::XzDecoder::new(&packed[..])).unpack(&dkron.dir).unwrap();
+    for (files, path, largest) in [
+        (&dkron, "2-303-1798605057081", "executions:"),
+        (&dkron, "deleted-job", "jobs:"),
+        (&Files::of("vault-mount"), "n1", "core/"),
+    ] {
+        let state = files.json(&format!("inspect {path} --stats"))["result"]["state"].take();
+        let kinds = state["by_kind"].as_array().unwrap();
+        let sum: u64 = kinds.iter().map(|it| it["bytes"].as_u64().unwrap()).sum();
+        assert_eq!([&state["state_bytes"], &kinds[0]["name"]], [&json!(sum), &json!(largest)]);
+        if largest == "executions:" {
+            assert_eq!(state["by_prefix"][1]["name"], "executions:chatty:");
+            assert!(state["by_prefix"][1]["bytes"].as_u64() > Some(sum * 99 / 100));
+        }
+    }
+}
