@@ -10,7 +10,7 @@ from pathlib import Path
 
 from keys_consul import LARGE_BYTES, ConsulWorkload
 from keys_etcd import EtcdWorkload
-from keys_workload import Workload, judge
+from keys_workload import Workload, b64, judge
 from servers import SERVERS, Cluster
 from servers.cluster import wait
 from tools import Broken, used
@@ -19,12 +19,17 @@ RELEASES = ["consul", "etcd-3.4", "etcd-3.5", "etcd-3.6", "etcd-3.7"]
 # plain: the log has every entry. ambiguous: it also has requests that releases treat differently.
 # secure: with TLS, and with ACLs or JWT. late: the log begins late, so the keys come from a snapshot or from history.
 # deposed: the leader of three takes a write that reaches nobody.
-SCENES = ["plain", "ambiguous", "secure", "late", "deposed"]
+# compacted: as late, but no earlier state or history is left. trimmed: the log no longer reaches the saved snapshot.
+# restored: the saved snapshot is from before a restore.
+COMPLETE = ["plain", "ambiguous", "secure"]
+SCENES = [*COMPLETE, "late", "deposed", "compacted", "trimmed", "restored"]
 
 
-def cluster_of(server: str, root: Path, port: int, scene: str) -> Cluster:
+def cluster_of(server: str, root: Path, port: int, scene: str, requests: int) -> Cluster:
     class Configured(SERVERS[server]):
         def configuration(self, node: int, settings: dict) -> Path:
+            if scene in ("compacted", "trimmed"):
+                settings |= {"raft_trailing_logs": requests // (3 if scene == "trimmed" else 2)}
             return super().configuration(node, settings | {"limits": {"kv_max_value_size": 2 * LARGE_BYTES}})
 
         def command(self, node: int) -> list[str]:
@@ -45,19 +50,22 @@ def cluster_of(server: str, root: Path, port: int, scene: str) -> Cluster:
 
 
 def check_script(workload: Workload, node: Path, index: int) -> None:
-    """The script creates the missing keys that nothing holds, keeps all others, and changes nothing the second time."""
+    """The script creates the missing keys that do not end with a holder, keeps all others, and changes nothing the second time."""
     root, environment = workload.cluster.root, workload.prepare_restore()
     script = subprocess.run(["raftlog", "export", node, "--live", "--before", str(index + 1), "--output", "script"], capture_output=True, check=False)
-    if script.returncode:
-        return
     (root / "restore.sh").write_bytes(script.stdout)
     before = workload.read()
-    wanted = {key: it for key, it in workload.states[index].items() if not it.is_held} | before
+    lasting = {key: it._replace(is_held=False) for key, it in workload.states[index].items() if not it.is_held or workload.outlives_holder(key, it)}
+    wanted = lasting | before
     for shell in ("dash", "bash"):
         done = subprocess.run([shell, "restore.sh"], cwd=root, env=environment, capture_output=True, check=False)
         after = workload.read()
         wrong = [key for key in wanted.keys() | after.keys() if key not in wanted or key not in after or after[key]._replace(changed=0) != wanted[key]._replace(changed=0)]
-        if done.returncode or wrong or any(after[key] != it for key, it in before.items()) or (root / "x").exists():
+        # With uncertain keys it may fail, and then leave keys out.
+        may_fail = script.returncode == 3 and b" 0 failed" in done.stdout
+        if may_fail and done.returncode:
+            wrong = [key for key in wrong if key in after and (key in wanted or key not in workload.states[index])]
+        if (done.returncode and not may_fail) or wrong or any(after[key] != it for key, it in before.items()) or (root / "x").exists():
             raise Broken(f"the script exits with {done.returncode}, and these keys differ: {wrong}. {done.stderr[-300:]!r}")
         before = after
 
@@ -69,10 +77,74 @@ def pack(root: Path, names: list[str], archive: Path) -> None:
     subprocess.run(["tar", "--owner=0", "--group=0", "-czf", archive.resolve(), *names], cwd=root, check=True)
 
 
+def check_restored_base(workload: EtcdWorkload) -> None:
+    """All restores begin with the same entries, so only its keys give away a directory made from the wrong snapshot."""
+    cluster, (index, state) = workload.cluster, next(iter(workload.states.items()))
+    for snapshot in ("saved.db", "base.snap"):
+        tool, base = "etcdctl" if cluster.release == "3.4" else "etcdutl", cluster.root / f"from-{snapshot}"
+        subprocess.run([tool, "snapshot", "restore", cluster.root / snapshot, *cluster.identity(1), f"--data-dir={base}"], env=cluster.environment(), capture_output=True, check=True)
+        if judge(state, cluster.data(1), "--before", index + 1, "--base", base) == "refused" and snapshot == "saved.db":
+            raise Broken("the snapshot from which the member was restored is refused")
+
+
 def record(workload: Workload, archive: Path) -> None:
     """Packs the stopped node with what it has served, as a fixture."""
     (workload.cluster.root / "served.json").write_text(workload.recorded())
     pack(workload.cluster.root, ["n1", "base.snap", "served.json"], archive)
+
+
+def restore(workload: Workload) -> None:
+    """Restores the cluster from a snapshot of its present state."""
+    workload.prepare_restore()
+    if isinstance(workload, ConsulWorkload):
+        workload.cluster.restore()
+        return
+    while workload.has_auth:
+        workload.switch_auth()
+    workload.cluster.token = ""
+    workload.cluster.restore()
+    # etcd would wait for the index in an old token.
+    workload.tokens.clear()
+    assert workload.cluster.takes_writes(1)
+    workload.states.clear()
+
+
+def discard_past(workload: Workload) -> None:
+    """Compacts etcd. Consul trims its log with each snapshot, and keeps only two."""
+    if isinstance(workload, EtcdWorkload):
+        workload.disarm()
+        workload.read()
+        workload.call("kv/compaction", {"revision": workload.revision, "physical": True})
+        return
+    for _ in range(2):
+        assert workload.cluster.put(1, "tick")
+        workload.save(workload.cluster.root / "discarded.snap")
+
+
+def fill_segment(workload: EtcdWorkload) -> Path:
+    """Returns the first segment of the log, after it has been filled with requests that change nothing."""
+    workload.disarm()
+    log = workload.cluster.data(1) / "member/wal"
+    while len(segments := sorted(log.glob("*.wal"))) < 2:
+        assert workload.call("kv/deleterange", {"key": b64(b"z" * 1_000_000)})
+    return segments[0]
+
+
+def first_entry(node: Path) -> int:
+    lines = subprocess.run(["raftlog", "dump", node, "--index", "1..", "--limit", "1", "--output", "jsonl"], capture_output=True, check=False).stdout
+    return next(it["index"] for it in map(json.loads, lines.splitlines()) if it["type"] == "entry")
+
+
+def compare(workload: Workload, scene: str, every: int) -> Counter:
+    node, base = workload.cluster.data(1), workload.cluster.root / "base.snap"
+    states, first, counts = list(workload.states.items()), first_entry(node), Counter()
+    for flags, sample in (([], states[::every]), (["--base", base], states[:: -3 * every])):
+        found = Counter(judge(state, node, "--before", index + 1, *flags, logged=workload.logged(first, index)) for index, state in sample)
+        is_foreign = flags and scene == "restored" and isinstance(workload, EtcdWorkload)
+        if (found["refused"] and not is_foreign) or (found["gap"] and scene in COMPLETE):
+            raise Broken(f"with the flags {flags}, the files contain more than this: {found}")
+        counts += found
+    return counts
 
 
 def depose(workload: Workload, archive: Path | None) -> Counter:
@@ -97,7 +169,7 @@ def depose(workload: Workload, archive: Path | None) -> Counter:
 
 
 def drill(server: str, scene: str, seed: int, options: argparse.Namespace, root: Path) -> Counter:
-    cluster = cluster_of(server, root, options.port, scene)
+    cluster = cluster_of(server, root, options.port, scene, options.requests)
     workload = (ConsulWorkload if server == "consul" else EtcdWorkload)(cluster, seed)
     workload.is_ambiguous, node, base = scene == "ambiguous", cluster.data(1), root / "base.snap"
     try:
@@ -105,29 +177,34 @@ def drill(server: str, scene: str, seed: int, options: argparse.Namespace, root:
         workload.begin()
         if scene == "deposed":
             return depose(workload, options.record and options.record / f"{server}-{scene}.tar.gz")
-        if scene == "late" and server != "consul":
+        if scene == "restored" or (scene in ("late", "compacted") and server != "consul"):
             workload.run(options.requests // 3)
-            workload.prepare_restore()
-            while workload.has_auth:
-                workload.switch_auth()
-            cluster.restore()
-            # etcd would wait for the index in an old token.
-            workload.tokens.clear()
-            assert cluster.takes_writes(1)
-            workload.states.clear()
+            workload.save(base)
+            restore(workload)
         workload.run(options.requests // 2)
-        workload.save(base)
+        if scene != "restored":
+            workload.save(base)
+        purged = None
+        if scene == "trimmed":
+            workload.run(options.requests // 4)
+            purged = None if server == "consul" else fill_segment(workload)
         workload.run(options.requests // 2)
+        if scene in ("compacted", "trimmed"):
+            discard_past(workload)
         # A kill leaves entries that the store has not applied.
         cluster.kill() if seed % 2 else cluster.stop()
-        counts = Counter(judge(state, node, "--before", index + 1) for index, state in list(workload.states.items())[:: options.every])
-        later = list(workload.states.items())[-options.requests // 3 :: 3 * options.every]
-        counts.update(judge(state, node, "--before", index + 1, "--base", base) for index, state in later)
-        if counts["refused"] and scene != "late":
-            raise Broken(f"a log with every entry is refused: {counts}")
+        if purged:
+            # etcd would remove it only after its next snapshot.
+            purged.rename(root / "purged")
+        counts = compare(workload, scene, options.every)
+        if scene == "restored" and server != "consul":
+            check_restored_base(workload)
+        later = list(workload.states.items())[-options.requests // 3 :]
         if options.record:
             record(workload, options.record / f"{server}-{scene}.tar.gz")
             return counts
+        if purged:
+            (root / "purged").rename(purged)
         cluster.start(1)
         assert wait(lambda: cluster.is_up(1) and (cluster.put(1, "up") or (server != "consul" and workload.index())), 60)
         check_script(workload, node, max(later, key=lambda it: len(it[1]))[0])

@@ -24,6 +24,7 @@ class ConsulWorkload(Workload):
 
     def begin(self) -> None:
         self.sessions = [NO_SESSION]
+        self.behaviours: dict[str, str] = {}
         self.weak_token = ""
         if self.cluster.token:
             policy = self.call("PUT", "acl/policy", {"Name": f"p{self.chance.random()}".replace(".", ""), "Rules": 'key_prefix "a/" { policy = "write" }'})
@@ -38,6 +39,7 @@ class ConsulWorkload(Workload):
 
     def read(self) -> State | None:
         rows = self.call("GET", "kv/?recurse&consistent") or []
+        self.released |= {(it["Key"].encode(), it["ModifyIndex"]) for it in rows if self.behaviours.get(it.get("Session")) == "release"}
         return {it["Key"].encode(): Served(digest(base64.b64decode(it["Value"] or "")), it["ModifyIndex"], it["Flags"], "Session" in it) for it in rows}
 
     def save(self, file: Path) -> None:
@@ -125,6 +127,7 @@ class ConsulWorkload(Workload):
         session = {"Node": self.chance.choice(NODES), "NodeChecks": checks, "LockDelay": "1ms", "Behavior": self.chance.choice(["release", "delete"])}
         if created := self.call("PUT", "session/create", session | {"TTL": self.chance.choice(["", "", "10s"])}):
             self.sessions.append(created["ID"])
+            self.behaviours[created["ID"]] = session["Behavior"]
 
     def destroy_session(self) -> None:
         self.call("PUT", f"session/destroy/{self.session()}")

@@ -107,11 +107,11 @@ def fill(etcd: LargeEtcd) -> None:
     assert wait(lambda: len(list(etcd.data(1).glob("member/wal/*.wal"))) <= SEGMENTS, 60), "etcd does not purge its log"
 
 
-def cost(command: Sequence[str | Path], environment: dict[str, str]) -> tuple[float, float]:
+def cost(command: Sequence[str | Path], environment: dict[str, str], code: int = 0) -> tuple[float, float]:
     """The processor time in seconds, and the peak memory in MiB, which is at least that of this script."""
-    with subprocess.Popen(command, env=environment, stdout=subprocess.DEVNULL) as process:
+    with subprocess.Popen(command, env=environment, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL if code else None) as process:
         _, status, usage = os.wait4(process.pid, 0)
-    if status:
+    if os.waitstatus_to_exitcode(status) != code:
         raise Broken(f"{command[0]} has failed")
     return usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1024
 
