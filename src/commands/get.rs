@@ -79,6 +79,14 @@ fn get(
         .filter_map(|(_, record)| record.doubt)
         .for_each(|doubt| uncertain.add(&key, doubt));
     answer.exit = uncertain.exit(&state);
+    // Warnings come first, because a value need not end with a line break.
+    if found.is_none() {
+        tell(&format!("UNCERTAIN  {} was not found, but may have existed\n", escaped(&key)));
+        answer.next.steps(before_deletion(&session.context(source), &state));
+    }
+    if !session.flags.messages.quiet || answer.exit != Exit::Ok {
+        tell(&uncertain.text(&state));
+    }
     let mut output = Output::stdout();
     if session.flags.output.is_json() {
         answer.result = Some(Got {
@@ -88,13 +96,6 @@ fn get(
         });
     } else if let Some((value, _)) = &found {
         let _reported_by_finish = output.fill(|buffer| buffer.extend_from_slice(value));
-    }
-    if found.is_none() {
-        tell(&format!("UNCERTAIN  {} was not found, but may have existed\n", escaped(&key)));
-        answer.next.steps(before_deletion(&session.context(source), &state));
-    }
-    if !session.flags.messages.quiet || answer.exit != Exit::Ok {
-        tell(&uncertain.text(&state));
     }
     Ok(output.finish())
 }

@@ -323,9 +323,8 @@ fn show_overview(
         }
     };
     let counts_state = view == View::Stats && !options.alone && contents.store.is_none();
-    let counted = counts_state.then(|| lone_state::of_node(&reached.session, &opened));
-    let (state, text) = counted.flatten().unwrap_or_default();
-    answer.text += &text;
+    let count = || lone_state::of_node(&reached.session, &opened, &mut answer.text);
+    let state = counts_state.then(count).transpose()?.flatten();
     let node = if reached.backup.is_none() { session.node(path).ok() } else { None };
     let changes = node.as_ref().map(|node| node.kept_changes()).unwrap_or_default();
     let imported_stores = node.map(|node| node.imported_stores()).unwrap_or_default();

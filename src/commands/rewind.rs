@@ -329,9 +329,16 @@ pub(super) fn failure(session: &Session, arguments: &Rewind, error: Error) -> Bo
         Error::OtherServer => {
             return Failure::new(Kind::Unsupported, message).command(context.on_path("inspect"));
         }
-        Error::Refused(Refusal::Missing { missing, .. }) => {
+        Error::Refused(Refusal::Missing { from, index, missing }) => {
             let fill =
                 with_base(&format!("an additional backup whose log contains {}", missing.words()));
+            if arguments.base.contains(&from) && index.next() == Some(missing.first()) {
+                let alone = Step::both(
+                    "without such a backup, read the base alone; it may be from another history",
+                    session.context(&from).on_path("ls"),
+                );
+                return Failure::new(Kind::Refused, message).hints([fill, alone]);
+            }
             let shorter = Step::both(
                 "without such a backup, rewind to the start of the gap, unless one of your backups \
                  extends further on its own. All later writes are then missing from the copy",

@@ -27,6 +27,8 @@ fn a_base_that_the_log_does_not_reach_gives_uncertain_keys() {
         assert_eq!(files.run(3, &format!("get {source} app/old")).0, "from-last-year");
         let changed = files.json(&format!("get {source} app/changed"));
         assert_eq!(changed["result"]["key"]["uncertain"]["cause"], "all");
+        let doubts = changed["result"]["doubts"].as_array().unwrap();
+        assert_eq!(doubts.iter().filter(|it| it.to_string().contains(base)).count(), 1);
         files.out(&format!("get {source} app/today"));
     }
 }
@@ -54,6 +56,7 @@ fn a_node_without_its_log_gives_the_keys_of_its_state() {
     fs::remove_dir_all(files.dir.join("etcd/member/wal")).unwrap();
     assert_eq!(files.run(3, "ls consul-trimmed").0, "tick\n");
     assert_eq!(files.run(3, "ls etcd").0, "health\ntick\n");
+    assert_eq!(files.out("get etcd app/db --revision 46"), "new-host");
 }
 
 #[test]
@@ -87,4 +90,75 @@ fn a_base_that_cannot_be_compared_is_reported() {
 fn a_kubernetes_object_is_printed_as_it_is_stored() {
     let report = Files::of("deleted-keys").json("get kubernetes.db /registry/secrets/shop/db");
     assert!(super::recorded::bytes(&report["result"]["value_base64"]).starts_with(b"k8s\0"));
+}
+
+#[test]
+fn a_base_with_another_value_of_the_same_size_is_refused() {
+    let files = Files::of("deleted-keys");
+    fs::remove_dir_all(files.dir.join("consul/raft/snapshots")).unwrap();
+    let command = "get consul app/old --before 74 --base nightly.snap";
+    files.out(command);
+    files.patch("consul/raft/raft.db", b"from-last-year", b"from-next-year");
+    files.run(12, command);
+}
+
+#[test]
+fn equal_sizes_do_not_prove_an_encrypted_base() {
+    let (files, command) = (Files::of("vault-mount"), "ls n1 --before 42 --base base.snap");
+    files.out(command);
+    // The last write before the snapshot gets another nonce.
+    let mut log = fs::read(files.dir.join("n1/raft/raft.db")).unwrap();
+    let key_end = b"bfec6d4809b9/old";
+    for at in 0..log.len() {
+        if log[at..].starts_with(key_end) {
+            log[at + key_end.len() + 10] ^= 1;
+        }
+    }
+    fs::write(files.dir.join("n1/raft/raft.db"), log).unwrap();
+    files.run(12, command);
+}
+
+#[test]
+fn a_rewind_from_a_base_that_no_log_continues_leads_to_its_keys() {
+    let files = Files::of("deleted-keys");
+    let report = files.json("rewind consul-trimmed --before 74 --base nightly.snap --dry-run");
+    let (code, keys, _) = run_printed(&files.dir, report["next"][1]["command"].as_str().unwrap());
+    assert_eq!((code, keys), (0, files.out("ls nightly.snap")));
+}
+
+#[test]
+fn a_renamed_log_is_read_with_a_note_except_for_a_list_of_jobs() {
+    let files = Files::of("deleted-keys");
+    fs::rename(files.dir.join("etcd/member"), files.dir.join("etcd/member.bak")).unwrap();
+    for command in ["ls etcd", "get etcd tick", "export etcd"] {
+        assert!(files.run(0, command).1.contains("member.bak"));
+    }
+    let files = Files::of("dkron-jobs");
+    fs::rename(files.dir.join("deleted-job/raft"), files.dir.join("deleted-job/raft.old")).unwrap();
+    files.out("ls deleted-job");
+    files.run(12, "export deleted-job");
+}
+
+#[test]
+fn a_session_that_a_gap_may_hide_is_reported() {
+    let files = Files::of("refused-locks");
+    let mark = |key| files.json(&format!("get {key}"))["result"]["key"]["held_by_uncertain"].take();
+    let marks =
+        ["consul eph --before 61", "consul cfg --before 61", "etcd q --before 12"].map(mark);
+    assert_eq!(json!(marks), json!([true, true, null]));
+    assert!(
+        files
+            .run(0, "export consul --before 61 --key eph --output script")
+            .1
+            .contains("warning: 1 key")
+    );
+}
+
+#[test]
+fn the_uncertain_keys_in_an_array_are_named_and_warnings_precede_a_value() {
+    let files = Files::of("refused-locks");
+    assert!(files.run(3, "export consul --before 61").1.contains("\n  cas: "));
+    assert!(
+        run_printed(&files.dir, "raftlog get consul cas --before 61 2>&1").1.ends_with("\nbad")
+    );
 }

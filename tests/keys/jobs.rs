@@ -52,7 +52,44 @@ fn a_damaged_log_gives_the_same_jobs_to_every_command() {
         let listed = files.run(3, &format!("ls {node}")).0;
         assert_eq!(listed.lines().collect::<Vec<_>>(), names(&exported), "{node}");
     }
-    files.out("export leaf-zero-covered");
+    files.run(4, "export leaf-zero-covered");
+    files.out("ls leaf-zero-covered");
+}
+
+#[test]
+fn a_job_that_is_set_after_a_gap_stays_uncertain() {
+    let report = Files::of("dkron-damage").json("get snaps-deleted ajob-080");
+    assert_eq!(report["result"]["key"]["uncertain"]["cause"], "all");
+}
+
+#[test]
+fn statistics_name_and_measure_a_job_as_get_does() {
+    let (files, snapshot) =
+        (Files::of("dkron-jobs"), "deleted-job/raft/snapshots/2-112-1798304614158");
+    let state = files.json(&format!("inspect {snapshot} --stats"))["result"]["state"].take();
+    assert_eq!(
+        [&state["by_prefix"][0]["name"], &state["by_key"][0]["name"]],
+        ["ajob-", "ajob-100"]
+    );
+    assert_eq!(state["by_key"][0]["bytes"], files.out(&format!("get {snapshot} ajob-100")).len());
+}
+
+#[test]
+fn the_sizes_of_an_etcd_store_add_up_to_its_file() {
+    let files = Files::of("deleted-keys");
+    for source in ["etcd", "after-deletion.db"] {
+        let text = files.out(&format!("inspect {source} --stats"));
+        let kib = |label| {
+            let line = text.lines().rev().find_map(|it| it.strip_prefix(label)).unwrap();
+            let words: Vec<&str> =
+                line.rsplit("file of").next().unwrap().split_whitespace().collect();
+            words[0].parse::<f64>().unwrap() / if words[1] == "B" { 1024.0 } else { 1.0 }
+        };
+        assert!(
+            (kib("live ") + kib("history ") + kib("other ") - kib("store ")).abs() < 0.2,
+            "{text}"
+        );
+    }
 }
 
 #[test]

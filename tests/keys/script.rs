@@ -12,6 +12,7 @@ use crate::support::run_printed;
 /// Records each transaction. It answers with the file `answer` once, and fails if `REFUSED` is in the request.
 const CURL: &str = r#"
 body=$(cat)
+echo "$*" > arguments
 for url; do :; done
 case $url in */v1/kv/*) echo "$url" >> urls; printf 'true 200'; exit ;; esac
 [ ! -e answer ] || { cat answer; rm answer; exit; }
@@ -217,4 +218,39 @@ fn a_namespace_is_exported_from_before_its_deletion() {
         files.out("export member1 --namespace shop --before 114")
     );
     files.run(3, "export member1 --namespace shop");
+}
+
+#[test]
+fn a_script_fails_until_it_is_told_about_a_key_that_may_be_held() {
+    let files = Files::of("refused-locks");
+    for (source, write) in
+        [("consul --before 61", r#""Verb":"cas""#), ("etcd --before 12", "put --")]
+    {
+        files.export(3, &format!("{source} --key cfg"));
+        let outcome = |variable| (files.restore(variable).0, files.transactions().contains(write));
+        let outcomes =
+            ["RESTORE_UNCERTAIN=yes", "RESTORE_HELD=yes", "RESTORE_HELD=no"].map(outcome);
+        assert_eq!(outcomes, [(1, false), (0, true), (0, false)], "{source}");
+    }
+}
+
+#[test]
+fn the_script_for_all_keys_of_an_empty_store_succeeds() {
+    let files = Files::of("refused-locks");
+    files.export(0, "consul");
+    assert_eq!(files.restore("").0, 0);
+}
+
+#[test]
+fn a_local_consul_is_reached_without_a_proxy() {
+    let files = Files::of("consul-small");
+    files.export(0, "node");
+    for (address, is_direct) in
+        [("127.0.0.1:1", true), ("https://localhost", true), ("consul.invalid", false)]
+    {
+        files.restore(&format!("CONSUL_HTTP_ADDR={address}"));
+        let arguments = fs::read_to_string(files.dir.join("arguments")).unwrap();
+        assert!(arguments.starts_with("-q "));
+        assert_eq!(arguments.contains("--noproxy *"), is_direct, "{address}");
+    }
 }

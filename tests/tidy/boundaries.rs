@@ -244,7 +244,7 @@ fn only_the_lean_features_leave_out_redb() {
 #[test]
 fn rewind_and_export_ask_the_server_and_not_its_format() {
     let is_chosen = |path: &str| {
-        ["rewind/", "export/"].iter().any(|job| path.starts_with(&format!("crates/jobs/src/{job}")))
+        ["rewind/", "keys/"].iter().any(|job| path.starts_with(&format!("crates/jobs/src/{job}")))
     };
     assert_eq!(uses(is_chosen, &["Format::", "WalWriter", "servers::jobs"]), NONE);
 }

@@ -13,7 +13,7 @@ use crate::ui::session::{Session, write_out};
 pub(super) fn run(
     session: &Session,
     arguments: &Export,
-    mut opened: KeySources,
+    opened: KeySources,
     machine: &StateMachine,
 ) -> Result<Exit> {
     let path = &arguments.node;
@@ -25,9 +25,8 @@ pub(super) fn run(
         return Err(Failure::new(Kind::Unsupported, message)
             .command(session.context(path).on_path("export")));
     }
-    // The array cannot mark a job that may have been deleted.
-    opened.assumes_commits = true;
     let failed = |error| for_keys(session, path, error);
+    let opened = opened.for_job_list().map_err(failed)?;
     let state = opened.read(&mut session.watch()).map_err(failed)?;
     let list = JobList::of(&state, machine, &mut session.watch()).map_err(failed)?;
     let written = write_out(&document(&list.jobs.values().collect::<Vec<_>>()));

@@ -1,7 +1,9 @@
 //! Prints keys as JSON or as a script.
 
+use std::ops::ControlFlow;
+
 use crate::commands::export::{Export, no_match};
-use crate::keys::{Form, KeySources, LeftOut, Restoration, Restored};
+use crate::keys::{Doubt, Form, KeySources, LeftOut, Restoration, Restored};
 use crate::store::servers::keys::Restore;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::keys::{at_moment, before_deletion, for_keys};
@@ -42,8 +44,8 @@ pub(super) fn run(
         Form::Json => output.write(&escaped_json(text.to_owned())),
         Form::Script | Form::OverwritingScript => output.write(text),
     };
-    let restored =
-        Restoration { restore, form, namespaces }.write(&state, &mut session.watch(), write);
+    let restoration = Restoration { restore, form, namespaces };
+    let restored = restoration.write(&state, &mut session.watch(), write);
     let (restored, written) = (restored.map_err(failed)?, output.finish());
     let has_selection = arguments.has_selection();
     let misses_selection = has_selection && restored.written == 0;
@@ -67,7 +69,24 @@ pub(super) fn run(
         text.push_str(no_match(&state));
     }
     text.push_str(&left_out(&restored, form, session.flags.messages.verbose));
-    text.push_str(&Uncertainties::new(false).text(&state));
+    let mut unmarked = Uncertainties::new(session.flags.messages.verbose);
+    if form == Form::Json && !state.doubts.is_empty() {
+        let named = state.each(&mut session.watch(), &mut |key, record| {
+            if record.doubt == Some(Doubt::GAP) && restoration.includes(key) {
+                unmarked.add(key, Doubt::GAP);
+            }
+            Ok(ControlFlow::Continue(()))
+        });
+        named.map_err(failed)?;
+    }
+    text.push_str(&unmarked.text(&state));
+    if form != Form::Json && restored.unknown_holders > 0 {
+        let (count, holder) =
+            (words::count(restored.unknown_holders, "key", "keys"), restore.holder);
+        text += &format!(
+            "warning: {count} may have had a {holder}, and will be restored without one\n"
+        );
+    }
     for deletion in &half_done {
         let what = words::escaped(&deletion.what);
         text.push_str(&format!(
@@ -112,7 +131,7 @@ fn left_out(restored: &Restored, form: Form, names_all: bool) -> String {
         all.any(|(_, why)| matches!(why, LeftOut::Uncertain(it) if it.cause == cause))
     }));
     if restored.uncertain > 0 && form != Form::Json {
-        text.push_str("hint: with RESTORE_UNCERTAIN=yes, the script also writes uncertain keys\n");
+        text.push_str("hint: with RESTORE_UNCERTAIN=yes, the script also writes uncertain keys that have no lease or session\n");
     }
     text
 }

@@ -95,30 +95,31 @@ pub fn describe(
     Ok(())
 }
 
-/// The statistics of a node's newest snapshot or state file, with their text.
-pub fn of_node(session: &Session, node: &OpenStore) -> Option<(Option<LoneState>, String)> {
-    let snapshots = node.description.server()?.operation.keys.and(node.snapshots.as_ref())?;
-    let path = snapshots.path_of(snapshots.list().first()?);
+/// Counts a node's newest snapshot or state file, and appends the tables to `text`.
+pub fn of_node(
+    session: &Session,
+    node: &OpenStore,
+    text: &mut String,
+) -> Result<Option<LoneState>> {
+    let reader = node.description.server().and_then(|it| it.operation.keys);
+    let newest = node.snapshots.as_ref().and_then(|it| Some(it.path_of(it.list().first()?)));
+    let Some(path) = reader.and(newest) else { return Ok(None) };
     let request =
         Request { scratch: session.scratch_dir(), ..Request::new(Selection::Prefix(Vec::new())) };
-    let opened = session.open_keys(&path, request);
-    Some(match opened.and_then(|it| it.describe(true, &mut session.watch())) {
+    match session.open_keys(&path, request).and_then(|it| it.describe(true, &mut session.watch())) {
         Ok((state, damage)) => {
-            let damage = damage.into_iter().collect();
-            let text = lone_state::text(
-                (&path, false),
-                &state,
-                &Contents::default(),
-                &damage,
-                session.out,
-            );
-            (Some(state), format!("\n{text}"))
+            let (contents, damage) = (Contents::default(), damage.into_iter().collect());
+            text.push('\n');
+            *text += &lone_state::text((&path, false), &state, &contents, &damage, session.out);
+            Ok(Some(state))
         }
-        Err(error) => (
-            None,
-            format!("\nnote: the state is not counted: {}\n", words::escaped(&error.to_string())),
-        ),
-    })
+        Err(error) if session.interruption.exit().is_some() => Err(for_keys(session, &path, error)),
+        Err(error) => {
+            let why = error.to_string();
+            *text += &format!("\nnote: the state is not counted: {}\n", words::escaped(&why));
+            Ok(None)
+        }
+    }
 }
 
 /// The same command for the whole node, if `path` is the store file of one.

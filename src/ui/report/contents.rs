@@ -146,10 +146,12 @@ fn sizes(store: &StoreUsage, paint: Paint) -> String {
     let (counted, file) = (size(store.size_bytes), size(store.file_bytes));
     let keys = words::count(total.live_keys, "key", "keys");
     let old = words::count(total.old_revisions, "old revision", "old revisions");
+    let rest = store.file_bytes.saturating_sub(total.live_bytes).saturating_sub(total.old_bytes);
     let lines = [
         ("store", format!("{counted} count against the quota, in a file of {file}")),
         ("live", format!("{} in {keys}", size(total.live_bytes))),
         ("history", format!("{} in {old}", size(total.old_bytes))),
+        ("other", format!("{} of structure and free space", size(rest))),
         ("defrag", defrag),
     ];
     lines.iter().map(|(label, value)| labelled(paint, label, LABEL_COLUMNS, value)).collect()

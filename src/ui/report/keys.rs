@@ -90,6 +90,9 @@ pub struct KeyLine {
     /// absent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub held_by: Option<&'static str>,
+    /// True if `held_by`, or its absence, may be wrong; otherwise absent.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub held_by_uncertain: Option<bool>,
     /// If this item stands for a kind of record, the number of such records.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub records: Option<u64>,
@@ -123,6 +126,10 @@ impl KeyLine {
             entry: record.entry.filter(|_| record.past_doubt.is_none()),
             flags: Some(record.flags).filter(|flags| *flags != 0),
             held_by: reader.restore.filter(|_| !record.holder.is_empty()).map(|it| it.holder),
+            held_by_uncertain: reader
+                .restore
+                .and_then(|it| (it.holder_doubt)(record))
+                .map(|_| true),
             records: matches!(reader.content, Content::Kinds(_)).then_some(record.count),
             uncertain,
         }

@@ -74,6 +74,11 @@ impl Tally {
         let key = key.get(..NAME_BYTES_MAX).unwrap_or(key);
         self.total.add(write);
         self.keys.add(key, write);
+        self.add_to_prefixes(key, write);
+    }
+
+    pub fn add_to_prefixes(&mut self, key: &[u8], write: Counted) {
+        let key = key.get(..NAME_BYTES_MAX).unwrap_or(key);
         prefixes(key).for_each(|prefix| self.prefixes.add(prefix, write));
     }
 }

@@ -106,22 +106,26 @@ impl KeySources {
         let file = self.state_file().ok_or(Error::OtherServer)?;
         let source = Source::open(file.fs.as_ref(), &file.path)?;
         let (state_bytes, machine) = (source.size_bytes, self.server.operation.state_machine);
-        let mut count = |key: &[u8], bytes| {
-            tally.add(key, Counted { bytes, is_live: true, range: None });
-            add_to_kind(&mut by_kind, key, bytes);
-        };
+        let counted = |bytes| Counted { bytes, is_live: true, range: None };
         state.each(observer, &mut |key, record| {
             (keys, value_bytes) = (keys + 1, value_bytes.saturating_add(record.size_bytes));
-            if with_stats && has_keys && machine.is_none() {
-                count(key, record.size_bytes);
+            if with_stats && has_keys {
+                tally.add(key, counted(record.size_bytes));
+                add_to_kind(&mut by_kind, key, record.size_bytes);
             }
             Ok(ControlFlow::Continue(()))
         })?;
         // Such a snapshot has other rows besides the items that are its keys.
         if with_stats && let Some(machine) = machine {
+            by_kind.clear();
             Meter::over(Phase::Reading, state_bytes, observer, |progress| {
                 (machine.rows)(&source, &mut |key, value, at| {
-                    count(key.as_bytes(), value.len() as u64);
+                    add_to_kind(&mut by_kind, key.as_bytes(), value.len() as u64);
+                    if (machine.name_in_key)(key).is_none() {
+                        // The last part names one run, and would give each row a prefix of its own.
+                        let shared = key.trim_end_matches(|it| it != ':');
+                        tally.add_to_prefixes(shared.as_bytes(), counted(value.len() as u64));
+                    }
                     progress(at)
                 })
             })??;
@@ -155,9 +159,6 @@ impl KeySources {
             bytes: sums.bytes,
             exact: is_exact,
         };
-        // The key of each run of a job has a prefix of its own.
-        let is_shared =
-            |it: &Row| machine.is_none() || it.sums.writes > 1 || it.name.ends_with(':');
         let described = LoneState {
             server: names(&listed(is_alike), "or"),
             kind: if is_snapshot { "snapshot" } else { "store" },
@@ -169,7 +170,7 @@ impl KeySources {
             keys: has_keys.then_some(keys),
             value_bytes: has_keys.then_some(value_bytes),
             by_kind,
-            by_prefix: tally.prefixes.heaviest().filter(is_shared).map(share).collect(),
+            by_prefix: tally.prefixes.heaviest().map(share).collect(),
             by_key: tally.keys.heaviest().map(share).collect(),
             notes: state.notes.clone(),
         };

@@ -6,7 +6,8 @@ use std::ops::ControlFlow;
 use serde_json::Value;
 
 use crate::event::Observer;
-use crate::keys::{Doubt, Error, Record, State};
+use crate::keys::{Doubt, Error, KeySources, Record, State};
+use crate::model::GroupId;
 use crate::store::StoreError;
 use crate::store::servers::state_machine::StateMachine;
 
@@ -16,6 +17,26 @@ pub struct JobList {
     /// The jobs that were added, because the server refuses a list that lacks the parent of a job.
     pub parents: Vec<String>,
     pub uncertain: Vec<(Vec<u8>, Doubt)>,
+}
+
+impl KeySources {
+    /// Applies the rules of a [`JobList`]. It cannot mark a job that may have been deleted. Scripts also rely on
+    /// its being partial if the log has lost entries, even if a snapshot covers them.
+    ///
+    /// # Errors
+    /// If the log is named like a copy.
+    pub fn for_job_list(mut self) -> Result<KeySources, Error> {
+        self.own.opened().map(|it| it.description.refuse_set_aside()).transpose()?;
+        self.assumes_commits = true;
+        if let Some((salvage, _)) = &self.own.salvaged
+            && self.doubts.is_empty()
+            && let Some(lost) = salvage.salvaged(&GroupId::Unnamed).missing.last()
+            && Some(lost.last()) > salvage.state(&GroupId::Unnamed).bounds.map(|it| it.last())
+        {
+            self.doubts.push(format!("{} cannot be read", lost.words()));
+        }
+        Ok(self)
+    }
 }
 
 impl JobList {

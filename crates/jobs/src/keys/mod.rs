@@ -129,7 +129,7 @@ pub struct KeySources {
     pub server: Owner,
     pub reader: &'static KeyReader,
     /// Whether entries that may not be committed are applied with a note, instead of making keys uncertain.
-    pub assumes_commits: bool,
+    assumes_commits: bool,
     request: Request,
     scratch: Scratch,
     own: Input,

@@ -3,7 +3,7 @@
 use std::ops::ControlFlow;
 
 use crate::event::Observer;
-use crate::keys::{Doubt, Error, State};
+use crate::keys::{Doubt, Error, Selection, State};
 use crate::store::quoted;
 use crate::store::servers::keys::{Arguments, Item, Restore, TRANSACTION_BYTES_MAX};
 
@@ -31,9 +31,13 @@ report() {
 # write KEY VALUE...: after a failure, it leaves out the keys that exist, or else tries each key alone.
 write() {
     present= at=0 count=$(($# / 2))
-    if [ $mode = check ] && [ $wanted = overwrite ] || transact "$@"; then
+    if [ $mode = skip ] || [ $mode,$wanted = check,overwrite ] || transact "$@"; then
         while [ $# -gt 0 ]; do
-            if [ $mode = check ]; then report missing "$1" "$unless"; else report written "$1"; fi
+            case $mode in
+            check) report missing "$1" "$unless" ;;
+            skip) report skipped "$1" ;;
+            *) report written "$1" ;;
+            esac
             shift 2
         done
     elif [ -n "$present" ]; then
@@ -57,8 +61,16 @@ finish() {
     exit $((failed + missing + $# > 0))
 }
 
-uncertain=check unless='uncertain; RESTORE_UNCERTAIN=yes accepts that'
-[ "${RESTORE_UNCERTAIN-}" != yes ] || uncertain=$wanted
+# The functions that select how the next keys are written.
+certain() { mode=$wanted; }
+uncertain() {
+    unless='uncertain; RESTORE_UNCERTAIN=yes accepts that'
+    case ${RESTORE_UNCERTAIN-} in yes) mode=$wanted ;; *) mode=check ;; esac
+}
+perhaps_held() {
+    unless='it may have had a lease or session; RESTORE_HELD=yes writes it without one, RESTORE_HELD=no skips it'
+    case ${RESTORE_HELD-} in yes) mode=$wanted ;; no) mode=skip ;; *) mode=check ;; esac
+}
 "#;
 
 /// Without this, a script that a full disk has cut short would look like a success.
@@ -108,6 +120,8 @@ pub struct Restored {
     pub held: u64,
     pub uncertain: u64,
     pub unfit: u64,
+    /// The written keys that may have had a holder which the files do not show.
+    pub unknown_holders: u64,
     /// The first key in the JSON at which the server's own import fails.
     pub unimportable: Option<Vec<u8>>,
     /// The first keys that are left out.
@@ -140,29 +154,39 @@ fn word(text: &[u8]) -> String {
 /// The keys of the next transaction.
 #[derive(Default)]
 struct Batch {
+    /// The script's function that selects how they are written.
+    kind: &'static str,
     lines: Vec<String>,
     size_bytes: usize,
 }
 
 impl Batch {
     /// Returns the command for the earlier keys, if this one does not fit.
-    fn add(&mut self, words: &str, size_bytes: usize, mode: &str) -> String {
+    fn add(&mut self, words: &str, size_bytes: usize) -> String {
         let fits = self.lines.len() < TRANSACTION_KEYS_MAX
             && self.size_bytes + size_bytes < TRANSACTION_BYTES_MAX;
-        let command = if fits { String::new() } else { self.take(mode) };
+        let command = if fits { String::new() } else { self.take() };
         self.lines.push(format!(" \\\n    {words}"));
         self.size_bytes += size_bytes;
         command
     }
 
     /// The braces make a command that was cut short a syntax error.
-    fn take(&mut self, mode: &str) -> String {
-        let lines = std::mem::take(self).lines.concat();
-        if lines.is_empty() { lines } else { format!("{{ mode=${mode}; write{lines}\n}}\n") }
+    fn take(&mut self) -> String {
+        let (kind, lines) = (self.kind, std::mem::take(&mut self.lines).concat());
+        self.size_bytes = 0;
+        if lines.is_empty() { lines } else { format!("{{ {kind}; write{lines}\n}}\n") }
     }
 }
 
 impl Restoration<'_> {
+    /// Whether `key` is in the wanted namespaces.
+    pub fn includes(&self, key: &[u8]) -> bool {
+        let namespace = self.restore.namespace_of.and_then(|of| of(key));
+        self.namespaces.is_empty()
+            || self.namespaces.iter().any(|it| namespace == Some(it.as_bytes()))
+    }
+
     /// Passes the text to `write`, which may end the work.
     ///
     /// # Errors
@@ -174,12 +198,11 @@ impl Restoration<'_> {
         write: &mut dyn FnMut(&str) -> ControlFlow<()>,
     ) -> Result<Restored, Error> {
         let mut restored = Restored::default();
-        let mut batches = <[Batch; 2]>::default();
+        let mut batches =
+            ["certain", "uncertain", "perhaps_held"].map(|kind| Batch { kind, ..Batch::default() });
         let _seen_at_next_write = write(&self.beginning(state));
         state.each(observer, &mut |key, record| {
-            let namespace = self.restore.namespace_of.and_then(|of| of(key));
-            let is_in = |name: &String| namespace == Some(name.as_bytes());
-            if !self.namespaces.is_empty() && !self.namespaces.iter().any(is_in) {
+            if !self.includes(key) {
                 return Ok(ControlFlow::Continue(()));
             }
             let item = Item { key, record, value: &state.value(record)? };
@@ -190,21 +213,23 @@ impl Restoration<'_> {
             if self.form == Form::Json && left_out.is_none() && !(self.restore.is_importable)(key) {
                 restored.unimportable.get_or_insert_with(|| key.to_vec());
             }
+            restored.unknown_holders +=
+                u64::from(left_out.is_none() && (self.restore.holder_doubt)(record).is_some());
             restored.add(key, left_out);
             Ok(write(&text))
         })?;
-        let [certain, uncertain] = &mut batches;
+        let selection = &state.opened.request.selection;
+        let wants_all = self.namespaces.is_empty() && *selection == Selection::Prefix(Vec::new());
         let ending = if self.form == Form::Json {
             "\n]\n"
-        } else if restored.written == 0 && restored.left_out.is_empty() {
+        } else if restored.written == 0 && restored.left_out.is_empty() && !wants_all {
             "\n{ finish 'no key was selected'; }\n"
-        } else if !state.replayed.keys.is_complete(state.opened.request.selection.span())? {
-            "\n{ [ $uncertain != check ] || finish \"the list of keys is $unless\"; finish; }\n"
+        } else if !state.replayed.keys.is_complete(selection.span())? {
+            "\n{ uncertain; [ $mode != check ] || finish \"the list of keys is $unless\"; finish; }\n"
         } else {
             "\nfinish\n"
         };
-        let _seen_by_caller =
-            write(&(certain.take("wanted") + &uncertain.take("uncertain") + ending));
+        let _seen_by_caller = write(&(batches.each_mut().map(Batch::take).concat() + ending));
         Ok(restored)
     }
 
@@ -243,7 +268,7 @@ impl Restoration<'_> {
         &self,
         item: &Item<'_>,
         state: &State<'_>,
-        [certain, uncertain]: &mut [Batch; 2],
+        [certain, uncertain, perhaps_held]: &mut [Batch; 3],
     ) -> (String, Option<LeftOut>) {
         let Item { key, record, value } = *item;
         let report = |outcome, why: LeftOut| {
@@ -252,23 +277,25 @@ impl Restoration<'_> {
                 Some(why),
             )
         };
-        if state.ends_with_holder(record) {
+        let is_held = state.ends_with_holder(record);
+        let (doubt, doubtful) = if is_held {
+            ((self.restore.holder_doubt)(record), perhaps_held)
+        } else {
+            (record.doubt, uncertain)
+        };
+        if is_held && doubt.is_none() {
             // Whoever knows the id of a session can use it, so it is not printed.
-            let (skip, held) = report("skipped", LeftOut::Held(self.restore.holder));
-            // A key may inherit its holder, and so may be free although its value is certain.
-            let Some(doubt) = record.any_doubt() else { return (skip, held) };
-            let (fail, why) = report("missing", LeftOut::Uncertain(doubt));
-            return (format!("if [ $uncertain = check ]; then {fail}else {skip}fi\n"), why);
+            return report("skipped", LeftOut::Held(self.restore.holder));
         }
         let Arguments { words, is_alone } = match (self.restore.arguments)(item) {
             Ok(arguments) => arguments,
             Err(why) => return report("missing", LeftOut::Unfit(why)),
         };
         let size_bytes = if is_alone { TRANSACTION_BYTES_MAX } else { key.len() + value.len() };
-        let Some(doubt) = record.doubt else {
-            return (certain.add(&words, size_bytes, "wanted"), None);
+        let Some(doubt) = doubt else {
+            return (certain.add(&words, size_bytes), None);
         };
-        let earlier = uncertain.add(&words, size_bytes, "uncertain");
+        let earlier = doubtful.add(&words, size_bytes);
         (
             format!("{earlier}# {} is uncertain, because {doubt}.\n", word(key)),
             Some(LeftOut::Uncertain(doubt)),

@@ -33,12 +33,14 @@ pub(super) fn read(
         let machine = server.operation.state_machine;
         machine.is_some_and(|it| salvage.entries(&GroupId::Unnamed).is_ok_and(it.is_own_log))
     };
-    let named = named.or(description.server().filter(|it| *it != UNKNOWN_PROGRAM));
-    let server = named.or_else(|| all().find(is_writer));
+    let found = description.server().filter(|it| *it != UNKNOWN_PROGRAM);
+    let server = named.or(found).or_else(|| all().find(is_writer));
     let Some(server) = server.filter(|it| it.operation.state_machine.is_some()) else {
         return Ok(false);
     };
-    description.refuse_set_aside()?;
+    if named.is_none() {
+        description.refuse_set_aside()?;
+    }
     if input.log.is_none()
         && let Some(snapshots) = Snapshots::of(&input.fs, &description)?
     {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::backup;
 use crate::event::Observer;
-use crate::keys::{Error, KeySources, Request, salvage};
+use crate::keys::{Error, KeySources, Moment, Request, salvage};
 use crate::live;
 use crate::model::{LogIndex, Rule};
 use crate::node::check_snapshots;
@@ -45,7 +45,14 @@ pub(super) fn open(
     let caught = request.live.as_ref().map(catch).transpose().map_err(rewind::Error::from)?;
     let Checked { input: own, doubts, mut notes } =
         open_one(request, caught.as_ref().unwrap_or(fs), clock, path, observer)?;
-    own.opened().map(|it| it.description.refuse_set_aside()).transpose()?;
+    if let Some(opened) = own.opened()
+        && let Err(refusal) = opened.description.refuse_set_aside()
+    {
+        // The new name may be what hides the server.
+        own.server().and_then(|it| it.operation.keys).ok_or(refusal)?;
+        let log = opened.description.store.display();
+        notes.push(format!("{log} is named like a copy, so it may be missing later entries"));
+    }
     let mut bases = Vec::new();
     for path in &request.bases {
         let mut base = open_one(request, fs, clock, path, observer)?;
@@ -110,6 +117,8 @@ fn open_one(
         Err(rewind::Error::Source(_, error)) if !error.is_locked() => Some(error),
         read => read.map(|()| None)?,
     };
+    // Later entries do not change the history in a store.
+    let needs_log = !matches!(request.moment, Moment::Revision(_));
     let may_lack_end = salvage::read(&mut input, clock, options, observer)?;
     if let Some(failure) = failure
         && input.salvaged.is_none()
@@ -118,9 +127,8 @@ fn open_one(
             if let Ok(Some(mut state)) =
                 open_state(request, &input.fs, clock, &input.path.join(place), observer)
             {
-                state
-                    .doubts
-                    .push(format!("entries after {} may be lost: {failure}", state.input.last()));
+                let lost = format!("entries after {} may be lost: {failure}", state.input.last());
+                state.doubts.extend(needs_log.then_some(lost));
                 return Ok(state);
             }
         }
@@ -131,8 +139,8 @@ fn open_one(
         input.states.push(State { index: LogIndex(1), ..State::default() });
     }
     let of_salvage = may_lack_end.then(|| format!("entries after {} may be lost", input.last()));
-    let doubts = Vec::from_iter(of_salvage.or(doubt_about_end(&input)));
-    Ok(Checked { doubts, ..input.into() })
+    let doubt = if needs_log { of_salvage.or(doubt_about_end(&input)) } else { None };
+    Ok(Checked { doubts: Vec::from_iter(doubt), ..input.into() })
 }
 
 /// Why the log may have had entries after its last one.

@@ -21,7 +21,7 @@ const PROBED_ENTRIES: u64 = 4_096;
 const INTACT_RUNS_MAX: usize = 1_000;
 /// An archive records its time in whole seconds.
 const CLOCK_SLACK_S: i64 = 2;
-const AFTER_RESTORE: &str = "A cluster that was restored from a snapshot restarts at index 1";
+const AFTER_RESTORE: &str = "A cluster that was restored from a snapshot may restart at index 1";
 
 /// What the entries show that both a base and the chain have.
 #[derive(Default)]

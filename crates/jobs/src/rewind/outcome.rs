@@ -296,10 +296,10 @@ pub enum Refusal {
     NoMember,
     #[error("a later leader has replaced {} of this log, as {} shows. Their writes were never acknowledged", entries.words(), base.display())]
     Replaced { entries: IndexRange, base: PathBuf },
-    #[error("the last entry is from {last}, so a rewind to {time} would undo nothing")]
+    #[error("the last entry is from {last}, so going back to {time} would undo nothing")]
     TimeAfterLog { time: UtcTime, last: UtcTime },
     #[error(
-        "the first entry with a timestamp is from {first}, so a rewind to {time} would keep \
+        "the first entry with a timestamp is from {first}, so going back to {time} would keep \
          nothing that is known to be earlier"
     )]
     TimeBeforeLog { time: UtcTime, first: UtcTime },

@@ -5,7 +5,8 @@ use std::ops::ControlFlow;
 
 use crate::event::{Meter, Observer, Phase};
 use crate::rewind::chain::Chain;
-use crate::rewind::input::State;
+use crate::rewind::indexes::after;
+use crate::rewind::input::{Kind, State};
 use crate::rewind::replay::{Origin, Replay, Replayed};
 use crate::rewind::{Error, history};
 use crate::store::servers::keys::{Content, Record, Scratch, Selection, Span, Value};
@@ -37,7 +38,9 @@ pub(crate) fn check_bases(
             match judge(replay, state, observer)? {
                 Verdict::Same => {
                     chain.unproven.retain(|it| !std::ptr::eq(*it, state));
-                    None
+                    // Later writes can hide a difference, and an archive has no revision that would show it.
+                    let is_archive = matches!(files.kind, Kind::Archive(_));
+                    if is_archive { history::last_write_differs(chain, state)? } else { None }
                 }
                 Verdict::Different if is_exact => {
                     Some("with this log, it does not give the keys that the node has")
@@ -100,10 +103,10 @@ fn compare(
         let is_dated = own.past_doubt.is_some()
             || (own.changed..=own.changed.saturating_add(own.slack)).contains(&other.changed);
         let read = |of: &Replayed, record| of.values.read(replay.chain, record);
-        // A value from the log is identified by its number, and would be slow to fetch.
+        // A value from the log would be slow to fetch in the order of the keys.
         let is_unread = replay.reader.content != Content::Values
             || matches!(own.value, Value::InCommand { .. });
-        let is_alike = is_dated && own.size_bytes == other.size_bytes;
+        let is_alike = is_dated && own.size_bytes == other.size_bytes && own.flags == other.flags;
         Ok::<_, StoreError>(
             is_alike && (is_unread || read(&replayed, own)? == read(&stored, other)?),
         )
@@ -121,6 +124,45 @@ fn compare(
         Ok(ControlFlow::Continue(()))
     })?;
     meter.finish(observer)?;
+    let ends_at_base = to.index == replay.last;
+    if !differs && ends_at_base && replay.reader.content == Content::Values {
+        differs = logged_values_differ(replay.chain, from, &replayed, &stored, observer)?;
+    }
     let without_difference = if is_certain { Verdict::Same } else { Verdict::Unknown };
     Ok(if differs { Verdict::Different } else { without_difference })
+}
+
+/// Compares the values that a replay has taken from the log with those of a base, in one pass over the log.
+fn logged_values_differ(
+    chain: &Chain<'_>,
+    from: &Origin,
+    replayed: &Replayed,
+    base: &Replayed,
+    observer: &mut dyn Observer,
+) -> Result<bool, Error> {
+    let mut by_entry = replayed.keys.side_set();
+    replayed.keys.each(Span::Prefix(&[]), &mut |key, own| {
+        if let Value::InCommand { index, .. } = own.value
+            && own.doubt.is_none()
+        {
+            by_entry.load(&[&index.0.to_be_bytes(), key].concat(), Some(&own))?;
+        }
+        Ok(ControlFlow::Continue(()))
+    })?;
+    by_entry.end_loading()?;
+    let (mut meter, mut differs) = (Meter::start(Phase::Comparing, None, None, observer)?, false);
+    for entry in chain.entries(after(from.index, replayed.index)) {
+        let entry = entry?;
+        meter.entry(entry.payload_bytes().len() as u64, observer)?;
+        replayed.values.keep(&entry);
+        let prefix = entry.index.0.to_be_bytes();
+        by_entry.each(Span::Prefix(&prefix), &mut |row, own| {
+            let other =
+                base.keys.stored(row.strip_prefix(&prefix).unwrap_or(row))?.unwrap_or_default();
+            differs |= replayed.values.read(chain, &own)? != base.values.read(chain, &other)?;
+            Ok(ControlFlow::Continue(()))
+        })?;
+    }
+    meter.finish(observer)?;
+    Ok(differs)
 }

@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::path::PathBuf;
 
 use crate::decode::Joined;
-use crate::model::{IoError, LogIndex};
+use crate::model::{Entry, IoError, LogIndex};
 use crate::rewind::chain::Chain;
 use crate::store::StoreError;
 use crate::store::servers::decoders::Decoder;
@@ -46,6 +46,13 @@ impl Values {
         let offsets = start..start.saturating_add(file.size().map_err(failed)?);
         self.states.push(OpenState { file, path: path.clone(), offsets: offsets.clone() });
         Ok(offsets)
+    }
+
+    /// Saves the search for `entry`, if its values are read next.
+    pub fn keep(&self, entry: &Entry) {
+        if self.decoder.and_then(|it| it.chunk(entry)).is_none() {
+            self.command.replace((entry.index, entry.payload_bytes().to_vec()));
+        }
     }
 
     pub fn read(&self, chain: &Chain<'_>, record: &Record) -> Result<Vec<u8>, StoreError> {

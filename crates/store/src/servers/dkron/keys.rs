@@ -49,8 +49,6 @@ struct Scheduler {
     changes: BTreeMap<Vec<u8>, (LogIndex, Option<Doubt>)>,
     /// The jobs whose state in the snapshot may come from this later entry.
     overtaken: BTreeMap<Vec<u8>, LogIndex>,
-    /// The jobs that were certainly set since the last gap.
-    settled: BTreeSet<String>,
 }
 
 fn load(
@@ -129,7 +127,6 @@ fn has_settings_of(job: &Json, set: &Json) -> bool {
 impl Machine for Scheduler {
     fn resume(&mut self, _: &Start<'_>) -> Result<(), StoreError> {
         self.jobs.is_partial = true;
-        self.settled.clear();
         Ok(())
     }
 
@@ -146,17 +143,10 @@ impl Machine for Scheduler {
         }
         if matches!(operation, Some("SetJob" | "DeleteJob")) {
             self.overtaken.remove(name.as_bytes());
-            // The server refuses a job whose parent is missing.
-            let parent = self.jobs.get(&name).and_then(jobs::STATE_MACHINE.parent_of);
-            if operation == Some("SetJob") && parent.is_none_or(|it| self.settled.contains(it)) {
-                self.settled.insert(name.clone());
-            } else {
-                self.settled.remove(&name);
-            }
         }
         match self.jobs.get(&name) {
             None => drop(self.changes.remove(name.as_bytes())),
-            job if job == before.as_ref() && !is_withheld && operation != Some("SetJob") => {}
+            job if job == before.as_ref() && !is_withheld => {}
             _ => {
                 let change = self.changes.entry(name.into_bytes()).or_default();
                 *change = (index, change.1.or(doubt));
@@ -166,6 +156,7 @@ impl Machine for Scheduler {
     }
 
     fn finish(&mut self, keys: &mut Keys) -> Result<(), StoreError> {
+        // No write is unconditional: a job that is set keeps its status and its counters.
         let has_gap = self.jobs.is_partial;
         let (jobs, orphans) = std::mem::take(&mut self.jobs).into_list();
         for name in &orphans {
@@ -177,8 +168,7 @@ impl Machine for Scheduler {
         for job in jobs {
             let name = job.get("name").and_then(Json::as_str).unwrap_or_default().to_owned();
             let (change, text) = (self.changes.get(name.as_bytes()), job.to_string().into_bytes());
-            let is_unsettled =
-                (has_gap && !self.settled.contains(&name)) || orphans.binary_search(&name).is_ok();
+            let is_unsettled = has_gap || orphans.binary_search(&name).is_ok();
             let overtaken = self.overtaken.remove(name.as_bytes()).map(unrecorded);
             let own_doubt = change.and_then(|(_, doubt)| *doubt).or(overtaken);
             let record = Record {

@@ -212,6 +212,8 @@ pub const TRANSACTION_BYTES_MAX: usize = 256 << 10;
 pub struct Restore {
     /// What [`Record::holder`] names, such as "lease".
     pub holder: &'static str,
+    /// Why a key may have another holder than its record names, or none.
+    pub holder_doubt: fn(&Record) -> Option<Doubt>,
     /// The server's client and its environment, as a comment of a shell script.
     pub about_client: &'static str,
     /// Defines the shell function `transact KEY VALUE...`, which writes all its keys or none. Unless `$mode` is

@@ -172,8 +172,9 @@ impl Keys {
     /// Records a gap, and its reason: each key is uncertain until its next unconditional write.
     pub fn doubt_all(&mut self, why: impl ToString) {
         self.gaps.add();
-        if self.doubts.len() < DOUBTS_MAX {
-            self.doubts.push(why.to_string());
+        let why = why.to_string();
+        if self.doubts.len() < DOUBTS_MAX && !self.doubts.contains(&why) {
+            self.doubts.push(why);
         }
     }
 

@@ -7,6 +7,8 @@ use crate::servers::keys::{Arguments, Item, Restore, TRANSACTION_BYTES_MAX};
 
 pub(super) static RESTORE: Restore = Restore {
     holder: "session",
+    // A plain write keeps the lock.
+    holder_doubt: |record| record.any_doubt(),
     about_client: "\
 # It needs curl. It takes the cluster from CONSUL_HTTP_ADDR, and its credentials from CONSUL_HTTP_TOKEN, and from
 # CONSUL_CACERT, CONSUL_CLIENT_CERT and CONSUL_CLIENT_KEY.
@@ -32,6 +34,7 @@ request() {
     *://*) ;;
     *,true | *,1) url=https://$url ;;
     esac
+    case ${url#*://}: in localhost:* | 127.* | '[::1]'*) set -- "$@" --noproxy '*' ;; esac
     case ${CONSUL_HTTP_SSL_VERIFY-} in false | 0) set -- "$@" --insecure ;; esac
     case $url,${CONSUL_TLS_SERVER_NAME-} in
     https://*,?*) set -- "$@" --connect-to "::${url#https://}"; url=https://$CONSUL_TLS_SERVER_NAME ;;
@@ -39,7 +42,7 @@ request() {
     # The credentials go through a pipe, because every user can read the arguments of a process.
     login=${CONSUL_HTTP_AUTH:+Authorization: Basic $(printf %s "$CONSUL_HTTP_AUTH" | base64 | tr -d '\n')}
     { printf 'X-Consul-Token: %s\n%s\n' "$token" "$login" |
-        curl -sS "$@" -w ' %{http_code}' -H @/dev/fd/3 --data-binary @- "${url%/}$path" 3<&0 <&4; } 4<&0
+        curl -q -sS "$@" -w ' %{http_code}' -H @/dev/fd/3 --data-binary @- "${url%/}$path" 3<&0 <&4; } 4<&0
 }
 
 # transact KEY VALUE...: both are parts of JSON. A key that no transaction can write is the path of a URL.

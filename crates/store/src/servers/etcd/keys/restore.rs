@@ -9,6 +9,7 @@ use crate::servers::keys::{Arguments, Item, Restore};
 
 pub(super) static RESTORE: Restore = Restore {
     holder: "lease",
+    holder_doubt: |record| record.doubt,
     about_client: "\
 # It needs etcdctl, which takes the cluster from ETCDCTL_ENDPOINTS, and its credentials from ETCDCTL_USER, or from
 # ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY.
