@@ -235,7 +235,7 @@ fn a_full_log_names_its_largest_group() {
         assert!(error.to_string().contains("compact the group \"2\""), "{error}");
         let counters = log.counters();
         assert_eq!(counters.needed_by, Some(GROUPS[1]));
-        assert_eq!(counters.live_bytes, GROUPS.map(|it| log.live_bytes(it)).iter().sum());
+        assert_eq!(counters.live_bytes, GROUPS.map(|it| log.live_bytes(it)).iter().sum::<u64>());
         assert!((counters.log_bytes * 99 / 100..counters.log_bytes).contains(&counters.live_bytes));
     }
 }

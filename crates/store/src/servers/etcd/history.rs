@@ -232,7 +232,8 @@ impl History {
                     own == key && given.is_none_or(|it| it == *value)
                 }
                 (Requested::Delete(range), Stored::Deletion { key, .. }) => {
-                    Keys { first: &range[0], end: &range[1] }.contains(key)
+                    let [first, end] = &**range;
+                    Keys { first, end }.contains(key)
                 }
                 (Requested::Revoke, Stored::Deletion { may_have_lease, .. }) => *may_have_lease,
                 _ => false,
