@@ -22,6 +22,8 @@ pub fn listen(address: SocketAddr) -> io::Result<TcpListener> {
     let socket = TcpSocket::new_v4()?;
     // The story holds the port too, so that nobody takes it while the node is down.
     socket.set_reuseport(true)?;
+    // Otherwise closed connections keep other programs off the port for a minute.
+    socket.set_reuseaddr(true)?;
     socket.bind(address)?;
     socket.listen(1024)
 }
