@@ -26,6 +26,18 @@ fn jobs_are_selected_by_name_and_time_and_read_from_a_snapshot() {
 }
 
 #[test]
+fn a_converted_log_gives_the_same_jobs() {
+    let files = Files::of("dkron-3node");
+    let expected = files.json("export n1");
+    assert_eq!(names(&expected).len(), 24);
+    for format in ["redb", "fastlog", "raft-wal", "raft-fastlog"] {
+        let migrate = format!("migrate n1/raft/raft.db to-{format} --to {format}");
+        files.run(0, &format!("{migrate} --allow-loss appended-at"));
+        assert_eq!(files.json(&format!("export to-{format}")), expected, "{format}");
+    }
+}
+
+#[test]
 fn a_child_is_exported_with_its_parents() {
     let files = Files::of("dkron-single");
     let all = files.json("export .");

@@ -7,11 +7,11 @@ use crate::model::{GroupId, HeadRun, IndexRange, Rule};
 use crate::node::{check_snapshots, watching};
 use crate::rewind::input::Input;
 use crate::store::servers::{UNKNOWN_PROGRAM, all};
-use crate::store::snapshots::is_hashicorp_format;
-use crate::store::{DamagedStore, Level, OpenOptions, Owner, Snapshots, StoreError};
+use crate::store::{DamagedStore, Level, OpenOptions, OpenStore, Owner, Snapshots, StoreError};
 use crate::vfs::Clock;
 
-/// Lets `input` read what can be salvaged, if it is a damaged log of jobs. Returns whether its end may be lost.
+/// Lets `input` read what can be salvaged, if it is a log of jobs that is damaged or names no server.
+/// Returns whether its end may be lost.
 pub(super) fn read(
     input: &mut Input,
     clock: &dyn Clock,
@@ -20,9 +20,12 @@ pub(super) fn read(
 ) -> Result<bool, Error> {
     let named = input.server().filter(|it| *it != UNKNOWN_PROGRAM);
     let is_sound = input.damage.is_empty() && input.summary().is_some_and(|it| !it.is_damaged);
-    let is_other_format =
-        input.opened().is_some_and(|it| !is_hashicorp_format(it.description.format));
-    if named.map_or(is_other_format, |it| is_sound || it.operation.state_machine.is_none()) {
+    let is_needed = match named {
+        Some(server) => !is_sound && server.operation.state_machine.is_some(),
+        // A log that was converted to redb or FastLog names no server, so its entries decide.
+        None => !is_sound || input.opened().is_some_and(has_jobs),
+    };
+    if !is_needed {
         return Ok(false);
     }
     let opened =
@@ -66,4 +69,10 @@ pub(super) fn read(
     input.damage.clear();
     input.salvaged = Some((salvage, server));
     Ok(may_lack_end)
+}
+
+fn has_jobs(opened: &OpenStore) -> bool {
+    all().filter_map(|server| server.operation.state_machine).any(|machine| {
+        opened.store.entries(&GroupId::Unnamed, IndexRange::ALL).is_ok_and(machine.is_own_log)
+    })
 }
