@@ -128,7 +128,7 @@ fn with_own_shapes(flag: clap::Arg, command: &str) -> clap::Arg {
 }
 
 /// Puts examples before the flags, and exit codes after them.
-fn with_help(command: clap::Command) -> clap::Command {
+pub(super) fn with_help(command: clap::Command) -> clap::Command {
     let name = command.get_name().to_owned();
     with_redb_section_last(command)
         .mut_args(|flag| {

@@ -21,6 +21,7 @@ mod inspect;
 mod ls;
 mod man;
 mod migrate;
+mod parser;
 mod recover;
 mod repair;
 mod restore;
@@ -37,7 +38,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use clap::{ColorChoice, FromArgMatches, Parser, Subcommand, ValueEnum};
+use clap::{Args, Parser, Subcommand, ValueEnum};
 
 use crate::ui::destination::refuse_standard_output;
 use crate::ui::failure::{Failure, Kind, Result};
@@ -58,12 +59,18 @@ pub use help::command;
 #[command(name = "raftlog", version, disable_help_subcommand = true)]
 #[command(arg_required_else_help = true, subcommand_required = true)]
 struct Arguments {
+    #[command(flatten)]
+    color: ColorArgs,
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, Args)]
+struct ColorArgs {
     /// When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)
     #[arg(long, global = true, value_name = "WHEN", default_value = "auto")]
     #[arg(display_order = 900, hide_short_help = true)]
     color: Color,
-    #[command(subcommand)]
-    command: Command,
 }
 
 #[derive(Debug, Subcommand)]
@@ -171,13 +178,9 @@ fn guarded(run: impl FnOnce() -> Exit) -> Exit {
     catch_unwind(AssertUnwindSafe(run)).unwrap_or(Exit::Internal)
 }
 
-fn run_with(arguments: Vec<OsString>) -> Exit {
-    let (program, parser) = (std::iter::once(OsString::from("raftlog")), command());
-    let arguments = without_alias(&parser, arguments);
-    let parsed = parser
-        .color(ColorChoice::Never)
-        .try_get_matches_from(program.chain(help::rewrite_help_command(&arguments)))
-        .and_then(|matches| Arguments::from_arg_matches(&matches));
+fn run_with(mut arguments: Vec<OsString>) -> Exit {
+    let program = parser::choose(&mut arguments);
+    let parsed = parser::parse(program, &arguments);
     let color = color_before_parsing(&arguments);
     let mut session = Session::new(arguments.clone(), color);
     let ended = match parsed {
@@ -191,22 +194,6 @@ fn run_with(arguments: Vec<OsString>) -> Exit {
         },
     };
     ended.unwrap_or_else(|failure| session.print_failure(&failure))
-}
-
-/// The arguments with the command under its own name. Hints and the journal of a change are built from
-/// the arguments, and must not depend on which alias was typed.
-fn without_alias(program: &clap::Command, mut arguments: Vec<OsString>) -> Vec<OsString> {
-    // Only `--color` may come before the command, and none of its values is the name of a command.
-    let is_color = |word: &OsString| {
-        word.to_str()
-            .is_some_and(|it| it.starts_with("--color") || Color::from_str(it, false).is_ok())
-    };
-    if let Some(word) = arguments.iter_mut().find(|word| !is_color(word))
-        && let Some(command) = program.find_subcommand(&word)
-    {
-        *word = command.get_name().into();
-    }
-    arguments
 }
 
 /// Prints the help or the version if it was requested, and otherwise the usage error.
