@@ -1,22 +1,29 @@
 //! Decides what a node needs, and carries that out. `raftlog verify` prints the first option of an
 //! [`Assessment`], and `raftlog repair --in-place` is [`Request::repair_in_place`]:
 //!
-//! ```no_run
-//! use std::path::Path;
+//! ```
 //! use std::sync::Arc;
 //!
-//! use raftlog_jobs::assess::{Error, Request};
+//! use raftlog_jobs::assess::{Error, Request, Status};
 //! use raftlog_jobs::event::Unobserved;
 //! use raftlog_jobs::vfs::Fs;
 //! use raftlog_jobs::vfs::os::{OsClock, OsFs};
 //!
+//! # let temp = tempfile::tempdir()?;
+//! # let node = temp.path();
+//! # let mut bytes = std::fs::read("../../fixtures/dkron/raft.redb")?;
+//! # bytes[138_027] ^= 4;
+//! # std::fs::write(node.join("raft.redb"), bytes)?;
 //! let fs: Arc<dyn Fs> = Arc::new(OsFs);
-//! let node = Path::new("/var/lib/consul");
-//! match Request::default().repair_in_place(&fs, &OsClock, node, &mut Unobserved) {
+//! let request = Request::default();
+//! assert_eq!(request.run(&fs, &OsClock, node, &mut Unobserved).status, Status::Damaged);
+//!
+//! match request.repair_in_place(&fs, &OsClock, node, &mut Unobserved) {
 //!     Ok(done) => println!("before you start the server: {:?}", done.conditions),
 //!     Err(Error::Consent(losses)) => println!("to continue, set `allowed` to {losses:?}"),
 //!     Err(error) => return Err(error.into()),
 //! }
+//! assert_eq!(request.run(&fs, &OsClock, node, &mut Unobserved).status, Status::Ok);
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 

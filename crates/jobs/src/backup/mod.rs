@@ -1,9 +1,39 @@
 //! Backs up a store or a whole data directory, restores it, and verifies archives.
 //!
-//! [`backup`] writes a `.tar.gz`, `.tar.zst` or `.tar`. Its first member, `MANIFEST.json`, lists every file with its
-//! digests; see [`manifest`]. [`restore()`] verifies the whole archive before it writes the first
-//! byte. [`verify`] verifies an archive without unpacking it. All three work on streams and need a
-//! few MiB of memory, plus a small record per file.
+//! A [`Request`] writes a `.tar.gz`, `.tar.zst` or `.tar`. Its first member, `MANIFEST.json`, lists
+//! every file with its digests. [`restore()`] verifies the whole archive before it writes the first
+//! byte. The job [`verify`](crate::verify) checks an archive without unpacking it. All three work on
+//! streams and need a few MiB of memory, plus a small record per file.
+//!
+//! ```
+//! use std::sync::Arc;
+//!
+//! use raftlog_jobs::backup::{self, BackupOptions, Compression, Destination, Request, RestoreOptions, Source};
+//! use raftlog_jobs::event::Unobserved;
+//! use raftlog_jobs::store::OpenOptions;
+//! use raftlog_jobs::vfs::Fs;
+//! use raftlog_jobs::vfs::os::{OsClock, OsFs};
+//!
+//! # let temp = tempfile::tempdir()?;
+//! # let packed = std::fs::File::open("../../fixtures/boltdb/dkron-single.tar.gz")?;
+//! # tar::Archive::new(flate2::read::GzDecoder::new(packed)).unpack(&temp)?;
+//! # let dir = temp.path();
+//! let fs: Arc<dyn Fs> = Arc::new(OsFs);
+//! let (node, archive) = (dir.join("dkron-single"), dir.join("node.tar.gz"));
+//! let request = Request::new(BackupOptions {
+//!     open: OpenOptions::default(),
+//!     compression: Compression::default(),
+//!     created_unix_s: std::time::UNIX_EPOCH.elapsed()?.as_secs(),
+//!     replace_partial: false,
+//! });
+//! let packed = request.run(&fs, &OsClock, &node, Destination::File(archive.clone()), &mut Unobserved)?;
+//! assert_eq!(packed.verdict.sound, Some(true));
+//!
+//! let (target, options) = (dir.join("restored"), RestoreOptions::default());
+//! let restored = backup::restore(&fs, Source::File(archive), &target, options, &mut Unobserved)?;
+//! assert_eq!(restored.result.bytes, packed.result.bytes);
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 #![deny(
     clippy::unwrap_used,

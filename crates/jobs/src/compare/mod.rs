@@ -1,6 +1,31 @@
 //! Compares stores of any format, entry by entry: two stores that should hold the same log
 //! ([`diff`]), or the nodes of a cluster, which have to agree only as far as Raft demands
 //! ([`nodes`]).
+//!
+//! This example compares a BoltDB log with the same log in redb:
+//!
+//! ```
+//! use std::path::Path;
+//! use std::sync::Arc;
+//!
+//! use raftlog_jobs::compare::{Options, diff};
+//! use raftlog_jobs::event::Unobserved;
+//! use raftlog_jobs::store::{OpenOptions, OpenStore, unwatched};
+//! use raftlog_jobs::vfs::Fs;
+//! use raftlog_jobs::vfs::os::{OsClock, OsFs};
+//!
+//! # let temp = tempfile::tempdir()?;
+//! # let packed = std::fs::File::open("../../fixtures/boltdb/dkron-single.tar.gz")?;
+//! # tar::Archive::new(flate2::read::GzDecoder::new(packed)).unpack(&temp)?;
+//! # let dir = temp.path();
+//! let fs: Arc<dyn Fs> = Arc::new(OsFs);
+//! let open = |path: &Path| OpenStore::open(&fs, &OsClock, path, &OpenOptions::default(), &mut unwatched);
+//! let boltdb = open(&dir.join("dkron-single"))?;
+//! let redb = open(Path::new("../../fixtures/dkron/raft.redb"))?;
+//! let outcome = diff(boltdb.store.as_ref(), redb.store.as_ref(), &Options::default(), &mut Unobserved)?;
+//! assert!(outcome.difference.identical);
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 #[doc(hidden)]
 pub mod addresses;

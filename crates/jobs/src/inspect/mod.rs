@@ -1,4 +1,31 @@
 //! Shows what is in a store: an overview, its state, entries, records and statistics.
+//!
+//! ```
+//! use std::ops::ControlFlow;
+//! use std::path::Path;
+//! use std::sync::Arc;
+//!
+//! use raftlog_jobs::event::Unobserved;
+//! use raftlog_jobs::inspect::{EntryItem, EntryQuery, show_entries};
+//! use raftlog_jobs::store::{OpenOptions, OpenStore, unwatched};
+//! use raftlog_jobs::vfs::Fs;
+//! use raftlog_jobs::vfs::os::{OsClock, OsFs};
+//!
+//! let fs: Arc<dyn Fs> = Arc::new(OsFs);
+//! let log = Path::new("../../fixtures/dkron/raft.redb");
+//! let opened = OpenStore::open(&fs, &OsClock, log, &OpenOptions::default(), &mut unwatched)?;
+//! let mut indexes = Vec::new();
+//! let mut visit = |item: EntryItem<'_>| match item {
+//!     EntryItem::Entry(entry) => {
+//!         indexes.push(entry.index.0);
+//!         ControlFlow::Continue(())
+//!     }
+//!     EntryItem::Finding(_) => ControlFlow::Break(()),
+//! };
+//! show_entries(opened.store.as_ref(), &EntryQuery::default(), &mut visit, &mut Unobserved)?;
+//! assert!(indexes.into_iter().eq(1..=613));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 mod deletions;
 mod directory;

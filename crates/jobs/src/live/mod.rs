@@ -2,6 +2,28 @@
 //!
 //! [`catch`] copies the node's files as they are at one instant, which is what `kill -9` would have
 //! left. It takes no lock. The other jobs then work on the file system that it returns.
+//!
+//! A request with the field `live` makes the copy itself:
+//!
+//! ```
+//! use std::sync::Arc;
+//!
+//! use raftlog_jobs::event::Unobserved;
+//! use raftlog_jobs::vfs::Fs;
+//! use raftlog_jobs::vfs::os::{OsClock, OsFs};
+//! use raftlog_jobs::{live, verify};
+//!
+//! # let temp = tempfile::tempdir()?;
+//! # let packed = std::fs::File::open("../../fixtures/boltdb/dkron-single.tar.gz")?;
+//! # tar::Archive::new(flate2::read::GzDecoder::new(packed)).unpack(&temp)?;
+//! # let dir = temp.path();
+//! let fs: Arc<dyn Fs> = Arc::new(OsFs);
+//! let mut request = verify::Request::default();
+//! request.live = Some(live::Options::new(std::env::temp_dir()));
+//! let report = request.run(&fs, &OsClock, &dir.join("dkron-single"), &mut Unobserved);
+//! assert!(report.is_sound());
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 mod instant;
 mod listing;

@@ -1,7 +1,27 @@
 //! Converts the logs of a store to another format, in four steps: plan, copy, compare, publish. To
 //! publish a target is to give it its final name.
 //!
-//! [`Request`] makes the choices that depend on the source. [`run`] does exactly as it is told.
+//! [`Request`] makes the choices that depend on the source.
+//!
+//! ```
+//! use std::path::Path;
+//! use std::sync::Arc;
+//!
+//! use raftlog_jobs::event::Unobserved;
+//! use raftlog_jobs::migrate::Request;
+//! use raftlog_jobs::store::Format;
+//! use raftlog_jobs::vfs::Fs;
+//! use raftlog_jobs::vfs::os::{OsClock, OsFs};
+//!
+//! # let temp = tempfile::tempdir()?;
+//! # let dir = temp.path();
+//! let fs: Arc<dyn Fs> = Arc::new(OsFs);
+//! let log = Path::new("../../fixtures/dkron/raft.redb");
+//! let target = dir.join("raft.fastlog");
+//! let done = Request::to(Format::FastLog).convert(&fs, &OsClock, log, &target, &mut Unobserved)?;
+//! assert_eq!(done.migration.copied.map(|copied| copied.entries), Some(613));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 mod append_times;
 mod copy;

@@ -3,6 +3,33 @@
 //! A [`Salvage`] reads what can be saved from the damaged store; each format has its own
 //! implementation. The new store is written under a temporary name, compared with the saved data,
 //! and then renamed. The damaged store is never changed.
+//!
+//! This example saves all entries of a redb file in which one of redb's own tables is damaged. To fix a
+//! node in place, use [`assess`](crate::assess).
+//!
+//! ```
+//! use std::sync::Arc;
+//!
+//! use raftlog_jobs::event::Unobserved;
+//! use raftlog_jobs::repair::Request;
+//! use raftlog_jobs::store::target::Target;
+//! use raftlog_jobs::store::{DamagedStore, OpenOptions, unwatched};
+//! use raftlog_jobs::vfs::Fs;
+//! use raftlog_jobs::vfs::os::{OsClock, OsFs};
+//!
+//! # let temp = tempfile::tempdir()?;
+//! # let dir = temp.path();
+//! # let mut bytes = std::fs::read("../../fixtures/dkron/raft.redb")?;
+//! # bytes[138_027] ^= 4;
+//! # std::fs::write(dir.join("raft.redb"), bytes)?;
+//! let fs: Arc<dyn Fs> = Arc::new(OsFs);
+//! let (log, options) = (dir.join("raft.redb"), OpenOptions::default());
+//! let damaged = DamagedStore::open(&fs, &OsClock, &log, &options, &mut unwatched)?;
+//! let target = Target::check(Arc::clone(&fs), &dir.join("repaired.redb"), false)?;
+//! let done = Request::of(&damaged, &options.redb).run(&fs, &OsClock, target, &mut Unobserved)?;
+//! assert_eq!((done.repair.entries, done.repair.holes_total), (613, 0));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 mod account;
 mod bases;

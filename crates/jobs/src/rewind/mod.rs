@@ -1,5 +1,28 @@
 //! Writes a new data directory on which a node starts as it was before an entry, or without one entry.
 //! The server itself replays the log: this job only puts an earlier state and the right entries together.
+//!
+//! ```
+//! use std::sync::Arc;
+//!
+//! use raftlog_jobs::event::Unobserved;
+//! use raftlog_jobs::model::LogIndex;
+//! use raftlog_jobs::rewind::{Cut, Request};
+//! use raftlog_jobs::store::target::Target;
+//! use raftlog_jobs::vfs::Fs;
+//! use raftlog_jobs::vfs::os::{OsClock, OsFs};
+//!
+//! # let temp = tempfile::tempdir()?;
+//! # let packed = std::fs::File::open("../../fixtures/boltdb/dkron-single.tar.gz")?;
+//! # tar::Archive::new(flate2::read::GzDecoder::new(packed)).unpack(&temp)?;
+//! # let dir = temp.path();
+//! let fs: Arc<dyn Fs> = Arc::new(OsFs);
+//! let node = dir.join("dkron-single");
+//! let target = Target::check(Arc::clone(&fs), &dir.join("before"), false)?;
+//! let request = Request::new(Cut::Before(LogIndex(600)));
+//! let rewound = request.run(&fs, &OsClock, &node, target, &mut Unobserved)?;
+//! assert_eq!(rewound.last_index, LogIndex(599));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 mod beyond;
 pub(crate) mod chain;

@@ -1,5 +1,24 @@
 //! Verifies a store, a data directory or an archive: its files, its entries, the rules of Raft, and
 //! whether its server will start.
+//!
+//! Damage is not an error: [`Request::run`] always returns a [`Report`].
+//!
+//! ```
+//! use std::path::Path;
+//! use std::sync::Arc;
+//!
+//! use raftlog_jobs::event::Unobserved;
+//! use raftlog_jobs::verify::Request;
+//! use raftlog_jobs::vfs::Fs;
+//! use raftlog_jobs::vfs::os::{OsClock, OsFs};
+//!
+//! let fs: Arc<dyn Fs> = Arc::new(OsFs);
+//! let log = Path::new("../../fixtures/dkron/raft.redb");
+//! let report = Request::default().run(&fs, &OsClock, log, &mut Unobserved);
+//! assert!(report.is_sound());
+//! assert_eq!(report.verdict.map(|verdict| verdict.entries), Some(613));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 mod access;
 mod procedures;
