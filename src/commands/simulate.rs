@@ -21,8 +21,8 @@ use clap::{Args, value_parser};
 use crate::event::{Event, Observer};
 use crate::model::{Durability, Severity};
 use crate::simulate::{
-    self, Case, DiskModel, Engine, Flushing, Mode, Options, Order, Outcome, ShapeText, Simulated,
-    StepList, TargetJob,
+    self, Case, Cases, DiskModel, Engine, Flushing, Mode, Options, Order, Outcome, ShapeText,
+    Simulated, Simulation, StepList, TargetJob,
 };
 use crate::store::Format;
 use crate::ui::errors;
@@ -46,6 +46,7 @@ const SHORT_RUN_POINTS: usize = 64;
 
 #[derive(Debug, Args)]
 #[command(mut_arg("live", |flag| flag.requires("path")))]
+#[command(mut_arg("json", |flag| flag.help("Short for --output json; runs the full test, as --details does")))]
 pub struct Simulate {
     /// A store whose entry sizes and peak write rate are used for the simulation; it is only read
     pub path: Option<PathBuf>,
@@ -149,7 +150,7 @@ pub struct Simulate {
     #[arg(long, value_name = "JOB", value_delimiter = ',', value_parser = job_or_none)]
     #[arg(help_heading = ADVANCED)]
     pub jobs: Vec<Option<TargetJob>>,
-    /// Also write the result to a new file, as an HTML page
+    /// Run the full test, and also write the result to a new HTML file
     #[arg(long, value_name = "FILE.html", conflicts_with = "replay")]
     pub report: Option<PathBuf>,
     /// Run one case again, such as 7f3a:118:37 or 7f3a+sync-eio@42:9, with the flags printed next
@@ -160,6 +161,8 @@ pub struct Simulate {
     #[arg(long, value_name = "DIR", requires = "replay", help_heading = ADVANCED)]
     pub keep: Option<PathBuf>,
     /// Test every crash point, mode, device fault and job, and print the results after the table
+    ///
+    /// --json and --report also run this full test, which takes about ten times as long as the default.
     #[arg(long)]
     pub details: bool,
     /// Also exit with 1 on dangerous losses that the level allows, such as a lost vote
@@ -191,13 +194,10 @@ pub fn run(session: &Session, arguments: &Simulate) -> Result<Exit> {
     let done = refuse_fastlog_flags(arguments).and_then(|()| {
         options.disk = disk_model(session, arguments)?;
         if let (Some(count), Some(dir)) = (arguments.process, &arguments.dir) {
-            return Ok((process::run(session, &options, count, dir)?, None));
+            let (outcome, text) = process::run(session, &options, count, dir)?;
+            return Ok(((outcome.into(), text), None));
         }
         let source = imitate_store(session, arguments, &mut options, &mut setting)?;
-        if let Some(server) = server_without_levels(arguments, &setting) {
-            let outcome = Outcome { result: Simulated::default(), findings: Vec::new() };
-            return Ok(((outcome, simulation::nothing_to_choose(server, session.out)), source));
-        }
         if session.context(Path::new("")).has_flag("--raft-duration")
             && options.engine == Engine::Fastlog
             // Otherwise the server is known, and may not be able to use raft-fastlog.
@@ -210,14 +210,14 @@ pub fn run(session: &Session, arguments: &Simulate) -> Result<Exit> {
         let done = match &arguments.replay {
             Some(case) => replay(session, arguments, &options, case)?,
             None => {
-                let (outcome, text) = simulate(session, arguments, &options, &mut setting)?;
-                answer = Some(Answer::of(&outcome, &setting));
-                (outcome, text)
+                let (simulated, text) = simulate(session, arguments, &options, &mut setting)?;
+                answer = Some(Answer::of(&simulated, &setting));
+                (simulated, text)
             }
         };
         Ok((done, source))
     });
-    let ((outcome, text), source) = match done {
+    let ((simulated, text), source) = match done {
         Ok(done) => done,
         // Usage errors are reported on standard error only, never as JSON.
         Err(failure) if !is_json || failure.kind == Kind::Usage => return Err(failure),
@@ -227,6 +227,7 @@ pub fn run(session: &Session, arguments: &Simulate) -> Result<Exit> {
             return Ok(session.exit_after(write_out(&document(&failed)), exit));
         }
     };
+    let outcome = &simulated.outcome;
     // A signal takes precedence over any finding. Broken guarantees are errors. Hazards (dangerous
     // losses that the durability level allows) are warnings, and matter only with `--strict`. So do
     // the known defects of raft-fastlog if nobody asked to test it: they are the answer, not a failure.
@@ -239,7 +240,7 @@ pub fn run(session: &Session, arguments: &Simulate) -> Result<Exit> {
     };
     let written = write_out(&match is_json {
         true => document(&simulation::envelope_with(
-            &outcome,
+            &simulated,
             answer,
             source,
             exit,
@@ -267,12 +268,6 @@ pub fn run(session: &Session, arguments: &Simulate) -> Result<Exit> {
     Ok(session.exit_after(written, exit))
 }
 
-/// The server of the store, if it can use neither engine and only a table was asked for.
-fn server_without_levels(arguments: &Simulate, setting: &Setting) -> Option<&'static str> {
-    let has_no_engine = arguments.engine.is_none() && setting.raft_fastlog_command.is_none();
-    setting.other_server.filter(|_| has_no_engine && setting.is_short_run)
-}
-
 /// What to do after reading the table, if the first line does not already say it.
 fn next_step(session: &Session, arguments: &Simulate, setting: &Setting) -> Option<Step> {
     if let Some(command) = &setting.raft_fastlog_command {
@@ -280,10 +275,7 @@ fn next_step(session: &Session, arguments: &Simulate, setting: &Setting) -> Opti
     }
     let path = arguments.path.as_ref().filter(|_| arguments.replay.is_none())?;
     let context = session.context(path);
-    if server_without_levels(arguments, setting).is_some() {
-        let say = "to see how an application that embeds FastLog would handle the same load";
-        Some(Step::both(say, context.rerun_with("--engine fastlog")))
-    } else if setting.format == Some(Format::RaftFastlog) {
+    if setting.format == Some(Format::RaftFastlog) {
         let plan = location::command("migrate", path, " --to boltdb --in-place --dry-run");
         Some(Step::both("to plan the move to BoltDB, stop the server and run", plan))
     } else {
@@ -310,7 +302,7 @@ fn asks_for_a_test(given: &Simulate) -> bool {
     sets_depth || sets_workload || sets_crashes || adds_runs || has_no_table || given.strict
 }
 
-/// Leaves out what the table does not show. Its rows do not depend on the crashes that are tried.
+/// Leaves out what the tables do not show, and tests only a sample of the crashes.
 fn shorten(options: &mut Options, setting: &Setting) {
     options.modes.retain(|mode| setting.each_mode || mode.flushing == Flushing::Immediate);
     options.points = Some(SHORT_RUN_POINTS);
@@ -444,7 +436,7 @@ fn simulate(
     arguments: &Simulate,
     options: &Options,
     setting: &mut Setting,
-) -> Result<(Outcome, String)> {
+) -> Result<(Simulation, String)> {
     let replace_partial = true;
     let report = arguments.report.as_deref();
     let report = report.map(|path| session.target(path, replace_partial)).transpose()?;
@@ -455,24 +447,21 @@ fn simulate(
     let watch = RefCell::new(session.watch());
     let closed = Cell::new(false);
     let mut observer = StopWhenClosed { watch: &watch, closed: &closed };
-    let run = match shows_cases(session, arguments) {
-        true => simulate::simulate,
-        false => simulate::simulate_without_cases,
-    };
-    let outcome = run(options, &session.clock, &mut observer, &mut |_mode| {
-        closed.set(prints_modes && reader_has_left(std::io::stdout()));
-    });
+    let cases = if shows_cases(session, arguments) { Cases::Described } else { Cases::Counted };
+    let mut after_mode = |_: &_| closed.set(prints_modes && reader_has_left(std::io::stdout()));
+    let simulated =
+        simulate::simulate_with(options, &session.clock, &mut observer, &mut after_mode, cases);
     drop(watch);
-    let answer = Answer::of(&outcome, setting);
+    let (outcome, answer) = (&simulated.outcome, Answer::of(&simulated, setting));
     if let Some(target) = report {
         let command = session.context(target.path()).command_line();
-        session.write_file(target, &simulation::page_with(&outcome, &answer, &command))?;
+        session.write_file(target, &simulation::page_with(outcome, &answer, &command))?;
     }
     let mut text = answer.text(&outcome.result, session.out, session.flags.messages.verbose);
     if prints_modes {
-        text = text + "\n" + &simulation::details(options, &outcome, session.out);
+        text = text + "\n" + &simulation::details(options, outcome, session.out);
     }
-    Ok((outcome, text))
+    Ok((simulated, text))
 }
 
 /// Stops a simulation when nobody reads what it prints.
@@ -495,7 +484,7 @@ fn replay(
     arguments: &Simulate,
     options: &Options,
     case: &Case,
-) -> Result<(Outcome, String)> {
+) -> Result<(Simulation, String)> {
     // With `--jobs`, the case is a power cut during a job such as `migrate`. Otherwise it is a
     // power cut while the engine was writing.
     let job = options.jobs.first().filter(|_| !arguments.jobs.is_empty());
@@ -527,7 +516,7 @@ fn replay(
         )?;
     }
     let text = simulation::replayed(&replayed, &findings, session.out);
-    Ok((Outcome { result: Simulated::of_case(options, replayed), findings }, text))
+    Ok((Outcome { result: Simulated::of_case(options, replayed), findings }.into(), text))
 }
 
 #[cfg(test)]

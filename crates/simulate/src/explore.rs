@@ -17,6 +17,7 @@ use crate::raft_fastlog::LoaderTrial;
 use crate::recording::{Point, Record};
 use crate::tally::Tally;
 use crate::trial::FastlogTrial;
+use crate::worst_crash::WorstCrash;
 use raftlog_vfs::sim::{Choice, Disk, Image, ImageNo, ImageSampling, Profile, Seed};
 
 /// How much is tried, and when to stop.
@@ -157,6 +158,7 @@ impl<'a> Explorer<'a> {
                 if let Some(kept) = kept {
                     tally.count_loss(&losses[kept.0], &case, &point.before);
                 }
+                tally.keep_if_worst(WorstCrash::of(&losses, kept, &case));
                 tally.finish_image(Some(image_digest));
                 kept
             });

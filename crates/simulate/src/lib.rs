@@ -42,6 +42,7 @@ mod tests;
 mod throughput;
 mod trial;
 mod workload;
+mod worst_crash;
 
 pub use case::Case;
 pub use check::Check;
@@ -59,9 +60,10 @@ pub use outcome::{
 };
 pub use real_speed::SpeedTest;
 pub use replay::{Error, FirstBad, Found, Replayed, replay};
-pub use run::{simulate, simulate_without_cases};
+pub use run::{Cases, Simulation, simulate, simulate_with, simulate_without_cases};
 pub use shape::{LogSample, Shape, ShapeText, StepList, busiest_second, sample_of, shape_of};
 pub use throughput::CALLERS;
+pub use worst_crash::WorstCrash;
 
 #[doc(hidden)]
 pub use crate::compat::root::*;

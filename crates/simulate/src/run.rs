@@ -18,8 +18,9 @@ use crate::options::{Options, Stop};
 use crate::outcome::{ModeResult, Outcome, Simulated};
 use crate::recording::{RunConfig, record_run};
 use crate::shrink::shrink_and_describe;
-use crate::tally::{Tally, findings_of, result_of, workload_of};
+use crate::tally::{findings_of, result_of, workload_of};
 use crate::workload::Step;
+use crate::worst_crash::WorstCrash;
 use raftlog_model::event::{Event, Observer, Phase};
 use raftlog_vfs::Clock;
 use raftlog_vfs::sim::Profile;
@@ -28,6 +29,32 @@ use raftlog_vfs::sim::Profile;
 const REPORT_EVERY: Duration = Duration::from_millis(50);
 /// What a part adds to the progress when it is done. [`Watch`] counts in thousandths of a part.
 const PROGRESS_PER_PART: u64 = 1000;
+
+/// All that a simulation has found.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Simulation {
+    /// The figures and the findings.
+    pub outcome: Outcome,
+    /// The worst crash of each item of [`Simulated::modes`]; `None` if no crash was tested.
+    pub worst_crashes: Vec<Option<WorstCrash>>,
+}
+
+impl From<Outcome> for Simulation {
+    fn from(outcome: Outcome) -> Simulation {
+        Simulation { worst_crashes: vec![None; outcome.result.modes.len()], outcome }
+    }
+}
+
+/// What is done with the failed cases of a mode before they become findings.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Cases {
+    /// They are shrunk and described. With raft-fastlog, that is most of the work.
+    Described,
+    /// They are only counted, for a caller that shows no cases.
+    Counted,
+}
 
 /// Work that one thread does.
 #[derive(Clone, Copy)]
@@ -52,30 +79,27 @@ pub fn simulate(
     watch: &mut dyn Observer,
     row: &mut dyn FnMut(&ModeResult),
 ) -> Outcome {
-    simulate_with(options, clock, watch, row, shrink_and_describe)
+    simulate_with(options, clock, watch, row, Cases::Described).outcome
 }
 
-/// Like [`simulate`], for a caller that shows no cases: they are neither shrunk nor described.
-/// With raft-fastlog, that is most of the work.
+/// Like [`simulate`], with [`Cases::Counted`].
 pub fn simulate_without_cases(
     options: &Options,
     clock: &dyn Clock,
     watch: &mut dyn Observer,
     row: &mut dyn FnMut(&ModeResult),
 ) -> Outcome {
-    simulate_with(options, clock, watch, row, |_, _, _| {})
+    simulate_with(options, clock, watch, row, Cases::Counted).outcome
 }
 
-/// What is done with the failed cases of a mode before they become findings.
-type PrepareCases = fn(&Options, RunConfig, &mut Tally);
-
-fn simulate_with(
+/// Like [`simulate`], and also returns the worst crash of each mode.
+pub fn simulate_with(
     options: &Options,
     clock: &dyn Clock,
     watch: &mut dyn Observer,
     row: &mut dyn FnMut(&ModeResult),
-    prepare_cases: PrepareCases,
-) -> Outcome {
+    cases: Cases,
+) -> Simulation {
     let began = clock.monotonic();
     // Give the threads their own `Stop`. Setting the caller's flag when `watch` cancels would also
     // stop any later simulation with the same options.
@@ -84,7 +108,7 @@ fn simulate_with(
     let work = Work {
         options,
         callers_stop,
-        prepare_cases,
+        cases,
         parts: parts_of(options),
         steps: options.plan(),
         next: AtomicUsize::new(0),
@@ -96,14 +120,16 @@ fn simulate_with(
     let images = work.images.into_inner();
     let rate = u128::from(images) * 1_000_000 / elapsed.as_micros().max(1);
     let mut result = Simulated {
-        complete: done.len() == work.parts.len() && done.iter().all(|part| part.result.complete),
+        complete: done.len() == work.parts.len()
+            && done.iter().all(|part| part.outcome.result.complete),
         elapsed_ms: u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX),
         images_recovered: images,
         images_per_s: u64::try_from(rate).unwrap_or(u64::MAX),
         ..Simulated::of(options)
     };
-    let mut findings = Vec::new();
-    for part in done {
+    let (mut findings, mut worst_crashes) = (Vec::new(), Vec::new());
+    for Simulation { outcome: part, worst_crashes: of_part } in done {
+        worst_crashes.extend(of_part);
         if !part.result.modes.is_empty() {
             result.workload = part.result.workload;
         }
@@ -113,7 +139,7 @@ fn simulate_with(
         findings.extend(part.findings);
     }
     result.workload.busiest_second = options.busiest_second;
-    Outcome { result, findings }
+    Simulation { outcome: Outcome { result, findings }, worst_crashes }
 }
 
 fn parts_of(options: &Options) -> Vec<Part> {
@@ -135,7 +161,7 @@ struct Work<'a> {
     options: &'a Options,
     /// The flag that the caller passed in. It is read whenever progress is reported.
     callers_stop: &'a Stop,
-    prepare_cases: PrepareCases,
+    cases: Cases,
     parts: Vec<Part>,
     steps: Vec<Step>,
     /// Number of the next part.
@@ -150,10 +176,10 @@ struct Work<'a> {
 impl Work<'_> {
     /// Runs all parts and returns their outcomes in order. If the simulation is stopped, the parts
     /// that never started have no outcome.
-    fn run(&self, watch: &mut dyn Observer, row: &mut dyn FnMut(&ModeResult)) -> Vec<Outcome> {
+    fn run(&self, watch: &mut dyn Observer, row: &mut dyn FnMut(&ModeResult)) -> Vec<Simulation> {
         let processors = std::thread::available_parallelism().map_or(1, usize::from);
         let threads = processors.min(self.parts.len()).max(1);
-        let (sender, receiver) = channel::<(usize, Outcome)>();
+        let (sender, receiver) = channel::<(usize, Simulation)>();
         let mut all = BTreeMap::new();
         let mut reported = 0;
         let phase = Phase::Simulating;
@@ -172,7 +198,7 @@ impl Work<'_> {
                     Ok((number, done)) => {
                         all.insert(number, done);
                         while let Some(next) = all.get(&reported) {
-                            next.result.modes.iter().for_each(&mut *row);
+                            next.outcome.result.modes.iter().for_each(&mut *row);
                             reported += 1;
                         }
                     }
@@ -195,7 +221,7 @@ impl Work<'_> {
     }
 
     /// Runs one part after another until none is left.
-    fn do_parts(&self, sender: &Sender<(usize, Outcome)>) {
+    fn do_parts(&self, sender: &Sender<(usize, Simulation)>) {
         while !self.options.stop.is_requested() {
             let number = self.next.fetch_add(1, Ordering::Relaxed);
             let Some(part) = self.parts.get(number) else { return };
@@ -203,7 +229,7 @@ impl Work<'_> {
             if !matches!(part, Part::Mode(_)) {
                 self.progress.fetch_add(PROGRESS_PER_PART, Ordering::Relaxed);
             }
-            done.result.complete = !self.options.stop.is_requested();
+            done.outcome.result.complete = !self.options.stop.is_requested();
             if sender.send((number, done)).is_err() {
                 return;
             }
@@ -211,7 +237,7 @@ impl Work<'_> {
     }
 
     /// Runs one part. Sets only the outcome fields that apply to this kind of part.
-    fn do_part(&self, part: Part) -> Outcome {
+    fn do_part(&self, part: Part) -> Simulation {
         let options = self.options;
         let mut watch = |images, share| {
             self.images.fetch_add(images, Ordering::Relaxed);
@@ -225,23 +251,24 @@ impl Work<'_> {
                 let config = RunConfig { mode, profile: Profile::StrictPosix, fault: None };
                 let calls = try_failing_calls(options, config, &mut watch);
                 let reads = try_faults_after_run(options, config, FaultKind::ReadEio, &mut watch);
-                fault_outcome(options, config, calls.merged_with(reads))
+                fault_outcome(options, config, calls.merged_with(reads)).into()
             }
             Part::DamageAtRest => {
                 let config =
                     RunConfig { mode: Mode::default(), profile: CLOSED_LOG_PROFILE, fault: None };
                 let [damage, block] = [FaultKind::Damage, FaultKind::Block]
                     .map(|kind| try_faults_after_run(options, config, kind, &mut watch));
-                fault_outcome(options, config, damage.merged_with(block))
+                fault_outcome(options, config, damage.merged_with(block)).into()
             }
             Part::Job(job) => {
                 let (job, findings) = jobs::cut_power(options, &job, &mut || options.stop.flow());
-                Outcome { result: Simulated { jobs: vec![job], ..Simulated::default() }, findings }
+                let result = Simulated { jobs: vec![job], ..Simulated::default() };
+                Outcome { result, findings }.into()
             }
         }
     }
 
-    fn simulate_mode(&self, config: RunConfig, watch: &mut Watch<'_>) -> Outcome {
+    fn simulate_mode(&self, config: RunConfig, watch: &mut Watch<'_>) -> Simulation {
         let options = self.options;
         let record = record_run(options, config, &self.steps);
         let budget = Budget {
@@ -251,13 +278,16 @@ impl Work<'_> {
             ..Budget::default()
         };
         let mut tally = explore(options, &record, budget, watch);
-        (self.prepare_cases)(options, config, &mut tally);
+        if self.cases == Cases::Described {
+            shrink_and_describe(options, config, &mut tally);
+        }
         let result = Simulated {
             workload: workload_of(&record.history, &options.shape),
             modes: vec![result_of(config, &record, &tally, options)],
             ..Simulated::default()
         };
-        Outcome { result, findings: findings_of(options, config, &tally) }
+        let outcome = Outcome { result, findings: findings_of(options, config, &tally) };
+        Simulation { outcome, worst_crashes: vec![tally.worst_crash] }
     }
 }
 

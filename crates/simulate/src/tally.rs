@@ -20,6 +20,7 @@ use crate::outcome::{
 };
 use crate::recording::{Point, Record, RunConfig};
 use crate::shape::Shape;
+use crate::worst_crash::WorstCrash;
 use crate::{raft_fastlog, throughput};
 use raftlog_model::{GroupId, Severity};
 
@@ -95,6 +96,8 @@ pub struct Tally {
     /// The first case that lost an acknowledged change of vote or term, and what was about to
     /// happen in it.
     pub first_lost_vote: Option<(Case, String)>,
+    /// The image that lost the most entries, whether it opened or not.
+    pub worst_crash: Option<WorstCrash>,
     pub clusters: Option<ClusterLossCounter>,
     pub violations: BTreeMap<Check, Violation>,
     /// Digests of all images in which a check failed.
@@ -122,6 +125,13 @@ impl Tally {
             self.first_lost_vote.get_or_insert_with(|| (case.clone(), before.to_owned()));
         }
         self.groups_hit.extend(loss.groups.iter().cloned());
+    }
+
+    /// Keeps `crash` if it is the worst so far.
+    pub fn keep_if_worst(&mut self, crash: WorstCrash) {
+        if self.worst_crash.as_ref().is_none_or(|worst| crash.rank() > worst.rank()) {
+            self.worst_crash = Some(crash);
+        }
     }
 
     /// Records the checks that failed after a crash at `point`.

@@ -12,7 +12,8 @@ const STYLE: &str = "\
 @media print { :root { --ground: #fff; --ink: #000; --faint: #444; --line: #bbb; } }
 * { box-sizing: border-box; }
 body { background: var(--ground); color: var(--ink); font: 16px/1.5 system-ui, sans-serif;
-  margin: 0 auto; max-width: 60rem; padding: 1rem; overflow-wrap: break-word; }
+  margin: 0 auto; max-width: 73rem; padding: 1rem; overflow-wrap: break-word; }
+h1, p, ul, pre { max-width: 58rem; }
 h1 { font-size: 1.35rem; line-height: 1.3; }
 h2 { font-size: 1.1rem; margin: 2.2rem 0 .4rem; }
 p.faint, figcaption { color: var(--faint); font-size: .9rem; }
@@ -24,7 +25,9 @@ svg text.faint { fill: var(--faint); font-size: 10px; }
 .scroll { overflow-x: auto; }
 table { border-collapse: collapse; font-size: .85rem; font-variant-numeric: tabular-nums; }
 th, td { border-bottom: 1px solid var(--line); padding: .2rem .7rem .2rem 0; text-align: left; }
-td.number, th.number { text-align: right; white-space: nowrap; }
+th { vertical-align: bottom; white-space: pre-line; }
+td.number, th.number { text-align: right; }
+td.number { white-space: nowrap; }
 .missed { color: var(--bad); font-weight: 600; }
 pre { border: 1px solid var(--line); padding: .5rem; white-space: pre-wrap; }
 ";

@@ -8,6 +8,7 @@ mod advice;
 mod answer;
 mod charts;
 mod levels;
+mod observed;
 mod page;
 
 use schemars::JsonSchema;
@@ -15,7 +16,8 @@ use serde::Serialize;
 
 use crate::model::Severity;
 use crate::simulate::{
-    CALLERS, DiskModel, Engine, Finding, ModeResult, Options, Outcome, Replayed, Simulated, Summary,
+    CALLERS, DiskModel, Engine, Finding, ModeResult, Options, Outcome, Replayed, Simulated,
+    Simulation, Summary,
 };
 use crate::ui::report::table::{Grid, StreamingTable};
 use crate::ui::report::{Envelope, ErrorNote, Exit, Paint, Source, words};
@@ -23,12 +25,15 @@ use crate::ui::report::{Envelope, ErrorNote, Exit, Paint, Source, words};
 pub(crate) use answer::Answer;
 pub use answer::text as answer;
 pub(crate) use levels::{Measured, Setting};
+pub(crate) use observed::Observed;
 pub use page::page;
 pub(crate) use page::page_with;
 
 /// Width of the chart: the number of text columns between the marks of the slowest and the fastest
 /// mode.
 const CHART_COLUMNS: usize = 56;
+/// The tables of the default output are at most this wide, even in a pipe.
+const TABLE_COLUMNS: usize = 80;
 /// Maximum number of lines in each list of a replayed case: the I/O calls, and what the disk did.
 const LINES_SHOWN: usize = 40;
 
@@ -56,18 +61,21 @@ pub(crate) struct Answered<'a> {
     figures: &'a Simulated,
     /// Which level suits the log on the disk; null with `--replay` and `--process`.
     answer: Option<Answer>,
+    /// For each mode and profile, the simulated crash that lost the most acknowledged entries.
+    worst_crashes: Vec<Observed>,
 }
 
 /// As [`envelope`], with the answer.
 pub(crate) fn envelope_with(
-    outcome: &Outcome,
+    simulation: &Simulation,
     answer: Option<Answer>,
     source: Option<Source>,
     exit: Exit,
     elapsed_ms: u64,
 ) -> Envelope<Answered<'_>, Summary, Finding> {
+    let (outcome, worst_crashes) = (&simulation.outcome, Observed::all(simulation));
     let Envelope { summary, findings, .. } = envelope(outcome, None, exit, elapsed_ms);
-    let result = Some(Answered { figures: &outcome.result, answer });
+    let result = Some(Answered { figures: &outcome.result, answer, worst_crashes });
     Envelope { source, result, ..Envelope::empty("simulate", summary, findings, exit) }
 }
 
@@ -79,14 +87,6 @@ pub fn failed(
 ) -> Envelope<Simulated, Summary, Finding> {
     let summary = Summary { elapsed_ms, ..Summary::default() };
     Envelope { error: Some(error), ..Envelope::empty("simulate", summary, Vec::new(), exit) }
-}
-
-/// The whole answer for a `server` that can use neither engine.
-pub(crate) fn nothing_to_choose(server: &str, paint: Paint) -> String {
-    paint.folded(&format!(
-        "There is no level to choose: {server} can use neither FastLog nor raft-fastlog, the two \
-         engines that raftlog simulates.\n"
-    ))
 }
 
 /// Every mode, fault, job and finding.
@@ -324,11 +324,12 @@ fn clusters(result: &Simulated, paint: Paint) -> String {
         ">level",
         "strategy",
         "flush",
-        ">power cuts",
-        ">with loss",
-        "committed lost p50/p99/max",
-        ">lost a vote",
-    ]);
+        ">power\ncuts",
+        ">with\nloss",
+        "committed lost\np50/p99/max",
+        ">vote\nlost",
+    ])
+    .compact();
     for (mode, cluster) in &modes {
         grid.row([
             mode.durability.to_string(),
@@ -344,7 +345,13 @@ fn clusters(result: &Simulated, paint: Paint) -> String {
         ]);
     }
     let title = format!("{} nodes with the same log, one power cut", first.nodes);
-    format!("\n{}\n{}\n{}\n", paint.strong(title), grid.render(paint, "  "), levels_text(result))
+    format!("\n{}\n{}\n{}\n", paint.strong(title), narrow_table(&grid, paint), levels_text(result))
+}
+
+/// Renders a table within [`TABLE_COLUMNS`].
+fn narrow_table(grid: &Grid, mut paint: Paint) -> String {
+    paint.width = Some(paint.width.map_or(TABLE_COLUMNS, |width| width.min(TABLE_COLUMNS)));
+    grid.render(paint, "")
 }
 
 /// Says what a cluster loses at each durability level. Dkron's flag `--raft-duration` sets the

@@ -124,7 +124,7 @@ fn a_dkron_directory_gets_one_table_for_the_engine_that_dkron_can_use() {
     let (_temp, node) = unpacked("dkron-single");
     let (code, out, err) = run(&format!("simulate {node} --progress never"));
     let lines: Vec<&str> = out.lines().collect();
-    assert_eq!((code, lines.len(), err.as_str()), (0, 10, ""), "{out}");
+    assert_eq!((code, lines.len(), err.as_str()), (0, 16, ""), "{out}");
     assert!(lines[0].starts_with("Stay on BoltDB") && lines[0].contains("Dkron Pro"), "{out}");
     assert!(lines[2].starts_with("--raft-duration"), "{out}");
     for (line, level) in lines[4..].iter().zip(["1", "0", "-1"]) {
@@ -159,18 +159,15 @@ fn a_log_in_raft_fastlog_leads_to_its_conversion() {
 }
 
 #[test]
-fn a_server_that_can_use_neither_engine_gets_no_table() {
+fn a_server_that_can_use_neither_engine_is_told_that_the_table_does_not_apply() {
     for (fixture, node, server) in [
         ("boltdb/nomad-bolt", "nomad-bolt", "Nomad"),
         ("etcd/etcd34-basic", "etcd34-basic", "etcd"),
     ] {
         let case = Case::at(fixture);
-        let (code, out, err) = raftlog_in(&case.dir, &["simulate", node]);
-        assert_eq!((code, out.lines().count()), (0, 1), "{out}");
-        assert!(out.starts_with(&format!("There is no level to choose: {server} ")), "{out}");
-        assert!(err.ends_with(&format!("raftlog simulate {node} --engine fastlog\n")), "{err}");
+        let one_mode = "--durability 1 --strategy disk-first";
         let table =
-            case.says(&format!("simulate {node} --engine fastlog {TINY}"), 0, &["disk-first"]);
+            case.says(&format!("simulate {node} {one_mode}"), 0, &["disk-first", "recovered"]);
         assert!(table.starts_with(&format!("This table does not apply to {server}")), "{table}");
         let levels = &case.json(&format!("simulate {node} {TINY}"))["result"]["answer"]["levels"];
         assert_eq!(levels.as_array().map(Vec::len), Some(6));

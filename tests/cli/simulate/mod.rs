@@ -10,6 +10,7 @@ mod arguments;
 mod output;
 mod promises;
 mod raft_fastlog;
+mod recovery;
 mod replay;
 
 use serde_json::Value;

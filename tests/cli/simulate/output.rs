@@ -16,7 +16,7 @@ fn each_level_has_a_row_and_one_sentence_recommends_a_level() {
     let (code, stdout, stderr) = run(&format!("{small} {}", log.display()));
     assert_eq!(code, 0, "{stdout}{stderr}");
     let lines: Vec<&str> = stdout.lines().collect();
-    assert_eq!(lines.len(), 14, "{stdout}");
+    assert_eq!(lines.len(), 23, "{stdout}");
     assert!(lines[0].starts_with("Use level 1 with disk-first"), "{stdout}");
     assert!(lines[1].contains("FastLog kept its guarantees"), "{stdout}");
     let cells = |line: &str| {
@@ -36,8 +36,8 @@ fn each_level_has_a_row_and_one_sentence_recommends_a_level() {
     for (line, row) in lines[5..].iter().zip(rows) {
         assert_eq!(cells(line)[..5], row, "{stdout}");
     }
-    assert!(lines[1..11].iter().all(|line| line.len() <= 80), "{stdout}");
-    assert!(lines[12].starts_with("Your peak is 47 entries/s"), "{stdout}");
+    assert!(lines[1..20].iter().all(|line| line.len() <= 80), "{stdout}");
+    assert!(lines[21].starts_with("Your peak is 47 entries/s"), "{stdout}");
     // Level 0 can lose the entries of slightly more than one second.
     let (_, verbose, _) = run(&format!("{small} {} -v", log.display()));
     assert!(verbose.starts_with(lines[0]) && verbose.contains("about 48 entries"), "{verbose}");

@@ -6,14 +6,28 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::model::Severity;
-use crate::simulate::{CALLERS, Check, Finding, LogSample, Outcome, Simulated};
+use crate::simulate::{CALLERS, Check, Finding, LogSample, Outcome, Simulated, Simulation};
 use crate::store::Format;
 use crate::store::raft_fastlog::{PRECAUTIONS, RISKS};
 use crate::ui::optimisation;
 use crate::ui::report::simulation::levels::{Level, Setting, WHOLE_LOG, levels};
-use crate::ui::report::simulation::{advice, clusters, is_raft_fastlog};
+use crate::ui::report::simulation::{
+    Observed, TABLE_COLUMNS, advice, clusters, is_raft_fastlog, narrow_table, observed,
+};
 use crate::ui::report::table::{Grid, labelled};
 use crate::ui::report::{Paint, words};
+
+/// Introduces the table of what was observed.
+pub(super) const OBSERVED: &str =
+    "Entries in the worst simulated crash of each mode (a real one can lose more)";
+
+/// The columns of a table of levels, after those that name the mode.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Columns {
+    Guarantees,
+    Speeds,
+    Both,
+}
 
 /// Which level suits the log on the disk.
 #[derive(Serialize, JsonSchema)]
@@ -59,10 +73,11 @@ pub(super) struct Note {
 }
 
 impl Answer {
-    pub(crate) fn of(outcome: &Outcome, setting: &Setting) -> Answer {
+    pub(crate) fn of(simulation: &Simulation, setting: &Setting) -> Answer {
+        let outcome = &simulation.outcome;
         let result = &outcome.result;
         let is_kept = result.summary(&outcome.findings, result.elapsed_ms).promise_kept;
-        let levels = levels(result, setting);
+        let levels = levels(result, &Observed::all(simulation), setting);
         let (disk, speed_heading) = disk_names(result, setting);
         let broken = broken_promises(&outcome.findings);
         let notes = notes(result, setting, &levels, &disk);
@@ -108,41 +123,68 @@ impl Answer {
         by_guarantee(&self.levels).into_iter().map(|level| (name(level), level)).collect()
     }
 
-    /// A table for each flush policy, with a title if there are batches. A column for the policy
+    /// The rows of each flush policy, with a title if there are batches. A column for the policy
     /// would not fit 80 columns.
-    pub(super) fn tables(&self) -> Vec<(Option<String>, Grid)> {
-        let titled = |levels: &[Level]| {
+    fn by_flush(&self) -> impl Iterator<Item = (Option<String>, Vec<&Level>)> {
+        self.levels.chunk_by(|one, other| one.flush == other.flush).map(|levels| {
             let first = levels.first().filter(|_| self.has_batches());
-            (first.map(|level| format!("flush {}", level.flush)), self.table(levels))
-        };
-        self.levels.chunk_by(|one, other| one.flush == other.flush).map(titled).collect()
+            (first.map(|level| format!("flush {}", level.flush)), by_guarantee(levels))
+        })
     }
 
-    fn table(&self, levels: &[Level]) -> Grid {
-        // raft-fastlog has one strategy, and can lose its vote with the whole log.
-        let is_full = !self.is_raft_fastlog;
-        let has_peak = levels.iter().any(|level| level.times_busiest_second.is_some());
-        let headings = [
-            Some(if is_full { ">level" } else { ">--raft-duration" }),
-            is_full.then_some("strategy"),
-            Some("a power cut\ncan lose"),
-            Some("a process kill\ncan lose"),
-            is_full.then_some("can vote\ntwice"),
-            Some(self.speed_heading),
-            has_peak.then_some(">times\nyour peak"),
-        ];
-        let mut grid = Grid::new(&Vec::from_iter(headings.into_iter().flatten())).compact();
-        for level in by_guarantee(levels) {
-            let cells = [
-                Some(level.durability.to_string()),
-                is_full.then(|| level.strategy.to_owned()),
-                Some(if level.may_not_load { WHOLE_LOG.to_owned() } else { level.power.words() }),
-                Some(level.kill.words()),
-                is_full.then(|| if level.may_vote_twice { "yes" } else { "no" }.to_owned()),
-                Some(words::grouped(level.entries_per_s)),
-                level.times_busiest_second.map(advice::times),
-            ];
-            grid.row(Vec::from_iter(cells.into_iter().flatten()));
+    /// The tables of guarantees and speeds, with their titles. If the speeds do not fit beside the
+    /// guarantees, they get a table of their own.
+    pub(super) fn tables(&self) -> Vec<(Option<String>, Grid)> {
+        let mut tables = Vec::new();
+        for (title, levels) in self.by_flush() {
+            let whole = self.table(&levels, Columns::Both);
+            if whole.render(Paint::PLAIN, "").lines().all(|line| line.len() <= TABLE_COLUMNS) {
+                tables.push((title, whole));
+            } else {
+                tables.push((title, self.table(&levels, Columns::Guarantees)));
+                tables.push((None, self.table(&levels, Columns::Speeds)));
+            }
+        }
+        tables
+    }
+
+    /// The tables of the worst crashes, with their titles.
+    pub(super) fn observed_tables(&self) -> Vec<(Option<String>, Grid)> {
+        let tables = self
+            .by_flush()
+            .map(|(title, levels)| (title, observed::table(&levels, self.is_raft_fastlog)));
+        tables.filter(|(_, table)| !table.is_empty()).collect()
+    }
+
+    fn table(&self, levels: &[&Level], columns: Columns) -> Grid {
+        let (has_guarantees, has_speeds) =
+            (columns != Columns::Speeds, columns != Columns::Guarantees);
+        // raft-fastlog can lose its vote with the whole log.
+        let has_votes = has_guarantees && !self.is_raft_fastlog;
+        let has_peak = has_speeds && levels.iter().any(|it| it.times_busiest_second.is_some());
+        let mut headings = Level::headings(self.is_raft_fastlog);
+        if has_guarantees {
+            headings.extend(["a power cut\ncan lose", "a process kill\ncan lose"]);
+        }
+        headings.extend(has_votes.then_some("can vote\ntwice"));
+        headings.extend(has_speeds.then_some(self.speed_heading));
+        headings.extend(has_peak.then_some(">times\nyour peak"));
+        let mut grid = Grid::new(&headings).compact();
+        for level in levels {
+            let mut cells = level.cells(self.is_raft_fastlog);
+            if has_guarantees {
+                let power =
+                    if level.may_not_load { WHOLE_LOG.to_owned() } else { level.power.words() };
+                cells.extend([power, level.kill.words()]);
+            }
+            if has_votes {
+                cells.push(if level.may_vote_twice { "yes" } else { "no" }.to_owned());
+            }
+            if has_speeds {
+                cells.push(words::grouped(level.entries_per_s));
+                cells.extend(level.times_busiest_second.map(advice::times));
+            }
+            grid.row(cells);
         }
         grid
     }
@@ -157,10 +199,16 @@ impl Answer {
         if is_verbose || !self.is_failure_expected {
             text.push_str(&paint.folded(&self.test_result(is_verbose)));
         }
-        for (title, table) in self.tables() {
+        let rendered = |(title, table): (Option<String>, Grid)| {
+            let title = title.map(|title| paint.strong(title) + "\n").unwrap_or_default();
+            title + &narrow_table(&table, paint)
+        };
+        text.extend(self.tables().into_iter().map(|table| "\n".to_owned() + &rendered(table)));
+        let observed = Vec::from_iter(self.observed_tables().into_iter().map(rendered));
+        if !observed.is_empty() {
             text.push('\n');
-            text.extend(title.map(|title| paint.strong(title) + "\n"));
-            text.push_str(&table.render(paint, ""));
+            text.push_str(&wrapped(&format!("{OBSERVED}:")));
+            text.push_str(&observed.join("\n"));
         }
         if !self.levels.is_empty() {
             text.push('\n');
@@ -197,7 +245,8 @@ fn by_guarantee(levels: &[Level]) -> Vec<&Level> {
 /// The short output as text: verdict, table and advice. With `each_mode`, every flush policy is
 /// shown, and not only the first.
 pub fn text(outcome: &Outcome, each_mode: bool, paint: Paint) -> String {
-    let answer = Answer::of(outcome, &Setting { each_mode, ..Setting::default() });
+    let setting = Setting { each_mode, ..Setting::default() };
+    let answer = Answer::of(&outcome.clone().into(), &setting);
     let is_verbose = false;
     answer.text(&outcome.result, paint, is_verbose)
 }
@@ -390,7 +439,7 @@ mod tests {
     #[test]
     fn a_run_that_stopped_before_the_first_mode_promises_nothing() {
         let outcome = Outcome { result: Simulated::default(), findings: Vec::new() };
-        let answer = Answer::of(&outcome, &Setting::default());
+        let answer = Answer::of(&outcome.into(), &Setting::default());
         assert!(answer.advice[0].starts_with("No level was simulated"));
     }
 }

@@ -9,8 +9,9 @@ use serde::Serialize;
 use crate::fastlog::policy::QUEUE_ENTRIES;
 use crate::model::Durability;
 use crate::simulate::oracle::{AckStage, MayLose, SYNC_INTERVAL, promise_of};
-use crate::simulate::{DiskShape, LogSample, Mode, ModeResult, Order, Simulated};
+use crate::simulate::{DiskShape, LogSample, Mode, ModeResult, Order, Simulated, WorstCrash};
 use crate::store::Format;
+use crate::ui::report::simulation::observed::{Observed, worst_of};
 use crate::ui::report::simulation::{flush_words, is_raft_fastlog};
 use crate::ui::report::words;
 
@@ -177,9 +178,26 @@ pub(super) struct Level {
     pub entries_per_s: u64,
     /// `entries_per_s` divided by the log's busiest second; null if that is not known.
     pub times_busiest_second: Option<f64>,
+    /// The only part that depends on the crashes that were tried. JSON has it in `worst_crashes`.
+    #[serde(skip)]
+    pub worst_crash: Option<WorstCrash>,
 }
 
 impl Level {
+    /// The headings of the columns that name a mode. raft-fastlog has only one strategy.
+    pub fn headings(is_raft_fastlog: bool) -> Vec<&'static str> {
+        if is_raft_fastlog { vec![">--raft-duration"] } else { vec![">level", "strategy"] }
+    }
+
+    /// The cells below [`Level::headings`].
+    pub fn cells(&self, is_raft_fastlog: bool) -> Vec<String> {
+        let mut cells = vec![self.durability.to_string()];
+        if !is_raft_fastlog {
+            cells.push(self.strategy.to_owned());
+        }
+        cells
+    }
+
     /// Whether it syncs every entry before it acknowledges it.
     pub fn is_safest(&self) -> bool {
         self.durability == 1 && self.strategy == "disk-first"
@@ -208,6 +226,7 @@ impl Level {
             kill_may_lose_vote: mode.promise.vote == AckStage::Accepted.as_str(),
             entries_per_s,
             times_busiest_second: busiest.map(|peak| entries_per_s as f64 / peak.max(1) as f64),
+            worst_crash: None,
         }
     }
 }
@@ -231,11 +250,12 @@ pub(super) fn may_vote_twice(mode: &ModeResult, result: &Simulated) -> bool {
 
 /// The rows, grouped by flush policy and then by strategy. A mode promises the same under every
 /// profile, so it gets one row.
-pub(super) fn levels(result: &Simulated, setting: &Setting) -> Vec<Level> {
+pub(super) fn levels(result: &Simulated, observed: &[Observed], setting: &Setting) -> Vec<Level> {
     let Some(first) = result.modes.first() else { return Vec::new() };
     let modes = result.modes.iter().filter(|mode| mode.profile == first.profile);
     let mut modes: Vec<_> =
         modes.filter(|mode| setting.each_mode || mode.flush == first.flush).collect();
     modes.sort_by_key(|mode| (mode.flush.threshold, mode.flush.interval_ms, mode.strategy));
-    modes.into_iter().map(|mode| Level::of(mode, result, setting)).collect()
+    let levels = modes.into_iter().map(|mode| Level::of(mode, result, setting));
+    levels.map(|level| Level { worst_crash: worst_of(observed, &level), ..level }).collect()
 }

@@ -3,6 +3,7 @@
 use crate::model::Severity;
 use crate::simulate::{Finding, Outcome, Simulated};
 use crate::ui::report::html::{self, escaped};
+use crate::ui::report::simulation::answer::OBSERVED;
 use crate::ui::report::simulation::{
     Answer, Setting, callers_text, charts, fault_table, flush_words, job_table, levels_text,
     loss_cells, modes_by_guarantee, promise_cell,
@@ -13,7 +14,8 @@ use crate::ui::report::words;
 /// Renders the page. `command` is the command line that reproduces it. With `each_mode`, the first
 /// table is shown for every flush policy, and not only for the first.
 pub fn page(outcome: &Outcome, each_mode: bool, command: &str) -> String {
-    page_with(outcome, &Answer::of(outcome, &Setting { each_mode, ..Setting::default() }), command)
+    let setting = Setting { each_mode, ..Setting::default() };
+    page_with(outcome, &Answer::of(&outcome.clone().into(), &setting), command)
 }
 
 /// As [`page`], for an answer that knows the log and the disk.
@@ -31,6 +33,7 @@ pub(crate) fn page_with(outcome: &Outcome, answer: &Answer, command: &str) -> St
         section("Speed", paragraph(&answer.speed_basis) + &charts::speeds(&levels));
     }
     section("Guarantees and advice", guarantees(answer));
+    section(OBSERVED, tables(answer.observed_tables()));
     section("Test results for each mode", mode_table(result));
     section("Device faults, and damage to the closed log", fault_table(result).html());
     section("Other jobs, with a power cut at each file system call", job_table(result).html());
@@ -66,12 +69,17 @@ fn opening(answer: &Answer) -> String {
     body + &list(answer.broken.iter().map(|line| escaped(line)))
 }
 
-fn guarantees(answer: &Answer) -> String {
+fn tables(tables: Vec<(Option<String>, Grid)>) -> String {
     let mut body = String::new();
-    for (title, table) in answer.tables() {
+    for (title, table) in tables {
         body.extend(title.as_deref().map(paragraph));
         body.push_str(&table.html());
     }
+    body
+}
+
+fn guarantees(answer: &Answer) -> String {
+    let mut body = tables(answer.tables());
     body.extend(answer.advice.iter().skip(1).map(|advice| paragraph(advice)));
     body.extend(answer.next.iter().map(|command| format!("<pre>{}</pre>\n", escaped(command))));
     body
@@ -91,15 +99,15 @@ fn mode_table(result: &Simulated) -> String {
         ">level",
         "mode",
         "profile",
-        ">crash points",
-        ">disk states",
-        ">recovered",
-        "entries lost: min / p50 / p99 / max",
-        ">oldest loss, ms",
+        ">crash\npoints",
+        ">disk\nstates",
+        ">states\nrecovered",
+        "entries lost:\nmin / p50 / p99 / max",
+        ">oldest\nloss, ms",
         "can lose",
-        ">groups affected",
-        ">entries/s, simulated disk",
-        "guarantee kept",
+        ">groups\naffected",
+        ">entries/s,\nsimulated",
+        "guarantee\nkept",
     ]);
     for mode in modes_by_guarantee(result) {
         let name = format!("{} {}", mode.strategy, flush_words(mode));

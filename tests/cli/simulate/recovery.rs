@@ -1,0 +1,81 @@
+//! Tests that `simulate` shows what the worst crash of each mode left of the acknowledged entries.
+
+use serde_json::Value;
+
+use super::{MINIMAL, json, run};
+use crate::support;
+
+const FIGURES: [&str; 3] = ["acknowledged", "recovered", "lost"];
+
+fn figures(crash: &Value) -> [u64; 3] {
+    FIGURES.map(|name| crash[name].as_u64().expect("a count"))
+}
+
+/// The rows of the table of worst crashes, as words.
+fn rows(text: &str) -> Vec<Vec<&str>> {
+    let is_heading =
+        |line: &&str| line.split_whitespace().rev().take(3).eq(FIGURES.into_iter().rev());
+    let lines = text.lines().skip_while(|line| !is_heading(line)).skip(1);
+    lines.take_while(|line| !line.is_empty()).map(|it| it.split_whitespace().collect()).collect()
+}
+
+#[test]
+fn the_table_and_json_show_the_same_crash_and_its_figures_add_up() {
+    let result = json(MINIMAL, 0)["result"].take();
+    let crashes = result["worst_crashes"].as_array().expect("crashes");
+    let modes = result["modes"].as_array().expect("modes");
+    assert_eq!(crashes.len(), modes.len());
+    for (crash, mode) in crashes.iter().zip(modes) {
+        let [acknowledged, recovered, lost] = figures(crash);
+        assert!(acknowledged > 0 && acknowledged == recovered + lost, "{crash}");
+        assert_eq!((&crash["lost"], &crash["log_loaded"]), (&mode["lost"]["max"], &true.into()));
+    }
+    let (_, text, _) = run(MINIMAL);
+    let rows = rows(&text);
+    assert_eq!(rows.len(), 6, "{text}");
+    for row in &rows {
+        let is_its = |it: &&Value| {
+            let level: i8 = row[0].parse().expect("a level");
+            it["durability"] == level && it["strategy"] == row[1] && it["flush"] == "immediate"
+        };
+        let crash = crashes.iter().find(is_its).expect("a crash");
+        assert_eq!(row[2..], figures(crash).map(|count| count.to_string()), "{text}");
+    }
+    assert!(rows[0][4] == "0" && rows[5][4] != "0", "{text}");
+}
+
+#[test]
+fn the_worst_crash_can_be_replayed() {
+    let flags = format!("{MINIMAL} {}", super::ONE_MODE);
+    let crash = json(&flags, 0)["result"]["worst_crashes"][0].take();
+    let case = crash["case"].as_str().expect("a case");
+    let replayed = json(&format!("{flags} --replay {case}"), 0)["result"]["replayed"].take();
+    assert!(crash["lost"].as_u64() > Some(0), "{crash}");
+    assert!(replayed["recovered"].as_u64() < replayed["accepted"].as_u64(), "{replayed}");
+}
+
+#[test]
+fn a_log_that_does_not_load_has_lost_all_entries() {
+    let value = json(&format!("{MINIMAL} --engine raft-fastlog --durability 1"), 1);
+    let crash = &value["result"]["worst_crashes"][0];
+    let [acknowledged, recovered, lost] = figures(crash);
+    assert!(lost > 0 && (lost, recovered) == (acknowledged, 0), "{crash}");
+    assert_eq!(crash["log_loaded"], false);
+}
+
+#[test]
+fn the_tables_fit_80_columns() {
+    let log = support::fixtures().join("dkron/raft.redb");
+    for flags in [
+        "--flush batch:1000000,1234 --disk 1,1",
+        "--flush immediate,batch:8,20 --profile strict-posix,kill --cluster",
+        "--engine raft-fastlog --disk 1,1 --cluster",
+    ] {
+        let small = "--steps 8 --states 1 --points 2 --no-faults --jobs none";
+        let (_, text, err) = run(&format!("simulate {} {small} {flags}", log.display()));
+        // Sentences are wrapped only on a terminal. They have no gaps between columns.
+        let rows = Vec::from_iter(text.lines().filter(|line| line.trim_start().contains("  ")));
+        assert!(rows.iter().all(|row| row.len() <= 80), "{flags}: {text}");
+        assert!(rows.iter().any(|row| row.contains("recovered  lost")), "{flags}: {text}{err}");
+    }
+}
