@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use clap::builder::{OsStringValueParser, TypedValueParser};
 
-use crate::assess::{Assessment, Request, Status};
+use crate::assess::{Assessed, Assessment, Request, Status};
 use crate::store::{Found, Level};
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::*;
@@ -25,6 +25,8 @@ use listing::Listing;
 #[derive(Debug, Args)]
 pub struct Verify {
     /// Stores, data directories or archives; - for standard input
+    ///
+    /// If a directory has logs in different formats, as after a conversion, each log is checked.
     #[arg(required = true, value_name = "PATH")]
     // The usual parser refuses an empty path, and with it all the others.
     #[arg(value_parser = OsStringValueParser::new().map(PathBuf::from))]
@@ -63,19 +65,27 @@ pub fn run(session: &Session, arguments: &Verify) -> Result<Exit> {
         let mut listing = Listing::new(session, arguments, answer);
         for path in &arguments.paths {
             let began = session.elapsed_ms();
-            let (assessment, unread) = match assess(session, request.clone(), path) {
-                Ok(assessment) if assessment.report.is_unused => continue,
-                Ok(Assessment {
-                    report: Report { problem: Some(problem @ Problem::UnfinishedRestore(_)), .. },
-                    ..
-                }) if arguments.paths.len() == 1 => {
+            let mut checked = match assess(session, request.clone(), path) {
+                Ok(checked) => checked,
+                Err(failure) => {
+                    listing.add(path, &request, unread(path), Some(failure), 0);
+                    Vec::new()
+                }
+            };
+            checked.retain(|(_, assessment)| !assessment.report.is_unused);
+            if checked.len() > 1 {
+                listing.expect_several_logs(path, &checked);
+            }
+            let elapsed_ms = session.elapsed_ms().saturating_sub(began);
+            for (log, mut assessment) in checked {
+                let is_only_answer = |problem: &mut Problem| {
+                    matches!(problem, Problem::UnfinishedRestore(_)) && arguments.paths.len() == 1
+                };
+                if let Some(problem) = assessment.report.problem.take_if(is_only_answer) {
                     return Err(failure_of(problem, None, &session.context(path)));
                 }
-                Ok(assessment) => (assessment, None),
-                Err(failure) => (unread(path), Some(failure)),
-            };
-            let elapsed_ms = session.elapsed_ms().saturating_sub(began);
-            listing.add(path, &request, assessment, unread, elapsed_ms);
+                listing.add(&log, &request, assessment, None, elapsed_ms);
+            }
             if session.interruption.exit().is_some() {
                 break;
             }
@@ -96,8 +106,13 @@ fn request_of(session: &Session, arguments: &Verify) -> Request {
     request
 }
 
-/// Runs the job. The failure is that of an empty path, or of a pipe that cannot be opened.
-fn assess(session: &Session, mut request: Request, path: &Path) -> Result<Assessment> {
+/// Runs the job, which has a result for `path` or for each log below it. The failure is that of an empty
+/// path, or of a pipe that cannot be opened.
+fn assess(
+    session: &Session,
+    mut request: Request,
+    path: &Path,
+) -> Result<Vec<(PathBuf, Assessment)>> {
     if path.as_os_str().is_empty() {
         let failure = Failure::new(Kind::Usage, "a path is empty");
         return Err(failure.hint("check for an unset shell variable"));
@@ -114,17 +129,16 @@ fn assess(session: &Session, mut request: Request, path: &Path) -> Result<Assess
         };
         let report =
             request.check.run_on_pipe(&session.fs, &session.clock, stream, &mut session.watch());
-        return Ok(Assessment::of_report(report));
+        return Ok(vec![(path.to_owned(), Assessment::of_report(report))]);
     }
+    let is_locked = |checked: &Assessed| matches!(&checked.assessment.report.problem, Some(Problem::Store(error)) if error.is_locked());
     let attempt = |lock_timeout| {
         request.check.open.lock_timeout = lock_timeout;
-        let assessment = request.run(&session.fs, &session.clock, path, &mut session.watch());
-        match &assessment.report.problem {
-            Some(Problem::Store(error)) if error.is_locked() => Err(Box::new(assessment)),
-            _ => Ok(assessment),
-        }
+        let all = request.run_on_each_log(&session.fs, &session.clock, path, &mut session.watch());
+        if all.iter().any(is_locked) { Err(all) } else { Ok(all) }
     };
-    Ok(session.retry_while_locked(|_| true, attempt).unwrap_or_else(|locked| *locked))
+    let (Ok(all) | Err(all)) = session.retry_while_locked(|_| true, attempt);
+    Ok(all.into_iter().map(|checked| (checked.path, checked.assessment)).collect())
 }
 
 /// For an empty path, or a pipe that cannot be opened.

@@ -12,6 +12,7 @@ mod real_servers;
 mod repacked_snapshots;
 mod root_keys;
 mod secured_servers;
+mod side_by_side;
 mod stale_pages;
 mod unreadable_formats;
 mod vault;

@@ -1,7 +1,7 @@
 //! Collects the reports of all paths into one answer.
 
 use std::cmp::Reverse;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use crate::assess::{Assessment, Request};
 use crate::backup::Foreign;
@@ -58,6 +58,8 @@ pub struct Listing<'l> {
     /// The step for the first sound node that keeps unfinished snapshots or old files.
     discard: Option<Step>,
     forbids_start: bool,
+    /// Whether one of the paths has a result for each of its logs.
+    has_several_logs: bool,
 }
 
 impl<'l> Listing<'l> {
@@ -81,6 +83,15 @@ impl<'l> Listing<'l> {
             blocks: Vec::new(),
             discard: None,
             forbids_start,
+            has_several_logs: false,
+        }
+    }
+
+    /// Announces that `dir` has these `results`, which are added next.
+    pub fn expect_several_logs(&mut self, dir: &Path, results: &[(PathBuf, Assessment)]) {
+        self.has_several_logs = true;
+        if results.iter().all(|(path, _)| path != dir) {
+            warn_of_archives(self.session, dir, None);
         }
     }
 
@@ -211,7 +222,7 @@ impl<'l> Listing<'l> {
         let flags = &self.session.flags;
         flags.output.is_json()
             || flags.output.is_prometheus()
-            || self.arguments.paths.len() == 1 && !flags.messages.quiet
+            || self.arguments.paths.len() == 1 && !self.has_several_logs && !flags.messages.quiet
     }
 
     /// `steps` for a server that may be running.
@@ -231,8 +242,8 @@ impl<'l> Listing<'l> {
         let worst = self.plans.drain(..).min_by_key(|(severity, _)| Reverse(*severity));
         let steps = self
             .after_stop(worst.filter(|_| is_at_end).unwrap_or_default().1, &self.answer.findings);
-        let Listing { session, arguments, answer, mut sources, .. } = self;
-        answer.text = text_of(self.blocks, session.out);
+        let Listing { session, arguments, answer, sources, .. } = self;
+        answer.text = text_of(self.blocks, arguments.paths.len(), session.out);
         if arguments.before_start && !self.forbids_start {
             answer.exit = Exit::Ok;
         }
@@ -252,16 +263,25 @@ impl<'l> Listing<'l> {
         if is_at_end && (session.flags.messages.verbose || !answer.findings.is_sound()) {
             answer.next.explain(&answer.findings);
         }
-        answer.sources = match (arguments.paths.len(), sources.pop()) {
-            (1, Some(source)) => Sources::One(source),
-            (_, last) => Sources::Many(sources.into_iter().chain(last).collect()),
-        };
+        answer.sources = sources_of(&arguments.paths, sources);
         answer.result = Some(self.verdicts);
     }
 }
 
-/// The total, if there are several paths, and then the paths from worst to best.
-fn text_of(mut blocks: Vec<Block>, paint: Paint) -> String {
+/// One path is one source, even if it has several logs. That source is the first log with the files
+/// of all.
+fn sources_of(paths: &[PathBuf], mut sources: Vec<Source>) -> Sources {
+    let ([path], false) = (paths, sources.is_empty()) else { return Sources::Many(sources) };
+    let mut source = sources.remove(0);
+    for other in sources {
+        source.path = path.to_string_lossy().into_owned();
+        source.files.extend(other.files);
+    }
+    Sources::One(source)
+}
+
+/// The total, if there are several blocks, and then the blocks from worst to best.
+fn text_of(mut blocks: Vec<Block>, given_paths: usize, paint: Paint) -> String {
     const KINDS: [(Status, &str); 6] = [
         (Status::Damaged, "damaged"),
         (Status::Unusable, "unusable"),
@@ -281,7 +301,13 @@ fn text_of(mut blocks: Vec<Block>, paint: Paint) -> String {
         let count = blocks.iter().filter(|block| block.status == status).count();
         (count > 0).then(|| format!("{count} {words}"))
     });
-    let noun = if blocks.iter().all(|block| block.is_node) { "nodes" } else { "paths" };
+    let noun = if given_paths == 1 {
+        "logs"
+    } else if blocks.iter().all(|block| block.is_node) {
+        "nodes"
+    } else {
+        "paths"
+    };
     let total = format!("{} {noun}: {}", blocks.len(), counts.collect::<Vec<_>>().join(", "));
     paint.folded(&worst.status.line(total, paint)) + &texts
 }

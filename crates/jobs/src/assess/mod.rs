@@ -35,6 +35,7 @@ mod peers;
 mod procedures;
 mod rebuild;
 mod second_log;
+mod side_by_side;
 mod status;
 mod unchanged;
 
@@ -55,6 +56,7 @@ use candidates::Assessor;
 pub use crate::store::servers::Voters;
 pub use carry_out::{Error, Fixed};
 pub use fix::{Cost, Fix, Kind, Need};
+pub use side_by_side::Assessed;
 pub use status::Status;
 #[doc(hidden)]
 pub use {

@@ -64,7 +64,8 @@ pub fn note_in_target(format: Format, options: &SinkOptions, state: &LogState) -
 }
 
 /// The format in which a repair saves entries from a server's log file whose beginning is lost.
-pub(crate) fn format_of_remains(fs: &Arc<dyn Fs>, path: &Path) -> Option<Format> {
+#[doc(hidden)]
+pub fn format_of_remains(fs: &Arc<dyn Fs>, path: &Path) -> Option<Format> {
     if !fs.metadata(path).is_ok_and(|it| it.kind == FileKind::File) {
         return None;
     }

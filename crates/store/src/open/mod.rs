@@ -19,7 +19,7 @@ use std::time::Duration;
 use crate::api::{Format, Level, OpeningWatch, Store, StoreError, leftover, unwatched};
 use crate::formats::boltdb::BoltDbStore;
 use crate::formats::driver::Opening;
-use crate::formats::{driver_of, format_of_remains};
+use crate::formats::driver_of;
 use crate::open::kept_logs::{note_journaled_files, note_kept_logs};
 use crate::open::lost_state::lost_state_store;
 use crate::open::newer_log::report_newer_logs;
@@ -38,8 +38,11 @@ pub use kept_logs::{kept_beside, kept_log};
 
 #[doc(hidden)]
 pub use {
-    crate::api::SinkOptions, crate::compat::open::*, crate::formats::note_in_target,
-    crate::io::lock::lock_shared, formats::*,
+    crate::api::SinkOptions,
+    crate::compat::open::*,
+    crate::formats::{format_of_remains, note_in_target},
+    crate::io::lock::lock_shared,
+    formats::*,
 };
 
 /// A store that is open for reading, with its directory.

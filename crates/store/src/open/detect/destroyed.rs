@@ -81,7 +81,7 @@ fn was_database(fs: &dyn Fs, file: &OtherFile) -> bool {
 
 /// What speaks against `log` being the one in use, if no known server says where that is.
 pub(super) fn doubts(
-    fs: &dyn Fs,
+    shared: &Arc<dyn Fs>,
     dir: &Path,
     log: &Candidate,
     others: &[OtherFile],
@@ -89,11 +89,13 @@ pub(super) fn doubts(
     if log.path == dir || log.has_usual_name() && log.data_dir().is_some() {
         return Vec::new();
     }
-    let shown = log.path.display();
+    let (fs, shown) = (shared.as_ref(), log.path.display());
+    // A log beside its conversion has another ending, so only its remaining entries show what it was.
+    let is_like_log = |path: &Path| {
+        path.extension() == log.path.extension() || format_of_remains(shared, path).is_some()
+    };
     let may_be_log = |file: &&OtherFile| {
-        file.path.extension() == log.path.extension()
-            && !has_word_for_copy(dir, &file.path)
-            && was_database(fs, file)
+        !has_word_for_copy(dir, &file.path) && was_database(fs, file) && is_like_log(&file.path)
     };
     let destroyed = others.iter().filter(may_be_log).map(|file| {
         let found =

@@ -140,7 +140,8 @@ pub(super) fn detect_directory(
             }
             None => nested_folder_fault(fs, path, &log),
         };
-        let doubts = server_place.is_none().then(|| doubts(fs, path, &log, &contents.other_files));
+        let doubts =
+            server_place.is_none().then(|| doubts(shared, path, &log, &contents.other_files));
         let place_faults = empty_raft_db_fault(&log, &contents.other_files)
             .into_iter()
             .chain(place_fault)

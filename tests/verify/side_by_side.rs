@@ -1,0 +1,97 @@
+//! `verify` on a directory that has a log and its conversion.
+
+use std::fs;
+
+use serde_json::Value;
+
+use crate::support::case::Case;
+use crate::support::stores::write_bolt_log;
+use crate::support::{fixtures, raftlog_commands, run_printed};
+
+/// A directory `d` with the redb log `old`, and its conversion `new` in FastLog.
+fn converted(old: &str, new: &str) -> Case {
+    let temp = tempfile::tempdir().unwrap();
+    let case = Case { dir: temp.path().to_owned(), _temp: temp };
+    fs::create_dir(case.dir.join("d")).unwrap();
+    fs::copy(fixtures().join("dkron/raft.redb"), case.dir.join("d").join(old)).unwrap();
+    case.says(&format!("migrate d/{old} d/{new} --to fastlog"), 0, &[]);
+    case
+}
+
+/// The exit code, and the path of each checked log with whether it is sound, sorted.
+fn verdicts(case: &Case, arguments: &str) -> (u64, Vec<(String, bool)>) {
+    let report = case.json(&format!("verify {arguments}"));
+    let verdict = |it: &Value| (it["path"].as_str().unwrap().to_owned(), it["sound"] == true);
+    let mut all =
+        Vec::from_iter(report["result"]["stores"].as_array().unwrap().iter().map(verdict));
+    all.sort();
+    (report["exit_code"].as_u64().unwrap(), all)
+}
+
+fn expected(code: u64, logs: [(&str, bool); 2]) -> (u64, Vec<(String, bool)>) {
+    let mut logs = Vec::from(logs.map(|(name, is_sound)| (format!("d/{name}"), is_sound)));
+    logs.sort();
+    (code, logs)
+}
+
+/// Changes a letter in every copy of one command.
+fn damage(case: &Case, file: &str) {
+    case.edit(file, |bytes| {
+        let places = (0..bytes.len()).filter(|at| bytes[*at..].starts_with(b"tick-02"));
+        let places = Vec::from_iter(places);
+        assert!(!places.is_empty());
+        places.into_iter().for_each(|at| bytes[at] = b'X');
+    });
+}
+
+#[test]
+fn both_logs_are_checked_whatever_their_names() {
+    for (old, new) in [("log.redb", "segments"), ("raft.redb", "raft.redb.fastlog")] {
+        let case = converted(old, new);
+        assert_eq!(verdicts(&case, "d"), expected(0, [(old, true), (new, true)]));
+        let report = case.json("verify d");
+        assert_eq!((&report["source"]["path"], &report["sources"]), (&"d".into(), &Value::Null));
+        assert_eq!(case.says("verify -q --strict d", 0, &[]), "");
+
+        let (old_file, segment) = (format!("d/{old}"), format!("d/{new}/00000001.seg"));
+        let intact = fs::read(case.dir.join(&old_file)).unwrap();
+        damage(&case, &old_file);
+        assert_eq!(verdicts(&case, "d"), expected(1, [(old, false), (new, true)]));
+        // The file is no longer recognised by its beginning.
+        case.zero(&old_file, 0, 512);
+        assert_eq!(verdicts(&case, "d"), expected(1, [(old, false), (new, true)]));
+        case.edit(&old_file, |bytes| *bytes = intact);
+        damage(&case, &segment);
+        assert_eq!(verdicts(&case, "d"), expected(1, [(old, true), (new, false)]));
+    }
+}
+
+#[test]
+fn the_steps_name_the_damaged_log() {
+    let case = converted("raft.redb", "fastlog");
+    damage(&case, "d/fastlog/00000001.seg");
+    let printed = case.says("verify d", 1, &["d/raft.redb", "d/fastlog"]);
+    let commands = raftlog_commands(&printed);
+    let repair = commands.iter().find(|it| it.starts_with("raftlog repair d/fastlog "));
+    let (code, out, err) = run_printed(&case.dir, repair.expect(&printed));
+    assert!(matches!(code, 0 | 3 | 4), "{out}{err}");
+}
+
+#[test]
+fn other_pairs_of_formats_are_checked_too() {
+    for (old, new, format) in
+        [("raft.db", "new", "fastlog"), ("log", "log2", "raft-wal"), ("a.db", "b.redb", "redb")]
+    {
+        let temp = tempfile::tempdir().unwrap();
+        let case = Case { dir: temp.path().to_owned(), _temp: temp };
+        fs::create_dir(case.dir.join("d")).unwrap();
+        write_bolt_log(&case.dir.join("d").join(old), &[(1, 1), (2, 1)]);
+        case.says(&format!("migrate d/{old} d/{new} --to {format}"), 0, &[]);
+        assert_eq!(verdicts(&case, "d"), expected(0, [(old, true), (new, true)]));
+    }
+}
+
+#[test]
+fn a_server_is_not_started_while_it_is_unknown_which_log_it_opens() {
+    converted("raft.redb", "fastlog").says("verify --before-start d", 12, &[]);
+}
