@@ -1567,7 +1567,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l process -d 
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l dir -d 'A directory on the disk to measure; implies --disk measured' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l child -d 'Run as a child process of --process, starting at this operation' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l jobs -d 'Commands during which the power is cut: migrate-FORMAT, backup, restore, repair, rewind, archive, or none [default: all]' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l report -d 'Also write the result to a new file, as an HTML page' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l report -d 'Run the full test, and also write the result to a new HTML file' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l replay -d 'Run one case again, such as 7f3a:118:37 or 7f3a+sync-eio@42:9, with the flags printed next to it' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l keep -d 'With --replay: write the files that the simulated crash left into a new directory' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
@@ -1644,10 +1644,10 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l no-psow -d 
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l no-faults -d 'Test power cuts only, without failing devices and damaged files'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l details -d 'Test every crash point, mode, device fault and job, and print the results after the table'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l strict -d 'Also exit with 1 on dangerous losses that the level allows, such as a lost vote'
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l json -d 'Short for --output json'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -s q -l quiet -d 'Print only errors and the requested output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l live -d 'Work on a live copy while the server runs'
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l json -d 'Short for --output json; runs the full test, as --details does'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l host -d 'The name of this machine in the steps of compare and recover [default: its host name]' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
@@ -2408,7 +2408,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l patience -d 
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l in-use -d 'Used by the generated scripts: exit with 11 if a server has this log open' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l placeholder -d 'Only write a placeholder at LOG, so that the old application does not start' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l plan-for -d 'Used by the generated scripts: print the notes, and check that BACKUPS has enough space for these nodes' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l moved-to -d 'Used by the packaged scripts: if LOG is a placeholder, print the path of its FastLog' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l moved-to -d 'Used by the packaged scripts: if a FastLog has replaced LOG, print its path' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l part -d 'Used by the generated scripts: run this part of a step on one node' -r -f -a "check\t''
 state\t''
 describe\t''

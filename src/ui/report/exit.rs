@@ -18,6 +18,12 @@ macro_rules! exits {
             pub fn name(self) -> &'static str {
                 match self { $(Exit::$exit => $name,)* }
             }
+
+            /// What the code means, in one sentence.
+            #[doc(hidden)]
+            pub fn meaning(self) -> &'static str {
+                match self { $(Exit::$exit => $meaning,)* }
+            }
         }
     };
 }

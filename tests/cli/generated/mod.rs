@@ -1,6 +1,9 @@
 //! Checks that the committed shell completions and manual pages match what the clap definitions
 //! generate. `UPDATE=1` rewrites them.
 
+mod bash;
+mod man;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
@@ -8,6 +11,7 @@ use std::path::Path;
 use clap_complete::Shell;
 
 use crate::support;
+use man::pages;
 
 /// Each shell, its name in `raftlog completions`, and its completion file.
 const SHELLS: [(Shell, &str, &str); 5] = [
@@ -21,41 +25,15 @@ const SHELLS: [(Shell, &str, &str); 5] = [
 fn completions() -> BTreeMap<String, String> {
     let mut files = BTreeMap::new();
     for (shell, _, name) in SHELLS {
-        let mut script = Vec::new();
-        clap_complete::generate(shell, &mut raftlog::cli::command(), "raftlog", &mut script);
+        let (mut program, mut script) = (raftlog::cli::command(), Vec::new());
+        if shell == Shell::Bash {
+            script = bash::script(&program).into_bytes();
+        } else {
+            clap_complete::generate(shell, &mut program, "raftlog", &mut script);
+        }
         files.insert(name.to_owned(), trim_lines(&script));
     }
     files
-}
-
-/// Renders the manual page of every command, with the `--help` examples under EXAMPLES.
-fn pages() -> BTreeMap<String, String> {
-    let mut command = raftlog::cli::command().disable_help_flag(false);
-    command.build();
-    let mut files = BTreeMap::new();
-    let names: Vec<String> =
-        command.get_subcommands().map(|command| command.get_name().to_owned()).collect();
-    files.insert("raftlog.1".to_owned(), page(command.clone()));
-    for name in names {
-        let sub = command.find_subcommand(&name).expect("a command").clone();
-        files.insert(format!("raftlog-{name}.1"), page(sub.version(env!("CARGO_PKG_VERSION"))));
-    }
-    files
-}
-
-fn page(command: clap::Command) -> String {
-    let examples = command.get_before_long_help().map(ToString::to_string).unwrap_or_default();
-    let notes = command.get_after_long_help().map(ToString::to_string).unwrap_or_default();
-    // clap_mangen puts the text after the help into a single section, EXTRA, and prints its lines
-    // unchanged. The examples and the notes both go there, and the section is renamed below.
-    let verbatim = format!("{}\n{notes}", examples.trim_end()).trim_end().to_owned();
-    // clap_mangen prints no text for options that `-h` hides, so let `-h` show all of them.
-    let command = command.after_long_help(verbatim).mut_args(|arg| arg.hide_short_help(false));
-    let man = clap_mangen::Man::new(command).date("2026-11-21").manual("raftlog").source("raftlog");
-    let mut roff = Vec::new();
-    man.render(&mut roff).expect("a page");
-    let text = trim_lines(&roff);
-    text.replace(".SH EXTRA\n", ".SH EXAMPLES\n.nf\n").replace(".SH VERSION", ".fi\n.SH VERSION")
 }
 
 /// Removes trailing whitespace from each line, and trailing empty lines.
@@ -140,7 +118,8 @@ fn pages_have_all_sections_and_nothing_after_the_last() {
     for (name, text) in pages() {
         let sections: Vec<&str> =
             text.lines().filter_map(|line| line.strip_prefix(".SH ")).collect();
-        for section in ["NAME", "SYNOPSIS", "DESCRIPTION", "OPTIONS", "EXAMPLES", "VERSION"] {
+        let last_ones = ["\"EXIT STATUS\"", "EXAMPLES", "\"SEE ALSO\"", "VERSION"];
+        for section in ["NAME", "SYNOPSIS", "DESCRIPTION", "OPTIONS"].into_iter().chain(last_ones) {
             assert!(sections.contains(&section), "{name}: {sections:?}");
         }
         assert_eq!(sections.last(), Some(&"VERSION"), "{name}: {sections:?}");
@@ -149,7 +128,7 @@ fn pages_have_all_sections_and_nothing_after_the_last() {
             let lacks_text = pair[0].starts_with("\\fB\\-") && pair[1].is_empty();
             assert!(!lacks_text, "{name}: no text for {}", pair[0]);
         }
-        assert!(text.contains("Examples:\n  raftlog "), "{name}");
+        assert!(text.contains(".SH EXAMPLES\n.nf\nraftlog "), "{name}");
         let last = text.lines().last().expect("a line");
         assert!(last.starts_with('v') && last.len() < 12, "{name} ends with {last:?}");
     }
