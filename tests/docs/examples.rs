@@ -8,7 +8,7 @@ use crate::docs::readme::page;
 use crate::support::{archives, result_of};
 
 const PAGES: [&str; 8] =
-    ["backup", "clusters", "inspect", "keys", "migrate", "repair", "trouble", "undo"];
+    ["README", "backup", "clusters", "inspect", "keys", "migrate", "repair", "undo"];
 
 /// Creates a directory with the files that the examples refer to.
 pub fn example_data() -> tempfile::TempDir {

@@ -203,15 +203,17 @@ fn the_examples_print_what_their_reference_page_shows() {
     assert_current(&markdown_in("docs"), example_data);
 }
 
-/// `tests/drills/recipes.py` runs the recipes of `docs/operations.md`, so the guide must not differ.
+/// `tests/drills/recipes.py` installs each recipe that is named after a file, and runs the others by name.
 #[test]
 fn the_guide_to_automation_uses_the_tested_recipes() {
-    for language in ["sh", "ini", "yaml"] {
-        let tested = blocks("docs/operations.md", language);
+    let drill = page("tests/drills/recipes.py");
+    for language in ["sh", "bash", "ini", "yaml"] {
         let shown = blocks("docs/guides/automation.md", language);
         assert!(!shown.is_empty(), "{language}");
         for recipe in shown {
-            assert!(tested.contains(&recipe), "docs/operations.md does not have:\n{recipe}");
+            let name = recipe.lines().find_map(|line| line.strip_prefix("# ")).expect("a name");
+            let is_tested = name.starts_with('/') || drill.contains(&format!("\"{name}\""));
+            assert!(is_tested, "tests/drills/recipes.py does not run:\n{recipe}");
         }
     }
 }

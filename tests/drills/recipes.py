@@ -1,4 +1,4 @@
-"""Runs the recipes of docs/operations.md. Only their absolute paths are changed, to lie in a temporary root."""
+"""Runs the recipes of docs/guides/automation.md. Only their absolute paths are changed, to lie in a temporary root."""
 
 import fcntl
 import functools
@@ -24,9 +24,9 @@ class Machine:
 
     def __init__(self, root: Path) -> None:
         self.root = root
-        page = (PROJECT / "docs/operations.md").read_text()
+        page = (PROJECT / "docs/guides/automation.md").read_text()
         page = re.sub(r'(?<=[ "=])/(?=(var|etc|usr|data|backup)\b)', f"{root}/", page)
-        blocks = re.findall(r"(?s)```\w+\n(.*?)```", page)
+        blocks = re.findall(r"(?s)```(?:sh|bash|ini|yaml)\n(.*?)```", page)
         self.recipes = {re.search(r"(?m)^# (.*)", block)[1].removeprefix(str(root)): block for block in blocks}
         for name in [it for it in self.recipes if it.startswith("/")]:
             path = root / name[1:]
@@ -116,6 +116,8 @@ def stopped(machine: Machine) -> None:
     machine.run(f"{init} && {before_start} && cp -r var/lib/dkron/. data && {init}")
     machine.run(machine.container("a pod of its own"))
     machine.run("rm -r data/* && mkdir data/lost+found && raftlog restore backup/n0.tar.zst data && raftlog diff data var/lib/dkron")
+    machine.run(machine.recipes["while the server is stopped"])
+    machine.run("test ! -e var/lib/dkron/raft/raft.db.old && raftlog diff data var/lib/dkron")
     machine.run(f"truncate -s 20000 {machine.log} data/raft/raft.db")
     machine.run(before_start, 1)
     machine.run(init, 1)
