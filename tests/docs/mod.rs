@@ -1,6 +1,7 @@
 //! Tests that the README and the pages in `docs/` are correct.
 
 mod examples;
+mod explain;
 mod picture;
 pub mod readme;
 mod transcripts;
