@@ -4,4 +4,5 @@ mod examples;
 mod explain;
 mod picture;
 pub mod readme;
+mod references;
 mod transcripts;

@@ -1,4 +1,4 @@
-//! The record of a change that raftlog makes to a node. `docs/apply.md` describes the files.
+//! The record of a change that raftlog makes to a node. `docs/architecture.md` describes the files.
 //!
 //! A journal is written once, before the first rename. Only its name changes afterwards. How far a
 //! change has got follows from which of its files exist.

@@ -1,4 +1,4 @@
-//! The executor: the only code that changes the files of a node. `docs/apply.md` has its guarantees.
+//! The executor: the only code that changes the files of a node. `docs/repair.md` has its guarantees.
 //!
 //! [`Lease::take`] locks a [`Node`]. [`Lease::execute`] then expands a [`Change`] into single paths
 //! (`plan`), prepares their new contents beside them (`stage`), writes a journal, and renames the

@@ -1,4 +1,4 @@
-//! How the log of a program on openraft or raft-rs lies in FastLog. `docs/embedding.md` describes
+//! How the log of a program on openraft or raft-rs lies in FastLog. `STORAGE.md` describes
 //! this layout. Migration, the adapters and the readers all use the code here.
 //!
 //! A *row* is an entry as the program encodes it. A *record* is its vote, its commit index or its

@@ -124,7 +124,7 @@ impl LayoutPart {
 
 macro_rules! roles {
     ($($role:ident $name:literal,)*) => {
-        /// What a field of a record holds. `docs/layout-file.md` explains each.
+        /// What a field of a record holds. `docs/redb.md` explains each.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
         pub enum Role { $(#[serde(rename = $name)] $role,)* }
 

@@ -73,6 +73,8 @@ pub(super) fn refuse_partly_unknown(
         if rows.unread == rows.sampled && !has_one_log && !codec.may_match_by_chance() {
             continue;
         }
+        // Failures are regular if they include the last two rows or the only row, or the last row
+        // together with other evidence of a different encoding.
         let is_regular = match rows.unread_at_end {
             0 if rows.sampled == 0 => has_unread_record && codec.look_alike().is_some(),
             0 => false,
@@ -81,6 +83,8 @@ pub(super) fn refuse_partly_unknown(
             1 => has_unread_record || rows.sampled == 1 || needs_second_byte(codec, rows.last),
             _ => true,
         };
+        // Up to two of the first and last rows, or an eighth of them, may be the program's mistakes.
+        // More rows that do not decode indicate another encoding.
         if is_regular || rows.unread > (rows.sampled / 8).max(2) {
             let what = match rows.unread {
                 0 => "a record next to its empty log is".to_owned(),
