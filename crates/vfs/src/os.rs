@@ -49,8 +49,8 @@ use walkdir::WalkDir;
 pub use file::open_direct;
 #[doc(hidden)]
 pub use machine::{
-    host_name, ignores_signal, memory_bytes, peak_memory_bytes, processor, processors,
-    reader_has_left,
+    host_name, ignores_signal, memory_bytes, open_files_max, peak_memory_bytes, processor,
+    processors, reader_has_left,
 };
 #[doc(hidden)]
 pub use pause::Pause;

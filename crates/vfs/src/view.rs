@@ -32,6 +32,8 @@ pub struct View {
     /// The ways to spell each root, with the one under which [`View::shown`] has it.
     spellings: Vec<(PathBuf, PathBuf)>,
     shown: BTreeMap<PathBuf, Shown>,
+    /// The targets of the symbolic links among [`View::shown`].
+    links: BTreeMap<PathBuf, PathBuf>,
     is_hidden: Box<dyn Fn(&Path) -> bool + Send + Sync>,
     takes_locks: bool,
 }
@@ -44,6 +46,7 @@ impl View {
             below,
             spellings: Vec::new(),
             shown: BTreeMap::new(),
+            links: BTreeMap::new(),
             is_hidden: Box::new(|_| false),
             takes_locks: true,
         }
@@ -66,6 +69,14 @@ impl View {
     /// Shows something else at `path`, which is a root or lies under one.
     pub fn show(&mut self, path: &Path, shown: Shown) {
         self.shown.insert(self.key(path), shown);
+    }
+
+    /// Shows a symbolic link in a directory that is shown. `target` must be relative, must stay among what
+    /// is shown, and may have `..` only at its beginning.
+    pub fn show_link(&mut self, path: &Path, metadata: Metadata, target: &Path) {
+        // This gives the link its name and its metadata. All other calls follow it first.
+        self.show(path, Shown::Dir(metadata));
+        self.links.insert(self.key(path), target.to_owned());
     }
 
     /// Hides the paths that `is_hidden` selects. It gets them with their root resolved.
@@ -92,9 +103,36 @@ impl View {
         self.spellings.iter().find_map(respelled).unwrap_or(path)
     }
 
+    /// The key of what `path` leads to, through the links that are shown.
+    fn followed(&self, path: &Path) -> io::Result<PathBuf> {
+        /// The limit of Linux.
+        const LINKS_MAX: usize = 40;
+        let mut key = self.key(path);
+        for _ in 0..=LINKS_MAX {
+            let link = key.ancestors().find_map(|at| self.links.get_key_value(at));
+            let Some((link, target)) = link else { return Ok(key) };
+            let rest = key.strip_prefix(link).map_err(io::Error::other)?;
+            let mut next = parent_of(link).to_owned();
+            append_components(&mut next, target.components().chain(rest.components()));
+            key = next;
+        }
+        Err(io::Error::other("too many levels of symbolic links"))
+    }
+
+    /// The key and the target of the link that is shown at `path`.
+    fn link_at(&self, path: &Path) -> Option<(&PathBuf, &PathBuf)> {
+        if self.links.is_empty() {
+            return None;
+        }
+        self.links.get_key_value(&self.followed(parent_of(path)).ok()?.join(path.file_name()?))
+    }
+
     fn find(&self, path: &Path) -> io::Result<&Shown> {
-        let key = self.key(path);
-        if (self.is_hidden)(&key) {
+        self.find_key(&self.followed(path)?)
+    }
+
+    fn find_key(&self, key: &Path) -> io::Result<&Shown> {
+        if (self.is_hidden)(key) {
             return Err(io::ErrorKind::NotFound.into());
         }
         match key.ancestors().find_map(|at| Some((at == key, self.shown.get(at)?))) {
@@ -149,7 +187,7 @@ impl Vfs for View {
             Shown::Below => self.below.list(dir)?,
             Shown::File(..) => return Err(io::ErrorKind::NotADirectory.into()),
             Shown::Dir(_) => {
-                let key = self.key(dir);
+                let key = self.followed(dir)?;
                 let after = self.shown.range(key.clone()..).map(|(path, _)| path);
                 let inside = after.take_while(|path| path.starts_with(&key));
                 let names = inside.filter(|path| path.parent() == Some(&key));
@@ -194,6 +232,11 @@ impl Fs for View {
     }
 
     fn symlink_metadata(&self, path: &Path) -> io::Result<Metadata> {
+        if let Some((link, _)) = self.link_at(path)
+            && let Shown::Dir(found) = self.find_key(link)?
+        {
+            return Ok(*found);
+        }
         self.own(path)?.map_or_else(|| self.below.symlink_metadata(path), Ok)
     }
 
@@ -202,10 +245,13 @@ impl Fs for View {
     }
 
     fn canonicalize(&self, path: &Path) -> io::Result<PathBuf> {
-        self.own(path)?.map_or_else(|| self.below.canonicalize(path), |_| Ok(self.key(path)))
+        self.own(path)?.map_or_else(|| self.below.canonicalize(path), |_| self.followed(path))
     }
 
     fn read_link(&self, path: &Path) -> io::Result<PathBuf> {
+        if let Some((_, target)) = self.link_at(path) {
+            return Ok(target.clone());
+        }
         match self.own(path)? {
             Some(_) => Err(io::ErrorKind::InvalidInput.into()),
             None => self.below.read_link(path),

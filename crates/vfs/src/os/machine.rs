@@ -54,6 +54,11 @@ fn read_size_from_procfs(path: &str, key: &str) -> Option<u64> {
     Some(kib.saturating_mul(1024))
 }
 
+/// The hard limit on the open files of this process; `None` if there is none.
+pub fn open_files_max() -> Option<u64> {
+    rustix::process::getrlimit(rustix::process::Resource::Nofile).maximum
+}
+
 /// The name of this machine.
 pub fn host_name() -> String {
     rustix::system::uname().nodename().to_string_lossy().into_owned()
