@@ -28,9 +28,14 @@ fn back_up_beside(shell: &Shell, store: &str, mut write: impl FnMut(u64) + Send)
         });
         wait_until("the log has entries", || written.load(SeqCst) > 20);
         shell.says(11, &format!("raftlog verify {store}"), "--live");
-        for _ in 0..support::quick_or_ci(2, 10) {
+        for round in 0..support::quick_or_ci(2, 10) {
             let before = written.load(SeqCst);
-            shell.run(0, &format!("rm -f b.tgz && raftlog backup -q --live {store} b.tgz"));
+            // With this limit, only five files get descriptors of their own.
+            let limit = if round % 2 == 1 { "ulimit -n 40" } else { "true" };
+            shell.run(
+                0,
+                &format!("{limit} && rm -f b.tgz && raftlog backup -q --live {store} b.tgz"),
+            );
             let found =
                 support::json(0, &["inspect", "--json", support::text(&shell.path("b.tgz"))]);
             let last = found["result"]["groups"][0]["last_index"].as_u64().unwrap();
@@ -98,6 +103,17 @@ fn the_lock_of_a_server_does_not_matter_but_damage_does() {
         log.write_all_at(&[0; 4096], page * 4096).unwrap();
     }
     shell.says(1, "raftlog verify --live d", "DAMAGED");
+}
+
+#[test]
+fn more_files_than_may_be_open_are_caught() {
+    let shell = Shell::new();
+    shell.run(0, "mkdir d/raft/many && cd d/raft/many && for n in {1..100}; do echo $n > $n; done");
+    shell.run(0, "cd d/raft/many && touch -d yesterday [1-5]* && seq 9000 > 7");
+    shell.run(
+        0,
+        "ulimit -n 64 && raftlog backup --live d b.tgz && raftlog restore b.tgz r && diff -r d r",
+    );
 }
 
 #[test]

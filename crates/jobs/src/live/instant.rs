@@ -5,7 +5,8 @@
 //! and the other parts prove to be unchanged, the copies show one instant. Otherwise it is tried
 //! again.
 
-use std::collections::BTreeMap;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
@@ -13,6 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::event::{Event, Meter, Observer, Phase};
+use crate::live::descriptors::{GONE, Reopened, SharedScratch, kept_open_max};
 use crate::live::listing::{Lister, Listing, Role};
 use crate::live::{Error, Options};
 use crate::model::IoError;
@@ -40,6 +42,9 @@ pub(super) struct Catcher<'c> {
     lister: Lister<'c>,
     listing: Listing,
     pub copies: BTreeMap<PathBuf, FileCopy>,
+    /// The files among `copies` that have descriptors of their own. The others are in `shared`.
+    kept_open: BTreeSet<PathBuf>,
+    shared: Option<Arc<SharedScratch>>,
     server: Option<Holder>,
     /// Whether some processes could not be examined.
     may_miss_server: bool,
@@ -115,6 +120,8 @@ impl<'c> Catcher<'c> {
             lister,
             listing,
             copies: BTreeMap::new(),
+            kept_open: BTreeSet::new(),
+            shared: None,
             server,
             may_miss_server,
             pause_left: options.pause.unwrap_or_default(),
@@ -133,6 +140,7 @@ impl<'c> Catcher<'c> {
     pub fn catch(&mut self, observer: &mut dyn Observer) -> Result<(), Error> {
         let mut meter = Meter::start(Phase::Copying, None, None, observer)?;
         self.copies.clear();
+        self.shared = None;
         self.copy_new_files(&mut meter, observer)?;
         let (began, mut proofs) = (self.clock.monotonic(), 0);
         loop {
@@ -140,12 +148,16 @@ impl<'c> Catcher<'c> {
             let spent = self.clock.monotonic().saturating_sub(began);
             let pid = self.server.as_ref().and_then(|server| server.pid);
             let pid = pid.filter(|_| spent > TIME_BEFORE_PAUSE && !self.pause_left.is_zero());
-            let is_caught = match pid {
-                Some(pid) => self.try_in_pause(pid, &mut meter, observer)?,
-                None => self.try_instant(&mut meter, observer)?,
+            let tried = match pid {
+                Some(pid) => self.try_in_pause(pid, &mut meter, observer),
+                None => self.try_instant(&mut meter, observer),
             };
-            if is_caught && self.prove(&mut meter, observer)? {
-                break;
+            let is_caught = self.unless_gone(tried)?;
+            if is_caught {
+                let proof = self.prove(&mut meter, observer);
+                if self.unless_gone(proof)? {
+                    break;
+                }
             }
             proofs += u32::from(is_caught);
             let patience = self.options.patience;
@@ -158,6 +170,18 @@ impl<'c> Catcher<'c> {
             copy.finish().map_err(failure(path, self.options))?;
         }
         Ok(meter.finish(observer)?)
+    }
+
+    /// A try has failed, but can be repeated, if the server has removed a file that was not kept open.
+    fn unless_gone(&mut self, tried: Result<bool, Error>) -> Result<bool, Error> {
+        match tried {
+            Err(Error::Store(StoreError::Io(error))) if error.source.kind() == GONE => {
+                self.copies.remove(&error.path);
+                self.busy = error.path;
+                Ok(false)
+            }
+            tried => tried,
+        }
     }
 
     pub fn too_busy(&self) -> Error {
@@ -176,7 +200,12 @@ impl<'c> Catcher<'c> {
         let listing = &self.listing;
         self.copies
             .retain(|path, copy| listing.get(path).is_some_and(|(_, found)| copy.is_of(found)));
-        for (path, (role, found)) in listing.iter().filter(|(_, (role, _))| is_caught(*role)) {
+        self.kept_open.retain(|path| self.copies.contains_key(path));
+        let mut files: Vec<_> = listing.iter().filter(|(_, (role, _))| is_caught(*role)).collect();
+        // Large files gain most from descriptors of their own, which allow a reflink or no copy at all.
+        files.sort_by_key(|(_, (_, found))| Reverse(found.size_bytes));
+        let kept_open_max = kept_open_max();
+        for (path, (role, found)) in files {
             if let Some(copy) = self.copies.get_mut(path) {
                 copy.listed = *found;
                 continue;
@@ -188,18 +217,41 @@ impl<'c> Catcher<'c> {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
                 opened => opened.map_err(|error| IoError::new("open", path, error))?,
             };
-            let copy = match role {
-                Role::Finished => FileCopy::of_finished(source, *found),
-                _ => {
-                    let copy =
-                        fs.scratch_file(scratch).map_err(|it| Error::scratch(scratch, it))?;
-                    let room = fs.free_bytes(scratch).unwrap_or_default();
-                    let progress = &mut progress(meter, observer);
-                    FileCopy::new((source, *found, habits), (copy, room), now, progress)
-                        .map_err(failure(path, self.options))?
-                }
+            let no_scratch = |error| Error::scratch(scratch, error);
+            let keeps_open = self.kept_open.len() < kept_open_max;
+            if keeps_open {
+                self.kept_open.insert(path.clone());
+            }
+            if keeps_open && *role == Role::Finished {
+                self.copies.insert(path.clone(), FileCopy::of_finished(source, *found));
+                continue;
+            }
+            let (source, copy) = if keeps_open {
+                (source, fs.scratch_file(scratch))
+            } else {
+                let shared = match &self.shared {
+                    Some(shared) => shared,
+                    None => {
+                        self.shared.insert(SharedScratch::new(fs, scratch).map_err(no_scratch)?)
+                    }
+                };
+                let source = Reopened {
+                    fs: Arc::clone(self.fs),
+                    path: path.clone(),
+                    identity: found.identity,
+                };
+                (Box::new(source) as _, shared.file(found.size_bytes))
             };
-            self.copies.insert(path.clone(), copy);
+            let (copy, room) =
+                (copy.map_err(no_scratch)?, fs.free_bytes(scratch).unwrap_or_default());
+            let progress = &mut progress(meter, observer);
+            match FileCopy::new((source, *found, habits), (copy, room), now, progress) {
+                // The next listing lacks it, or has its replacement.
+                Err(error) if error.kind() == GONE => {}
+                copy => {
+                    self.copies.insert(path.clone(), copy.map_err(failure(path, self.options))?);
+                }
+            }
         }
         Ok(())
     }
