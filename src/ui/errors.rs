@@ -37,6 +37,8 @@ use crate::{bench, compare, inspect, live, repair, simulate};
 pub fn for_io(error: &IoError, context: &Context) -> Box<Failure> {
     /// The Linux errno for a failed disk read or write.
     const EIO: i32 = 5;
+    /// The errno for a process that has too many open files.
+    const EMFILE: i32 = 24;
     let path = error.path.as_path();
     // An unfinished target (suffix `.partial`) has already been removed by now, so hints name its
     // parent directory.
@@ -70,6 +72,9 @@ pub fn for_io(error: &IoError, context: &Context) -> Box<Failure> {
             .command(format!("ls -ld {existing}"))
             .hint("run raftlog as the owner of the file or directory, or:")
             .command(format!("sudo {}", context.command_line())),
+        _ if error.source.raw_os_error() == Some(EMFILE) => failed(Kind::Io)
+            .hint("raise the limit on open files (LimitNOFILE in a systemd unit); to show it:")
+            .command("ulimit -Sn; ulimit -Hn"),
         _ if error.source.raw_os_error() == Some(EIO) => {
             failed(Kind::Io).command("dmesg | tail").hint("check the kernel log for disk errors")
         }
