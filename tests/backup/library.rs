@@ -335,9 +335,8 @@ fn links_and_pipes_are_reported_and_not_packed() {
         .map(|fault| (fault.code, fault.severity, fault.kind.to_string()))
         .collect();
     assert_eq!(named.len(), 2, "{named:?}");
-    let are_warnings =
-        named.iter().all(|found| (found.0, found.1) == (Code::R117, Severity::Warning));
-    assert!(are_warnings, "{named:?}");
+    let kinds: Vec<_> = named.iter().map(|found| (found.0, found.1)).collect();
+    assert_eq!(kinds, [(Code::R117, Severity::Info), (Code::R117, Severity::Warning)]);
     let restored = restore(&archive, &dir.path().join("r")).unwrap();
     let left_out: Vec<(&str, &str)> = restored
         .manifest

@@ -282,6 +282,47 @@ fn links_and_devices_are_refused() {
     }
 }
 
+/// An archive with the files `data/a` and `data/d/a`, and these links by their names and targets.
+fn archive_with_links(links: &[(&str, &str)], more_files: &[&str]) -> Vec<u8> {
+    let names: Vec<&str> =
+        ["data/a", "data/d/a"].into_iter().chain(more_files.iter().copied()).collect();
+    let files = names.iter().map(|name| listed_file(name, b"first")).collect();
+    let mut manifest = manifest_json(vec![listed_dir("data"), listed_dir("data/d")], files);
+    let line = |(path, target): &(&str, &str)| json!({ "path": path, "target": target, "uid": 0, "gid": 0 });
+    manifest["links"] = links.iter().map(line).collect();
+    let mut members = vec![file("MANIFEST.json", &manifest_bytes(&manifest))];
+    members.extend(names.iter().map(|name| file(name, b"first")));
+    archive_of(&members)
+}
+
+#[test]
+fn a_listed_link_can_neither_leave_the_target_nor_be_written_through() {
+    assert_eq!(
+        findings_in(&archive_with_links(&[("data/d/up", ".."), ("data/l", "d/a")], &[])),
+        []
+    );
+    for links in [
+        &[("data/l", "/tmp")][..],
+        &[("data/l", "..")],
+        &[("data/d/l", "../../x")],
+        &[("data/l", "")],
+        &[("data/l", "a\0b")],
+        // Each stays inside by its spelling, but the second leads through the first.
+        &[("data/d/up", ".."), ("data/l", "d/up/..")],
+        &[("data/l", "d"), ("data/l/below", "a")],
+        &[("data/l", "d"), ("data/l", "d/a")],
+        &[("data/d", ".")],
+        &[("data/d/a", "b")],
+        &[("data", "x")],
+        &[("data/../l", "x")],
+        &[("data/.raftlog", "d")],
+    ] {
+        assert_refused(&format!("{links:?}"), &archive_with_links(links, &[]), "in the manifest");
+    }
+    let below_link = archive_with_links(&[("data/l", "d")], &["data/l/b"]);
+    assert_refused("a file below a link", &below_link, "in the manifest");
+}
+
 /// The size in an extension header is validated before use. A sparse file's map, which lists its
 /// data ranges, must be consistent with the file size.
 #[test]
@@ -538,7 +579,7 @@ fn decompression_bombs_are_refused() {
     assert_eq!(findings_in(&bomb), []);
 
     if support::level() != support::Level::Deep {
-        return;
+        return skipped_tests::skip("needs RAFTLOG_TESTS=deep");
     }
     let many: Vec<Value> =
         (0..100_001).map(|n| listed_file(&format!("data/{n:06}"), b"")).collect();

@@ -121,9 +121,10 @@ fn a_link_that_is_left_out_leads_to_the_backup_that_excludes_it() {
 #[test]
 fn the_id_and_the_keys_are_never_offered_for_exclusion() {
     let case = Case::of("keyring-nomad");
-    let links = "keystore node-id serf.keyring other";
+    let links = "keystore node-id serf.keyring";
     shell(&case, 0, &format!("mkdir n1; mv server n1; cd n1/server; rm -rf {links}"));
     shell(&case, 0, &format!("for it in {links}; do ln -s nowhere n1/server/$it; done"));
+    shell(&case, 0, "ln -s /nowhere n1/server/other");
     let report = case.json("backup n1 b.tar");
     let step = report["next"].as_array().unwrap().last().unwrap();
     let flags: Vec<_> = step["command"].as_str().unwrap().split("--exclude ").skip(1).collect();

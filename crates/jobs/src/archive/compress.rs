@@ -12,6 +12,7 @@ use std::thread::{self, JoinHandle};
 
 use flate2::write::DeflateEncoder;
 use flate2::{Compression, Crc};
+use xxhash_rust::xxh64::xxh64;
 
 use crate::archive::BLOCK_BYTES;
 
@@ -160,6 +161,7 @@ impl<W: Write> Write for Compressor<W> {
 
 /// A worker thread: compresses blocks until the queue is closed.
 fn work(queue: &Mutex<Receiver<Job>>, method: Method) {
+    let mut zstd = None;
     loop {
         let job = match queue.lock() {
             Ok(queue) => queue.recv(),
@@ -168,7 +170,7 @@ fn work(queue: &Mutex<Receiver<Job>>, method: Method) {
         let Ok(Job { buffers: Buffers { mut input, output }, reply }) = job else { return };
         let compressed = match method {
             Method::Gzip(level) => gzip_member(&input, output, Compression::new(level.into())),
-            Method::Zstd(level) => zstd_frame(&input, output, level),
+            Method::Zstd(level) => zstd_frame(&mut zstd, &input, output, level),
             Method::Plain => Ok(mem::replace(&mut input, output)),
         };
         let compressed = compressed.map(|output| Buffers { input, output });
@@ -177,8 +179,24 @@ fn work(queue: &Mutex<Receiver<Job>>, method: Method) {
     }
 }
 
-/// Writes `input` as a zstd frame with a checksum into `output`.
-fn zstd_frame(input: &[u8], mut output: Vec<u8>, level: u8) -> io::Result<Vec<u8>> {
+/// Writes `input` as a zstd frame with a checksum into `output`. `kept` keeps the compressor's tables
+/// allocated for the next frame.
+fn zstd_frame(
+    kept: &mut Option<zstd::bulk::Compressor<'static>>,
+    input: &[u8],
+    mut output: Vec<u8>,
+    level: u8,
+) -> io::Result<Vec<u8>> {
+    let compressor = match kept {
+        Some(compressor) => compressor,
+        None => kept.insert(zstd_compressor(level)?),
+    };
+    output.reserve(zstd::zstd_safe::compress_bound(input.len()));
+    compressor.compress_to_buffer(input, &mut output)?;
+    Ok(output)
+}
+
+fn zstd_compressor(level: u8) -> io::Result<zstd::bulk::Compressor<'static>> {
     // The usual level of gzip, 6, becomes that of zstd, 3.
     let level = match level {
         0..=6 => level.div_ceil(2).max(1),
@@ -188,9 +206,32 @@ fn zstd_frame(input: &[u8], mut output: Vec<u8>, level: u8) -> io::Result<Vec<u8
     };
     let mut compressor = zstd::bulk::Compressor::new(level.into())?;
     compressor.include_checksum(true)?;
-    output.reserve(zstd::zstd_safe::compress_bound(input.len()));
-    compressor.compress_to_buffer(input, &mut output)?;
-    Ok(output)
+    Ok(compressor)
+}
+
+/// `input` as a reader of `method` accepts it, but not compressed. `None` for gzip, whose members all
+/// hold one block of input.
+pub(super) fn uncompressed(input: Vec<u8>, method: Method) -> Option<Vec<u8>> {
+    /// The largest block of zstd.
+    const RAW_BYTES_MAX: usize = 128 << 10;
+    match method {
+        Method::Gzip(_) => None,
+        Method::Plain => Some(input),
+        Method::Zstd(_) => Some(input.chunks(RAW_BYTES_MAX).flat_map(raw_zstd_frame).collect()),
+    }
+}
+
+/// A zstd frame with one raw block and a checksum (RFC 8878, 3.1.1). The library cannot be told to write
+/// one.
+fn raw_zstd_frame(input: &[u8]) -> Vec<u8> {
+    const MAGIC: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
+    /// A content size of four bytes, a single segment, and a checksum.
+    const DESCRIPTOR: u8 = 0b1010_0100;
+    const LAST_RAW_BLOCK: u32 = 1;
+    let size = u32::try_from(input.len()).unwrap_or_default();
+    let [block @ .., _] = ((size << 3) | LAST_RAW_BLOCK).to_le_bytes();
+    let [checksum @ .., _, _, _, _] = xxh64(input, 0).to_le_bytes();
+    [&MAGIC[..], &[DESCRIPTOR], &size.to_le_bytes(), &block, input, &checksum].concat()
 }
 
 /// Appends `input` as a gzip member to `output`.
@@ -262,6 +303,15 @@ mod tests {
             rest = member.into_inner().to_vec();
         }
         assert_eq!(sizes, [BLOCK_BYTES, BLOCK_BYTES, 1]);
+    }
+
+    #[test]
+    fn zstd_reads_uncompressed_frames() {
+        for bytes in [1, 128 << 10, (256 << 10) + 1] {
+            let input = random_letters(bytes);
+            let frames = uncompressed(input.clone(), Method::Zstd(6)).unwrap();
+            assert_eq!(zstd::decode_all(frames.as_slice()).unwrap(), input);
+        }
     }
 
     struct FullDisk;

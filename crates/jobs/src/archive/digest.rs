@@ -1,25 +1,7 @@
 //! Computes the length, CRC-32 and SHA-256 of a file. The digest of a sparse file can skip its
 //! holes (unallocated ranges that read as zeros), so that they cost no time.
 
-use std::fmt;
-
-use sha2::Digest as _;
-
-/// A SHA-256.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Sha(pub [u8; 32]);
-
-impl fmt::Display for Sha {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&data_encoding::HEXLOWER.encode(&self.0))
-    }
-}
-
-impl fmt::Debug for Sha {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Sha({self})")
-    }
-}
+use crate::archive::{Fingerprint, Fingerprinter, Sha, Sha256};
 
 /// The digest of a file's content.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,23 +14,41 @@ pub struct Digest {
     pub sha256: Option<Sha>,
 }
 
+/// A [`Digest`], and the fingerprint of the same bytes if that was computed.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Digested {
+    pub digest: Digest,
+    pub fingerprint: Option<Fingerprint>,
+}
+
 /// Computes a [`Digest`] piece by piece.
 #[derive(Debug)]
 pub struct Digester {
     bytes: u64,
     crc32: flate2::Crc,
-    sha256: Option<sha2::Sha256>,
+    sha256: Option<Sha256>,
+    fingerprinter: Option<Fingerprinter>,
 }
 
 impl Digester {
     /// Computes CRC-32 and SHA-256.
     pub fn full() -> Digester {
-        Digester { bytes: 0, crc32: flate2::Crc::new(), sha256: Some(sha2::Sha256::new()) }
+        Digester { sha256: Some(Sha256::new()), ..Digester::quick() }
     }
 
     /// Computes only CRC-32.
     pub fn quick() -> Digester {
-        Digester { sha256: None, ..Digester::full() }
+        Digester { bytes: 0, crc32: flate2::Crc::new(), sha256: None, fingerprinter: None }
+    }
+
+    /// Computes CRC-32, SHA-256, and the fingerprint for later passes over the same bytes.
+    pub(crate) fn first_pass() -> Digester {
+        Digester { fingerprinter: Some(Fingerprinter::new()), ..Digester::full() }
+    }
+
+    /// Computes CRC-32 and the fingerprint.
+    pub(crate) fn later_pass() -> Digester {
+        Digester { fingerprinter: Some(Fingerprinter::new()), ..Digester::quick() }
     }
 
     /// Adds the next bytes.
@@ -58,14 +58,21 @@ impl Digester {
         if let Some(sha256) = &mut self.sha256 {
             sha256.update(bytes);
         }
+        if let Some(fingerprinter) = &mut self.fingerprinter {
+            fingerprinter.update(bytes);
+        }
     }
 
     /// The digest of all bytes.
     pub fn finish(self) -> Digest {
-        Digest {
-            bytes: self.bytes,
-            crc32: self.crc32.sum(),
-            sha256: self.sha256.map(|sha256| Sha(sha256.finalize().into())),
+        self.digested().digest
+    }
+
+    fn digested(self) -> Digested {
+        let sha256 = self.sha256.map(Sha256::finish);
+        Digested {
+            digest: Digest { bytes: self.bytes, crc32: self.crc32.sum(), sha256 },
+            fingerprint: self.fingerprinter.map(Fingerprinter::finish),
         }
     }
 }
@@ -155,6 +162,12 @@ impl ContentDigester {
         (self.whole.map(Digester::finish), self.stored.map(Digester::finish))
     }
 
+    /// As [`ContentDigester::finish`], with the fingerprints.
+    pub(crate) fn digested(mut self) -> (Option<Digested>, Option<Digested>) {
+        self.end_block();
+        (self.whole.map(Digester::digested), self.stored.map(Digester::digested))
+    }
+
     fn end_block(&mut self) {
         let is_stored = BLOCK_OF_ZEROS.get(..self.block.len()) != Some(self.block.as_slice());
         if let Some(stored) = self.stored.as_mut().filter(|_| is_stored) {
@@ -163,17 +176,6 @@ impl ContentDigester {
             stored.update(&self.block);
         }
         self.block.clear();
-    }
-}
-
-impl Sha {
-    /// The SHA-256 of the concatenation of `parts`.
-    pub fn of(parts: &[&[u8]]) -> Sha {
-        let mut sha256 = sha2::Sha256::new();
-        for part in parts {
-            sha256.update(part);
-        }
-        Sha(sha256.finalize().into())
     }
 }
 

@@ -26,7 +26,7 @@ pub enum MemberKind {
     File,
     /// A directory.
     Directory,
-    /// Any other type, with a description such as "a symbolic link". raftlog never writes one.
+    /// Any other type, with a description such as "a symbolic link".
     Other(&'static str),
 }
 
@@ -118,6 +118,32 @@ pub(super) fn header_of(member: &Member) -> Result<Header, Error> {
     header.set_mtime(member.mtime_s.min(MTIME_S_MAX));
     header.set_cksum();
     Ok(header)
+}
+
+/// The headers of the symbolic link `member`. A target that does not fit into the header precedes it, in
+/// the format of GNU tar.
+pub(super) fn link_headers(member: &Member, target: &[u8]) -> Result<Vec<u8>, Error> {
+    let mut blocks = Vec::new();
+    if target.len() > NAME_BYTES_MAX {
+        let mut long = Header::new_gnu();
+        write_text(&mut long.as_old_mut().name, "././@LongLink");
+        long.set_entry_type(EntryType::GNULongLink);
+        long.set_mode(0o644);
+        long.set_uid(0);
+        long.set_gid(0);
+        long.set_size(target.len() as u64 + 1);
+        long.set_cksum();
+        blocks = [long.as_bytes(), target, &[0]].concat();
+        blocks.resize(blocks.len().next_multiple_of(TAR_BLOCK_BYTES), 0);
+    }
+    let mut header = header_of(member)?;
+    header.set_entry_type(EntryType::Symlink);
+    for (to, from) in header.as_old_mut().linkname.iter_mut().zip(target) {
+        *to = *from;
+    }
+    header.set_cksum();
+    blocks.extend_from_slice(header.as_bytes());
+    Ok(blocks)
 }
 
 /// What is wrong with a header: the field, what it should be, and what it is.

@@ -14,10 +14,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread;
 
-use sha2::Digest as _;
-
 use crate::archive::decoder::Decoder;
-use crate::archive::{BLOCK_BYTES, Error, Sha};
+use crate::archive::{BLOCK_BYTES, Error, Sha, Sha256};
 use crate::model::bytes::{first_nonzero, set_len};
 use crate::model::{Code, Fault, FaultKind, IoError, Place, Severity};
 use crate::store::detect::Packing;
@@ -39,6 +37,14 @@ pub struct End {
     pub sha256: Sha,
 }
 
+/// Whether a reader computes the SHA-256 of the archive itself. Only a report needs it, because the
+/// contents have checksums of their own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Hashing {
+    Archive,
+    Nothing,
+}
+
 /// A range of compressed bytes: offset and length.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Span {
@@ -49,7 +55,7 @@ pub(super) struct Span {
 /// What the decompressing thread sends.
 enum WorkerMessage {
     Block { bytes: Vec<u8>, from: Span, packing: Option<Packing> },
-    End { end: End, has_trailing_zeros: bool },
+    End { end: Option<End>, has_trailing_zeros: bool },
     Failed(Error),
 }
 
@@ -76,9 +82,11 @@ pub(super) struct ReaderState {
     pub packing: Option<Packing>,
     /// The byte range of the current gzip member, or of the current block if uncompressed.
     pub span: Span,
-    /// Set once the whole archive has been read.
+    /// Whether the whole archive has been read.
+    pub has_ended: bool,
+    /// Set at the end, with [`Hashing::Archive`].
     pub end: Option<End>,
-    /// Whether zeros follow the compressed data. Set together with `end`.
+    /// Whether zeros follow the compressed data. Set at the end.
     pub has_trailing_zeros: bool,
 }
 
@@ -87,18 +95,22 @@ pub(crate) fn decompressing(
     source: impl Read + Send + 'static,
     path: &Path,
 ) -> io::Result<impl Read> {
-    Inflater::new(Box::new(source), path)
+    Inflater::new(Box::new(source), path, Hashing::Nothing)
 }
 
 impl Inflater {
     /// Reads `source`. `path` is used in error messages.
-    pub fn new(source: Box<dyn Read + Send>, path: &Path) -> io::Result<Inflater> {
+    pub fn new(
+        source: Box<dyn Read + Send>,
+        path: &Path,
+        hashing: Hashing,
+    ) -> io::Result<Inflater> {
         let (send, messages) = sync_channel(BLOCKS_WAITING);
         // Room for all queued blocks, plus one for each of the two threads.
         let (spare, spare_blocks) = sync_channel(BLOCKS_WAITING + 2);
         let skips_content = Arc::new(AtomicBool::new(false));
         let worker = Worker {
-            source: Source::new(source),
+            source: Source::new(source, hashing),
             path: path.to_owned(),
             send,
             spare_blocks,
@@ -135,7 +147,7 @@ impl Inflater {
                 Ok(())
             }
             Ok(WorkerMessage::End { end, has_trailing_zeros }) => {
-                self.state.set(ReaderState { end: Some(end), has_trailing_zeros, ..state });
+                self.state.set(ReaderState { has_ended: true, end, has_trailing_zeros, ..state });
                 Ok(())
             }
             Ok(WorkerMessage::Failed(error)) => Err(io::Error::other(error)),
@@ -146,7 +158,7 @@ impl Inflater {
 
 impl Read for Inflater {
     fn read(&mut self, buf: &mut [u8]) -> io::Result<usize> {
-        if self.consumed == self.block.len() && self.state.get().end.is_none() {
+        if self.consumed == self.block.len() && !self.state.get().has_ended {
             self.refill()?;
         }
         let count = self.block.get(self.consumed..).unwrap_or_default().read(buf)?;
@@ -164,20 +176,20 @@ struct Source {
     filled: usize,
     /// Number of bytes that `inner` has returned.
     read_bytes: u64,
-    sha256: sha2::Sha256,
+    sha256: Option<Sha256>,
     /// The error from `inner`, if a read failed.
     read_error: Option<io::Error>,
 }
 
 impl Source {
-    fn new(inner: Box<dyn Read + Send>) -> Source {
+    fn new(inner: Box<dyn Read + Send>, hashing: Hashing) -> Source {
         Source {
             inner,
             buffer: vec![0; SOURCE_BUFFER_BYTES],
             start: 0,
             filled: 0,
             read_bytes: 0,
-            sha256: sha2::Sha256::new(),
+            sha256: (hashing == Hashing::Archive).then(Sha256::new),
             read_error: None,
         }
     }
@@ -198,7 +210,9 @@ impl Source {
         loop {
             match self.inner.read(room) {
                 Ok(count) => {
-                    self.sha256.update(room.get(..count).unwrap_or_default());
+                    if let Some(sha256) = &mut self.sha256 {
+                        sha256.update(room.get(..count).unwrap_or_default());
+                    }
                     self.filled += count;
                     self.read_bytes += count as u64;
                     return Ok(count);
@@ -281,10 +295,10 @@ impl Worker {
         };
         let last = match read {
             Ok(()) => WorkerMessage::End {
-                end: End {
+                end: self.source.sha256.map(|sha256| End {
                     archive_bytes: self.source.read_bytes,
-                    sha256: Sha(self.source.sha256.finalize().into()),
-                },
+                    sha256: sha256.finish(),
+                }),
                 has_trailing_zeros: self.has_trailing_zeros,
             },
             Err(Stop::Failed(error)) => WorkerMessage::Failed(error),

@@ -3,13 +3,26 @@
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
-use crate::archive::compress::{Compressor, Method};
-use crate::archive::header::{header_of, padded, sparse_headers};
+use crate::archive::compress::{Compressor, Method, uncompressed};
+use crate::archive::header::{TAR_BLOCK_BYTES, header_of, link_headers, padded, sparse_headers};
 use crate::archive::{Error, Extent, Member};
 use crate::model::IoError;
 
 /// Two blocks of zeros end a tar stream.
 pub(super) const TAR_END: [u8; 1024] = [0; 1024];
+
+/// A file as the beginning of an archive, in a form whose length does not depend on its bytes. A
+/// [`Packer`] can therefore write the other members behind it before those bytes are known. `None` if
+/// `method` has no such form.
+pub(crate) fn uncompressed_member(
+    member: &Member,
+    content: &[u8],
+    method: Method,
+) -> Result<Option<Vec<u8>>, Error> {
+    let mut tar = [header_of(member)?.as_bytes(), content].concat();
+    tar.resize(tar.len().next_multiple_of(TAR_BLOCK_BYTES), 0);
+    Ok(uncompressed(tar, method))
+}
 
 /// The member that is being written.
 struct OpenMember {
@@ -67,6 +80,12 @@ impl<W: Write> Packer<W> {
         self.end_member()?;
         let stored = extents.iter().map(|extent| extent.len_bytes).sum();
         self.begin_with(member, stored, &sparse_headers(member, extents)?)
+    }
+
+    /// Ends the previous member, and adds a symbolic link to `target`.
+    pub(crate) fn link(&mut self, member: &Member, target: &[u8]) -> Result<(), Error> {
+        self.end_member()?;
+        self.write(&link_headers(member, target)?)
     }
 
     fn begin_with(

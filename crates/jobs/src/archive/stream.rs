@@ -2,9 +2,7 @@
 
 use std::io::{self, Read, Write};
 
-use sha2::Digest as _;
-
-use crate::archive::Sha;
+use crate::archive::{Sha, Sha256};
 use crate::vfs::VfsFile;
 
 /// Reads a VFS file sequentially.
@@ -32,18 +30,18 @@ impl Read for FileReader {
 pub struct HashingWriter<W> {
     sink: W,
     bytes: u64,
-    sha256: sha2::Sha256,
+    sha256: Sha256,
 }
 
 impl<W> HashingWriter<W> {
     /// Writes to `sink`.
     pub fn new(sink: W) -> HashingWriter<W> {
-        HashingWriter { sink, bytes: 0, sha256: sha2::Sha256::new() }
+        HashingWriter { sink, bytes: 0, sha256: Sha256::new() }
     }
 
     /// Returns the inner writer, the number of bytes written, and their SHA-256.
     pub fn finish(self) -> (W, u64, Sha) {
-        (self.sink, self.bytes, Sha(self.sha256.finalize().into()))
+        (self.sink, self.bytes, self.sha256.finish())
     }
 }
 
@@ -71,7 +69,12 @@ pub struct FileSink<'f> {
 impl<'f> FileSink<'f> {
     /// Writes `file` from its beginning.
     pub fn new(file: &'f dyn VfsFile) -> FileSink<'f> {
-        FileSink { file, offset: 0 }
+        FileSink::at(file, 0)
+    }
+
+    /// Writes `file` from `offset` on.
+    pub(crate) fn at(file: &'f dyn VfsFile, offset: u64) -> FileSink<'f> {
+        FileSink { file, offset }
     }
 }
 

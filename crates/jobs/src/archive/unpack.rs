@@ -11,7 +11,7 @@ use crate::archive::header::{
     Extent, HeaderFault, TAR_BLOCK_BYTES, extents_of_block, extents_of_header, member_of, padded,
     stored_size, verified_header,
 };
-use crate::archive::inflate::{Inflater, ReaderState, place, truncation_fault};
+use crate::archive::inflate::{Hashing, Inflater, ReaderState, place, truncation_fault};
 use crate::archive::{Error, Member};
 use crate::model::bytes::first_nonzero;
 use crate::model::{Code, Fault, FaultKind, IoError, Place};
@@ -56,6 +56,8 @@ pub struct Content<'c> {
     size_bytes: u64,
     /// Zeros left in the current hole for [`Content::read`] to return.
     zeros: u64,
+    /// Empty unless the member is a link.
+    link_target: Vec<u8>,
 }
 
 /// The next piece of a member.
@@ -99,6 +101,7 @@ impl Framing {
 #[derive(Default)]
 struct Extensions {
     name: Option<Vec<u8>>,
+    link_target: Option<Vec<u8>>,
     size_bytes: Option<u64>,
     /// The size of a sparse file, including its holes. Its extents are listed before its content.
     sparse_bytes: Option<u64>,
@@ -110,7 +113,16 @@ impl Unpacker {
     /// # Errors
     /// When no thread can be started.
     pub fn new(source: Box<dyn Read + Send>, path: &Path) -> Result<Unpacker, Error> {
-        let inflater = Inflater::new(source, path)
+        Unpacker::hashing(source, path, Hashing::Archive)
+    }
+
+    /// As [`Unpacker::new`], for a caller that may not need the SHA-256 of the archive.
+    pub(crate) fn hashing(
+        source: Box<dyn Read + Send>,
+        path: &Path,
+        hashing: Hashing,
+    ) -> Result<Unpacker, Error> {
+        let inflater = Inflater::new(source, path, hashing)
             .map_err(|source| IoError::new("start a thread for", path, source))?;
         let position = Position { path: path.to_owned(), state: inflater.state() };
         Ok(Unpacker { inflater, position })
@@ -126,14 +138,19 @@ impl Unpacker {
         self,
         visit: &mut dyn FnMut(&Member, &mut Content<'_>) -> Result<(), E>,
     ) -> Result<End, E> {
-        self.read_with_framing(visit).map(|(end, _)| end)
+        let path = self.position.path.clone();
+        let (end, _) = self.read_with_framing(visit)?;
+        // Never fails: `new` hashes the archive.
+        let unhashed = || IoError::new("hash", path, std::io::ErrorKind::Unsupported.into());
+        Ok(end.ok_or_else(|| Error::Io(unhashed()))?)
     }
 
-    /// As [`Unpacker::read`], and also says how the archive was packed.
+    /// As [`Unpacker::read`], and also says how the archive was packed. There is an [`End`] only with
+    /// [`Hashing::Archive`].
     pub(crate) fn read_with_framing<E: From<Error>>(
         mut self,
         visit: &mut dyn FnMut(&Member, &mut Content<'_>) -> Result<(), E>,
-    ) -> Result<(End, Framing), E> {
+    ) -> Result<(Option<End>, Framing), E> {
         let mut odd_name = None;
         let mut extensions = Extensions::default();
         let mut is_first = true;
@@ -153,16 +170,13 @@ impl Unpacker {
             let kind = header.entry_type().as_byte();
             if let b'L' | b'K' | b'x' | b'g' = kind {
                 let content = self.read_extension(stored_size(&header).unwrap_or(u64::MAX))?;
+                let text = || content.split(|byte| *byte == 0).next().map(<[u8]>::to_vec);
                 match kind {
-                    // A GNU long name.
-                    b'L' => {
-                        let name = content.split(|byte| *byte == 0).next();
-                        extensions.name = name.map(<[u8]>::to_vec);
-                    }
+                    // A GNU long name, and a long target of a link.
+                    b'L' => extensions.name = text(),
+                    b'K' => extensions.link_target = text(),
                     b'x' => extensions.read(&content),
-                    b'g' => _ = odd_name.get_or_insert_with(|| lossy(&header.path_bytes())),
-                    // Long link targets (`K`) are not needed.
-                    _ => {}
+                    _ => _ = odd_name.get_or_insert_with(|| lossy(&header.path_bytes())),
                 }
                 continue;
             }
@@ -186,7 +200,10 @@ impl Unpacker {
             if !are_extents_valid(&extents, member.size_bytes, stored) {
                 return Err(self.position.extents_fault().into());
             }
+            let link_target =
+                extension.link_target.or_else(|| header.link_name_bytes().map(Into::into));
             let mut content = Content {
+                link_target: link_target.filter(|_| kind == b'2').unwrap_or_default(),
                 inflater: &mut self.inflater,
                 position: &self.position,
                 extents: extents.into(),
@@ -323,13 +340,14 @@ impl Unpacker {
     }
 
     /// Checks that only zeros follow the last member.
-    fn read_end(mut self, odd_name: Option<String>) -> Result<(End, Framing), Error> {
+    fn read_end(mut self, odd_name: Option<String>) -> Result<(Option<End>, Framing), Error> {
         let mut buffer = vec![0; SMALL_BUFFER_BYTES];
         let mut zeros = 0u64;
         loop {
             let count = self.position.read(&mut self.inflater, &mut buffer)?;
-            let ReaderState { end, packing, has_trailing_zeros, .. } = self.position.state.get();
-            if let Some(end) = end {
+            let ReaderState { has_ended, end, packing, has_trailing_zeros, .. } =
+                self.position.state.get();
+            if has_ended {
                 return Ok((
                     end,
                     Framing { packing, odd_name, end_zeros: zeros, has_trailing_zeros },
@@ -387,6 +405,7 @@ impl Extensions {
                 // For a sparse file, `path` is only a placeholder.
                 b"path" if self.sparse_bytes.is_none() => self.name = Some(value.to_vec()),
                 b"GNU.sparse.name" => self.name = Some(value.to_vec()),
+                b"linkpath" => self.link_target = Some(value.to_vec()),
                 b"size" => self.size_bytes = number(value),
                 b"GNU.sparse.realsize" => self.sparse_bytes = number(value),
                 _ => {}
@@ -396,6 +415,11 @@ impl Extensions {
 }
 
 impl Content<'_> {
+    /// Where the member leads, if it is a symbolic link. Otherwise empty.
+    pub(crate) fn link_target(&self) -> &[u8] {
+        &self.link_target
+    }
+
     /// Returns the next piece, reading any bytes into `buf`.
     ///
     /// # Errors

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::archive::{
-    BLOCK_BYTES, Content, Member, MemberKind, NameFault, Piece, Unpacker, check_name,
+    BLOCK_BYTES, Content, Hashing, Member, MemberKind, NameFault, Piece, Unpacker, check_name,
 };
 use crate::backup::check::file_input;
 use crate::backup::progress::Progress;
@@ -57,7 +57,8 @@ pub fn unpacked_observed(
         .remove(path)
         .and_then(|()| overlay.create_dir(path))
         .map_err(io_error("unpack", path))?;
-    let unpacker = Unpacker::new(input.source, path).map_err(|error| archive_error(path, error))?;
+    let unpacker = Unpacker::hashing(input.source, path, Hashing::Nothing)
+        .map_err(|error| archive_error(path, error))?;
     let mut tree = Tree {
         overlay: &overlay,
         root: path,
@@ -69,7 +70,7 @@ pub fn unpacked_observed(
         buffer: vec![0; BLOCK_BYTES],
     };
     tree.progress.begin(None)?;
-    let read = unpacker.read(&mut |member, content| tree.add(member, content));
+    let read = unpacker.read_with_framing(&mut |member, content| tree.add(member, content));
     read.map_err(|halt: Halt| halt.into_error(path))?;
     tree.progress.finish()?;
     Ok(Arc::new(overlay))

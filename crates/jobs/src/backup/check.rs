@@ -4,11 +4,11 @@ use std::io::Read;
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::archive::{FileReader, Unpacker};
+use crate::archive::{FileReader, Hashing, Unpacker};
 use crate::backup::manifest::MANIFEST_NAME;
 use crate::backup::progress::Progress;
-use crate::backup::read::{Halt, Input, ReadResult, read_through};
-use crate::backup::{Checked, Error, Foreign, Innermost, io_error};
+use crate::backup::read::{Halt, Input, Purpose, ReadResult, read_through};
+use crate::backup::{Checked, Error, Foreign, Innermost, Provenance, io_error};
 use crate::event::{Meter, Observer, Phase};
 use crate::model::{Finding, Findings, IoError, Rule};
 use crate::store::detect::Packing;
@@ -28,7 +28,7 @@ pub fn verify(
     level: Level,
     observer: &mut dyn Observer,
 ) -> Result<Checked, Error> {
-    let checked = verify_input(file_input(fs.as_ref(), path)?, level, observer)?;
+    let (checked, _) = verify_input(file_input(fs.as_ref(), path)?, level, observer)?;
     with_pages_checked(checked, (fs, path), level, observer)
 }
 
@@ -82,24 +82,35 @@ pub fn verify_stream(
     level: Level,
     observer: &mut dyn Observer,
 ) -> Result<Checked, Error> {
+    verify_stream_with_provenance(source, level, observer).map(|(checked, _)| checked)
+}
+
+/// As [`verify_stream`], and says which node a backup is from.
+pub(crate) fn verify_stream_with_provenance(
+    source: Box<dyn Read + Send>,
+    level: Level,
+    observer: &mut dyn Observer,
+) -> Result<(Checked, Option<Provenance>), Error> {
     let input = Input { source, path: Path::new("-"), archive_bytes: None, database: None };
-    let mut checked = verify_input(input, level, observer)?;
+    let (mut checked, provenance) = verify_input(input, level, observer)?;
     if matches!(checked.foreign, Some(Foreign::Etcd(_))) {
         let found = "only the SHA-256 was checked.\nThe pages and values of a database can be checked \
                      in a file, but not in a stream";
         checked.findings.push(Finding::note(Rule::UNCHECKED, found));
     }
-    Ok(checked)
+    Ok((checked, provenance))
 }
 
 fn verify_input(
     input: Input<'_>,
     level: Level,
     observer: &mut dyn Observer,
-) -> Result<Checked, Error> {
+) -> Result<(Checked, Option<Provenance>), Error> {
     let archive_bytes = input.archive_bytes;
     let progress = Progress::new(observer, Phase::Verifying);
-    Ok(checked_of(read_through(input, level, progress)?, archive_bytes))
+    let mut read = read_through(input, Purpose::Verify(level), progress)?;
+    let provenance = read.provenance.take();
+    Ok((checked_of(read, archive_bytes), provenance))
 }
 
 fn checked_of(read: ReadResult, archive_bytes: Option<u64>) -> Checked {
@@ -132,9 +143,9 @@ pub fn begins_as_backup(fs: &dyn Fs, path: &Path) -> bool {
 
 /// The name of the first member, if `source` begins like a tar archive.
 pub(super) fn first_name(source: Box<dyn Read + Send>, path: &Path) -> Option<String> {
-    let unpacker = Unpacker::new(source, path).ok()?;
+    let unpacker = Unpacker::hashing(source, path, Hashing::Nothing).ok()?;
     let mut name = None;
-    let _stopped: Result<_, Halt> = unpacker.read(&mut |member, _| {
+    let _stopped: Result<_, Halt> = unpacker.read_with_framing(&mut |member, _| {
         name = Some(member.name.clone());
         // An error is the only way to stop after the first member.
         Err(Halt::Error(Error::Cancelled))

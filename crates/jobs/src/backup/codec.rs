@@ -69,21 +69,23 @@ pub(super) fn decode(bytes: &[u8]) -> Result<Manifest, Refusal> {
         manifest_version: u64,
     }
     check_own_digest(bytes)?;
-    let json = |error: serde_json::Error| {
-        Refusal::Fault(fault(
-            "the manifest",
-            "a manifest in raftlog's JSON format",
-            error.to_string(),
-        ))
-    };
-    let version: Version = serde_json::from_slice(bytes).map_err(json)?;
+    let version: Version = serde_json::from_slice(bytes).map_err(json_fault)?;
     let known = u64::from(PLAIN_VERSION)..=u64::from(MANIFEST_VERSION);
     if !known.contains(&version.manifest_version) {
         return Err(Refusal::Version(version.manifest_version));
     }
-    let manifest: Manifest = serde_json::from_slice(bytes).map_err(json)?;
+    let manifest: Manifest = serde_json::from_slice(bytes).map_err(json_fault)?;
     check_lines(&manifest)?;
     Ok(manifest)
+}
+
+/// Parses the later fields of a manifest that [`decode`] has accepted.
+pub(super) fn decode_additions(bytes: &[u8]) -> Result<Additions, FaultKind> {
+    serde_json::from_slice(bytes).map_err(json_fault)
+}
+
+fn json_fault(error: serde_json::Error) -> FaultKind {
+    fault("the manifest", "a manifest in raftlog's JSON format", error.to_string())
 }
 
 fn check_own_digest(bytes: &[u8]) -> Result<(), FaultKind> {
@@ -214,7 +216,7 @@ pub(super) fn compare_names(a: &str, b: &str) -> Ordering {
     a.split('/').cmp(b.split('/'))
 }
 
-fn check_line_name(name: &str) -> Result<(), FaultKind> {
+pub(super) fn check_line_name(name: &str) -> Result<(), FaultKind> {
     let expected = "a relative name below data";
     let found = match check_name(name) {
         Ok(()) if name == DATA_NAME => return Ok(()),
@@ -319,6 +321,7 @@ pub(super) fn encode_end(manifest_bytes: &[u8], manifest: &Manifest) -> Result<V
     let files = manifest.files.iter().map(FileLine::digest).collect::<Result<Vec<_>, _>>()?;
     let mut parts: Vec<&[u8]> = vec![manifest_bytes];
     parts.extend(files.iter().map(|(_, sha)| sha.0.as_slice()));
+    // Links do not count, because releases that do not know them expect this number.
     let members = 1 + manifest.directories.len() + manifest.files.len();
     let end = End { members, sha256: Sha::of(&parts).to_string() };
     let mut bytes = serde_json::to_vec_pretty(&end).map_err(|error| {

@@ -20,14 +20,16 @@ impl Part<'_> {
     /// Adds the part to `digests`, and returns its length.
     pub fn add_to(&self, digests: &mut ContentDigester) -> u64 {
         match self {
-            Part::Stored(bytes) => {
-                digests.update(bytes);
-                bytes.len() as u64
-            }
-            Part::Hole(len_bytes) => {
-                digests.add_hole(*len_bytes);
-                *len_bytes
-            }
+            Part::Stored(bytes) => digests.update(bytes),
+            Part::Hole(len_bytes) => digests.add_hole(*len_bytes),
+        }
+        self.len_bytes()
+    }
+
+    pub fn len_bytes(&self) -> u64 {
+        match self {
+            Part::Stored(bytes) => bytes.len() as u64,
+            Part::Hole(len_bytes) => *len_bytes,
         }
     }
 }

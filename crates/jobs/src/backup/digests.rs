@@ -1,132 +1,169 @@
-//! Reads the files of a backup for the first time, to compute the digests for its manifest.
+//! Reads the files of a backup for the first time, to compute the digests for its manifest. This is the
+//! only pass of a backup that computes the SHA-256 of a file.
 
 use std::panic::resume_unwind;
-use std::sync::mpsc::channel;
-use std::thread::{Builder, scope};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::mpsc::{Receiver, channel};
+use std::thread::{Builder, Scope, ScopedJoinHandle, available_parallelism};
 
-use crate::archive::{self, BLOCK_BYTES, ContentDigester, Digest, Digester, Extent};
-use crate::backup::content::{Part, extents_if_sparse, read_parts};
+use crate::archive::{self, ContentDigester, Digested, Digester, Extent, Fingerprint, Sha};
+use crate::backup::content::{Part, SPARSE_HOLE_BYTES_MIN, extents_if_sparse, read_parts};
 use crate::backup::file_list::ListedFile;
-use crate::backup::manifest::FileLine;
 use crate::backup::pack::changed;
-use crate::backup::progress::Progress;
-use crate::backup::{Error, codec, io_error};
-use crate::event::{Observer, Phase};
-use crate::vfs::{Fs, OpenMode, Owner};
+use crate::backup::{Error, io_error};
+use crate::vfs::{Fs, OpenMode};
 
-/// For less, a second thread is not worth its start.
-const THREAD_BYTES_MIN: u64 = 16 << 20;
+/// For less, another thread is not worth its start.
+pub(super) const THREAD_BYTES_MIN: u64 = 16 << 20;
+/// More readers would only make a disk seek.
+const THREADS_MAX: usize = 4;
+/// Small enough to stay in the processor's cache while several digests read it.
+const BUFFER_BYTES: usize = 256 << 10;
 
-/// The extents of a file whose holes are left out of the archive. `None` if the archive stores the
-/// whole file.
-pub(super) type Extents = Option<Vec<Extent>>;
+/// Reports the bytes that were read. An error stops the work.
+pub(super) type Advance<'a> = dyn FnMut(u64) -> Result<(), Error> + 'a;
 
-/// For each file, its line of the manifest and its extents.
-type Digested = (Vec<FileLine>, Vec<Extents>);
-
-/// Runs `first`, and digests `files`. Both leave a core idle, so a second thread begins with the
-/// files meanwhile. The observer hears of them afterwards.
-pub(super) fn digest_beside<T>(
-    fs: &dyn Fs,
-    files: &[ListedFile],
-    observer: &mut dyn Observer,
-    first: impl FnOnce(&mut dyn Observer) -> Result<T, Error>,
-) -> Result<(T, Digested), Error> {
-    let bytes = files.iter().map(|file| file.metadata.size_bytes).fold(0, u64::saturating_add);
-    scope(|scope| {
-        // The other thread stops when `steps` is dropped.
-        let (sender, steps) = channel();
-        let work =
-            move || digest(fs, files, &mut |bytes| sender.send(bytes).or(Err(Error::Cancelled)));
-        let start = || Builder::new().name("digester".to_owned()).spawn_scoped(scope, work).ok();
-        let other = (bytes >= THREAD_BYTES_MIN).then(start).flatten();
-        let result = first(observer)?;
-        let mut progress = Progress::new(observer, Phase::Reading);
-        progress.begin(Some(bytes))?;
-        let digested = match other {
-            Some(other) => {
-                steps.iter().try_for_each(|bytes| progress.advance(bytes))?;
-                other.join().unwrap_or_else(|panic| resume_unwind(panic))?
-            }
-            None => digest(fs, files, &mut |bytes| progress.advance(bytes))?,
-        };
-        progress.finish()?;
-        Ok((result, digested))
-    })
+/// A file to pack.
+pub(super) struct SourceFile {
+    pub listed: ListedFile,
+    /// `None` if the archive stores the whole file. Otherwise it leaves out the holes between these.
+    pub extents: Option<Vec<Extent>>,
 }
 
-fn digest(
-    fs: &dyn Fs,
-    files: &[ListedFile],
-    advance: &mut dyn FnMut(u64) -> Result<(), Error>,
-) -> Result<Digested, Error> {
-    let mut buffer = vec![0; BLOCK_BYTES];
-    let digest_one = |file| {
-        let extents = extents(fs, file)?;
-        let is_sparse = extents.is_some();
-        // The digest of a sparse file covers only its stored blocks. The digest of any other
-        // file covers its whole content.
-        let (whole, stored) = (!is_sparse, is_sparse);
-        let mut digests = ContentDigester::new(Digester::full, whole, stored);
-        read_file(fs, file, extents.as_deref(), &mut buffer, &mut |part| {
-            advance(part.add_to(&mut digests))
+impl SourceFile {
+    pub fn of(fs: &dyn Fs, listed: &ListedFile) -> Result<SourceFile, Error> {
+        let (path, size_bytes) = (&listed.path, listed.metadata.size_bytes);
+        let mut extents = None;
+        if size_bytes >= SPARSE_HOLE_BYTES_MIN && archive::fits_sparse_header(&listed.name) {
+            let opened = fs.open(path, OpenMode::Read).map_err(io_error("open", path))?;
+            extents = extents_if_sparse(opened.as_ref(), size_bytes)
+                .map_err(io_error("look for holes in", path))?;
+        }
+        Ok(SourceFile { listed: listed.clone(), extents })
+    }
+
+    /// Reads all of the file, and returns the result of `digester`. Fails if the size of the file has
+    /// changed since it was listed.
+    pub fn read(
+        &self,
+        fs: &dyn Fs,
+        digester: fn() -> Digester,
+        buffer: &mut [u8],
+        visit: &mut dyn FnMut(Part<'_>) -> Result<(), Error>,
+    ) -> Result<Digested, Error> {
+        let (path, expected) = (&self.listed.path, self.listed.metadata.size_bytes);
+        // The digest of a sparse file covers only its stored blocks.
+        let (whole, stored) = (self.extents.is_none(), self.extents.is_some());
+        let mut digests = ContentDigester::new(digester, whole, stored);
+        let opened = fs.open(path, OpenMode::Read).map_err(io_error("open", path))?;
+        let range = (expected, self.extents.as_deref());
+        let read = read_parts(opened.as_ref(), path, range, buffer, &mut |part| {
+            part.add_to(&mut digests);
+            visit(part)
         })?;
-        let (whole, stored) = digests.finish();
-        Ok((file_line(file, whole.or(stored), extents.as_deref())?, extents))
-    };
-    files.iter().map(digest_one).collect()
-}
-
-/// The extents of `file`, if its holes are left out of the archive.
-fn extents(fs: &dyn Fs, file: &ListedFile) -> Result<Extents, Error> {
-    if !archive::fits_sparse_header(&file.name) {
-        return Ok(None);
+        if opened.size().map_err(io_error("access", path))? > expected {
+            return Err(changed(path, "it grew"));
+        }
+        if read < expected {
+            return Err(changed(path, "it shrank"));
+        }
+        let (whole, stored) = digests.digested();
+        whole.or(stored).ok_or_else(|| self.not_digested())
     }
-    let opened =
-        fs.open(&file.path, OpenMode::Read).map_err(io_error("look for holes in", &file.path))?;
-    Ok(extents_if_sparse(opened.as_ref(), file.metadata.size_bytes)
-        .map_err(io_error("look for holes in", &file.path))?)
+
+    fn digest(
+        &self,
+        fs: &dyn Fs,
+        buffer: &mut [u8],
+        advance: &mut Advance<'_>,
+    ) -> Result<FileDigest, Error> {
+        let Digested { digest, fingerprint } =
+            self.read(fs, Digester::first_pass, buffer, &mut |part| advance(part.len_bytes()))?;
+        let (sha256, fingerprint) =
+            digest.sha256.zip(fingerprint).ok_or_else(|| self.not_digested())?;
+        Ok(FileDigest { crc32: digest.crc32, sha256, fingerprint })
+    }
+
+    /// Never returned: a digester computes what it was made for.
+    fn not_digested(&self) -> Error {
+        changed(&self.listed.path, "its checksums were not computed")
+    }
 }
 
-/// Reads all of `file`. Fails if its size has changed since it was listed.
-pub(super) fn read_file(
+/// The digests of a file, all from the same read.
+#[derive(Clone, Copy)]
+pub(super) struct FileDigest {
+    pub crc32: u32,
+    pub sha256: Sha,
+    pub fingerprint: Fingerprint,
+}
+
+/// Digests, each with the position of its file.
+type Numbered = Vec<(usize, FileDigest)>;
+
+/// The first pass. For a large source it runs on other threads, while the caller verifies the store and
+/// compresses the files. These threads stop when the value is dropped.
+pub(super) struct FirstPass<'s> {
+    fs: &'s dyn Fs,
+    files: &'s [SourceFile],
+    /// The position of the first file that no thread has taken.
+    next: Arc<AtomicUsize>,
+    workers: Vec<ScopedJoinHandle<'s, Result<Numbered, Error>>>,
+    /// The bytes that the workers have read.
+    steps: Receiver<u64>,
+}
+
+impl<'s> FirstPass<'s> {
+    pub fn start(
+        scope: &'s Scope<'s, '_>,
+        fs: &'s dyn Fs,
+        files: &'s [SourceFile],
+    ) -> FirstPass<'s> {
+        let sizes = files.iter().map(|file| file.listed.metadata.size_bytes);
+        let threads = if sizes.fold(0, u64::saturating_add) < THREAD_BYTES_MIN {
+            0
+        } else {
+            available_parallelism().map_or(1, usize::from).min(THREADS_MAX).min(files.len())
+        };
+        let ((sender, steps), next) = (channel(), Arc::new(AtomicUsize::new(0)));
+        let start = |_| {
+            let (sender, next) = (sender.clone(), Arc::clone(&next));
+            let mut advance = move |bytes| sender.send(bytes).or(Err(Error::Cancelled));
+            let work = move || digest_rest(fs, files, &next, &mut advance);
+            Builder::new().name("digester".to_owned()).spawn_scoped(scope, work).ok()
+        };
+        let workers = (0..threads).filter_map(start).collect();
+        FirstPass { fs, files, next, workers, steps }
+    }
+
+    /// Waits for the digests of all files, or computes them if no thread was started.
+    pub fn finish(self, advance: &mut Advance<'_>) -> Result<Vec<FileDigest>, Error> {
+        self.steps.iter().try_for_each(&mut *advance)?;
+        let mut digests = Numbered::new();
+        for worker in self.workers {
+            digests.extend(worker.join().unwrap_or_else(|panic| resume_unwind(panic))?);
+        }
+        digests.extend(digest_rest(self.fs, self.files, &self.next, advance)?);
+        digests.sort_by_key(|(position, _)| *position);
+        Ok(digests.into_iter().map(|(_, digest)| digest).collect())
+    }
+}
+
+/// Takes files from `next` on, until none is left.
+fn digest_rest(
     fs: &dyn Fs,
-    file: &ListedFile,
-    extents: Option<&[Extent]>,
-    buffer: &mut [u8],
-    visit: &mut dyn FnMut(Part<'_>) -> Result<(), Error>,
-) -> Result<(), Error> {
-    let (path, expected) = (&file.path, file.metadata.size_bytes);
-    let opened = fs.open(path, OpenMode::Read).map_err(io_error("open", path))?;
-    let read = read_parts(opened.as_ref(), path, (expected, extents), buffer, visit)?;
-    match opened.size().map_err(io_error("access", path))? {
-        size if size > expected => Err(changed(path, "it grew")),
-        _ if read < expected => Err(changed(path, "it shrank")),
-        _ => Ok(()),
+    files: &[SourceFile],
+    next: &AtomicUsize,
+    advance: &mut Advance<'_>,
+) -> Result<Numbered, Error> {
+    let (mut digests, mut buffer) = (Numbered::new(), vec![0; BUFFER_BYTES]);
+    loop {
+        let position = next.fetch_add(1, Ordering::Relaxed);
+        let Some(file) = files.get(position) else { return Ok(digests) };
+        // After an error, the other threads begin no further file.
+        let digest = file.digest(fs, &mut buffer, advance);
+        digests
+            .push((position, digest.inspect_err(|_| next.store(files.len(), Ordering::Relaxed))?));
     }
-}
-
-fn file_line(
-    found: &ListedFile,
-    digest: Option<Digest>,
-    extents: Option<&[Extent]>,
-) -> Result<FileLine, Error> {
-    let (mtime_s, mtime_ns) = codec::split_timestamp(found.metadata.modified_unix_ns);
-    let digest = digest.and_then(|digest| Some((digest.crc32, digest.sha256?)));
-    // Never fails: both digests were computed for every file.
-    let (crc32, sha256) =
-        digest.ok_or_else(|| changed(&found.path, "its checksums were not computed"))?;
-    let Owner { uid, gid } = found.metadata.owner;
-    Ok(FileLine {
-        path: found.name.clone(),
-        size_bytes: found.metadata.size_bytes,
-        mode: format!("{:04o}", found.metadata.mode & 0o7777),
-        mtime_s,
-        mtime_ns,
-        uid: Some(uid),
-        gid: Some(gid),
-        stored_bytes: extents.map(|extents| extents.iter().map(|extent| extent.len_bytes).sum()),
-        crc32: format!("{crc32:08x}"),
-        sha256: sha256.to_string(),
-    })
 }

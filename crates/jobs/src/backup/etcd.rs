@@ -4,9 +4,7 @@
 use std::io::{self, Read};
 use std::path::Path;
 
-use sha2::{Digest as _, Sha256};
-
-use crate::archive::{BLOCK_BYTES, End, Sha};
+use crate::archive::{BLOCK_BYTES, End, Sha256};
 use crate::backup::progress::Progress;
 use crate::backup::read::{Input, ReadResult};
 use crate::backup::{Error, Foreign};
@@ -52,7 +50,7 @@ pub(super) fn read_through(
         progress.advance(count as u64)?;
     }
     let stored_hash = buffer.get(..kept).unwrap_or_default();
-    let found = Sha(sha256.clone().finalize().into());
+    let found = sha256.clone().finish();
     // Now `sha256` covers the whole file.
     sha256.update(stored_hash);
     let used_bytes = database.as_ref().map_or(0, |database| database.used_bytes);
@@ -78,7 +76,7 @@ pub(super) fn read_through(
     let place = Place { file: path.into(), offset_bytes: 0, len_bytes: size_bytes };
     read.findings.extend(fault.map(|fault| fault.at(place)));
     read.foreign = Some(Foreign::Etcd(database));
-    read.end = Some(End { archive_bytes: size_bytes, sha256: Sha(sha256.finalize().into()) });
+    read.end = Some(End { archive_bytes: size_bytes, sha256: sha256.finish() });
     progress.finish()?;
     Ok(read)
 }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::archive::{
-    self, BLOCK_BYTES, FileReader, MemberKind, ReadBytes, Unpacker, Zip, ZipRefusal,
+    self, BLOCK_BYTES, FileReader, Hashing, MemberKind, ReadBytes, Unpacker, Zip, ZipRefusal,
 };
 use crate::backup::as_directory::{NAMES_MAX, is_too_deep_or_long};
 use crate::backup::foreign::may_hold_snapshot;
@@ -177,12 +177,13 @@ impl Extractor<'_, '_> {
         container: Container,
     ) -> Result<(), Stop> {
         let root = self.root;
-        let unpacker = |file| Unpacker::new(Box::new(FileReader::new(file)), root);
+        let unpacker =
+            |file| Unpacker::hashing(Box::new(FileReader::new(file)), root, Hashing::Nothing);
         match container {
             Container::Zip => Zip::new(file.as_ref(), root, size_bytes)
                 .read(NAMES_MAX, &mut |name, size_bytes, read| self.add(name, size_bytes, read)),
             Container::Tar => unpacker(file)?
-                .read(&mut |member, content| match member.kind {
+                .read_with_framing(&mut |member, content| match member.kind {
                     MemberKind::File => {
                         self.add(&member.name, member.size_bytes, &mut |it| content.read(it))
                     }

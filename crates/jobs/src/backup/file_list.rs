@@ -1,7 +1,7 @@
 //! Lists what a backup packs: every regular file and directory of its source.
 
 use std::cmp::Ordering;
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -33,8 +33,8 @@ pub(super) struct FileList {
     pub directories: Vec<ListedFile>,
     /// Regular files.
     pub files: Vec<ListedFile>,
-    /// Links, sockets, pipes and devices. They are not packed.
-    pub others: Vec<(PathBuf, FileKind)>,
+    /// Links, sockets, pipes and devices. See [`special_files`](super::special_files).
+    pub others: BTreeSet<PathBuf>,
     /// The placeholders beside raft-wal. The manifest lists them, and `restore` creates them again.
     pub placeholders: Vec<PathBuf>,
     /// The folders with the files that changes have replaced. They are not packed either.
@@ -78,7 +78,7 @@ impl FileList {
                 let is_link = metadata.kind == FileKind::Link;
                 if is_link && log.starts_with(&path) {
                     metadata = fs.metadata(&path).map_err(io_error("follow", &path))?;
-                } else if is_link && belongs_to_server(&path, log) && !leads_back(fs, &path) {
+                } else if is_link && belongs_to_server(&path, log, root) && !leads_back(fs, &path) {
                     // A link to nothing is reported as one that is not packed.
                     metadata = fs.metadata(&path).unwrap_or(metadata);
                 }
@@ -90,9 +90,17 @@ impl FileList {
                 list.add(path, name, metadata);
             }
         }
-        list.others.sort_by(|a, b| a.0.cmp(&b.0));
         list.sort(root)?;
         Ok(list)
+    }
+
+    /// Lists these paths as links, in place of the files and directories that they lead to.
+    pub fn keep_as_links(&mut self, links: &BTreeSet<PathBuf>) {
+        let is_behind_link = |path: &Path| path.ancestors().any(|it| links.contains(it));
+        self.directories.retain(|dir| !is_behind_link(&dir.path));
+        self.files.retain(|file| !is_behind_link(&file.path));
+        self.placeholders.retain(|path| !is_behind_link(path));
+        self.others.extend(links.iter().cloned());
     }
 
     /// The files and directories that are packed under a substitute for their name.
@@ -154,7 +162,7 @@ impl FileList {
             FileKind::File => &mut self.files,
             FileKind::Dir => &mut self.directories,
             FileKind::Link | FileKind::Other => {
-                self.others.push((path, metadata.kind));
+                self.others.insert(path);
                 return;
             }
         };

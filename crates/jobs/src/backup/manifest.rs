@@ -93,6 +93,29 @@ pub(super) struct Additions {
     /// For each member whose name ends with a substitute, its path below the source in hexadecimal.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub original_paths: BTreeMap<String, String>,
+    /// The node's id, if [`LayoutNote::node`] does not have it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub member: Option<String>,
+    /// Whether `member` was only guessed from the name of a directory.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub member_by_name_only: bool,
+    /// The symbolic links that are stored as links, sorted like the files.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub links: Vec<LinkLine>,
+}
+
+/// The manifest's record for a symbolic link.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct LinkLine {
+    /// The name of the link in the archive.
+    pub path: String,
+    /// Where it leads, from its own directory.
+    pub target: String,
+    /// The bytes of the target in hexadecimal, if they are not UTF-8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub target_hex: Option<String>,
+    pub uid: u32,
+    pub gid: u32,
 }
 
 /// The program that wrote an archive.
@@ -118,12 +141,15 @@ pub struct LayoutNote {
 pub struct NotPacked {
     /// The path below the source, escaped if it is not UTF-8.
     pub path: String,
-    /// `link`; `other` for a socket, pipe or device; `placeholder` for the link that takes the name
-    /// `raft.db` beside raft-wal.
+    /// `link`; `task-link` for a link among the files of a task that the server runs; `other` for a
+    /// socket, pipe or device; `placeholder` for the link that takes the name `raft.db` beside raft-wal.
     pub kind: String,
 }
 
 impl NotPacked {
+    pub(super) const LINK: &str = "link";
+    pub(super) const TASK_LINK: &str = "task-link";
+    pub(super) const OTHER: &str = "other";
     pub(super) const PLACEHOLDER: &str = "placeholder";
 }
 

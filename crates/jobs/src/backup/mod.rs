@@ -56,7 +56,9 @@ mod as_directory;
 mod check;
 mod codec;
 mod content;
+mod dated_name;
 mod digests;
+mod draft;
 mod ending;
 mod etcd;
 mod extract;
@@ -64,6 +66,7 @@ mod file_list;
 mod foreign;
 #[doc(hidden)]
 pub mod in_place;
+mod links;
 #[doc(hidden)]
 pub mod manifest;
 mod mounted;
@@ -73,16 +76,20 @@ mod pack;
 mod part;
 pub(crate) mod procedures;
 mod progress;
+mod provenance;
 mod read;
+mod read_back;
 mod restore;
 mod saved;
 mod selection;
 mod source;
+mod special_files;
 mod spool;
 mod state;
 mod unpacked_backup;
 mod verdict;
 mod wrapped;
+mod write;
 
 use std::io::{self, Read, Write};
 use std::ops::ControlFlow;
@@ -98,8 +105,11 @@ use crate::vfs::Owner;
 
 #[doc(hidden)]
 pub use as_directory::{UNPACKED_BYTES_MAX, unpacked, unpacked_observed};
+pub(crate) use check::verify_stream_with_provenance;
 #[doc(hidden)]
 pub use check::{begins_as_backup, verify, verify_stream};
+#[doc(hidden)]
+pub use dated_name::DatedName;
 #[doc(hidden)]
 pub use ending::is_named_as_tar;
 #[doc(hidden)]
@@ -114,7 +124,10 @@ pub use mounted::{Mounted, mount};
 pub use pack::Request;
 #[doc(hidden)]
 pub use part::Part;
+pub use provenance::Provenance;
 pub use restore::restore;
+#[doc(hidden)]
+pub use restore::{Restoration, restore_described};
 #[doc(hidden)]
 pub use selection::Exclusion;
 pub use selection::Selection;
@@ -253,6 +266,10 @@ pub struct Packed {
     /// Links, sockets and devices that were not packed (R117). Faults in the store are reported in
     /// the verdict.
     pub findings: Findings,
+    /// Which node the archive says that it is from.
+    pub provenance: Provenance,
+    /// Number of symbolic links that were stored.
+    pub links: u64,
 }
 
 /// What a backup would pack.
@@ -269,6 +286,10 @@ pub struct Planned {
     pub files: Vec<(String, u64)>,
     /// Links, sockets and devices that would not be packed (R117).
     pub findings: Findings,
+    /// Which node the archive would say that it is from.
+    pub provenance: Provenance,
+    /// Number of symbolic links that would be stored.
+    pub links: u64,
 }
 
 /// The result of a restore, as printed.

@@ -9,7 +9,7 @@ use crate::backup::check::file_input;
 use crate::backup::manifest::{DATA_NAME, Origin};
 use crate::backup::progress::Progress;
 use crate::backup::read::{becomes_hole, visit_files};
-use crate::backup::{Error, Foreign, Innermost, io_error, unpacked_observed};
+use crate::backup::{Error, Foreign, Innermost, Provenance, io_error, unpacked_observed};
 use crate::event::{Observer, Phase};
 use crate::store::{Level, StoreError};
 use crate::vfs::view::{Shown, View, made_up};
@@ -24,6 +24,8 @@ pub struct Mounted {
     pub path: PathBuf,
     /// Where that was; `None` if the archive does not say.
     pub origin: Option<Origin>,
+    /// Which node it is from; `None` for a tar archive that is no backup.
+    pub provenance: Option<Provenance>,
     /// When that was, in seconds since 1970.
     pub made_unix_s: Option<u64>,
     /// Whether its server may have been running.
@@ -61,10 +63,18 @@ fn of_directory(fs: Arc<dyn Fs>, path: &Path) -> Mounted {
         path: top.map_or(path.to_owned(), |[top]| top),
         fs,
         origin: None,
+        provenance: None,
         made_unix_s: None,
         is_live: false,
         owners: BTreeMap::new(),
     }
+}
+
+/// The name of the directory above the source, as in `n1/dkron`, if it is the member's id. Some servers
+/// record that id nowhere else.
+fn parent_named_after_member(provenance: &Provenance) -> Option<&str> {
+    let parent = Path::new(provenance.path.as_ref()?).parent()?.file_name()?;
+    provenance.member.as_deref().filter(|member| parent == *member)
 }
 
 /// As [`mount`], for an archive that was read at [`Level::Full`].
@@ -95,7 +105,9 @@ pub(crate) fn mount_innermost(
     let failed = || io_error("write a temporary copy into", scratch);
     let copy: Arc<dyn VfsFile> = fs.scratch_file(scratch).map_err(failed())?.into();
     let name = Path::new(&manifest.source).file_name().unwrap_or(DATA_NAME.as_ref());
-    let top = if manifest.directories.is_empty() { path.to_owned() } else { path.join(name) };
+    let above = read.provenance.as_ref().and_then(parent_named_after_member);
+    let above = above.map_or(path.to_owned(), |name| path.join(name));
+    let top = if manifest.directories.is_empty() { path.to_owned() } else { above.join(name) };
     let below = |name: &str| read.own_paths.below(&top, name);
     // No other file has the archive's inode as its device.
     let (_, inode) = fs.metadata(path).map_err(io_error("access", path))?.identity;
@@ -106,6 +118,12 @@ pub(crate) fn mount_innermost(
     view.add_root(path).map_err(io_error("resolve", path))?;
     for dir in manifest.directories.iter().map(|line| below(&line.path)).chain([path.to_owned()]) {
         view.show(&dir, Shown::Dir(metadata(FileKind::Dir, 0)));
+    }
+    if top.starts_with(&above) && above != path {
+        view.show(&above, Shown::Dir(metadata(FileKind::Dir, 0)));
+    }
+    for link in &read.links {
+        view.show_link(&top.join(&link.below), metadata(FileKind::Link, 0), &link.target);
     }
     let mut progress = Progress::new(observer, Phase::Unpacking);
     progress.begin(Some(manifest.stored_bytes()))?;
@@ -145,6 +163,7 @@ pub(crate) fn mount_innermost(
         fs: Arc::new(view),
         path,
         origin: read.origin,
+        provenance: read.provenance,
         made_unix_s: Some(manifest.created_unix_s),
         is_live: read.is_live,
     })

@@ -1,15 +1,15 @@
 //! The paths that the members of an archive had in their source, which differ from their names
 //! wherever [`names`](super::names) has made a substitute.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{HashMap, HashSet};
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt;
 use std::path::{Path, PathBuf};
 
 use data_encoding::HEXLOWER;
 
-use crate::backup::codec::MemberOrder;
-use crate::backup::manifest::{MANIFEST_BYTES_MAX, Manifest};
+use crate::backup::codec::{MemberOrder, check_line_name};
+use crate::backup::manifest::{Additions, MANIFEST_BYTES_MAX, Manifest};
 use crate::model::FaultKind;
 
 /// A directory's path is recorded once, but repeated for all that is in it.
@@ -34,24 +34,24 @@ fn decode(digits: &str) -> Option<PathBuf> {
 
 fn fault(member: &str) -> FaultKind {
     FaultKind::Field {
-        what: "an original path in the manifest",
+        what: "a link or an original path in the manifest",
         expected: "a unique relative path in a listed directory".to_owned(),
         found: format!("an invalid path for {member:?}"),
     }
 }
 
 impl OwnPaths {
-    /// Checks the `recorded` paths of a manifest whose lines are valid.
-    pub fn read(
-        manifest: &Manifest,
-        recorded: &BTreeMap<String, String>,
-    ) -> Result<OwnPaths, FaultKind> {
+    /// Checks the original paths, and the paths of the links, in a manifest whose other lines are valid.
+    pub fn read(manifest: &Manifest, additions: &Additions) -> Result<OwnPaths, FaultKind> {
         let (mut paths, mut order, mut total) = (OwnPaths::default(), MemberOrder::default(), 0);
-        if recorded.is_empty() {
+        let recorded = &additions.original_paths;
+        let links: Vec<&str> = additions.links.iter().map(|line| line.path.as_str()).collect();
+        if recorded.is_empty() && links.is_empty() {
             return Ok(paths);
         }
-        while let Some(line) = order.next(manifest) {
-            let member = line.name();
+        links.iter().try_for_each(|name| check_line_name(name))?;
+        let others = std::iter::from_fn(|| order.next(manifest)).map(|line| line.name());
+        for member in others.chain(links.iter().copied()) {
             let Some((parent, name)) = member.rsplit_once('/') else { continue };
             let own = match (recorded.get(member), paths.0.get(parent)) {
                 (Some(digits), _) => decode(digits).ok_or_else(|| fault(member))?,
@@ -65,17 +65,23 @@ impl OwnPaths {
             }
             paths.0.insert(member.to_owned(), own);
         }
-        paths.check_tree(manifest)?;
+        paths.check_tree(manifest, &links)?;
         Ok(paths)
     }
 
-    /// Checks that a restore could create every path.
-    fn check_tree(&self, manifest: &Manifest) -> Result<(), FaultKind> {
+    /// Checks that a restore could create every path. Each parent is a listed directory and no path
+    /// occurs twice, so no path leads through one of the `links`.
+    fn check_tree(&self, manifest: &Manifest, links: &[&str]) -> Result<(), FaultKind> {
         let directories = manifest.directories.iter().map(|line| line.path.as_str());
         let parents: HashSet<&Path> =
             directories.clone().map(|name| self.of(name)).chain([Path::new("")]).collect();
         let mut taken = HashSet::new();
-        for member in directories.chain(manifest.files.iter().map(|line| line.path.as_str())) {
+        let files = manifest.files.iter().map(|line| line.path.as_str());
+        // The backup of a single file has no directory for a link.
+        if let Some(link) = links.first().filter(|_| manifest.directories.is_empty()) {
+            return Err(fault(link));
+        }
+        for member in directories.chain(files).chain(links.iter().copied()) {
             let own = self.of(member);
             let has_parent = own.parent().is_none_or(|parent| parents.contains(parent));
             if !has_parent || !taken.insert(own) {

@@ -10,22 +10,23 @@ use std::io::{Cursor, Read};
 use std::path::Path;
 
 use crate::archive::{
-    self, BLOCK_BYTES, Content, ContentDigester, Digest, Digester, End, Framing, Member,
-    MemberKind, NameFault, Piece, Unpacker, check_name, member_place,
+    self, BLOCK_BYTES, Content, ContentDigester, Digest, Digested, Digester, End, Fingerprint,
+    Framing, Hashing, Member, MemberKind, NameFault, Piece, Unpacker, check_name, member_place,
 };
 use crate::backup::codec::{self, Refusal};
 use crate::backup::content::SPARSE_HOLE_BYTES_MIN;
 use crate::backup::foreign::{
     BOLT_HEAD_BYTES, Foreign, HEAD_BYTES, is_bolt, is_in_place_of_log, is_wiped, may_hold_snapshot,
 };
+use crate::backup::links::{self, Link};
 use crate::backup::manifest::{
-    Additions, DATA_NAME, END_NAME, FileLine, MANIFEST_BYTES_MAX, MANIFEST_NAME, MANIFEST_VERSION,
-    Manifest, NAMES_MAX, Origin,
+    DATA_NAME, END_NAME, FileLine, MANIFEST_BYTES_MAX, MANIFEST_NAME, MANIFEST_VERSION, Manifest,
+    NAMES_MAX, Origin,
 };
 use crate::backup::own_paths::OwnPaths;
 use crate::backup::progress::Progress;
 use crate::backup::saved::{Snapshot, Verified, describes_members, is_snapshot_state_file};
-use crate::backup::{Error, etcd, findings_of};
+use crate::backup::{Error, Provenance, etcd, findings_of, special_files};
 use crate::model::bytes::{Crc64, first_nonzero};
 use crate::model::{Code, Fault, FaultKind, Finding, Findings, IoError, Severity};
 use crate::store::Level;
@@ -56,6 +57,36 @@ pub(super) fn becomes_hole(block: &[u8]) -> bool {
     block.len() >= ZERO_BLOCK_BYTES_MIN && first_nonzero(block).is_none()
 }
 
+/// Why an archive is read. That decides what is hashed.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Purpose {
+    /// The report has the SHA-256 of the archive. [`Level::Full`] also checks that of each file.
+    Verify(Level),
+    /// The SHA-256 of each file is checked before anything is written. The fingerprints then show that
+    /// the restored files have the same bytes.
+    Restore,
+    /// This process has computed the digests in the manifest, and compares the fingerprints.
+    ReadBack,
+}
+
+impl Purpose {
+    fn digester(self) -> fn() -> Digester {
+        match self {
+            Purpose::Verify(Level::Quick) => Digester::quick,
+            Purpose::Verify(Level::Full) => Digester::full,
+            Purpose::Restore => Digester::first_pass,
+            Purpose::ReadBack => Digester::later_pass,
+        }
+    }
+
+    fn hashing(self) -> Hashing {
+        match self {
+            Purpose::Verify(_) => Hashing::Archive,
+            Purpose::Restore | Purpose::ReadBack => Hashing::Nothing,
+        }
+    }
+}
+
 /// The result of reading an archive and comparing it with its manifest.
 #[derive(Debug, Default)]
 pub(super) struct ReadResult {
@@ -65,7 +96,13 @@ pub(super) struct ReadResult {
     pub manifest: Option<Manifest>,
     /// Where the backup was made, if the manifest says it.
     pub origin: Option<Origin>,
+    /// Set together with `manifest`.
+    pub provenance: Option<Provenance>,
     pub is_live: bool,
+    /// The symbolic links that the manifest lists.
+    pub links: Vec<Link>,
+    /// The fingerprint of each undamaged file by its name in the manifest, if the [`Purpose`] needs them.
+    pub fingerprints: HashMap<String, Fingerprint>,
     pub own_paths: OwnPaths,
     /// The directory in the archive that holds the manifest. Listed paths are relative to it.
     pub prefix: String,
@@ -73,7 +110,7 @@ pub(super) struct ReadResult {
     pub foreign: Option<Foreign>,
     /// The error for a snapshot that raftlog can read, but that its server refuses.
     pub refusal: Option<Finding>,
-    /// Size and digest of the archive, if it was read to its end.
+    /// Size and digest of the archive, if it was read to its end for [`Purpose::Verify`].
     pub end: Option<End>,
     /// Number of undamaged files.
     pub files: u64,
@@ -108,7 +145,11 @@ pub(super) struct MemberSummary {
     /// manifest only needs `stored_digest`.
     pub content_digest: Option<Digest>,
     /// The digest of the nonzero blocks. Computed only for files that may be stored as sparse.
-    stored_digest: Option<Digest>,
+    stored_digest: Option<Digested>,
+    /// The fingerprint that goes with `content_digest`.
+    content_fingerprint: Option<Fingerprint>,
+    /// Empty unless the member is a symbolic link.
+    link_target: Vec<u8>,
     /// The content's CRC-64, as hashicorp/raft records it. Computed only for a snapshot's state.
     pub crc64: Option<u64>,
     /// The content itself, kept only for metadata files such as `SHA256SUMS`.
@@ -122,7 +163,7 @@ pub(super) struct MemberSummary {
 /// Reads the archive in `input` to its end, or until damage makes the rest unreadable.
 pub(super) fn read_through(
     input: Input<'_>,
-    level: Level,
+    purpose: Purpose,
     progress: Progress<'_>,
 ) -> Result<ReadResult, Error> {
     let path = input.path;
@@ -134,11 +175,12 @@ pub(super) fn read_through(
     if is_database {
         return etcd::read_through(Input { source, ..input }, progress);
     }
-    let unpacker = Unpacker::new(source, path).map_err(|error| archive_error(path, error))?;
+    let unpacker = Unpacker::hashing(source, path, purpose.hashing())
+        .map_err(|error| archive_error(path, error))?;
     let mut reader = ArchiveReader {
         path: input.path,
         archive_bytes: input.archive_bytes,
-        level,
+        purpose,
         progress,
         manifest: None,
         members: BTreeMap::new(),
@@ -152,7 +194,7 @@ pub(super) fn read_through(
     let read =
         unpacker.read_with_framing(&mut |member, content| reader.read_member(member, content));
     let (end, framing, fault) = match read {
-        Ok((end, framing)) => (Some(end), framing, None),
+        Ok((end, framing)) => (end, framing, None),
         Err(Halt::Fault(fault)) => (None, Framing::default(), Some(*fault)),
         Err(halt) => return Err(halt.into_error(path)),
     };
@@ -170,9 +212,10 @@ pub(super) fn visit_files(
     let mut lines: HashMap<&str, &FileLine> =
         manifest.files.iter().map(|line| (line.path.as_str(), line)).collect();
     let path = input.path;
-    let unpacker = Unpacker::new(input.source, path).map_err(|error| archive_error(path, error))?;
+    let unpacker = Unpacker::hashing(input.source, path, Hashing::Nothing)
+        .map_err(|error| archive_error(path, error))?;
     let mut visited = 0;
-    let read = unpacker.read(&mut |member: &Member, content: &mut Content<'_>| {
+    let read = unpacker.read_with_framing(&mut |member: &Member, content: &mut Content<'_>| {
         let name = member.name.strip_prefix(prefix).unwrap_or_default();
         // A verified archive has each file of the manifest only once.
         let Some(line) = lines.remove(name) else { return Ok(()) };
@@ -263,8 +306,10 @@ struct FoundManifest {
 struct ValidManifest {
     manifest: Manifest,
     origin: Option<Origin>,
+    provenance: Provenance,
     live: bool,
     own_paths: OwnPaths,
+    links: Vec<Link>,
     /// The expected content of `END.json`.
     end_bytes: Vec<u8>,
     /// Names of the members that are stored without their holes.
@@ -274,7 +319,7 @@ struct ValidManifest {
 struct ArchiveReader<'r, 'o> {
     path: &'r Path,
     archive_bytes: Option<u64>,
-    level: Level,
+    purpose: Purpose,
     progress: Progress<'o>,
     manifest: Option<FoundManifest>,
     members: BTreeMap<String, MemberSummary>,
@@ -303,12 +348,13 @@ impl ArchiveReader<'_, '_> {
             first.is_duplicate |= [first.kind, member.kind] != [MemberKind::Directory; 2];
             return Ok(());
         }
-        self.text_bytes += member.name.len() as u64;
+        self.text_bytes += (member.name.len() + content.link_target().len()) as u64;
         if self.members.len() >= MEMBERS_MAX || self.text_bytes > TEXT_BYTES_MAX {
             self.ignored_members += 1;
             return Ok(());
         }
         let mut summary = MemberSummary::new(member);
+        summary.link_target = content.link_target().to_vec();
         if member.kind == MemberKind::File {
             self.read_file(member, content, &mut summary)?;
         }
@@ -358,17 +404,13 @@ impl ArchiveReader<'_, '_> {
         content: &mut Content<'_>,
         summary: &mut MemberSummary,
     ) -> Result<(), Halt> {
-        let digester = match self.level {
-            Level::Quick => Digester::quick,
-            Level::Full => Digester::full,
-        };
         let manifest = self.manifest.as_ref().and_then(|found| found.content.as_ref().ok());
         // Only the manifest records which files are stored as sparse. Until it has been read,
         // compute both digests for any file large enough to qualify.
         let is_sparse = manifest.map(|manifest| manifest.sparse_names.contains(&member.name));
         let may_be_sparse = member.size_bytes >= SPARSE_HOLE_BYTES_MIN;
         let (whole, stored) = (is_sparse != Some(true), is_sparse.unwrap_or(may_be_sparse));
-        let mut digests = ContentDigester::new(digester, whole, stored);
+        let mut digests = ContentDigester::new(self.purpose.digester(), whole, stored);
         let mut crc64 =
             (manifest.is_none() && is_snapshot_state_file(&member.name)).then(Crc64::new);
         let mut head: Vec<u8> = Vec::new();
@@ -406,7 +448,10 @@ impl ArchiveReader<'_, '_> {
             }
             self.progress.advance(count as u64)?;
         }
-        (summary.content_digest, summary.stored_digest) = digests.finish();
+        let (whole, stored) = digests.digested();
+        summary.content_digest = whole.map(|whole| whole.digest);
+        summary.content_fingerprint = whole.and_then(|whole| whole.fingerprint);
+        summary.stored_digest = stored;
         summary.may_hold_snapshot = may_hold_snapshot(&head) || is_wiped(&head);
         summary.crc64 = crc64.map(|crc64| crc64.value());
         Ok(())
@@ -436,11 +481,19 @@ impl ArchiveReader<'_, '_> {
         let sparse = manifest.files.iter().filter(|line| line.stored_bytes.is_some());
         let sparse_names = sparse.map(|line| format!("{prefix}{}", line.path)).collect();
         let end_bytes = codec::encode_end(bytes, &manifest);
-        let Additions { origin, live, original_paths, .. } =
-            serde_json::from_slice(bytes).unwrap_or_default();
         Ok(end_bytes.and_then(|end_bytes| {
-            let own_paths = OwnPaths::read(&manifest, &original_paths)?;
-            Ok(ValidManifest { manifest, origin, live, own_paths, end_bytes, sparse_names })
+            let additions = codec::decode_additions(bytes)?;
+            let own_paths = OwnPaths::read(&manifest, &additions)?;
+            Ok(ValidManifest {
+                provenance: Provenance::of(&manifest, &additions),
+                links: links::read(&additions.links, &own_paths)?,
+                origin: additions.origin,
+                live: additions.live,
+                manifest,
+                own_paths,
+                end_bytes,
+                sparse_names,
+            })
         }))
     }
 
@@ -506,7 +559,8 @@ impl ArchiveReader<'_, '_> {
                         .add(Fault::new(Code::DAMAGE, kind).at(member_place(path, "", 0)));
                 }
                 result.compare(path, &valid, &members, fault);
-                result.findings.extend(links_fault(path, &valid.manifest));
+                result.findings.extend(special_files::recorded(path, &valid.manifest));
+                (result.links, result.provenance) = (valid.links, Some(valid.provenance));
                 result.own_paths = valid.own_paths;
                 (result.manifest, result.origin) = (Some(valid.manifest), valid.origin);
                 result.is_live = valid.live;
@@ -528,10 +582,20 @@ impl MemberSummary {
             size_bytes: member.size_bytes,
             content_digest: None,
             stored_digest: None,
+            content_fingerprint: None,
+            link_target: Vec::new(),
             crc64: None,
             text: None,
             is_duplicate: false,
             may_hold_snapshot: false,
+        }
+    }
+
+    /// The fingerprint of the bytes that the digests in `line` cover.
+    fn fingerprint(&self, line: &FileLine) -> Option<Fingerprint> {
+        match line.stored_bytes {
+            Some(_) => self.stored_digest?.fingerprint,
+            None => self.content_fingerprint,
         }
     }
 
@@ -568,7 +632,8 @@ impl MemberSummary {
             Err(kind) => return Some(kind),
         };
         let is_sparse = line.stored_bytes.is_some();
-        let digest = if is_sparse { self.stored_digest } else { self.content_digest };
+        let digest =
+            if is_sparse { self.stored_digest.map(|it| it.digest) } else { self.content_digest };
         let Some(found) = digest else {
             let (value, limit) = (holes_bytes, HOLES_DIGESTED_MAX);
             return Some(FaultKind::Bounds { what: "the size of all holes", value, limit });
@@ -582,19 +647,6 @@ impl MemberSummary {
             Some(FaultKind::Checksum { what, expected, found })
         })
     }
-}
-
-/// The warning for links that the backup left out: whatever they led to is not in the archive.
-fn links_fault(path: &Path, manifest: &Manifest) -> Option<Fault> {
-    let mut links = manifest.not_packed.iter().filter(|one| one.kind == "link");
-    let first = &links.next()?.path;
-    let found = match links.count() {
-        0 => format!("{first:?} was a symbolic link, and is not in the archive"),
-        more => {
-            format!("{first:?} and {more} more were symbolic links, and are not in the archive")
-        }
-    };
-    Some(Fault::new(Code::STRAY_FILES, FaultKind::Note { found }).at(member_place(path, first, 0)))
 }
 
 fn add_zeros(crc64: &mut Crc64, mut len_bytes: u64) {
@@ -641,6 +693,9 @@ impl ReadResult {
                 None if member.is_some() => {
                     self.files += 1;
                     self.bytes += line.size_bytes;
+                    if let Some(fingerprint) = member.and_then(|it| it.fingerprint(line)) {
+                        self.fingerprints.insert(line.path.clone(), fingerprint);
+                    }
                 }
                 None => {}
             }
@@ -688,6 +743,12 @@ impl ReadResult {
         let mut listed: HashSet<&str> =
             valid.manifest.files.iter().map(|line| line.path.as_str()).collect();
         listed.extend([MANIFEST_NAME, END_NAME]);
+        // `tar` would create the link of the header, so one with another target counts as unlisted.
+        let is_as_listed = |link: &&Link| {
+            let member = members.get(&format!("{}{}", self.prefix, link.name));
+            member.is_some_and(|it| !it.is_duplicate && it.link_target == link.target_bytes())
+        };
+        listed.extend(valid.links.iter().filter(is_as_listed).map(|link| link.name.as_str()));
         let mut others = Vec::new();
         for (name, member) in members.iter().filter(|(name, _)| !name.is_empty()) {
             // A name that is too long for raftlog to write is not a fault here, because other

@@ -1,29 +1,37 @@
 //! Restores an archive: verifies it completely, writes its files into a temporary directory (the
 //! "partial target"), reads them back and renames the directory.
+//!
+//! The SHA-256 of each file is computed once, before anything is written. The read-back compares the
+//! fingerprints of that pass, and so detects both a bad write and an archive that has changed since.
+//!
+//! Symbolic links are created after all files, and never followed, so nothing is written through one.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::archive::{BLOCK_BYTES, Content, ContentDigester, Digester, Piece, member_place};
+use crate::archive::{
+    BLOCK_BYTES, Content, ContentDigester, Digester, Fingerprint, Piece, member_place,
+};
 use crate::backup::check::file_input;
 use crate::backup::codec::Attributes;
 use crate::backup::content::read_parts;
+use crate::backup::links::Link;
 use crate::backup::manifest::{DATA_NAME, DirectoryLine, FileLine, Manifest, NotPacked};
 use crate::backup::own_paths::OwnPaths;
 use crate::backup::progress::Progress;
 use crate::backup::read::{
-    Halt, Input, ReadResult, becomes_hole, damaged, read_through, visit_files,
+    Halt, Input, Purpose, ReadResult, becomes_hole, damaged, read_through, visit_files,
 };
 use crate::backup::{
-    Error, RestoreOptions, RestoreResult, Restored, Source, findings_of, io_error,
+    Error, Provenance, RestoreOptions, RestoreResult, Restored, Source, findings_of, io_error,
 };
 use crate::event::{Observer, Phase};
 use crate::model::remedy::Precaution;
-use crate::model::{Code, Fault, FaultKind, Finding, IoError, Rule, Severity};
+use crate::model::{Code, Fault, FaultKind, Finding, Findings, IoError, Rule, Severity};
+use crate::store::StoreError;
 use crate::store::target::{Sealed, Target, wal_placeholder};
-use crate::store::{Level, StoreError};
 use crate::vfs::{FileKind, Fs, OpenMode, Owner, VfsFile};
 
 /// A streamed archive is spooled to this file in the partial target, so that it can be verified
@@ -39,6 +47,18 @@ const DIRECTORY_MODE_MASK: u32 = 0o3777;
 
 /// Mode of the partial target: all permissions for its owner, and none for others.
 const PRIVATE_MODE: u32 = 0o700;
+
+/// A finished restore or dry run, with what [`Restored`] does not say.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Restoration {
+    /// What [`restore`] returns.
+    pub restored: Restored,
+    /// Which node the backup is from.
+    pub provenance: Provenance,
+    /// Number of symbolic links in the backup.
+    pub links: u64,
+}
 
 /// Verifies the whole archive, then writes its files into the new directory `target`.
 ///
@@ -61,6 +81,20 @@ pub fn restore(
     options: RestoreOptions,
     observer: &mut dyn Observer,
 ) -> Result<Restored, Error> {
+    restore_described(fs, archive, target, options, observer).map(|done| done.restored)
+}
+
+/// As [`restore`], and describes the backup in full.
+///
+/// # Errors
+/// As [`restore`].
+pub fn restore_described(
+    fs: &Arc<dyn Fs>,
+    archive: Source,
+    target: &Path,
+    options: RestoreOptions,
+    observer: &mut dyn Observer,
+) -> Result<Restoration, Error> {
     refuse_file(fs.as_ref(), target)?;
     let checked = Target::check_to_fill(Arc::clone(fs), target, options.replace_partial)?;
     let name = match &archive {
@@ -71,10 +105,10 @@ pub fn restore(
     let (mut read, manifest) = match archive {
         Source::File(path) => {
             job.target.refuse_overlap(&path)?;
-            let verified = job.verify(file_input(fs.as_ref(), &path)?, observer)?;
+            let mut verified = job.verify(file_input(fs.as_ref(), &path)?, observer)?;
             if !options.dry_run {
                 let partial = job.create_partial()?;
-                job.unpack(&path, &verified, partial, None, observer)?;
+                job.unpack(&path, &mut verified, partial, None, observer)?;
             }
             verified
         }
@@ -87,8 +121,8 @@ pub fn restore(
             let spool = job.target.partial().join(SPOOL_NAME);
             job.spool(source, &spool, observer)?;
             let input = Input { path: &job.name, ..file_input(fs.as_ref(), &spool)? };
-            let verified = job.verify(input, observer)?;
-            job.unpack(&spool, &verified, partial, Some(&spool), observer)?;
+            let mut verified = job.verify(input, observer)?;
+            job.unpack(&spool, &mut verified, partial, Some(&spool), observer)?;
             verified
         }
     };
@@ -114,7 +148,17 @@ pub fn restore(
     } else {
         missing_owner(fs.as_ref(), target, &manifest, &read.own_paths)?
     };
-    Ok(Restored { result, manifest, dry: options.dry_run, findings: read.findings, owner })
+    Ok(Restoration {
+        restored: Restored {
+            result,
+            manifest,
+            dry: options.dry_run,
+            findings: read.findings,
+            owner,
+        },
+        provenance: read.provenance.unwrap_or_default(),
+        links: read.links.len() as u64,
+    })
 }
 
 /// If any restored file lacks its recorded owner, returns the most common owner in the manifest.
@@ -166,7 +210,7 @@ impl Job<'_> {
         observer: &mut dyn Observer,
     ) -> Result<(ReadResult, Manifest), Error> {
         let progress = Progress::new(observer, Phase::Verifying);
-        let mut read = read_through(input, Level::Full, progress)?;
+        let mut read = read_through(input, Purpose::Restore, progress)?;
         let path = self.name.clone();
         match (read.manifest.take(), read.foreign.take()) {
             (Some(manifest), _) if read.findings.errors() == 0 => {
@@ -235,7 +279,7 @@ impl Job<'_> {
     fn unpack(
         &self,
         archive: &Path,
-        (read, manifest): &(ReadResult, Manifest),
+        (read, manifest): &mut (ReadResult, Manifest),
         (sealed, default_mode): (Sealed, u32),
         spool: Option<&Path>,
         observer: &mut dyn Observer,
@@ -246,6 +290,7 @@ impl Job<'_> {
             archive: &self.name,
             root: &root,
             paths: &read.own_paths,
+            fingerprints: &read.fingerprints,
             buffer: vec![0; BLOCK_BYTES],
         };
         let input = Input { path: &self.name, ..file_input(fs, archive)? };
@@ -274,6 +319,7 @@ impl Job<'_> {
             fs.remove(spool).map_err(io_error("remove", spool))?;
         }
         writer.create_placeholders(manifest)?;
+        read.findings.merge(writer.create_links(&read.links)?);
         writer.finish_directories(manifest, default_mode)?;
         sealed.publish()?;
         Ok(())
@@ -286,6 +332,8 @@ struct FileWriter<'w> {
     archive: &'w Path,
     root: &'w Path,
     paths: &'w OwnPaths,
+    /// Those of the files that were verified.
+    fingerprints: &'w HashMap<String, Fingerprint>,
     buffer: Vec<u8>,
 }
 
@@ -324,6 +372,30 @@ impl FileWriter<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Returns a warning for each link that the file system cannot store.
+    fn create_links(&self, links: &[Link]) -> Result<Findings, Error> {
+        use io::ErrorKind::{PermissionDenied, Unsupported};
+        let mut findings = Findings::default();
+        for Link { name, below, target, owner } in links {
+            let path = self.root.join(below);
+            match self.fs.symlink(&path, target, *owner) {
+                // symlink(2) reports such a file system with EPERM.
+                Err(error) if matches!(error.kind(), Unsupported | PermissionDenied) => {
+                    let found = format!(
+                        "the symbolic link to {target:?} was not restored, because the file system has no links"
+                    );
+                    findings.push(Finding::note(Rule::STRAY_FILES, found).at(member_place(
+                        self.archive,
+                        name,
+                        0,
+                    )));
+                }
+                created => created.map_err(io_error("create", &path))?,
+            }
+        }
+        Ok(findings)
     }
 
     /// Writes a file and reads it back. Long runs of zeros become holes.
@@ -366,22 +438,20 @@ impl FileWriter<'_> {
     }
 
     fn read_back(&mut self, file: &dyn VfsFile, path: &Path, line: &FileLine) -> Result<(), Error> {
-        let (crc32, sha256) = line.digest().map_err(|kind| self.damaged(line, kind))?;
         let is_sparse = line.stored_bytes.is_some();
         let (whole, stored) = (!is_sparse, is_sparse);
-        let mut digests = ContentDigester::new(Digester::full, whole, stored);
+        let mut digests = ContentDigester::new(Digester::later_pass, whole, stored);
         read_parts(file, path, (line.size_bytes, None), &mut self.buffer, &mut |part| {
             part.add_to(&mut digests);
             Ok(())
         })?;
-        let (whole, stored) = digests.finish();
-        let found = whole.or(stored).map(|digest| (digest.crc32, digest.sha256));
-        if found == Some((crc32, Some(sha256))) {
+        let (whole, stored) = digests.digested();
+        let found = whole.or(stored).and_then(|digested| digested.fingerprint);
+        if found.is_some() && found.as_ref() == self.fingerprints.get(&line.path) {
             return Ok(());
         }
-        let found = found.and_then(|(_, sha)| sha).map(|sha| sha.to_string()).unwrap_or_default();
-        let kind =
-            FaultKind::Checksum { what: "a restored file", expected: sha256.to_string(), found };
+        let found = "a restored file differs from the file that was verified".to_owned();
+        let kind = FaultKind::Note { found };
         let place = member_place(self.archive, &line.path, line.size_bytes);
         let findings = findings_of(Fault::new(Code::DAMAGE, kind).at(place));
         Err(Error::Mismatch { path: path.to_owned(), findings })

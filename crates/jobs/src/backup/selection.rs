@@ -80,6 +80,9 @@ pub(super) struct Selected {
     pub findings: Findings,
     /// The paths without Raft state.
     pub unrelated: Vec<PathBuf>,
+    /// The links, sockets, pipes and devices among those, relative to the source. `fs` does not show them,
+    /// because their programs may remove them at any time.
+    pub special: Vec<PathBuf>,
 }
 
 impl Selection {
@@ -126,7 +129,12 @@ impl Selection {
         let mut fs = Arc::clone(real);
         let root = fs.metadata(path).ok().filter(|found| found.kind == FileKind::Dir);
         let Some(root) = root else {
-            return Ok(Selected { fs, findings: Findings::default(), unrelated: Vec::new() });
+            return Ok(Selected {
+                fs,
+                findings: Findings::default(),
+                unrelated: Vec::new(),
+                special: Vec::new(),
+            });
         };
         if !self.exclude.is_empty() {
             fs = self.without_excluded(real, path)?;
@@ -144,12 +152,17 @@ impl Selection {
             );
         }
         let mut unrelated = unrelated(fs.as_ref(), path);
-        // The backup reports a link itself.
+        // The backup may have to follow a link at the top.
         unrelated
             .retain(|path| fs.symlink_metadata(path).is_ok_and(|it| it.kind != FileKind::Link));
         unrelated.retain(|path| !log.iter().any(|file| file.starts_with(path)));
         if unrelated.is_empty() {
-            return Ok(Selected { fs, findings: Findings::default(), unrelated });
+            return Ok(Selected {
+                fs,
+                findings: Findings::default(),
+                unrelated,
+                special: Vec::new(),
+            });
         }
         let mut view = View::new(Arc::clone(&fs));
         view.add_root(path).map_err(io_error("resolve", path))?;
@@ -169,11 +182,12 @@ impl Selection {
             scratch,
             quiet_before: now.map(|now| now.saturating_sub(QUIET)),
             view,
+            special: Vec::new(),
             findings: Findings::default(),
         };
         copier.copy_all(unrelated.clone(), observer)?;
-        let Copier { view, findings, .. } = copier;
-        Ok(Selected { fs: Arc::new(view), findings, unrelated })
+        let Copier { view, findings, special, .. } = copier;
+        Ok(Selected { fs: Arc::new(view), findings, unrelated, special })
     }
 }
 
@@ -186,6 +200,8 @@ struct Copier<'c> {
     /// `None` if every file is copied.
     quiet_before: Option<Duration>,
     view: View,
+    /// See [`Selected::special`].
+    special: Vec<PathBuf>,
     findings: Findings,
 }
 
@@ -208,7 +224,11 @@ impl Copier<'_> {
                 }
             };
             match shown {
-                Ok(shown) => {
+                Ok(None) => {
+                    names += self.room_for_special(&path);
+                    self.special.extend(path.strip_prefix(self.root).map(Path::to_owned));
+                }
+                Ok(Some(shown)) => {
                     names += self.room_for(&path);
                     self.view.show(&path, shown);
                 }
@@ -233,10 +253,17 @@ impl Copier<'_> {
         }
     }
 
+    /// As [`Copier::room_for`], for a link with its target, or for the record of what is left out.
+    fn room_for_special(&self, path: &Path) -> usize {
+        /// JSON may need eight bytes for one.
+        const BYTES_PER_NAME: usize = 64;
+        let target = self.fs.read_link(path).unwrap_or_default();
+        1 + (path.as_os_str().len() + target.as_os_str().len()) / BYTES_PER_NAME
+    }
+
     fn note(&mut self, path: &Path, error: &io::Error) {
         let is_of_task = self.tasks.iter().any(|folder| path.starts_with(self.root.join(folder)));
-        let is_socket = self.fs.symlink_metadata(path).is_ok_and(|it| it.kind == FileKind::Other);
-        let severity = if is_of_task || is_socket { Severity::Info } else { Severity::Warning };
+        let severity = if is_of_task { Severity::Info } else { Severity::Warning };
         let found = format!("this path holds no Raft state, and was not backed up: {error}");
         let place = Place { file: path.into(), offset_bytes: 0, len_bytes: 0 };
         self.findings.add(
@@ -246,28 +273,28 @@ impl Copier<'_> {
         );
     }
 
+    /// `None` for a special file.
     fn shown(
         &self,
         path: &Path,
         waiting: &mut Vec<PathBuf>,
         progress: &mut dyn FnMut(u64) -> io::Result<()>,
-    ) -> io::Result<Shown> {
+    ) -> io::Result<Option<Shown>> {
         let found = self.fs.symlink_metadata(path)?;
         let is_top = path.parent().is_some_and(|dir| dir.components().eq(self.root.components()));
         match found.kind {
-            FileKind::Link => return Err(io::Error::other("it is a symbolic link")),
-            FileKind::Other => return Err(io::Error::other("it is a socket, pipe or device")),
+            FileKind::Link | FileKind::Other => return Ok(None),
             FileKind::Dir if !is_top && self.fs.is_mount_point(path)? => {
                 return Err(io::Error::other("it is a mount point"));
             }
             FileKind::Dir => {
                 waiting.extend(self.fs.list(path)?);
-                return Ok(Shown::Dir(found));
+                return Ok(Some(Shown::Dir(found)));
             }
             FileKind::File => {}
         }
         let source = self.fs.open(path, OpenMode::Read)?;
-        let Some((dir, copy)) = &self.scratch else { return Ok(Shown::Below) };
+        let Some((dir, copy)) = &self.scratch else { return Ok(Some(Shown::Below)) };
         let start = copy.size()?;
         let is_before = |time: Duration| {
             i128::try_from(time.as_nanos()).is_ok_and(|ns| found.modified_unix_ns < ns)
@@ -276,9 +303,9 @@ impl Copier<'_> {
         let has_room =
             || check_room(source.as_ref(), self.fs.free_bytes(dir).unwrap_or_default()).is_ok();
         if is_quiet && start.saturating_add(found.size_bytes) > COPIED_BYTES || !has_room() {
-            return Ok(Shown::Below);
+            return Ok(Some(Shown::Below));
         }
         copy_stored(source.as_ref(), found.size_bytes, (copy.as_ref(), start), progress)?;
-        Ok(Shown::File(found, Arc::clone(copy), start))
+        Ok(Some(Shown::File(found, Arc::clone(copy), start)))
     }
 }

@@ -1,19 +1,20 @@
 //! Recognises, opens and locks the source of a backup, and detects changes to it.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::backup::file_list::{FileList, ListedFile};
 use crate::backup::manifest::{GroupNote, Verdict};
+use crate::backup::special_files::{OnDisk, SpecialFiles};
 use crate::backup::state::{excluded_fault, left_out_fault};
 use crate::backup::{Error, Examiner, io_error};
 use crate::event::{Observer, Unobserved};
 use crate::model::Remedy;
 use crate::model::remedy::Wording;
 use crate::model::{Finding, Findings, GroupId, IndexRange, Place, Rule, Severity, Term};
-use crate::node::{Evidence, NodeState};
+use crate::node::{Identity, NodeState};
 use crate::store::open::{Opener, lock_shared, recognise};
 use crate::store::place_of;
 use crate::store::servers::{self, Advisor};
@@ -29,7 +30,11 @@ pub(super) struct LockedSource {
     pub description: Recognised,
     /// All files and directories that are packed.
     pub list: FileList,
-    /// What is not packed: links, sockets, devices, and state outside the source.
+    /// The links that are packed, and the special files that are not.
+    pub special: SpecialFiles,
+    /// The paths that are packed as links, although the file system shows what they lead to.
+    kept_as_links: BTreeSet<PathBuf>,
+    /// What is not packed, or not as it is: special files, and state outside the source.
     pub findings: Findings,
     /// The path to pack, resolved if it was a symbolic link.
     pub root: PathBuf,
@@ -147,9 +152,6 @@ pub(super) fn lock(
     let list = list_files(fs.as_ref(), &root, &log, &stores)?;
     check_complete(fs.as_ref(), &list, &description)?;
     refuse_running_server(fs.as_ref(), &list)?;
-    for (path, kind) in &list.others {
-        findings.push(not_packed(path, *kind));
-    }
     findings.extend(list.renamed().map(renamed));
     findings.extend(list.change_folders.iter().map(|folder| {
         let found = "the old files that raftlog has kept for rollback are not in the archive";
@@ -166,6 +168,8 @@ pub(super) fn lock(
     Ok(LockedSource {
         description,
         list,
+        special: SpecialFiles::default(),
+        kept_as_links: BTreeSet::new(),
         findings,
         root,
         log,
@@ -225,6 +229,21 @@ fn open_stores(
 }
 
 impl LockedSource {
+    /// Decides on the links and other special files. `real` is the file system without the backup's
+    /// copies, and `unlisted` are the paths below the source that those copies do not show.
+    pub fn add_special_files(&mut self, real: &dyn Fs, unlisted: &[PathBuf], is_live: bool) {
+        let on_disk =
+            OnDisk { fs: real, root: &self.root, log: &self.log, description: &self.description };
+        if is_live {
+            self.kept_as_links = on_disk.followed_in_vain(&self.list);
+            self.list.keep_as_links(&self.kept_as_links);
+        }
+        let mut paths = self.list.others.clone();
+        paths.extend(unlisted.iter().map(|below| self.root.join(below)));
+        self.special = on_disk.special_files(paths, &self.list);
+        self.findings.merge(std::mem::take(&mut self.special.findings));
+    }
+
     /// Warns of the excluded Raft state, if there is any, and returns the error for the verdict.
     pub fn warn_of_excluded(&mut self, is_needed: bool) -> Option<Finding> {
         let mut fault = excluded_fault(&self.description.path, &self.excluded, is_needed)?;
@@ -299,17 +318,19 @@ impl LockedSource {
         Ok(notes)
     }
 
-    /// The node's id, if its log shows it.
-    pub fn member_id(&self) -> Option<String> {
+    /// Which member the node is, if its log or the name of its directory shows that.
+    pub fn identity(&self) -> Option<Identity> {
         let opened = self.stores.first()?.as_ref().ok()?;
         let node =
             NodeState::read(opened.into(), Level::Quick, None, None, &mut Unobserved).ok()?;
-        node.identity.filter(|it| it.evidence != Evidence::Directory).map(|it| it.id)
+        node.identity
     }
 
     /// Checks that no file was created, removed or changed since the source was listed.
     pub fn check_unchanged(&self, fs: &dyn Fs) -> Result<(), Error> {
-        match self.list.difference(&list_files(fs, &self.root, &self.log, &self.stores)?) {
+        let mut later = list_files(fs, &self.root, &self.log, &self.stores)?;
+        later.keep_as_links(&self.kept_as_links);
+        match self.list.difference(&later) {
             None => Ok(()),
             Some((path, what)) => Err(Error::Changed { path, what }),
         }
@@ -378,7 +399,7 @@ fn follow_link(fs: &dyn Fs, path: &Path) -> Result<PathBuf, Error> {
 fn check_complete(fs: &dyn Fs, list: &FileList, description: &Recognised) -> Result<(), Error> {
     let packed: HashSet<(u64, u64)> =
         list.files.iter().map(|file| file.metadata.identity).collect();
-    let links = list.others.iter().filter_map(|(path, _)| fs.symlink_metadata(path).ok());
+    let links = list.others.iter().filter_map(|path| fs.symlink_metadata(path).ok());
     let links: HashSet<(u64, u64)> = links.map(|link| link.identity).collect();
     for file in &description.files {
         let link = fs.symlink_metadata(&file.path).map_err(io_error("access", &file.path))?;
@@ -420,15 +441,4 @@ fn renamed(file: &ListedFile) -> Finding {
     );
     let place = Place { file: file.path.as_path().into(), offset_bytes: 0, len_bytes: 0 };
     Finding::note(Rule::STRAY_FILES, found).at(place).as_severity(Severity::Info)
-}
-
-/// The finding about a link or special file that is not packed.
-fn not_packed(path: &Path, kind: FileKind) -> Finding {
-    let what = match kind {
-        FileKind::Link => "a symbolic link",
-        _ => "a socket, pipe or device",
-    };
-    let found = format!("{what} is not in the archive");
-    let place = Place { file: path.into(), offset_bytes: 0, len_bytes: 0 };
-    Finding::note(Rule::STRAY_FILES, found).at(place)
 }

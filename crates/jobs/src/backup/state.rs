@@ -13,10 +13,11 @@ const CANNOT_RESTORE: &str = "the node cannot be restored from this archive";
 
 /// Whether `path` is a file of the server whose log is `log`: it has one of the known names, in a
 /// directory on the way to the log, or lies below such a name. A task of Nomad can create links
-/// elsewhere in the data directory, and those must never be followed.
-pub(super) fn belongs_to_server(path: &Path, log: &Path) -> bool {
+/// elsewhere in the data directory, and those must never be followed. The names of `top`
+/// and of the directories above it mean nothing, as with a node in `/var/db`.
+pub(super) fn belongs_to_server(path: &Path, log: &Path, top: &Path) -> bool {
     let state = state_names();
-    path.ancestors().any(|one| {
+    path.ancestors().filter(|one| *one == log || !top.starts_with(one)).any(|one| {
         let is_known = state.iter().chain(&OTHERS).chain(&VOTE).any(|name| one.ends_with(name));
         // Nacos has a directory for each group below the path of its log.
         let is_near = |dir: &Path| log.starts_with(dir) || dir.parent() == Some(log);
@@ -32,7 +33,7 @@ pub fn is_needed_by_server(path: &Path, node: &Recognised) -> bool {
     let carried = carried.map(|name| parent_of(&node.store).with_file_name(name));
     let always = node.server().map_or(&[][..], |it| it.files.always_needed);
     let always = always.iter().filter_map(|name| Some(node.data_dir.as_ref()?.join(name)));
-    belongs_to_server(path, &node.store)
+    belongs_to_server(path, &node.store, &node.path)
         || carried.chain(always).any(|own| own.starts_with(path) || path.starts_with(own))
 }
 

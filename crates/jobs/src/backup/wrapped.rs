@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::archive::Unpacker;
+use crate::archive::{Hashing, Unpacker};
 use crate::backup::check::file_input;
 use crate::backup::etcd::is_store_of_member;
 use crate::backup::extract::{Budget, Container, Extracted, extract, fill, refusal};
@@ -12,8 +12,8 @@ use crate::backup::foreign::{
     BOLT_PAGE_BYTES, HEAD_BYTES, is_bolt, is_wiped, is_zip, may_hold_snapshot,
 };
 use crate::backup::progress::Progress;
-use crate::backup::read::{ReadResult, archive_error, read_through};
-use crate::backup::{Error, Foreign, io_error, unpacked_observed};
+use crate::backup::read::{Purpose, ReadResult, archive_error, read_through};
+use crate::backup::{Error, Foreign, Provenance, io_error, unpacked_observed};
 use crate::event::{Observer, Phase};
 use crate::model::Finding;
 use crate::node::watching;
@@ -54,6 +54,11 @@ impl Innermost {
         foreign.filter(|it| matches!(it, Foreign::Snapshot { .. } | Foreign::Etcd(_)))
     }
 
+    /// Which node this is from, if it is a backup.
+    pub(crate) fn provenance(&self) -> Option<Provenance> {
+        self.read.provenance.clone()
+    }
+
     fn file(fs: &Arc<dyn Fs>, path: &Path, read: ReadResult) -> Innermost {
         Innermost { fs: Arc::clone(fs), path: path.to_owned(), is_unpacked_node: false, read }
     }
@@ -82,7 +87,8 @@ impl Search<'_, '_> {
         depth: usize,
     ) -> Result<Innermost, Error> {
         let progress = Progress::new(self.observer, Phase::Verifying);
-        let outer = read_through(file_input(fs.as_ref(), path)?, self.level, progress);
+        let outer =
+            read_through(file_input(fs.as_ref(), path)?, Purpose::Verify(self.level), progress);
         let Some((container, foreign)) = container_of(fs.as_ref(), path, &outer)? else {
             return Ok(Innermost::file(fs, path, outer?));
         };
@@ -217,7 +223,7 @@ fn container_of(
 
 fn decompressed_head(fs: &dyn Fs, path: &Path) -> Result<Vec<u8>, Error> {
     let mut head = vec![0; HEAD_BYTES];
-    let count = Unpacker::new(file_input(fs, path)?.source, path)
+    let count = Unpacker::hashing(file_input(fs, path)?.source, path, Hashing::Nothing)
         .and_then(|mut file| fill(&mut |buffer| file.read_plain(buffer), &mut head));
     head.truncate(count.map_err(|error| archive_error(path, error))?);
     Ok(head)

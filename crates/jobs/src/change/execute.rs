@@ -73,7 +73,10 @@ impl Lease<'_> {
             item.old == Some(FileKind::File)
                 && item.new.as_ref().is_some_and(|new| match new {
                     Content::Copy(source) => is_file(source),
-                    other => !matches!(other, Content::Renamed(_) | Content::Placeholder),
+                    other => !matches!(
+                        other,
+                        Content::Renamed(_) | Content::Link(_) | Content::Placeholder
+                    ),
                 })
         };
         let only_replaces_files = plan.items.iter().all(is_file_copy) && plan.handovers.is_empty();

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use crate::change::files::{children, exists, failed, kind_of, tree};
 use crate::change::node::Spot;
-use crate::change::{Change, Error, Log, Node};
+use crate::change::{Change, Error, Lineage, Log, Node};
 use crate::model::change::Action;
 use crate::store::journal::{Access, Handover, JournalPath, resolved};
 use crate::store::target::{CHANGES_FOLDER, wal_placeholder};
@@ -27,6 +27,8 @@ pub(super) enum Content {
     },
     Bytes(Vec<u8>),
     Decompressed(PathBuf),
+    /// A symbolic link with this target.
+    Link(PathBuf),
     /// See [`wal_placeholder`].
     Placeholder,
 }
@@ -51,6 +53,8 @@ pub(super) struct Gate {
 /// All that a change does.
 pub(super) struct Plan<'n> {
     node: &'n Node,
+    /// See [`keeps_links`].
+    keeps_links: bool,
     pub items: Vec<Item>,
     /// That of the new log comes first. Empty if one rename makes the whole change.
     pub gates: Vec<Gate>,
@@ -97,15 +101,23 @@ impl<'n> Plan<'n> {
     }
 
     fn empty(node: &'n Node, gates: Vec<Gate>) -> Plan<'n> {
-        Plan { node, items: Vec::new(), gates, vanishing: Vec::new(), handovers: Vec::new() }
+        Plan {
+            node,
+            keeps_links: false,
+            items: Vec::new(),
+            gates,
+            vanishing: Vec::new(),
+            handovers: Vec::new(),
+        }
     }
 
     fn with(mut self, change: &Change) -> Result<Plan<'n>, Error> {
         let fs = self.node.fs.as_ref();
+        self.keeps_links = keeps_links(change);
         let source = |path: &Path| fs.canonicalize(path).map_err(failed("access", path));
         for action in &change.actions {
             match action {
-                Action::Install { new, at } => self.replace(at, Some(copy_of(fs, new)?))?,
+                Action::Install { new, at } => self.replace(at, Some(self.copy_of(new)?))?,
                 Action::SetAside(path) => {
                     self.replace(path, None)?;
                     self.remove_link_to_old_log(path, change)?;
@@ -216,7 +228,8 @@ impl<'n> Plan<'n> {
         let fs = self.node.fs.as_ref();
         // Any other link may lead to files that are not the node's, so only the link itself is removed.
         let is_nodes = new.is_some() || self.leads_to_part(path);
-        let spot = self.node.locate(path, is_nodes);
+        let follows_link = is_nodes && !matches!(new, Some(Content::Link(_)));
+        let spot = self.node.locate(path, follows_link);
         let old = kind_of(fs, &spot.real)?;
         let new_dir = match &new {
             Some(Content::Copy(source)) if kind_of(fs, source)? == Some(FileKind::Dir) => {
@@ -268,12 +281,24 @@ impl<'n> Plan<'n> {
         }
         for name in names {
             let content = match new.map(|new| new.join(&name)) {
-                Some(source) if exists(fs, &source)? => Some(copy_of(fs, &source)?),
+                Some(source) if exists(fs, &source)? => Some(self.copy_of(&source)?),
                 _ => None,
             };
             self.replace(&dir.join(name), content)?;
         }
         Ok(())
+    }
+
+    /// The contents that a path gets from the file or directory `source`.
+    fn copy_of(&self, source: &Path) -> Result<Content, Error> {
+        let fs = self.node.fs.as_ref();
+        if wal_placeholder::is_at(fs, source) {
+            return Ok(Content::Placeholder);
+        }
+        if self.keeps_links && kind_of(fs, source)? == Some(FileKind::Link) {
+            return Ok(Content::Link(fs.read_link(source).map_err(failed("read", source))?));
+        }
+        Ok(Content::Copy(fs.canonicalize(source).map_err(failed("access", source))?))
     }
 
     /// Whether `path` is the log or the snapshots of the node, or a directory above them.
@@ -328,12 +353,10 @@ impl<'n> Plan<'n> {
     }
 }
 
-/// The contents that a path gets from the file or directory `source`.
-fn copy_of(fs: &dyn Fs, source: &Path) -> Result<Content, Error> {
-    if wal_placeholder::is_at(fs, source) {
-        return Ok(Content::Placeholder);
-    }
-    Ok(Content::Copy(fs.canonicalize(source).map_err(failed("access", source))?))
+/// Whether a symbolic link among the new files is installed as a link. That is so if the files were taken
+/// from a node. Elsewhere a link only names the file that is meant.
+pub(super) fn keeps_links(change: &Change) -> bool {
+    matches!(change.lineage, Lineage::Backup { .. } | Lineage::Earlier)
 }
 
 /// The item for a move that needs no copy.

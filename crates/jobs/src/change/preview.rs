@@ -30,7 +30,7 @@ impl Preview {
         observer: &mut dyn Observer,
     ) -> Result<Option<Preview>, Error> {
         let is_unwritten = |action: &Action| match action {
-            Action::Install { new, .. } => node.fs.metadata(new).is_err(),
+            Action::Install { new, .. } => node.fs.symlink_metadata(new).is_err(),
             other => matches!(other, Action::Decompress { .. }),
         };
         if dry_run && change.actions.iter().any(is_unwritten) {

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use crate::change::files::{copy_contents, exists, failed, files_below, kind_of, moved, tree};
 use crate::change::inventory::{Inventory, Progress, digest_of_file};
 use crate::change::node::Spot;
-use crate::change::plan::{Content, Gate, Item, Plan};
+use crate::change::plan::{Content, Gate, Item, Plan, keeps_links};
 use crate::change::preview::decompress;
 use crate::change::switch::marker;
 use crate::change::work_dirs::{BARRIERS, NEW, OLD, WorkDirs};
@@ -55,12 +55,24 @@ impl Stage<'_, '_> {
                 let staged = self.work.place(NEW, &spot.anchor, &spot.real)?;
                 self.create_placeholder(&staged)?.then_some(staged)
             }
+            Some(Content::Link(target)) => {
+                let staged = self.work.place(NEW, &spot.anchor, &spot.real)?;
+                self.create_link(&staged, target)?;
+                Some(staged)
+            }
             Some(content) => Some(self.content(content, spot)?),
             None => None,
         };
         let outgoing = old.map(|_| self.place_for_old(spot)).transpose()?;
         let new_kind = incoming.as_deref().map(|path| kind_of(self.fs(), path)).transpose()?;
         Ok(swap(&spot.real, incoming.zip(new_kind.flatten()), outgoing.zip(*old)))
+    }
+
+    fn create_link(&mut self, staged: &Path, target: &Path) -> Result<(), Error> {
+        let (fs, home) = (self.node.fs.as_ref(), &self.node.home);
+        let owner = fs.metadata(home).map_err(failed("access", home))?.owner;
+        self.work.unsynced.add(staged);
+        fs.symlink(staged, target, owner).map_err(failed("create", staged))
     }
 
     /// Returns false if the file system cannot store a placeholder.
@@ -143,6 +155,9 @@ impl Stage<'_, '_> {
                 }
                 FileKind::Link if wal_placeholder::is_at(fs, &from) => {
                     self.create_placeholder(&to)?;
+                }
+                FileKind::Link if keeps_links(self.change) => {
+                    self.create_link(&to, &fs.read_link(&from).map_err(failed("read", &from))?)?;
                 }
                 FileKind::Link | FileKind::Other => {
                     return Err(Error::Unfit(

@@ -5,8 +5,7 @@ use std::collections::BTreeSet;
 use std::iter::Peekable;
 use std::thread::Scope;
 
-use sha2::{Digest, Sha256};
-
+use crate::archive::Sha;
 use crate::compare::fields::ComparedFields;
 use crate::compare::{Error, FirstDifference, GroupDifference};
 use crate::event::{Meter, Observer};
@@ -266,7 +265,7 @@ impl Sides<'_, '_> {
 /// The value of a field, as it is printed. Binary data is printed as its size and digest.
 fn field_text(entry: &Entry, field: &Field) -> Option<String> {
     let digest = |bytes: &[u8]| {
-        let digest = data_encoding::HEXLOWER.encode(&Sha256::digest(bytes));
+        let digest = Sha::of(&[bytes]);
         format!("{} bytes, sha256 {digest}", bytes.len())
     };
     match field {

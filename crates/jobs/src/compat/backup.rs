@@ -5,8 +5,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::backup::{
-    BackupOptions, BackupResult, Destination, Error, Failure, Packed, Planned, Request, Selection,
-    Stop, Verdict, verdict_on,
+    BackupOptions, BackupResult, Destination, Error, Failure, Packed, Planned, Provenance, Request,
+    Selection, Stop, Verdict, verdict_on,
 };
 use crate::event::Observer;
 use crate::model::Findings;
@@ -36,14 +36,29 @@ pub struct BackupPlan {
 impl From<&Backup> for Packed {
     fn from(backup: &Backup) -> Packed {
         let Backup { result, description, verdict, findings } = backup.clone();
-        Packed { result, description: (&description).into(), verdict, findings }
+        Packed {
+            result,
+            description: (&description).into(),
+            verdict,
+            findings,
+            provenance: Provenance::default(),
+            links: 0,
+        }
     }
 }
 
 impl From<&BackupPlan> for Planned {
     fn from(plan: &BackupPlan) -> Planned {
         let BackupPlan { result, description, not_judged, files, findings } = plan.clone();
-        Planned { result, description: (&description).into(), not_judged, files, findings }
+        Planned {
+            result,
+            description: (&description).into(),
+            not_judged,
+            files,
+            findings,
+            provenance: Provenance::default(),
+            links: 0,
+        }
     }
 }
 
@@ -101,7 +116,7 @@ pub fn backup_selected(
     };
     let packed =
         request(options, selection).run_with(fs, clock, path, destination, examiner, observer);
-    let Packed { result, description, verdict, findings } = packed.map_err(failure)?;
+    let Packed { result, description, verdict, findings, .. } = packed.map_err(failure)?;
     Ok(Backup { result, description: (&description).into(), verdict, findings })
 }
 
@@ -124,6 +139,7 @@ pub fn plan_selected(
     options: &BackupOptions,
 ) -> Result<BackupPlan, Failure> {
     let planned = request(options, selection).plan(fs, clock, path, dest);
-    let Planned { result, description, not_judged, files, findings } = planned.map_err(failure)?;
+    let Planned { result, description, not_judged, files, findings, .. } =
+        planned.map_err(failure)?;
     Ok(BackupPlan { result, description: (&description).into(), not_judged, files, findings })
 }

@@ -6,8 +6,8 @@ use std::borrow::Cow;
 use jiff::Timestamp;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Serialize, Serializer};
-use sha2::{Digest, Sha256};
 
+use crate::archive::Sha;
 use crate::decode::{
     Values, hides_passwords, payload_as_json, payload_for_people, text_for_people,
 };
@@ -145,7 +145,7 @@ impl PayloadView {
         match mode {
             PayloadMode::None => {}
             PayloadMode::Digest => {
-                view.sha256 = Some(Hex(Sha256::digest(entry.payload_bytes()).to_vec().into()));
+                view.sha256 = Some(Hex(Sha::of(&[entry.payload_bytes()]).0.to_vec().into()));
             }
             PayloadMode::Hex => {
                 view.data_hex = Some(entry.payload.clone().map(Hex));

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use crate::backup::{self, Checked};
+use crate::backup::{self, Checked, Provenance};
 use crate::compact::Saving;
 use crate::live;
 use crate::model::{Findings, GroupId};
@@ -21,6 +21,8 @@ pub struct Report {
     pub verdict: Option<Verdict>,
     /// What the archive holds, if the path is one.
     pub archive: Option<Checked>,
+    /// Which node that archive is from, if it is a backup.
+    pub provenance: Option<Provenance>,
     /// Whether that archive was read from inside a compressed file or another archive.
     #[doc(hidden)]
     pub is_wrapped: bool,

@@ -108,8 +108,9 @@ impl Request {
         observer: &mut dyn Observer,
     ) -> Report {
         let mut report = Report { found: Some(Found::Archive(Vec::new())), ..Report::default() };
-        match self.archive(|| backup::verify_stream(stream, self.level, observer)) {
-            Ok(archive) => {
+        match self.archive(|| backup::verify_stream_with_provenance(stream, self.level, observer)) {
+            Ok((archive, provenance)) => {
+                report.provenance = provenance;
                 report.findings = archive.all_findings();
                 report.problem = is_directory(&archive).then_some(Problem::DirectoryInStream);
                 report.archive = Some(archive);
@@ -255,6 +256,7 @@ impl Check<'_> {
         let how = (request.level, request.scratch.as_path());
         let innermost = request.archive(|| Innermost::of(fs, path, how, self.observer))?;
         let inner_path = innermost.path.clone();
+        report.provenance = innermost.provenance();
         let mut node = innermost.is_unpacked_node.then(|| Arc::clone(&innermost.fs));
         let is_wrapped = innermost.is_unpacked_node || inner_path != path;
         let mut archive = innermost.verify(request.level, self.observer)?;

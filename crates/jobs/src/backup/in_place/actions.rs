@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 use crate::archive::BLOCK_BYTES;
 use crate::backup::in_place::Unpacked;
 use crate::backup::in_place::place::Place;
-use crate::backup::state::belongs_to_server;
 use crate::event::{Meter, Observer, Phase};
 use crate::model::change::Action;
 use crate::model::{self, Finding, Findings, IoError, Rule};
@@ -78,10 +77,19 @@ impl Walk<'_> {
             }
             return Ok(());
         }
+        if let Ok(target) = self.backup.read_link(new) {
+            // The link itself is replaced, and never what it leads to.
+            if !fs.read_link(at).is_ok_and(|own| own == target) {
+                self.actions.replaces_state |= is_state && fs.symlink_metadata(at).is_ok();
+                self.actions.list.push(Action::Install { new: new.to_owned(), at: at.to_owned() });
+            }
+            return Ok(());
+        }
         // A task of Nomad can create links, which must not lead a write of root out of the node.
         let is_link = fs.symlink_metadata(at).is_ok_and(|it| it.kind == FileKind::Link);
-        if is_link && !is_state && !place.log.starts_with(at) && !belongs_to_server(at, &place.log)
-        {
+        // A link that leads nowhere is replaced itself.
+        let is_broken_state = is_state && fs.metadata(at).is_err();
+        if is_link && !is_broken_state && !place.is_followed(at) {
             let found =
                 "this is now a symbolic link, so the backup's file or directory is not restored";
             let link = model::Place { file: at.into(), offset_bytes: 0, len_bytes: 0 };

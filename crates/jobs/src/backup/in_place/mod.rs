@@ -10,12 +10,15 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::backup::Manifest;
+use crate::backup::manifest::NAMES_MAX;
+use crate::backup::state::belongs_to_server;
 use crate::change::{Change, Lineage, Log, Node};
 use crate::event::Observer;
-use crate::model::Findings;
+use crate::model::{Findings, IoError};
 use crate::node::logs::NodeLogs;
+use crate::store::target::wal_placeholder;
 use crate::store::{Level, OpenOptions, Owner, StoreError};
-use crate::vfs::{Clock, Fs, parent_of};
+use crate::vfs::{Clock, FileKind, Fs, parent_of};
 use actions::Actions;
 use place::Place;
 
@@ -83,6 +86,7 @@ impl Unpacked<'_> {
         let own = NodeLogs::read(fs, clock, top, options, Level::Quick, observer)?;
         refuse_other_server(&own, server)?;
         let place = Place::of((fs.as_ref(), node, path), &own, (self, server, backup))?;
+        self.refuse_links_to_state(&place)?;
         let actions = Actions::of(fs.as_ref(), &place, self, observer)?;
         let mut change = Change::of(actions.list);
         change.ownership = actions.ownership;
@@ -92,6 +96,28 @@ impl Unpacked<'_> {
             directory: self.manifest.source.clone(),
         };
         Ok(Replacement { change, findings: actions.findings })
+    }
+
+    /// A backup follows the links to the log and the state, so it never stores one. Once installed, such a
+    /// link would redirect the writes of the server and of later changes.
+    fn refuse_links_to_state(&self, place: &Place) -> Result<(), Error> {
+        if self.manifest.directories.is_empty() {
+            return Ok(());
+        }
+        let names = self.fs.walk(self.path, 3 * NAMES_MAX);
+        let names =
+            names.map_err(|error| StoreError::from(IoError::new("list", self.path, error)))?;
+        for (path, _) in names.iter().filter(|(_, found)| found.kind == FileKind::Link) {
+            let is_state = place.unpacked_log.starts_with(path)
+                || belongs_to_server(path, &place.unpacked_log, self.path);
+            if is_state && !wal_placeholder::is_at(self.fs.as_ref(), path) {
+                let below = path.strip_prefix(self.path).unwrap_or(path);
+                return Err(Error::Unsound(format!(
+                    "it has the symbolic link {below:?} in place of Raft state"
+                )));
+            }
+        }
+        Ok(())
     }
 
     fn refuse_by_verdict(&self) -> Result<(), Error> {

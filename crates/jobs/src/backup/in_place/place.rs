@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use crate::backup::Part;
 use crate::backup::in_place::{Error, Unpacked, absolute};
+use crate::backup::state::belongs_to_server;
 use crate::change::Node;
 use crate::node::files::{VOTE, log_folder, state_names};
 use crate::node::logs::{NodeLogs, ReadLog};
@@ -29,6 +30,8 @@ pub(super) struct Place {
     pub state: Vec<PathBuf>,
     /// The directories in which a name can show Raft state.
     pub state_dirs: Vec<PathBuf>,
+    /// The files of the node's log before the change.
+    log_files: Vec<PathBuf>,
     snapshot_folders: &'static [&'static str],
 }
 
@@ -118,7 +121,19 @@ impl Place {
         let state_dirs = log.ancestors().skip(1).take(depth).filter(|dir| dir.starts_with(&top));
         let state_dirs = state_dirs.map(Path::to_owned).collect();
         let snapshot_folders = server.map_or(&[][..], |it| it.files.snapshot_folders);
-        Ok(Place { top, root, log, unpacked_log, state, state_dirs, snapshot_folders })
+        let log_files =
+            found.iter().flat_map(|it| &it.files).map(|it| absolute(fs, &it.path)).collect();
+        Ok(Place { top, root, log, unpacked_log, state, state_dirs, log_files, snapshot_folders })
+    }
+
+    /// Whether the server itself follows a link at `path`, to a log or state on another disk. The files
+    /// of a backup are written behind no other link.
+    pub fn is_followed(&self, path: &Path) -> bool {
+        let is_for_snapshots = self.snapshot_folders.iter().any(|name| path.ends_with(name));
+        self.log.starts_with(path)
+            || self.state.iter().chain(&self.log_files).any(|it| it == path)
+            || (is_for_snapshots && self.is_state(path))
+            || belongs_to_server(path, &self.log, &self.top)
     }
 
     /// Whether `path` is a log or a leftover of one, the snapshots, a state file, a vote, or a file

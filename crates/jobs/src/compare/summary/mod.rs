@@ -6,9 +6,9 @@ mod file;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use sha2::{Digest, Sha256};
 use xxhash_rust::xxh3::Xxh3;
 
+use crate::archive::Sha256;
 use crate::compare::Error;
 use crate::compare::group::{GroupState, Side};
 use crate::compare::outline::{Outline, Outliner, marks};
@@ -101,17 +101,19 @@ impl Likeness {
             }
             Some(hash.digest128().to_le_bytes())
         };
-        let short = |hash: Sha256| data_encoding::HEXLOWER.encode(hash.finalize().split_at(8).0);
+        let short = |hash: Sha256| data_encoding::HEXLOWER.encode(hash.finish().0.split_at(8).0);
         let mut files = description.files.iter();
-        let log = files
-            .try_fold(Sha256::new(), |hash, file| Some(hash.chain_update(bytes_of(&file.path)?)));
+        let log = files.try_fold(Sha256::new(), |mut hash, file| {
+            hash.update(&bytes_of(&file.path)?);
+            Some(hash)
+        });
         let directory = description.data_dir.as_ref().and_then(|dir| {
             let mut hash = Sha256::new();
             for (path, found) in fs.walk(dir, NAMES_MAX).ok()? {
                 hash.update(path.strip_prefix(dir).ok()?.as_os_str().as_encoded_bytes());
-                hash.update(found.size_bytes.to_le_bytes());
+                hash.update(&found.size_bytes.to_le_bytes());
                 if found.kind == FileKind::File && found.size_bytes <= SMALL_BYTES {
-                    hash.update(bytes_of(&path)?);
+                    hash.update(&bytes_of(&path)?);
                 }
             }
             Some(hash)

@@ -1,0 +1,61 @@
+//! Says which node a backup is from.
+
+use std::path::Path;
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::archive::{Hashing, Unpacker};
+use crate::backup::check::file_input;
+use crate::backup::manifest::{Additions, MANIFEST_BYTES_MAX, MANIFEST_NAME, Manifest, Origin};
+use crate::backup::read::Halt;
+use crate::backup::{Error, codec};
+use crate::vfs::Fs;
+
+/// Which node a backup is from.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
+#[non_exhaustive]
+pub struct Provenance {
+    /// The node's id in its cluster; null if it is unknown.
+    pub member: Option<String>,
+    /// Whether `member` was only guessed from the name of a directory.
+    pub member_by_name_only: bool,
+    /// The machine on which the backup was made; null if the archive does not record it.
+    pub host: Option<String>,
+    /// The absolute path of the source on that machine; null if the archive does not record it.
+    pub path: Option<String>,
+}
+
+impl Provenance {
+    pub(super) fn of(manifest: &Manifest, additions: &Additions) -> Provenance {
+        let in_layout = manifest.layout.as_ref().and_then(|layout| layout.node.clone());
+        Provenance {
+            member: in_layout.or_else(|| additions.member.clone()),
+            member_by_name_only: additions.member_by_name_only,
+            ..Provenance::at(additions.origin.clone())
+        }
+    }
+
+    /// Of an unknown member.
+    pub(super) fn at(origin: Option<Origin>) -> Provenance {
+        let (host, path) = origin.map(|origin| (origin.host, origin.path)).unzip();
+        Provenance { host, path, ..Provenance::default() }
+    }
+
+    /// What the archive at `path` records, if it begins with an undamaged manifest. Its files are not
+    /// read.
+    #[doc(hidden)]
+    pub fn of_archive(fs: &dyn Fs, path: &Path) -> Option<Provenance> {
+        let source = file_input(fs, path).ok()?.source;
+        let unpacker = Unpacker::hashing(source, path, Hashing::Nothing).ok()?;
+        let mut bytes = Vec::new();
+        let _stopped: Result<_, Halt> = unpacker.read_with_framing(&mut |member, content| {
+            if member.name == MANIFEST_NAME && member.size_bytes <= MANIFEST_BYTES_MAX {
+                bytes = content.read_all()?;
+            }
+            // An error is the only way to stop after the first member.
+            Err(Halt::Error(Error::Cancelled))
+        });
+        Some(Provenance::of(&codec::decode(&bytes).ok()?, &codec::decode_additions(&bytes).ok()?))
+    }
+}

@@ -1,0 +1,171 @@
+//! Decides what becomes of the links, sockets, pipes and devices of a source, in whichever directory
+//! they are.
+//!
+//! A link that stays inside the source is stored. A socket, a pipe or a device holds no data, so a note
+//! says that it is left out. Any other link may lead to data, so a warning says that.
+
+use std::collections::{BTreeSet, HashSet};
+use std::path::{Path, PathBuf};
+
+use crate::archive::member_place;
+use crate::backup::codec::compare_names;
+use crate::backup::file_list::FileList;
+use crate::backup::links::{Link, target_inside};
+use crate::backup::manifest::{Manifest, NotPacked};
+use crate::backup::names::member_name;
+use crate::backup::state::{belongs_to_server, is_needed_by_server};
+use crate::model::{Finding, Findings, Rule, Severity};
+use crate::store::servers::with_known_state;
+use crate::store::{Recognised, place_of};
+use crate::vfs::{FileKind, Fs};
+
+/// What a backup stores and records of its special files.
+#[derive(Debug, Default)]
+pub(super) struct SpecialFiles {
+    /// Sorted by name.
+    pub links: Vec<Link>,
+    /// The names of those links that are packed under a substitute, with their own paths.
+    pub renamed: Vec<(String, PathBuf)>,
+    pub not_packed: Vec<NotPacked>,
+    pub findings: Findings,
+}
+
+/// A source as it is on the disk. The copies of a backup do not show all of its links.
+#[derive(Clone, Copy)]
+pub(super) struct OnDisk<'d> {
+    pub fs: &'d dyn Fs,
+    pub root: &'d Path,
+    /// The path of the log, below `root`.
+    pub log: &'d Path,
+    pub description: &'d Recognised,
+}
+
+impl OnDisk<'_> {
+    /// The links that a live copy shows as files or directories, although the backup stores them as links.
+    /// A live copy follows every link that might lead to a log.
+    pub fn followed_in_vain(self, list: &FileList) -> BTreeSet<PathBuf> {
+        let is_stored_link = |path: &&PathBuf| {
+            let Ok(below) = path.strip_prefix(self.root) else { return false };
+            let Ok(written) = self.fs.read_link(path) else { return false };
+            let named = self.description.path.join(below);
+            !self.log.starts_with(path)
+                && !self.description.files.iter().any(|file| file.path.starts_with(&named))
+                && self.stored_target(below, &written).is_some()
+        };
+        let listed = list.directories.iter().chain(&list.files);
+        listed.map(|file| &file.path).filter(is_stored_link).cloned().collect()
+    }
+
+    /// Sorts out the special files at `paths`. `list` has what else is packed.
+    pub fn special_files(self, paths: BTreeSet<PathBuf>, list: &FileList) -> SpecialFiles {
+        let mut special = SpecialFiles::default();
+        let directories: HashSet<&Path> = list.directories.iter().map(|it| &*it.path).collect();
+        let tasks = with_known_state(self.fs, self.root).map(|server| server.task_folders());
+        for path in &paths {
+            let below = path.strip_prefix(self.root).unwrap_or(path);
+            let is_in_archive = path.parent().is_some_and(|dir| directories.contains(dir));
+            // A running program may have removed it since it was listed.
+            let Some(found) = self.fs.symlink_metadata(path).ok().filter(|_| is_in_archive) else {
+                continue;
+            };
+            if found.kind == FileKind::Other {
+                special.leave_out(path, below, NotPacked::OTHER);
+                continue;
+            }
+            let written = self.fs.read_link(path).unwrap_or_default();
+            let Some(target) = self.stored_target(below, &written) else {
+                // A task can create any link, and must not be able to make a backup warn.
+                let is_of_task = tasks.unwrap_or_default().iter().any(|it| below.starts_with(it));
+                let kind = if is_of_task { NotPacked::TASK_LINK } else { NotPacked::LINK };
+                special.leave_out(path, below, kind);
+                continue;
+            };
+            if self.fs.metadata(path).is_err() {
+                special.note(
+                    path,
+                    format!(
+                        "this symbolic link is stored, but its target {target:?} does not exist"
+                    ),
+                );
+            } else if target != written {
+                special.note(
+                    path,
+                    format!("this symbolic link is stored with the relative target {target:?}"),
+                );
+            }
+            let member = member_name(self.fs, self.root, below);
+            special.renamed.extend(member.own_path.map(|own| (member.name.clone(), own)));
+            special.links.push(Link {
+                name: member.name,
+                below: below.to_owned(),
+                target,
+                owner: found.owner,
+            });
+        }
+        special.links.sort_by(|one, other| compare_names(&one.name, &other.name));
+        for path in &list.placeholders {
+            let below = path.strip_prefix(self.root).unwrap_or(path);
+            special.not_packed.push(line(below, NotPacked::PLACEHOLDER));
+        }
+        special
+    }
+
+    /// The target to store for the link at `below`. `None` if the link is left out.
+    fn stored_target(self, below: &Path, written: &Path) -> Option<PathBuf> {
+        let path = self.root.join(below);
+        // The backup follows the links to the server's state. If that has failed, the state is missing.
+        let lacks_state = belongs_to_server(&path, self.log, self.root)
+            || (is_needed_by_server(&self.description.path.join(below), self.description)
+                && self.fs.metadata(&path).is_err());
+        if lacks_state || written.as_os_str().is_empty() {
+            return None;
+        }
+        target_inside(self.fs, self.root, below, written)
+    }
+}
+
+impl SpecialFiles {
+    fn note(&mut self, path: &Path, found: String) {
+        let note = Finding::note(Rule::STRAY_FILES, found).at(place_of(path));
+        self.findings.push(note.as_severity(Severity::Info));
+    }
+
+    fn leave_out(&mut self, path: &Path, below: &Path, kind: &str) {
+        self.findings.extend(left_out(kind).map(|finding| finding.at(place_of(path))));
+        self.not_packed.push(line(below, kind));
+    }
+}
+
+fn line(below: &Path, kind: &str) -> NotPacked {
+    let escaped = || below.as_os_str().as_encoded_bytes().escape_ascii().to_string();
+    NotPacked { path: below.to_str().map_or_else(escaped, str::to_owned), kind: kind.to_owned() }
+}
+
+/// The finding about a path of this [`NotPacked::kind`]. `None` for a placeholder, which is restored.
+fn left_out(kind: &str) -> Option<Finding> {
+    const LINK: &str =
+        "this symbolic link is not in the archive, because it leads to nothing that was backed up";
+    let (found, severity) = match kind {
+        NotPacked::PLACEHOLDER => return None,
+        NotPacked::LINK => (LINK, Severity::Warning),
+        NotPacked::TASK_LINK => (LINK, Severity::Info),
+        _ => ("this socket, pipe or device is not in the archive", Severity::Info),
+    };
+    Some(Finding::note(Rule::STRAY_FILES, found).as_severity(severity))
+}
+
+impl Manifest {
+    /// The paths of the sockets, pipes and devices that the source had.
+    #[doc(hidden)]
+    pub fn skipped_special_files(&self) -> impl Iterator<Item = &str> {
+        let skipped = self.not_packed.iter().filter(|line| line.kind == NotPacked::OTHER);
+        skipped.map(|line| line.path.as_str())
+    }
+}
+
+/// The findings about what the `archive` with this `manifest` has left out.
+pub(super) fn recorded(archive: &Path, manifest: &Manifest) -> Vec<Finding> {
+    let finding =
+        |line: &NotPacked| Some(left_out(&line.kind)?.at(member_place(archive, &line.path, 0)));
+    manifest.not_packed.iter().filter_map(finding).collect()
+}
