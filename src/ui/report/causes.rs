@@ -56,8 +56,12 @@ pub fn distinct<'f>(findings: impl IntoIterator<Item = &'f Finding>) -> Vec<&'f 
 /// What is wrong and where, with the code. A file is named by its path below `subject`, if it is there.
 pub fn sentence(finding: &Finding, subject: &Path) -> String {
     let (message, detail) = finding.message_and_detail();
-    // The message about a stray file begins with its path.
-    let file = finding.file().filter(|_| finding.code != Rule::STRAY_FILES);
+    // Some messages about a stray file begin with its path.
+    let is_named = |file: &Path| {
+        let rest = message.strip_prefix(&*file.to_string_lossy());
+        finding.code == Rule::STRAY_FILES && rest.is_some_and(|rest| rest.starts_with([':', ' ']))
+    };
+    let file = finding.file().filter(|file| !is_named(file));
     let file = file.map(|file| file.strip_prefix(subject).unwrap_or(file));
     let group = finding.group.as_ref().filter(|group| group.name().is_some());
     let place = [
