@@ -322,6 +322,11 @@ fn show_overview(
             overview::text_with_gaps(view, &source, shown, &findings, session.out, is_verbose)
         }
     };
+    if let Some(provenance) = &reached.provenance {
+        answer.text +=
+            &format!("backup of {}\n", crate::ui::report::archive::origin_words(provenance));
+        answer.backup = Some(provenance.clone());
+    }
     let counts_state = view == View::Stats && !options.alone && contents.store.is_none();
     let count = || lone_state::of_node(&reached.session, &opened, &mut answer.text);
     let state = counts_state.then(count).transpose()?.flatten();

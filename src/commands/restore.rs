@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{ArgGroup, Args};
 
-use crate::backup::{self, Manifest, Part, RestoreOptions, RestoreResult};
+use crate::backup::{self, Manifest, Part, Provenance, Restoration, RestoreOptions, RestoreResult};
 use crate::commands::backup::{failure_of, logs_in, verify_command};
 use crate::store::unused_name;
 use crate::ui::destination::{
@@ -73,7 +73,7 @@ fn restore_archive(
     refuse_false_promise_of_log(session.fs.as_ref(), dest)?;
     let restore = |archive, replace_partial| {
         let options = RestoreOptions { dry_run, replace_partial };
-        backup::restore(&session.fs, archive, dest, options, &mut session.watch())
+        backup::restore_described(&session.fs, archive, dest, options, &mut session.watch())
     };
     let file = || backup::Source::File(path.clone());
     let mut done = match is_piped(path) {
@@ -87,7 +87,7 @@ fn restore_archive(
     {
         done = restore(file(), true);
     }
-    let restored = done.map_err(|error| {
+    let done = done.map_err(|error| {
         let mut failure = failure_of(session, error, path, dest);
         let has_archive = is_piped(path) || path.is_file();
         let context = session.context(path);
@@ -119,7 +119,9 @@ fn restore_archive(
         source.files = vec![SourceFile { path: name.to_string(), size_bytes: found.size_bytes }];
         answer.sources = Sources::One(source);
     }
-    answer.text = archive::restore_text(&name, &restored, session.out);
+    answer.text = archive::restoration_text(&name, &done, session.out);
+    let Restoration { restored, provenance, .. } = done;
+    answer.backup = Some(provenance);
     answer.is_plan = dry_run;
     let is_strict = false;
     answer.exit = exit_for_severity(restored.findings.worst(), is_strict);
@@ -236,17 +238,22 @@ fn steps_to_newest(session: &Session, dir: &Path, command: impl Fn(&Path) -> Str
     let fs = session.fs.as_ref();
     let mut archives = archives_in(fs, dir);
     archives.sort_by_cached_key(|path| fs.metadata(path).ok().map(|it| it.modified_unix_ns));
-    if let Some(steps) = newest_of_each_source(&archives) {
+    let described: Vec<_> =
+        archives.iter().map(|path| (path.as_path(), Provenance::of_archive(fs, path))).collect();
+    if let Some(steps) = newest_of_each_source(&described) {
         return steps;
     }
     let mut steps = Vec::new();
-    for path in archives.iter().rev() {
+    for (path, provenance) in described.iter().rev() {
         if backup::begins_as_backup(fs, path) {
             let say = match steps.is_empty() {
                 true => "to restore the newest archive there",
                 false => "to restore the newest of the other archives",
             };
-            steps.push(Step::both(say, command(path)));
+            steps.push(Step::both(
+                format!("{say}{}", origin_note(provenance.as_ref())),
+                command(path),
+            ));
             return steps;
         }
         let name = words::path(path);
@@ -256,17 +263,30 @@ fn steps_to_newest(session: &Session, dir: &Path, command: impl Fn(&Path) -> Str
     Vec::new()
 }
 
-/// Names the last of the dated `archives` of each source. `None` unless there are several sources.
-fn newest_of_each_source(archives: &[PathBuf]) -> Option<Vec<Step>> {
+/// Says in brackets which node an archive is from, if its manifest can be read.
+fn origin_note(provenance: Option<&Provenance>) -> String {
+    provenance.map_or(String::new(), |it| format!(" ({})", archive::origin_words(it)))
+}
+
+/// Names the last of the `archives` of each source. `None` unless there are several sources. The nodes of
+/// a cluster often have directories of the same name, so their manifests must tell them apart.
+fn newest_of_each_source(archives: &[(&Path, Option<Provenance>)]) -> Option<Vec<Step>> {
     const SOURCES_MAX: usize = 5;
     let mut sources = BTreeSet::new();
     let mut steps = Vec::new();
-    for path in archives.iter().rev() {
-        if source_in_dated_name(path).is_some_and(|source| sources.insert(source)) {
-            steps.push(Step::say(format!(
-                "the newest archive of one source: {}",
-                words::path(path)
-            )));
+    for (path, provenance) in archives.iter().rev() {
+        let name = source_in_dated_name(path);
+        // A damaged archive is a source of its own only if no other archive has its name.
+        let is_described = |(other, it): &(&Path, Option<Provenance>)| {
+            it.is_some() && source_in_dated_name(other) == name
+        };
+        if provenance.is_none() && (name.is_none() || archives.iter().any(is_described)) {
+            continue;
+        }
+        let has_path = provenance.as_ref().is_some_and(|it| it.path.is_some());
+        if sources.insert((provenance, if has_path { None } else { name })) {
+            let (path, origin) = (words::path(path), origin_note(provenance.as_ref()));
+            steps.push(Step::say(format!("the newest archive of one source: {path}{origin}")));
         }
     }
     steps.truncate(SOURCES_MAX);

@@ -16,7 +16,7 @@ use crate::ui::location;
 use crate::ui::opening::{source_at, source_of};
 use crate::ui::pipe::is_piped;
 use crate::ui::quote::quoted_path;
-use crate::ui::report::{Source, words};
+use crate::ui::report::{Source, archive, words};
 use crate::ui::session::Session;
 use crate::ui::step::Step;
 use crate::vfs::{FileKind, OpenMode};
@@ -44,6 +44,12 @@ pub enum Stored {
 pub struct Home {
     /// The path of the summary or the backup, as given on the command line.
     pub node: String,
+    /// The member that a backup records; absent if it records none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub member: Option<String>,
+    /// Whether `member` was only guessed from the name of a directory.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub member_by_name_only: bool,
     /// The machine; null if a backup does not record it.
     pub host: Option<String>,
     /// The path on that machine. Without a host, only its last component is known.
@@ -103,11 +109,11 @@ impl<T> Located<T> {
                 "summaries do not show everything; -v lists the entries in question",
             ),
         ];
-        lines
-            .iter()
-            .filter(|(is_due, _)| *is_due)
-            .map(|(_, line)| format!("note: {line}\n"))
-            .collect()
+        let backups = self.homes.iter().filter(|home| home.kind == "backup");
+        let backups =
+            backups.map(|home| words::escaped_except_backslashes(&home.sentence()) + "\n");
+        let notes = lines.iter().filter(|(is_due, _)| *is_due);
+        backups.chain(notes.map(|(_, line)| format!("note: {line}\n"))).collect()
     }
 
     /// The lines about the summaries and backups.
@@ -123,7 +129,7 @@ impl<T> Located<T> {
                 ("backup", _) => ". The result is valid only if its server has not run since",
                 _ => "",
             };
-            format!("{} is a {} of {}{at}{caveat}", home.node, home.kind, home.words())
+            format!("{}{at}{caveat}", home.sentence())
         });
         let mut untold: Vec<&Untold> = self.cannot_tell.iter().collect();
         untold.sort_by_key(|one| one.kind == UntoldKind::Contents);
@@ -152,6 +158,13 @@ impl<T> Located<T> {
 }
 
 impl Home {
+    fn sentence(&self) -> String {
+        let member = self.member.as_deref().map_or(String::new(), |member| {
+            format!(", {}", archive::member_words(Some(member), self.member_by_name_only))
+        });
+        format!("{} is a {} of {}{member}", self.node, self.kind, self.words())
+    }
+
     pub fn machine(&self) -> String {
         self.host.clone().unwrap_or_else(|| format!("the machine where {} was made", self.node))
     }
@@ -275,13 +288,27 @@ impl Session {
                 }
                 let (host, path) = (Some(summary.host.clone()), summary.path.clone());
                 let (made_at, live) = (in_utc(summary.made_unix_s), summary.is_live);
-                home = Some(Home { node, host, path, kind: "summary", made_at, live });
+                home = Some(Home {
+                    node,
+                    member: None,
+                    member_by_name_only: false,
+                    host,
+                    path,
+                    kind: "summary",
+                    made_at,
+                    live,
+                });
                 return Ok(Stored::Summary(summary));
             }
             let options = self.open_options();
             let reached = self.reach(name, &options)?;
             home = reached.backup.as_ref().map(|origin| Home {
                 node,
+                member: reached.provenance.as_ref().and_then(|it| it.member.clone()),
+                member_by_name_only: reached
+                    .provenance
+                    .as_ref()
+                    .is_some_and(|it| it.member_by_name_only),
                 host: origin.as_ref().map(|origin| origin.host.clone()),
                 path: origin
                     .as_ref()

@@ -5,7 +5,7 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::backup::{self, Origin};
+use crate::backup::{self, Origin, Provenance};
 use crate::live;
 use crate::store::detect::Packing;
 use crate::store::open::recognise;
@@ -31,6 +31,8 @@ pub struct Reached {
     pub path: PathBuf,
     /// Set for a backup: where it was made, if it says that.
     pub backup: Option<Option<Origin>>,
+    /// Which node the backup is from.
+    pub provenance: Option<Provenance>,
     /// When the backup was made.
     pub made_unix_s: Option<u64>,
     /// Whether the backup was made with `--live`.
@@ -110,6 +112,7 @@ impl Session {
                 session,
                 path: path.to_owned(),
                 backup: None,
+                provenance: None,
                 made_unix_s: None,
                 is_live: false,
             });
@@ -141,6 +144,7 @@ impl Session {
             session: self.with_fs(mounted.fs),
             path: mounted.path,
             backup: Some(mounted.origin),
+            provenance: mounted.provenance,
             made_unix_s: mounted.made_unix_s,
             is_live: mounted.is_live,
         })

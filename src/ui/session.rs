@@ -76,6 +76,8 @@ pub struct Answer<R> {
     pub chown: Option<String>,
     /// What the command has done to the node.
     pub change: Option<Changed>,
+    /// Which node the backup that the command has made or read is from.
+    pub backup: Option<crate::backup::Provenance>,
     /// The command that takes that back. It is no next step, so it stands apart from them.
     pub undo: Option<Step>,
 }
@@ -97,6 +99,7 @@ impl<R> Answer<R> {
             superseding: Vec::new(),
             chown: None,
             change: None,
+            backup: None,
             undo: None,
         }
     }
@@ -344,6 +347,7 @@ impl Session {
         };
         document(&AdvisedEnvelope {
             change: answer.change.clone(),
+            backup: answer.backup.clone(),
             envelope: match answer.recommended.clone() {
                 None => Advised::new(envelope, advice),
                 remedy => Advised { value: envelope, remedy },

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::Restore;
 use crate::backup::in_place::{Error, Replacement, Unpacked};
-use crate::backup::{self, RestoreOptions, RestoreResult, Restored};
+use crate::backup::{self, Restoration, RestoreOptions, RestoreResult};
 use crate::change::{Changed, Effect};
 use crate::commands::backup::failure_of;
 use crate::store::servers::{all, usual_place_of_log};
@@ -78,10 +78,12 @@ fn replace(
     let Some(mut in_place) = session.in_place("restore", node, dry_run, answer)? else {
         return Ok(());
     };
-    let (mut restored, fs, path) = match dry_run {
+    let (mut done, fs, path) = match dry_run {
         true => mount(session, &arguments.archive)?,
         false => unpack(session, &arguments.archive, &in_place.scratch()?)?,
     };
+    answer.backup = Some(done.provenance.clone());
+    let restored = &mut done.restored;
     let unpacked = Unpacked { fs: &fs, path: &path, manifest: &restored.manifest };
     let planned = unpacked.replace(
         (&session.fs, in_place.lease.node(), node),
@@ -97,21 +99,23 @@ fn replace(
         let mut changed = Changed::planned(&change);
         changed.effect = Effect::AlreadyDone;
         in_place.report(changed, None, answer);
+        answer.text += &archive::origin_detail(&done.provenance);
     } else {
         in_place.fs = fs;
         let (changed, forgone) = in_place.execute(&change, arguments.loss.allowed())?;
         answer.text =
-            archive::in_place_text(&arguments.archive.to_string_lossy(), &restored, session.out);
+            archive::in_place_text(&arguments.archive.to_string_lossy(), &done, session.out);
         answer.text.extend(lost_words(&forgone).iter().map(|lost| detail("discards", lost)));
         in_place.report(changed, change.new_log_path(), answer);
     }
+    let restored = done.restored;
     answer.text += &findings::text(&restored.findings, session.out);
     (answer.result, answer.findings) = (Some(restored.result), restored.findings);
     Ok(())
 }
 
 /// The result of checking an archive, and where its files can be read.
-type Files = (Restored, Arc<dyn Fs>, PathBuf);
+type Files = (Restoration, Arc<dyn Fs>, PathBuf);
 
 /// Verifies `archive`, and writes its files into the new directory `scratch`.
 fn unpack(session: &Session, archive: &Path, scratch: &Path) -> Result<Files> {
@@ -120,12 +124,13 @@ fn unpack(session: &Session, archive: &Path, scratch: &Path) -> Result<Files> {
         false => backup::Source::File(archive.to_owned()),
     };
     let options = RestoreOptions { dry_run: false, replace_partial: false };
-    let restored = backup::restore(&session.fs, source, scratch, options, &mut session.watch());
-    let restored = restored.map_err(|error| failure_of(session, error, archive, scratch))?;
+    let done =
+        backup::restore_described(&session.fs, source, scratch, options, &mut session.watch());
+    let done = done.map_err(|error| failure_of(session, error, archive, scratch))?;
     let only_file =
-        session.fs.list(scratch).ok().filter(|_| restored.manifest.directories.is_empty());
+        session.fs.list(scratch).ok().filter(|_| done.restored.manifest.directories.is_empty());
     let path = only_file.and_then(|mut files| files.pop()).unwrap_or(scratch.to_owned());
-    Ok((restored, Arc::clone(&session.fs), path))
+    Ok((done, Arc::clone(&session.fs), path))
 }
 
 /// As [`unpack`], but writes only a temporary file outside the node.
@@ -140,10 +145,10 @@ fn mount(session: &Session, archive: &Path) -> Result<Files> {
         backup::Source::File(archive.to_owned()),
         RestoreOptions { dry_run: true, replace_partial: false },
     );
-    let restored =
-        backup::restore(fs, source, &target, options, &mut session.watch()).map_err(failed)?;
+    let done = backup::restore_described(fs, source, &target, options, &mut session.watch())
+        .map_err(failed)?;
     let mounted = backup::mount(fs, archive, &scratch, &mut session.watch()).map_err(failed)?;
-    Ok((restored, mounted.fs, mounted.path))
+    Ok((done, mounted.fs, mounted.path))
 }
 
 fn plain_restore(arguments: &Restore, dir: &Path) -> String {

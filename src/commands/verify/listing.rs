@@ -125,7 +125,8 @@ impl<'l> Listing<'l> {
 
         let (report, options) = (&assessment.report, Options::new(&assessment, request, path));
         let manifest = report.archive.as_ref().and_then(|it| it.manifest.as_ref());
-        let backup = manifest.map(|manifest| BackupNote::of(manifest, now));
+        let provenance = report.provenance.clone().unwrap_or_default();
+        let backup = manifest.map(|manifest| BackupNote::of(manifest, provenance, now));
         let (findings, start) = (&report.findings, report.start.as_ref());
         let diagnosis = Diagnosis {
             path,

@@ -2,8 +2,9 @@
 
 use std::path::PathBuf;
 
-use crate::backup::{GroupNote, Packed, Planned, Restored, Verdict};
+use crate::backup::{GroupNote, Packed, Planned, Provenance, Restoration, Restored, Verdict};
 use crate::model::{Findings, GroupId};
+use crate::ui::report::table::detail;
 use crate::ui::report::verdict::recorded_verdict_text;
 use crate::ui::report::{Paint, findings, words};
 
@@ -17,18 +18,40 @@ pub(crate) fn packed_text(source: &str, backup: &Packed, found: &Findings, paint
     let checked = if result.archive == "-" { "streamed" } else { "read back and compared" };
     let sha256 = result.sha256.as_ref();
     format!(
-        "{}  {} -> {}   {} in an archive of {}, {checked}\n      store   {}\n{}{}{}{}",
+        "{}  {} -> {}   {} in an archive of {}, {checked}\n{}      store   {}\n{}{}{}{}",
         paint.good("done"),
         words::escaped_except_backslashes(source),
         words::escaped_except_backslashes(&result.archive),
-        files_text(result.files, result.bytes),
+        files_text(result.files, backup.links, result.bytes),
         words::size(result.archive_bytes.unwrap_or_default()),
+        origin_line(&backup.provenance),
         recorded_verdict_text(&backup.verdict),
         warnings_text(&backup.verdict),
         groups_text(&result.groups),
         sha256.map_or(String::new(), |sha256| format!("      sha256  {sha256}\n")),
         findings::text(found, paint)
     )
+}
+
+/// Which node a backup is from: `member n1, host db1, path /var/lib/dkron`.
+pub(crate) fn origin_words(provenance: &Provenance) -> String {
+    let member = member_words(provenance.member.as_deref(), provenance.member_by_name_only);
+    let host = provenance.host.as_deref().unwrap_or("not recorded");
+    let path = provenance.path.as_ref().map_or(String::new(), |path| format!(", path {path}"));
+    words::escaped_except_backslashes(&format!("{member}, host {host}{path}"))
+}
+
+/// The member that a backup is from, not yet escaped.
+pub(crate) fn member_words(member: Option<&str>, is_by_name_only: bool) -> String {
+    match member {
+        Some(member) if is_by_name_only => format!("member {member} (by directory name)"),
+        Some(member) => format!("member {member}"),
+        None => "member unknown".to_owned(),
+    }
+}
+
+fn origin_line(provenance: &Provenance) -> String {
+    format!("      origin  {}\n", origin_words(provenance))
 }
 
 /// The warnings of a store without errors. They are no findings of the backup, which exits with 0.
@@ -57,8 +80,9 @@ pub(crate) fn planned_text(source: &str, plan: &Planned, paint: Paint) -> String
         paint.strong("plan"),
         words::escaped_except_backslashes(source),
         words::escaped_except_backslashes(&result.archive),
-        files_text(result.files, result.bytes)
+        files_text(result.files, plan.links, result.bytes)
     );
+    text.push_str(&origin_line(&plan.provenance));
     let description = &plan.description;
     let layout = description.ownership.as_ref().map_or(String::new(), |layout| {
         let node = layout.node.as_deref().map_or(String::new(), |node| format!(" node {node}"));
@@ -84,19 +108,36 @@ const OLD_COPY: &str = "note  this copy does not contain any entries or votes fr
 
 /// A finished restore, or the plan of one, as text.
 pub fn restore_text(archive: &str, restored: &Restored, paint: Paint) -> String {
+    let links = 0;
+    text_of_restore(archive, restored, None, links, paint)
+}
+
+/// As [`restore_text`], with the node that the backup is from.
+pub(crate) fn restoration_text(archive: &str, done: &Restoration, paint: Paint) -> String {
+    text_of_restore(archive, &done.restored, Some(&done.provenance), done.links, paint)
+}
+
+fn text_of_restore(
+    archive: &str,
+    restored: &Restored,
+    provenance: Option<&Provenance>,
+    links: u64,
+    paint: Paint,
+) -> String {
     let (result, manifest) = (&restored.result, &restored.manifest);
-    let files = files_text(result.files, result.bytes);
+    let files = files_text(result.files, links, result.bytes);
     let (status, files) = match restored.dry {
         true => (paint.strong("plan"), format!("would write {files}; the archive is complete")),
         false => (paint.good("done"), format!("{files}, compared")),
     };
     let mut text = format!(
-        "{status}  {} -> {}   {files}\n      {} of {}, backed up {}\n      store   {}\n{}",
+        "{status}  {} -> {}   {files}\n      {} of {}, backed up {}\n{}      store   {}\n{}",
         words::escaped_except_backslashes(archive),
         words::escaped_except_backslashes(&result.target),
         words::escaped(&manifest.format),
         words::escaped(&manifest.source),
         words::escaped(&manifest.created_at),
+        provenance.map(origin_line).unwrap_or_default(),
         recorded_verdict_text(&manifest.verdict),
         groups_text(&manifest.groups)
     );
@@ -106,7 +147,8 @@ pub fn restore_text(archive: &str, restored: &Restored, paint: Paint) -> String 
 }
 
 /// The first lines of the report of `restore --in-place`.
-pub(crate) fn in_place_text(archive: &str, restored: &Restored, paint: Paint) -> String {
+pub(crate) fn in_place_text(archive: &str, done: &Restoration, paint: Paint) -> String {
+    let restored = &done.restored;
     let (result, manifest) = (&restored.result, &restored.manifest);
     let status = if restored.dry { paint.strong("plan") } else { paint.good("done") };
     let made = format!(
@@ -115,17 +157,27 @@ pub(crate) fn in_place_text(archive: &str, restored: &Restored, paint: Paint) ->
         words::escaped(&manifest.created_at)
     );
     format!(
-        "{status}  {} -> {}   {}\n{}",
+        "{status}  {} -> {}   {}\n{}{}",
         words::escaped_except_backslashes(archive),
         words::escaped_except_backslashes(&result.target),
-        files_text(result.files, result.bytes),
-        super::table::detail("backup of", &made)
+        files_text(result.files, done.links, result.bytes),
+        detail("backup of", &made),
+        origin_detail(&done.provenance)
     )
 }
 
-/// Formats a file count and size: `2 files, 512 B`.
-fn files_text(files: u64, bytes: u64) -> String {
-    format!("{}, {}", words::count(files, "file", "files"), words::size(bytes))
+/// The line about the node that a backup is from, among the details of a report.
+pub(crate) fn origin_detail(provenance: &Provenance) -> String {
+    detail("origin", &origin_words(provenance))
+}
+
+/// Formats a file count and size: `2 files, 512 B`, or `2 files and 1 link, 512 B`.
+fn files_text(files: u64, links: u64, bytes: u64) -> String {
+    let mut names = words::count(files, "file", "files");
+    if links > 0 {
+        names += &format!(" and {}", words::count(links, "link", "links"));
+    }
+    format!("{names}, {}", words::size(bytes))
 }
 
 fn file_line(name: &str, bytes: u64) -> String {

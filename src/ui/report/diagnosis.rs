@@ -209,6 +209,7 @@ impl<'d> Diagnosis<'d> {
         for note in notes.into_iter().flatten() {
             text += &format!("  {}\n", words::escaped_except_backslashes(&note));
         }
+        text.extend(self.backup.map(BackupNote::brief_lines));
         let serious = shown.iter().filter(|it| it.severity > Severity::Info).count();
         text + &causes::rest(self.findings.errors() + self.findings.warnings(), serious, paint)
     }

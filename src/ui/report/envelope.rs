@@ -286,6 +286,9 @@ pub(crate) struct AdvisedEnvelope<R> {
     /// What the command has done to the node; absent unless it was asked to change the node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub change: Option<crate::change::Changed>,
+    /// Which node the backup is from; absent unless the command has made, restored or inspected one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backup: Option<crate::backup::Provenance>,
     /// The recommended next steps, in order; absent if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub next: Vec<Step>,

@@ -4,11 +4,11 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::assess::{Assessment, Status};
-use crate::backup::{GroupNote, Manifest};
+use crate::backup::{GroupNote, Manifest, Provenance};
 use crate::model::Rule;
 use crate::ui::options::{Options, WordedOption};
 use crate::ui::report::table::detail;
-use crate::ui::report::{Advised, Paint, StoreVerdict, words};
+use crate::ui::report::{Advised, Paint, StoreVerdict, archive, words};
 use crate::verify::{Answer, Start};
 
 /// `result` of `verify`.
@@ -53,13 +53,18 @@ pub(crate) struct BackupNote {
     server: Option<String>,
     /// The node's id; null if its files do not show it.
     node: Option<String>,
+    #[serde(flatten)]
+    provenance: Provenance,
+    /// The sockets, pipes and devices of the source, which the archive does not contain.
+    #[serde(skip)]
+    skipped: Vec<String>,
     /// That of the only group; null if there are several, or if it has no entries.
     last_index: Option<u64>,
     groups: Vec<GroupNote>,
 }
 
 impl BackupNote {
-    pub(crate) fn of(manifest: &Manifest, now_unix_s: u64) -> BackupNote {
+    pub(crate) fn of(manifest: &Manifest, provenance: Provenance, now_unix_s: u64) -> BackupNote {
         let Manifest { created_at, created_unix_s, source, format, layout, groups, .. } = manifest;
         BackupNote {
             created_at: created_at.clone(),
@@ -69,6 +74,8 @@ impl BackupNote {
             format: format.clone(),
             server: layout.as_ref().map(|layout| layout.product.clone()),
             node: layout.as_ref().and_then(|layout| layout.node.clone()),
+            provenance,
+            skipped: manifest.skipped_special_files().map(str::to_owned).collect(),
             last_index: groups
                 .first()
                 .filter(|_| groups.len() == 1)
@@ -82,19 +89,32 @@ impl BackupNote {
         words::escaped(&format!("of {}, made {}", self.source, self.created_at))
     }
 
+    /// The lines below the verdict: which node the backup is from, and what it has skipped.
+    pub(crate) fn brief_lines(&self) -> String {
+        const NAMES_MAX: usize = 5;
+        let mut text = format!("  {}\n", archive::origin_words(&self.provenance));
+        if !self.skipped.is_empty() {
+            let names: Vec<&str> =
+                self.skipped.iter().take(NAMES_MAX).map(String::as_str).collect();
+            let more = if self.skipped.len() > NAMES_MAX { " and more" } else { "" };
+            let names = words::escaped_except_backslashes(&names.join(", "));
+            text += &format!("  sockets, pipes or devices that were skipped: {names}{more}\n");
+        }
+        text
+    }
+
     pub(crate) fn last_entry(&self) -> Option<String> {
         self.last_index.map(|last| format!("last entry {}", words::grouped(last)))
     }
 
     pub(crate) fn text(&self) -> String {
-        let node = self.node.as_ref().map_or(String::new(), |node| format!(", node {node}"));
         let last = self
             .last_index
             .map_or(String::new(), |last| format!(", last index {}", words::grouped(last)));
         detail(
             "backup",
-            &words::escaped(&format!("of {}{node}{last}, made {}", self.source, self.created_at)),
-        )
+            &words::escaped(&format!("of {}{last}, made {}", self.source, self.created_at)),
+        ) + &archive::origin_detail(&self.provenance)
     }
 }
 
