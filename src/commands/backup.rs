@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 
 use crate::backup::{
-    self, BackupOptions, BackupResult, Compression, Destination, Exclusion, Request, Selection,
-    Stop, is_named_as_tar, is_needed_by_server,
+    self, BackupOptions, BackupResult, Compression, DatedName, Destination, Exclusion, Request,
+    Selection, Stop, is_named_as_tar, is_needed_by_server,
 };
 use crate::model::remedy::Remedy;
 use crate::model::{Findings, Rule, Severity};
@@ -16,9 +16,7 @@ use crate::store::open::recognise;
 use crate::store::{
     Found, Level, OpenOptions, OpenStore, Recognised, StoreError, servers, unused_name,
 };
-use crate::ui::destination::{
-    archive_for, archives_in, dated_name_in, is_new_archive, refuse_false_promise,
-};
+use crate::ui::destination::{archive_for, archives_in, is_new_archive, refuse_false_promise};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{TargetArgs, *};
@@ -125,21 +123,24 @@ struct Resolved<'r> {
 
 pub fn run(session: &Session, flags: &Backup) -> Result<Exit> {
     let (path, dest) = flags.paths(session)?;
-    let dated = dated_name_in(session.fs.as_ref(), path, dest, session.clock.wall());
+    let mut dated = DatedName::find(&session.fs, path, dest, session.clock.wall());
     let is_plain_run = !session.flags.output.is_json() && !flags.target_args.dry_run;
     // A script has no other way to learn the name, so it gets standard output to itself.
     let prints_name = dated.is_some() && session.flags.messages.quiet && is_plain_run;
-    let archive = dated.unwrap_or_else(|| dest.clone());
-    let arguments = &Resolved { path: path.clone(), dest: archive, flags };
-    if is_stream(&arguments.dest) && session.flags.output.is_json() {
+    if is_stream(dest) && session.flags.output.is_json() {
         let message =
             "the archive is written to standard output, so JSON cannot be written there too";
         let hint = "leave out --json; the SHA-256 is printed on standard error";
         return Err(Failure::new(Kind::Usage, message).hint(hint));
     }
     session.run("backup", |answer| {
-        answer.sources = Sources::One(source_at(&arguments.path));
+        answer.sources = Sources::One(source_at(path));
         refuse_mistaken_paths(session, path, dest)?;
+        if let Some(dated) = dated.as_mut().filter(|_| !flags.target_args.dry_run) {
+            dated.reserve();
+        }
+        let archive = dated.as_ref().map_or_else(|| dest.clone(), DatedName::path);
+        let arguments = &Resolved { path: path.clone(), dest: archive, flags };
         refuse_false_promise(&session.context(dest), &arguments.path, &arguments.dest)?;
         let (result, description, findings) = match arguments.flags.target_args.dry_run {
             true => plan_backup(session, arguments, answer)?,
@@ -388,6 +389,7 @@ fn make_backup(
         answer.next.push(verify_command(session, path, &logs));
     }
     offer_exclusion(session, arguments, &done.description, &done.findings, answer);
+    answer.backup = Some(done.provenance);
     Ok((done.result, done.description, findings))
 }
 
@@ -412,6 +414,7 @@ fn plan_backup(
     let as_planned = || Step::run(session.context(path).without_dry_run());
     answer.next.steps([whole.unwrap_or_else(as_planned)]);
     offer_exclusion(session, arguments, &plan.description, &plan.findings, answer);
+    answer.backup = Some(plan.provenance);
     Ok((plan.result, plan.description, plan.findings))
 }
 

@@ -2,7 +2,6 @@
 //! compression, or another machine. Also names a backup whose target is a directory.
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use crate::backup::{begins_as_backup, is_named_as_tar};
 use crate::store::{unused_name, with_suffix};
@@ -39,31 +38,7 @@ const OWN_ARCHIVES: [&str; 5] = ["tar", "gz", "tgz", "zst", "tzst"];
 /// Archives that are not tar.
 const OTHER_ARCHIVES: [&str; 3] = ["zip", "7z", "rar"];
 
-/// A free name for the backup of `source` at the time `now`, if `dest` is a directory.
-pub fn dated_name_in(fs: &dyn Fs, source: &Path, dest: &Path, now: Duration) -> Option<PathBuf> {
-    /// Leaves room for the rest in the 255 bytes of a name.
-    const CHARS_MAX: usize = 50;
-    let is_directory = dest.as_os_str().as_encoded_bytes().ends_with(b"/")
-        || fs.metadata(dest).is_ok_and(|it| it.kind == FileKind::Dir);
-    if !is_directory || dest.as_os_str() == "-" {
-        return None;
-    }
-    // `.` has no name of its own.
-    let resolved = fs.canonicalize(source).unwrap_or_default();
-    let name = source.file_name().or(resolved.file_name()).unwrap_or("backup".as_ref());
-    let plain = |c: char| if c.is_alphanumeric() || ".-".contains(c) { c } else { '_' };
-    let name = name.to_string_lossy();
-    let name: String = name.trim_start_matches('.').chars().map(plain).take(CHARS_MAX).collect();
-    let time = jiff::Timestamp::from_second(now.as_secs().try_into().ok()?).ok()?;
-    let time = time.to_string().replace(['-', ':'], "");
-    let numbered = |number| match number {
-        1 => dest.join(format!("{name}-{time}.tar.gz")),
-        _ => dest.join(format!("{name}-{time}_{number}.tar.gz")),
-    };
-    (1..u32::MAX).map(numbered).find(|path| fs.symlink_metadata(path).is_err())
-}
-
-/// The name of the source in a name that [`dated_name_in`] gave.
+/// The name of the source in a name that [`DatedName`](crate::backup::DatedName) gave.
 pub fn source_in_dated_name(archive: &Path) -> Option<&str> {
     let (source, time) = archive.file_name()?.to_str()?.rsplit_once('-')?;
     let shape = time.chars().map(|it| if it.is_ascii_digit() { '0' } else { it });
@@ -84,11 +59,17 @@ pub fn archives_in(fs: &dyn Fs, dir: &Path) -> Vec<PathBuf> {
     let mut paths = fs.list(dir).unwrap_or_default();
     paths.retain(|path| {
         fs.metadata(path).is_ok_and(|it| it.kind == FileKind::File)
-            && !path.as_os_str().as_encoded_bytes().ends_with(b".partial")
+            && !is_unfinished(path)
             && (is_named_as_tar(path) || begins_as_backup(fs, path))
     });
     paths.sort();
     paths
+}
+
+/// Whether `path` is still being written, or was set aside as `.failed` or `.failed.2`.
+fn is_unfinished(path: &Path) -> bool {
+    ends_in(path, &["partial", "failed"])
+        || ends_in(&path.with_extension(""), &["failed"]) && !is_named_as_tar(path)
 }
 
 /// Refuses `-` as the name of a log, a directory or a report. `context` is that of this target.

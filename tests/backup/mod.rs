@@ -3,11 +3,14 @@
 mod commands;
 mod foreign_archives;
 mod in_place;
+mod large_files;
 mod library;
+mod links;
 mod live;
 mod malformed_archives;
 mod names_and_pipes;
 mod nightly;
+mod provenance;
 mod stored;
 mod usage_errors;
 mod waiting;

@@ -164,9 +164,7 @@ fn the_retention_in_the_help_deletes_only_old_archives_after_a_good_backup() {
     shell.run(10, &format!("touch -d '6 days ago' {recent}; mv dkron d; {script}"));
     // A damaged meta page is only a warning, although the newest commit may be lost.
     let damage = "dd if=/dev/zero of=dkron/raft/raft.db bs=4096 count=1 conv=notrunc";
-    // A second archive in the same second would get a name that the pattern does not fit.
-    let tidy = "code=$?; rm \"$archive\"; exit $code";
-    shell.says(3, &format!("cp -r d dkron && {damage} && {script}; {tidy}"), "R123");
+    shell.says(3, &format!("cp -r d dkron && {damage} && {script}"), "R123");
     shell.run(0, &format!("test -f {stale} && rm -r dkron && mv d dkron && {script}"));
     shell.run(0, &format!("test ! -e {stale} && ls {others} {recent}"));
     // The pattern fits the names that raftlog gives.

@@ -1,0 +1,146 @@
+//! Symbolic links, sockets and pipes in a source.
+
+use std::fs;
+use std::os::unix::net::UnixListener;
+
+use serde_json::Value;
+
+use crate::support::scripts::Shell;
+
+fn report(shell: &Shell, code: i32, arguments: &str) -> Value {
+    shell.run(code, &format!("raftlog {arguments} --json 2>/dev/null")).parse().unwrap()
+}
+
+/// The last name of the file of each R117 with this severity, sorted.
+fn named(report: &Value, severity: &str) -> Vec<String> {
+    let findings = report["findings"].as_array().unwrap().iter();
+    let chosen = findings.filter(|it| it["code"] == "R117" && it["severity"] == severity);
+    let files = chosen.map(|it| it["place"]["file"].as_str().unwrap());
+    let mut names: Vec<_> = files.map(|it| it.rsplit('/').next().unwrap().to_owned()).collect();
+    names.sort();
+    names.dedup();
+    names
+}
+
+fn target(shell: &Shell, link: &str) -> String {
+    fs::read_link(shell.path(link)).unwrap().display().to_string()
+}
+
+#[test]
+fn sockets_and_pipes_are_named_in_a_note_wherever_they_are() {
+    let shell = Shell::new();
+    shell.run(
+        0,
+        "mkdir -p n/alloc/a && mkfifo n/top.pipe n/server/raft/log.pipe n/alloc/a/task.pipe",
+    );
+    let _socket = UnixListener::bind(shell.path("n/server/api.sock")).unwrap();
+    let names = ["api.sock", "log.pipe", "task.pipe", "top.pipe"];
+    for command in
+        ["backup n b.tgz", "backup --live n l.tgz", "verify --strict b.tgz", "restore l.tgz r"]
+    {
+        assert_eq!(named(&report(&shell, 0, command), "info"), names, "{command}");
+    }
+    for command in ["backup n c.tgz", "verify c.tgz", "restore c.tgz s"] {
+        let printed = shell.run(0, &format!("raftlog {command}"));
+        assert!(names.iter().all(|name| printed.contains(name)), "{printed}");
+    }
+    assert_eq!(shell.run(0, "raftlog backup -q n q.tgz"), "");
+}
+
+/// Links of every kind that stay inside `d`.
+const LINKS: &str = r"cd d && mkdir -p logs/old && echo 1 > app-1.log && ln -s app-1.log app.log &&
+    ln -s ./app.log chain && ln -s ../../app.log logs/old/up && ln -s logs/old current &&
+    ln -s . self && ln -s ../app.log raft/app.link &&
+    ln -s raft/raft.db latest && touch $'t\xff' && ln -s $'t\xff' $'odd\n' &&
+    ln -s $(printf './%.0s' {1..70})old logs/far";
+
+#[test]
+fn links_that_stay_inside_are_stored_as_they_are() {
+    let shell = Shell::new();
+    shell.run(0, LINKS);
+    for (flag, name) in [("", "stopped"), ("--live", "live")] {
+        shell.run(0, &format!("raftlog backup {flag} d {name}.tgz"));
+        assert_eq!(
+            named(&report(&shell, 0, &format!("restore {name}.tgz {name}")), "info"),
+            [""; 0]
+        );
+        shell.run(0, &format!("diff -r --no-dereference d {name}"));
+    }
+    shell.run(0, "raftlog verify --strict stopped.tgz");
+    shell.run(
+        0,
+        "raftlog inspect live.tgz && raftlog dump live.tgz > /dev/null && raftlog diff d live.tgz",
+    );
+    shell.run(0, "tar xf stopped.tgz && diff -r --no-dereference -x 'odd*' -x 't*' d data");
+    shell.run(0, "tar cf again.tar MANIFEST.json data END.json && raftlog restore again.tar again");
+    shell.run(0, "diff -r --no-dereference d again");
+}
+
+#[test]
+fn a_dangling_link_and_a_loop_are_stored_with_a_note() {
+    let shell = Shell::new();
+    shell.run(0, "ln -s rotated d/dangling && ln -s loop d/loop");
+    assert_eq!(named(&report(&shell, 0, "backup d b.tgz"), "info"), ["dangling", "loop"]);
+    shell.run(0, "raftlog inspect b.tgz; raftlog restore b.tgz r && diff -r --no-dereference d r");
+}
+
+#[test]
+fn an_absolute_link_leads_into_the_restored_copy() {
+    let shell = Shell::new();
+    shell.run(0, "mkdir d/logs && echo 1 > d/a && ln -s \"$PWD/d/a\" d/logs/absolute && ln -s ../d/a d/around");
+    assert_eq!(named(&report(&shell, 0, "backup d b.tgz"), "info"), ["absolute", "around"]);
+    shell.run(0, "raftlog restore b.tgz r");
+    assert_eq!([target(&shell, "r/logs/absolute"), target(&shell, "r/around")], ["../a", "a"]);
+}
+
+#[test]
+fn a_link_that_leaves_is_reported_and_never_followed() {
+    let shell = Shell::new();
+    // The name of a directory above the node does not make its links those of the server.
+    shell.run(
+        0,
+        "mkdir -p db disk && mv d db/ && echo 1 > secret && cd db/d && ln -s ../../secret out &&
+        ln -s . self && ln -s self/../.. up && echo 2 > own &&
+        mv raft ../../disk/ && ln -s ../../disk/raft raft && ln -s ../own raft/beside",
+    );
+    for command in
+        ["backup db/d b.tgz", "backup --live db/d l.tgz", "verify b.tgz", "restore b.tgz r"]
+    {
+        assert_eq!(
+            named(&report(&shell, 3, command), "warning"),
+            ["beside", "out", "up"],
+            "{command}"
+        );
+    }
+    assert_eq!(crate::support::names_in(&shell.path("r")), ["own", "raft", "self"]);
+}
+
+#[test]
+fn a_restore_in_place_replaces_links_and_not_their_targets() {
+    let shell = Shell::new();
+    shell.run(0, LINKS);
+    shell.run(0, "raftlog backup d b.tgz && cp -a d whole && echo kept > outside && cd d &&
+        rm -r logs self chain && echo file > chain && ln -sfn ../outside app.log && cp -a . ../before");
+    let planned =
+        report(&shell, 0, "restore b.tgz d --in-place --dry-run")["change"]["paths"].take();
+    assert_eq!(planned.as_array().unwrap().len(), 4, "{planned}");
+    shell.run(
+        0,
+        "raftlog restore b.tgz d --in-place && diff -r --no-dereference -x .raftlog whole d",
+    );
+    assert_eq!(fs::read_to_string(shell.path("outside")).unwrap(), "kept\n");
+    assert_eq!(report(&shell, 0, "restore b.tgz d --in-place")["change"]["effect"], "already-done");
+    shell.run(0, "raftlog revert d && diff -r --no-dereference -x .raftlog before d");
+    shell.run(0, "mkdir new && raftlog restore b.tgz new --in-place");
+    shell.run(0, "diff -r --no-dereference -x .raftlog whole new");
+}
+
+#[test]
+fn a_restore_in_place_writes_through_no_link_beside_the_log() {
+    let shell = Shell::new();
+    shell.run(0, "echo 1 > d/raft/raft.db.txt && raftlog backup d b.tgz && echo kept > outside");
+    shell.run(0, "ln -sf ../../outside d/raft/raft.db.txt");
+    assert_eq!(named(&report(&shell, 3, "restore b.tgz d --in-place"), "warning"), ["raft.db.txt"]);
+    assert_eq!(fs::read_to_string(shell.path("outside")).unwrap(), "kept\n");
+    assert_eq!(target(&shell, "d/raft/raft.db.txt"), "../../outside");
+}
