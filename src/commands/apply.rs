@@ -11,6 +11,7 @@ use crate::ui::flags::{LossArgs, StoreArgs};
 use crate::ui::opening::source_at;
 use crate::ui::report::{Exit, Sources};
 use crate::ui::session::{Answer, Session};
+use crate::ui::shared_flags::{self, Shared};
 
 #[derive(Debug, Args)]
 pub struct Apply {
@@ -41,8 +42,7 @@ pub struct Apply {
     pub keep_in: Option<PathBuf>,
     #[command(flatten)]
     pub loss: LossArgs,
-    /// Check everything, but change nothing
-    #[arg(long)]
+    #[arg(long, shared = shared_flags::DRY_RUN)]
     pub dry_run: bool,
     #[command(flatten)]
     pub store: StoreArgs,

@@ -28,6 +28,7 @@ use crate::ui::optimisation;
 use crate::ui::report::output::tell;
 use crate::ui::report::{Exit, measured, words};
 use crate::ui::session::{Answer, Session};
+use crate::ui::shared_flags::{self, Shared};
 use crate::vfs::os::{OsClock, OsFs, memory_bytes, peak_memory_bytes, processor};
 use crate::vfs::{Clock, Fs};
 
@@ -91,8 +92,7 @@ pub struct Bench {
     /// Directory to work in; bench removes what it creates there
     #[arg(long, value_name = "DIR", default_value = ".", hide_short_help = true)]
     pub dir: PathBuf,
-    /// Also write the result to a new file, as an HTML page with charts
-    #[arg(long, value_name = "FILE", conflicts_with = "jobs")]
+    #[arg(long, shared = shared_flags::REPORT, conflicts_with = "jobs")]
     pub report: Option<PathBuf>,
     /// Run a single measurement (a cell) in this process, for example under a profiler. --dir must
     /// be empty. For each cell, bench starts a copy of itself with this flag

@@ -8,7 +8,7 @@ use clap::{ArgGroup, Args};
 
 use crate::change::{Goal, Installation};
 use crate::commands::migrate::installing::{forget_copy, steps_to_replace};
-use crate::commands::migrate::{Destination, Migrate, copy};
+use crate::commands::migrate::{Destination, Migrate, Original, copy};
 use crate::compact::{self, Saving, Unfit};
 use crate::inspect::segments_of;
 use crate::migrate::LossName;
@@ -28,6 +28,7 @@ use crate::ui::quote::{new_path, quoted_path};
 use crate::ui::report::migration::Migrated;
 use crate::ui::report::{Exit, Sources, migration, space, words};
 use crate::ui::session::{Answer, Session};
+use crate::ui::shared_flags::{self, Shared};
 use crate::ui::step::Step;
 
 /// `--in-place` keeps the old file under its name with this suffix.
@@ -36,23 +37,22 @@ const USE_REDB: &str = "use redb's own compact() in the application that uses th
 
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("where").args(["out", "in_place"]).required(true))]
+#[command(mut_arg("live", only_in_dry_run))]
+#[command(mut_arg("allow_loss", |flag| flag.hide_short_help(true)))]
 pub struct Compact {
-    /// Store or data directory of a stopped server
+    /// Store or data directory of a stopped server, or a backup
     #[arg(value_name = "SRC")]
     pub source: PathBuf,
-    /// Store to write; it must not exist yet
-    #[arg(long, value_name = "NEW")]
+    #[arg(long, shared = shared_flags::OUT)]
     pub out: Option<PathBuf>,
-    /// Replace the file, and keep the old one next to it
-    ///
-    /// In one atomic step, the old file gets the suffix .old and the new file takes its name.
-    /// Keep the old file until the server is healthy; then `raftlog discard` removes it.
-    #[arg(long)]
+    #[arg(long, shared = shared_flags::IN_PLACE)]
     pub in_place: bool,
     #[command(flatten)]
     pub consent: ConsentArgs,
     #[command(flatten)]
     pub target_args: TargetArgs,
+    #[command(flatten)]
+    pub live: LiveArgs,
     #[command(flatten)]
     pub store: StoreArgs,
 }
@@ -73,27 +73,34 @@ fn compact(session: &Session, arguments: &Compact, answer: &mut Answer<Migrated>
     let path = arguments.source.as_path();
     answer.sources = Sources::One(source_at(path));
     let dry_run = arguments.target_args.dry_run;
+    let options = session.open_options();
+    let session = &if arguments.in_place {
+        session.reach_own_files(path, &options, Kind::Unsupported)?
+    } else {
+        session.clone()
+    };
     let node = arguments.in_place.then(|| session.in_place("compact", path, dry_run, answer));
     if matches!(node, Some(Ok(None))) {
         return Ok(());
     }
     // If the node cannot be locked, the error of its log says best why.
-    let opened = session.open_source(path, &session.open_options(), &mut answer.sources)?;
+    let original = Original::open(session, path, &options, answer)?;
+    let opened = &original.opened;
     // The steps after `--out` move a renamed folder back.
     let Recognised { store, move_back, .. } = &opened.description;
     if arguments.in_place || move_back.is_none() || original_of(store).is_some() {
-        session.refuse_set_aside(&opened)?;
+        session.refuse_set_aside(opened)?;
     }
-    refuse_unfit(&opened)?;
+    refuse_unfit(opened)?;
     let size_bytes: u64 = opened.store.files().iter().map(|file| file.size_bytes).sum();
     let migrate = as_migrate(arguments, opened.store.format());
     if let Some(node) = node.transpose()?.flatten() {
-        return replace_in_place(session, (node, &opened, size_bytes), &migrate, answer);
+        return replace_in_place(node, &original, size_bytes, &migrate, answer);
     }
     let Some(out) = &arguments.out else { return Ok(()) };
-    copy(session, &migrate, &opened, (path, Destination::of(out)), answer)?;
-    if report_size(size_bytes, answer) == Some(true) {
-        answer.next.steps(steps_to_replace(session, &opened, out)?);
+    copy(&migrate, &original, Destination::of(out), answer)?;
+    if report_size(size_bytes, answer) == Some(true) && !original.is_backup {
+        answer.next.steps(steps_to_replace(session, opened, out)?);
     }
     Ok(())
 }
@@ -110,9 +117,6 @@ fn report_size(size_bytes: u64, answer: &mut Answer<Migrated>) -> Option<bool> {
 
 /// The equivalent `migrate` arguments. `compact` is a migration to the same format.
 fn as_migrate(arguments: &Compact, format: Format) -> Migrate {
-    // With this consent, a migration would leave out the whole state machine.
-    let mut consent = arguments.consent.clone();
-    consent.allow_loss.retain(|name| *name != LossName::OtherTables);
     Migrate {
         other_tables_to: None,
         other_tables_from: None,
@@ -123,7 +127,7 @@ fn as_migrate(arguments: &Compact, format: Format) -> Migrate {
         from: None,
         to: format,
         group: Default::default(),
-        consent,
+        consent: arguments.consent.clone(),
         durability: None,
         redb_key: Vec::new(),
         to_redb_schema: None,
@@ -131,7 +135,9 @@ fn as_migrate(arguments: &Compact, format: Format) -> Migrate {
         time_form: None,
         target_args: arguments.target_args,
         reading: Default::default(),
+        live: arguments.live,
         store: Default::default(),
+        is_compaction: true,
     }
 }
 
@@ -198,12 +204,14 @@ fn segment_lines(segments: &Segments) -> Vec<String> {
 }
 
 fn replace_in_place(
-    session: &Session,
-    (mut node, opened, size_bytes): (InPlace<'_>, &OpenStore, u64),
+    mut node: InPlace<'_>,
+    original: &Original<'_>,
+    size_bytes: u64,
     migrate: &Migrate,
     answer: &mut Answer<Migrated>,
 ) -> Result<()> {
-    let Recognised { path, store, .. } = &opened.description;
+    let Original { session, opened, .. } = original;
+    let store = &opened.description.store;
     let store = compact::resolve_link(session.fs.as_ref(), store)
         .map_err(session.io_failure("resolve", store))?;
     let old = with_suffix(&store, OLD_SUFFIX);
@@ -211,13 +219,7 @@ fn replace_in_place(
         return Err(name_taken(session, opened, &old));
     }
     let log = node.scratch()?;
-    copy(
-        session,
-        migrate,
-        opened,
-        (path, Destination { place: &store, ..Destination::of(&log) }),
-        answer,
-    )?;
+    copy(migrate, original, Destination { place: &store, ..Destination::of(&log) }, answer)?;
     if let Some(planned) = answer.result.as_mut().filter(|_| migrate.target_args.dry_run) {
         planned.migration.plan.notes.push(format!("the old file is kept as {}", old.display()));
         answer.text = migration::plan_text(&planned.migration.plan, &answer.findings, session.out);
@@ -251,7 +253,7 @@ fn name_taken(session: &Session, opened: &OpenStore, old: &Path) -> Box<Failure>
             let to = new_path(Path::new("old-logs"), "");
             let say = "the old file is needed for a rollback, so keep it until the server is \
                        healthy. To move it out of the directory";
-            let discard = format!("{} --to {to}", context.on_path("discard"));
+            let discard = format!("{} --move-to {to}", context.on_path("discard"));
             failure.hints([Step::both(say, discard)]).command(context.command_line())
         }
         Ok(_) => failure

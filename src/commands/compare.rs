@@ -1,4 +1,4 @@
-//! `compare`: opens the stopped nodes of a cluster, compares their logs, and suggests what to run
+//! `compare`: opens the nodes of a cluster, compares their logs, and suggests what to run
 //! next.
 
 use std::path::{Path, PathBuf};
@@ -27,6 +27,15 @@ use crate::ui::step::{Next, Rank, Step};
 use crate::vfs::{FileKind, Metadata};
 
 #[derive(Debug, Args)]
+pub struct Arguments {
+    #[command(flatten)]
+    pub live: LiveArgs,
+    #[command(flatten)]
+    pub compare: Compare,
+}
+
+// What `compare` shares with `recover`.
+#[derive(Debug, Args)]
 pub struct Compare {
     /// The nodes: data directories, stores, backups or summaries, each node once
     #[arg(required = true, value_name = "NODE")]
@@ -53,15 +62,10 @@ pub fn run(session: &Session, arguments: &Compare) -> Result<Exit> {
         let (paint, untold) = (session.out, std::mem::take(&mut comparison.untold));
         let Comparison { outcome, joint_groups, obstacles, .. } = &comparison;
         answer.text = brief::headline(&comparison, paint);
-        answer.text += &match paint.is_brief {
-            true => brief::text(&comparison, paint),
-            false => cluster::full_text(
-                &outcome.cluster,
-                joint_groups,
-                obstacles,
-                &outcome.findings,
-                paint,
-            ),
+        answer.text += &if paint.is_brief {
+            brief::text(&comparison, paint)
+        } else {
+            cluster::full_text(&outcome.cluster, joint_groups, obstacles, &outcome.findings, paint)
         };
         if paint.is_brief && !session.flags.output.is_json() {
             answer.next.0 = with_steps_of_causes(&comparison, std::mem::take(&mut answer.next.0));
@@ -171,10 +175,14 @@ fn next_steps(arguments: &Compare, comparison: &Comparison, nodes: &[Given]) -> 
         nodes.iter().filter(is_running).map(|it| words::path(&it.name)).collect();
     if !running.is_empty() {
         let say = format!(
-            "stop the server on {}, and compare again; or compare a summary from `raftlog summary --live` instead",
+            "a server is running on {}: stop it and compare again, or compare live copies",
             running.join(" and ")
         );
-        next.steps([Step::say(say)]);
+        let group = group_flag(arguments.group.chosen().as_ref()) + " --live";
+        next.steps([Step::both(
+            say,
+            location::command_on_all("compare", &arguments.nodes, &group),
+        )]);
     }
     next.steps(steps_of(comparison.safe_start()));
     next.steps(steps_of(comparison.cautious_start()));
@@ -196,7 +204,8 @@ fn next_steps(arguments: &Compare, comparison: &Comparison, nodes: &[Given]) -> 
                 |step: &Step| step.say.is_some() && comparison.standing() == Standing::Sound;
             let rank = |step: &Step| if is_done(step) { Rank::Reference } else { Rank::Main };
             next.steps(checks.into_iter().map(|step| Step { rank: rank(&step), ..step }));
-            if comparison.suggests_recovery() && running.is_empty() {
+            let may_run = !running.is_empty() || nodes.iter().any(|node| node.is_live_copy);
+            if comparison.suggests_recovery() && !may_run {
                 next.steps([recover_step(arguments, comparison, nodes)]);
             }
         }
@@ -222,7 +231,9 @@ fn steps_to_repair(
     comparison: &Comparison,
     nodes: &[Given],
 ) -> Result<Option<Next>> {
-    if comparison.standing() == Standing::Sound || nodes.iter().any(Given::is_partly_changed) {
+    // A repair needs stopped servers, and `verify --live` prints the steps for a damaged node.
+    let is_unsettled = |node: &Given| node.is_partly_changed() || node.is_live_copy;
+    if comparison.standing() == Standing::Sound || nodes.iter().any(is_unsettled) {
         return Ok(None);
     }
     let copies = nodes.iter().filter(|node| match &node.read {
@@ -313,8 +324,9 @@ fn verify_steps(mut nodes: Vec<&Given>) -> Vec<Step> {
     let (far, near): (Vec<_>, Vec<_>) =
         nodes.into_iter().partition(|node| matches!(node.read, Ok(Stored::Summary(_))));
     let paths: Vec<&PathBuf> = near.iter().map(|node| &node.name).collect();
+    let live = if near.iter().any(|node| node.is_live_copy) { " --live" } else { "" };
     let here =
-        (!near.is_empty()).then(|| Step::run(location::command_on_all("verify", &paths, "")));
+        (!near.is_empty()).then(|| Step::run(location::command_on_all("verify", &paths, live)));
     here.into_iter().chain(far.into_iter().map(|node| node.at_home("verify", ""))).collect()
 }
 

@@ -16,6 +16,7 @@ use crate::ui::quote::group_flag;
 use crate::ui::report::output::tell;
 use crate::ui::report::{Exit, Sources, difference, words};
 use crate::ui::session::{Answer, Session};
+use crate::ui::shared_flags::{self, Shared};
 use crate::ui::{errors, extent, range};
 
 #[derive(Debug, Args)]
@@ -26,8 +27,7 @@ pub struct Diff {
     pub b: PathBuf,
     #[command(flatten)]
     pub group: GroupArgs,
-    /// Only these indexes: 100..200, 100-200, ..200, 100.., 42, '~50' (the last 50)
-    #[arg(long, value_name = "RANGE", value_parser = range::range)]
+    #[arg(long, shared = shared_flags::INDEX, value_parser = range::range)]
     pub index: Option<Selection>,
     /// Ignore these fields: term, kind, payload, extensions, appended-at, snapshot, state,
     /// state:KEY
@@ -48,7 +48,7 @@ pub fn run(session: &Session, arguments: &Diff) -> Result<Exit> {
 fn diff(session: &Session, arguments: &Diff, answer: &mut Answer<Difference>) -> Result<()> {
     let options = session.reading_options(arguments.reading);
     let [mut source_a, mut source_b] = [&arguments.a, &arguments.b].map(|path| source_at(path));
-    let open = |path, source| session.reach(path, &options)?.open(path, source, &options);
+    let open = |path, source| session.open_source(path, &options, source).map(|(_, opened)| opened);
     let stores =
         open(&arguments.a, &mut source_a).and_then(|a| Ok((a, open(&arguments.b, &mut source_b)?)));
     answer.sources = Sources::Many(vec![source_a, source_b]);

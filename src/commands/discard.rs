@@ -19,6 +19,7 @@ use crate::ui::report::changed::imported_words;
 use crate::ui::report::table::detail;
 use crate::ui::report::{Exit, Paint, Sources, words};
 use crate::ui::session::{Answer, Session};
+use crate::ui::shared_flags::{self, Shared};
 use crate::ui::step::Step;
 
 #[derive(Debug, Args)]
@@ -32,12 +33,11 @@ pub struct Discard {
     #[arg(long)]
     pub unfinished_snapshots: bool,
     /// Move the old files into this directory instead; they are copied, synced and compared first
-    #[arg(long, value_name = "DIR")]
+    #[arg(long = "move-to", aliases = ["to", "out"], value_name = "DIR")]
     pub to: Option<PathBuf>,
     #[command(flatten)]
     pub loss: LossArgs,
-    /// Report the size of the old files, but remove nothing
-    #[arg(long)]
+    #[arg(long, shared = shared_flags::DRY_RUN)]
     pub dry_run: bool,
     #[command(flatten)]
     pub store: StoreArgs,
@@ -63,8 +63,10 @@ pub fn run(session: &Session, arguments: &Discard) -> Result<Exit> {
         let imported = &discarded.imported_stores;
         answer.text.extend(imported.iter().map(|it| detail("imported", &imported_words(it))));
         if to.is_some() && imported.iter().any(|store| store.exists) {
-            answer.text +=
-                &detail("note", "--to moves the imported store: put it back before a rollback");
+            answer.text += &detail(
+                "note",
+                "--move-to moves the imported store: put it back before a rollback",
+            );
         }
         let is_unexplained = |log: &&PathBuf| {
             session.fs.metadata(log).is_ok()
@@ -77,7 +79,7 @@ pub fn run(session: &Session, arguments: &Discard) -> Result<Exit> {
                 words::path(log)
             );
             let command = format!(
-                "{} --to {}",
+                "{} --move-to {}",
                 session.context(path).on_path("discard"),
                 new_path("old-logs".as_ref(), "")
             );
@@ -140,7 +142,11 @@ fn check_deletion(session: &Session, arguments: &Discard, node: &Node) -> Result
     let message = format!("{}: {error}; nothing was deleted", words::path(path));
     let elsewhere = Step::both(
         "to move the files out of the data directory instead",
-        format!("{}{flag} --to {}", context.on_path("discard"), new_path("old-logs".as_ref(), "")),
+        format!(
+            "{}{flag} --move-to {}",
+            context.on_path("discard"),
+            new_path("old-logs".as_ref(), "")
+        ),
     );
     Err(match error {
         gate::Error::Damaged => Failure::new(Kind::Refused, message)

@@ -23,7 +23,7 @@ pub struct Dump {
     /// A store, a data directory or a backup
     pub path: PathBuf,
     /// Print only the HardState: term, vote and commit index
-    #[arg(long, visible_alias = "hardstate", alias = "hard-state")]
+    #[arg(long, aliases = ["hardstate", "hard-state"])]
     #[arg(conflicts_with_all = ENTRY_FLAGS, conflicts_with = "limit")]
     pub state: bool,
     /// Has no effect: the entries are printed by default

@@ -10,8 +10,10 @@ use std::path::Path;
 use clap::error::{ContextKind, ErrorKind};
 use clap::{Arg, Command};
 
+pub(super) use self::vocabulary::lists;
 use self::vocabulary::*;
 use crate::store::{Format, unused_name, with_suffix};
+use crate::ui::grammar::{Grammar, Live};
 use crate::ui::quote::{new_path, quoted};
 use crate::ui::step::Step;
 use crate::vfs::os::OsFs;
@@ -37,7 +39,7 @@ pub(super) fn hints(error: &mut clap::Error, arguments: &[OsString]) -> Vec<Step
         return Vec::new();
     };
     let name = command.get_name();
-    let mut note = note_on(name, error);
+    let mut note = note_on_live(name, arguments).or_else(|| note_on(name, error));
     if error.kind() == ErrorKind::UnknownArgument {
         // This is the tip to pass the flag as a path, after `--`.
         error.remove(Suggested);
@@ -51,6 +53,25 @@ pub(super) fn hints(error: &mut clap::Error, arguments: &[OsString]) -> Vec<Step
 
 fn with_help(note: impl Into<String>, command: &str) -> Vec<Step> {
     vec![Step::say(note), Step::run(format!("raftlog {command} --help"))]
+}
+
+/// Why `command` has no `--live` here, if the `arguments` ask for it.
+fn note_on_live(command: &str, arguments: &[OsString]) -> Option<String> {
+    let mut flags = arguments.iter().filter_map(|word| word.to_str()?.strip_prefix("--"));
+    let has = |flag: &str| arguments.iter().any(|word| word == flag);
+    flags.find(|flag| synonym(FLAGS, flag).unwrap_or(flag) == "live")?;
+    match Grammar::of(command)?.live {
+        Live::Never(why) => Some(why.to_owned()),
+        Live::InDryRun if !has("--dry-run") => Some(
+            "a result would lack the server's later writes, so --live is only for --dry-run; stop \
+             the server before the real run"
+                .to_owned(),
+        ),
+        Live::Always if has("--in-place") => {
+            Some("--in-place changes the node, so stop the server first".to_owned())
+        }
+        Live::InDryRun | Live::Always => None,
+    }
 }
 
 /// The explanation for the argument that `command` has rejected.
@@ -278,9 +299,12 @@ impl<'c> Guess<'c> {
 /// The choices of `flag` that the list `values` stands for, in any case and punctuation.
 fn choice_of(flag: &Arg, values: &str) -> Option<String> {
     // The level -1 is not the level 1.
-    let plain = |word: &str| match word.starts_with('-') {
-        true => word.to_owned(),
-        false => word.to_lowercase().replace(['-', '_'], ""),
+    let plain = |word: &str| {
+        if word.starts_with('-') {
+            word.to_owned()
+        } else {
+            word.to_lowercase().replace(['-', '_'], "")
+        }
     };
     let choices = flag.get_possible_values();
     let choice = |value: &str| {

@@ -3,9 +3,10 @@
 use std::ffi::OsString;
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};
-use clap::{CommandFactory, ValueEnum};
+use clap::{CommandFactory, ValueEnum, ValueHint};
 
 use crate::commands::Arguments;
+use crate::commands::no_effect::is_never_used;
 use crate::ui::flags::{ADVANCED, OutputFormat, REDB};
 
 /// The examples at the top of `--help`, one section per command. Each section starts with the most
@@ -127,6 +128,17 @@ fn with_own_shapes(flag: clap::Arg, command: &str) -> clap::Arg {
     )
 }
 
+/// Tells completion what kind of path a value is. `clap` knows by itself which values are paths.
+fn with_value_hint(flag: clap::Arg) -> clap::Arg {
+    let hint = match flag.get_value_names() {
+        Some([name]) if name == "DIR" => ValueHint::DirPath,
+        Some([name]) if name == "FILE" => ValueHint::FilePath,
+        Some([name]) if name == "PROGRAM" => ValueHint::ExecutablePath,
+        _ => return flag,
+    };
+    flag.value_hint(hint)
+}
+
 /// Puts examples before the flags, and exit codes after them.
 pub(super) fn with_help(command: clap::Command) -> clap::Command {
     let name = command.get_name().to_owned();
@@ -134,13 +146,9 @@ pub(super) fn with_help(command: clap::Command) -> clap::Command {
         .mut_args(|flag| {
             let is_output = flag.get_long() == Some("output");
             let flag = if is_output { with_own_shapes(flag, &name) } else { flag };
-            in_its_section(match (flag.get_long(), name.as_str()) {
-                (Some("json"), "inspect") => {
-                    flag.help("Short for --output json, or jsonl with --entries and --records")
-                }
-                (Some("json"), "dump") => flag.help("Short for --output jsonl"),
-                _ => flag,
-            })
+            let is_unused = flag.get_long().is_some_and(|flag| is_never_used(&name, flag));
+            let is_hidden = flag.is_hide_set() || is_unused;
+            in_its_section(with_value_hint(flag).hide(is_hidden))
         })
         .help_template(format!("{TEMPLATE_HEAD}{{all-args}}{{after-help}}"))
         .before_long_help(examples(&name))

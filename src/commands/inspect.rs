@@ -30,6 +30,7 @@ use crate::ui::layout_file;
 use crate::ui::opening::{source_at, source_of};
 use crate::ui::quote::{group_flag, quoted_path};
 use crate::ui::range;
+use crate::ui::reach::Reached;
 use crate::ui::remedy;
 use crate::ui::report::contents::Inspected;
 use crate::ui::report::findings::counts;
@@ -40,6 +41,7 @@ use crate::ui::report::overview::{self, View};
 use crate::ui::report::stream::{Form, Items, Stream, shown_time};
 use crate::ui::report::{Exit, Source, Sources, Summary, json_array, progress, space, words};
 use crate::ui::session::{Answer, Session, exit_for_severity};
+use crate::ui::shared_flags::{self, Shared};
 use crate::ui::step::Step;
 use crate::ui::when::When;
 use crate::vfs::Clock;
@@ -92,21 +94,18 @@ pub struct Inspect {
 /// The flags that select entries and say how they are shown.
 #[derive(Clone, Debug, Args)]
 pub struct EntryArgs {
-    /// Only these indexes: 100..200, 100-200, 42
-    ///
-    /// Ranges are inclusive, and either end may be omitted, as in ..200. '~50' is the 50 highest.
-    #[arg(long, value_name = "RANGE", value_parser = range::range)]
+    #[arg(long, shared = shared_flags::INDEX, value_parser = range::range)]
     pub index: Option<Selection>,
     /// The same as --index INDEX..
     #[arg(long, value_name = "INDEX", value_parser = range::number, hide = true)]
-    #[arg(alias = "start-index", conflicts_with = "index")]
+    #[arg(aliases = ["from-index", "start-index"], conflicts_with = "index")]
     pub from: Option<u64>,
     /// The same as --index ..INDEX
     #[arg(long, value_name = "INDEX", value_parser = range::number, hide = true)]
-    #[arg(conflicts_with = "index")]
+    #[arg(alias = "to-index", conflicts_with = "index")]
     pub to: Option<u64>,
     /// Only the last N matching entries of each group
-    #[arg(short = 'n', long, visible_alias = "tail", value_name = "N")]
+    #[arg(short = 'n', long, alias = "tail", value_name = "N")]
     #[arg(value_parser = range::number)]
     pub last: Option<u64>,
     /// Only these terms, in the same range syntax as --index
@@ -148,7 +147,7 @@ pub struct EntryArgs {
     #[arg(value_parser = When::of, allow_hyphen_values = true, hide_short_help = true)]
     pub until: Option<When>,
     /// Print at most this many lines
-    #[arg(long, value_name = "N", visible_alias = "first", alias = "head")]
+    #[arg(long, value_name = "N", aliases = ["first", "head"])]
     #[arg(hide_short_help = true)]
     pub limit: Option<u64>,
     /// Keep printing new entries while the server writes them
@@ -241,10 +240,10 @@ fn show_overview(
     // A pipe can be read only once, and may hold a state instead of a log.
     let session = &session.without_pipe(path)?;
     let found = session.reach(path, &options).and_then(|reached| {
-        let opened = match reached.backup {
-            Some(_) => reached.open(path, &mut source_at(path), &options)?,
-            None => reached.session.open_source(path, &options, &mut answer.sources)?,
-        };
+        let mut source = source_at(path);
+        let opened = reached.open(path, &mut source, &options);
+        answer.sources = Sources::One(source);
+        let opened = opened?;
         Ok((reached, opened))
     });
     let (reached, mut opened) = match found {
@@ -346,9 +345,9 @@ fn show_overview(
     if !is_backup && is_sound {
         answer.next.steps(contents.directory.iter().flat_map(|it| space::steps(it, path)));
         let compact = saving.map(|saving| compact::command(&opened.description.store, saving));
-        answer.next.steps(compact.map(|command| match session.live.live {
-            true => Step::both("to free the space in the log, stop the server and run", command),
-            false => Step::run(command),
+        answer.next.steps(compact.map(|command| {
+            let say = "to free the space in the log, stop the server and run";
+            if session.live.live { Step::both(say, command) } else { Step::run(command) }
         }));
     }
     answer.next.extend(layout_file::suggestion(opened.store.as_ref(), &context));
@@ -610,14 +609,7 @@ fn open(
 ) -> Result<(OpenStore, bool)> {
     let path = &arguments.path;
     let options = open_options(session, arguments);
-    let (session, opened) = match arguments.selection.follow {
-        true => (session.clone(), session.open_and_describe((path, source), &options)?),
-        false => {
-            let reached = session.reach(path, &options)?;
-            let opened = reached.open(path, source, &options)?;
-            (reached.session, opened)
-        }
-    };
+    let (Reached { session, .. }, opened) = session.open_source(path, &options, source)?;
     session.refuse_set_aside(&opened)?;
     let context = session.context(path).of(&opened.description);
     let groups = opened.store.groups().map_err(|error| errors::for_store(error, &context))?;

@@ -18,7 +18,7 @@ use crate::ui::report::escapes::escaped_json;
 use crate::ui::report::keys::{AsOf, KeyLine, Uncertainties, escaped, last_change, push_escaped};
 use crate::ui::report::output::tell;
 use crate::ui::report::stream::as_plain_text;
-use crate::ui::report::{Exit, Output, Sources, line, words};
+use crate::ui::report::{Exit, Output, Sources, document, line, words};
 use crate::ui::session::{Answer, Session};
 
 #[derive(Debug, Args)]
@@ -53,22 +53,9 @@ const CSV_HEADER: &str = "key,size_bytes,changed,entry,flags,held_by,records,unc
 
 pub fn run(session: &Session, arguments: &Ls) -> Result<Exit> {
     session.flags.output.refuse_foreign("ls")?;
-    let prefix = arguments.spelling.bytes(&arguments.prefix.clone().unwrap_or_default())?;
-    let mut has_begun = false;
-    match list(session, arguments, &prefix, &mut has_begun) {
-        Err(failure) if session.flags.output.is_json() && !has_begun => {
-            session.run("ls", |answer: &mut Answer<AsOf>| {
-                answer.sources = Sources::One(source_at(&arguments.source));
-                Err(failure)
-            })
-        }
-        ended => ended,
-    }
-}
-
-fn list(session: &Session, arguments: &Ls, prefix: &[u8], has_begun: &mut bool) -> Result<Exit> {
+    let prefix = &arguments.spelling.bytes(&arguments.prefix.clone().unwrap_or_default())?;
     let failed = |error| for_keys(session, &arguments.source, error);
-    let selection = Selection::Prefix(prefix.to_vec());
+    let selection = Selection::Prefix(prefix.clone());
     let request = session.keys_request(&arguments.moment, selection, Level::Quick)?;
     let opened = session
         .without_pipe(&arguments.source)?
@@ -84,7 +71,6 @@ fn list(session: &Session, arguments: &Ls, prefix: &[u8], has_begun: &mut bool) 
     };
     let (mut output, mut count) = (Output::stdout(), 0);
     let mut uncertain = Uncertainties::new(session.flags.messages.verbose);
-    *has_begun = true;
     let _reported_by_finish = output.write(&heading(form, &opened));
     // A bar would be drawn between the keys.
     let mut watch = session.watch_with(crate::ui::report::progress::Mode::Never);
@@ -106,7 +92,7 @@ fn list(session: &Session, arguments: &Ls, prefix: &[u8], has_begun: &mut bool) 
         let mut answer = Answer::new(Sources::One(source_at(&arguments.source)));
         (answer.result, answer.exit) = (Some(AsOf::of(&opened, &state)), exit);
         let _reported_by_finish =
-            output.write(&rest_of_document(&session.envelope("ls", &answer))?);
+            output.write(&rest_of_document(&document(&session.envelope("ls", &answer)))?);
     }
     let written = output.finish();
     let messages = session.flags.messages;

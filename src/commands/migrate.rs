@@ -15,7 +15,7 @@ use clap::Args;
 use clap::builder::PossibleValuesParser;
 
 use crate::migrate::Request;
-use crate::migrate::{Error, Outcome, Plan, RealTargets, Unconfirmed};
+use crate::migrate::{Error, LossName, Outcome, Plan, RealTargets, Unconfirmed};
 use crate::model::{Durability, GroupId, TimeForm};
 use crate::store::codec::ValueCodec;
 use crate::store::embedded::{KeyRole, NamedKey};
@@ -26,40 +26,37 @@ use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::*;
 use crate::ui::location;
-use crate::ui::opening::source_of;
+use crate::ui::opening::source_at;
 use crate::ui::quote::{new_path, quoted_path, redb_flags};
+use crate::ui::reach::Reached;
 use crate::ui::remedy;
 use crate::ui::report::migration::Migrated;
-use crate::ui::report::{Exit, findings, migration};
+use crate::ui::report::{Exit, Sources, findings, migration};
 use crate::ui::session::{Answer, Session};
+use crate::ui::shared_flags::{self, Shared};
 use crate::ui::step::Step;
 
 #[derive(Debug, Args)]
+#[command(mut_arg("live", only_in_dry_run))]
+#[command(mut_arg("allow_loss", |flag| flag.hide_short_help(true)))]
 pub struct Migrate {
-    /// Store to read; omit it if you use --group-of
+    /// Store, data directory or backup; omit it if you use --group-of
     #[arg(value_name = "SRC", required_unless_present = "group_of")]
     pub source: Option<PathBuf>,
-    /// Store to write; it must not exist yet
+    /// Store to write; it must not exist yet, and is optional with --in-place
     #[arg(value_name = "DST", required_unless_present_any = ["group_of", "in_place"])]
     pub target: Option<PathBuf>,
-    /// Replace the log of the stopped node SRC with the copy; DST is optional
-    ///
-    /// The new log is written to the path where the server expects it, or to DST. The old log is
-    /// kept until `raftlog discard`, and so is the file of --other-tables-from. A redb log that is
-    /// converted to FastLog is replaced by a placeholder file, which prevents the old application
-    /// from starting.
-    #[arg(long, conflicts_with_all = ["group_of", "group", "unnamed"])]
+    #[arg(long, shared = shared_flags::IN_PLACE, conflicts_with_all = ["group_of", "group", "unnamed"])]
     pub in_place: bool,
     /// Copy each store PATH into DST as the group NAME
     #[arg(long, value_name = "NAME=PATH", num_args = 1.., hide_short_help = true)]
     #[arg(conflicts_with_all = ["from", "group", "unnamed"])]
     pub group_of: Vec<OsString>,
-    /// Override the detected format of SRC
-    #[arg(long, value_name = "FORMAT", hide_short_help = true)]
+    #[arg(long, shared = shared_flags::FROM, hide_short_help = true)]
     #[arg(value_parser = one_of(&Format::ALL, Format::as_str))]
     pub from: Option<Format>,
     /// Format of DST
-    #[arg(long, value_name = "FORMAT", value_parser = target_format())]
+    #[arg(long, alias = "to-format", value_name = "FORMAT", value_parser = target_format())]
     pub to: Format,
     #[command(flatten)]
     pub group: GroupArgs,
@@ -81,7 +78,7 @@ pub struct Migrate {
     pub other_tables_from: Option<PathBuf>,
     /// Default durability of a fastlog target: -1 (low), 0 (mid), 1 (high)
     #[arg(long, value_name = "LEVEL", allow_negative_numbers = true)]
-    #[arg(value_parser = durability(), visible_alias = "raft-duration")]
+    #[arg(value_parser = durability(), alias = "raft-duration")]
     pub durability: Option<Durability>,
     /// Schema of a redb target [default: the schema of the source, else raft-boltdb]
     ///
@@ -113,9 +110,14 @@ pub struct Migrate {
     #[command(flatten)]
     pub target_args: TargetArgs,
     #[command(flatten)]
+    pub live: LiveArgs,
+    #[command(flatten)]
     pub reading: ReadingArgs,
     #[command(flatten)]
     pub store: StoreArgs,
+    /// Whether the command is `compact`.
+    #[arg(skip)]
+    pub is_compaction: bool,
 }
 
 fn named_key(text: &str) -> std::result::Result<NamedKey, String> {
@@ -138,42 +140,80 @@ pub fn run(session: &Session, arguments: &Migrate) -> Result<Exit> {
     session.run("migrate", |answer| {
         check_flags(session, arguments)?;
         if let Some(node) = arguments.source.as_ref().filter(|_| arguments.in_place) {
-            return installing::in_place(session, arguments, node, answer);
+            answer.sources = Sources::One(source_at(node));
+            let session =
+                session.reach_own_files(node, &open_options(session, arguments), Kind::Refused)?;
+            return installing::in_place(&session, arguments, node, answer);
         }
         let (true, Some(source), Some(target)) =
             (arguments.group_of.is_empty(), &arguments.source, &arguments.target)
         else {
             return grouped::migrate(session, arguments, answer);
         };
-        let opened = open(session, arguments, source, answer)?;
+        let original = open(session, arguments, source, answer)?;
         let other_tables = arguments.other_tables_to.as_deref();
-        let destination = Destination { other_tables, ..Destination::of(target) };
-        copy(session, arguments, &opened, (source, destination), answer)?;
-        let own = &opened.description;
-        answer.next.steps(
-            match request(session, arguments).is_replacement(own, &answer.findings) {
-                _ if arguments.target_args.dry_run => Vec::new(),
-                true => installing::steps_to_replace(session, &opened, target)?,
-                false => installing::steps_to_switch(session, own, (target, arguments.to))?,
-            },
-        );
+        copy(
+            arguments,
+            &original,
+            Destination { other_tables, ..Destination::of(target) },
+            answer,
+        )?;
+        if arguments.target_args.dry_run || original.is_backup {
+            return Ok(());
+        }
+        let own = &original.opened.description;
+        answer.next.steps(if request(session, arguments).is_replacement(own, &answer.findings) {
+            installing::steps_to_replace(session, &original.opened, target)?
+        } else {
+            installing::steps_to_switch(session, own, target, arguments.to)?
+        });
         Ok(())
     })
 }
 
-fn open(
-    session: &Session,
-    arguments: &Migrate,
-    source: &Path,
-    answer: &mut Answer<Migrated>,
-) -> Result<OpenStore> {
+fn open_options(session: &Session, arguments: &Migrate) -> OpenOptions {
     let options = session.reading_options(arguments.reading);
     let options = OpenOptions { format: arguments.from, ..options };
     let keeps_rows = matches!(arguments.to, Format::Redb | Format::FastLog);
-    let options = if keeps_rows { options } else { crate::ui::layout_file::decoding(options) };
-    let opened = session.open_source(source, &options, &mut answer.sources)?;
-    session.refuse_set_aside(&opened)?;
-    session.with_newest_commit(opened)
+    if keeps_rows { options } else { crate::ui::layout_file::decoding(options) }
+}
+
+fn open<'p>(
+    session: &Session,
+    arguments: &Migrate,
+    path: &'p Path,
+    answer: &mut Answer<Migrated>,
+) -> Result<Original<'p>> {
+    let mut original = Original::open(session, path, &open_options(session, arguments), answer)?;
+    original.session.refuse_set_aside(&original.opened)?;
+    original.opened = original.session.with_newest_commit(original.opened)?;
+    Ok(original)
+}
+
+/// The log that is copied.
+pub struct Original<'p> {
+    /// As the operator gave it.
+    pub path: &'p Path,
+    /// The session that sees its files.
+    pub session: Session,
+    pub opened: OpenStore,
+    /// The copy of a log in a backup has no node to be installed in, and no owner to keep.
+    pub is_backup: bool,
+}
+
+impl<'p> Original<'p> {
+    pub fn open(
+        session: &Session,
+        path: &'p Path,
+        options: &OpenOptions,
+        answer: &mut Answer<Migrated>,
+    ) -> Result<Original<'p>> {
+        let mut source = source_at(path);
+        let opened = session.open_source(path, options, &mut source);
+        answer.sources = Sources::One(source);
+        let (Reached { session, backup, .. }, opened) = opened?;
+        Ok(Original { path, session, opened, is_backup: backup.is_some() })
+    }
 }
 
 /// Where a copy goes.
@@ -206,7 +246,7 @@ impl Destination<'_> {
 fn request(session: &Session, arguments: &Migrate) -> Request {
     let mut request = Request::to(arguments.to);
     request.group = arguments.group.chosen();
-    request.allow_loss.clone_from(&arguments.consent.allow_loss);
+    request.allow_loss = arguments.consent.loss.allowed_in_copy();
     request.accept.clone_from(&arguments.consent.accept);
     request.dry_run = arguments.target_args.dry_run;
     request.durability = arguments.durability.filter(|_| arguments.to == Format::FastLog);
@@ -245,15 +285,23 @@ fn check_flags(session: &Session, arguments: &Migrate) -> Result<()> {
 
 /// Copies the opened log, and reports the result or the plan.
 pub fn copy(
-    session: &Session,
     arguments: &Migrate,
-    opened: &OpenStore,
-    (path, destination): (&Path, Destination<'_>),
+    original: &Original<'_>,
+    destination: Destination<'_>,
     answer: &mut Answer<Migrated>,
 ) -> Result<()> {
-    session.print_evidence(&source_of(&opened.description));
-    let (request, target_path) = (request(session, arguments), destination.log);
-    refuse_unreadable_format(&request, opened, arguments.target.as_deref())?;
+    let Original { path, ref session, ref opened, is_backup } = *original;
+    let (mut request, target_path) = (request(session, arguments), destination.log);
+    // From redb to redb, this consent would drop tables that the copy can keep, so `all` does not give
+    // it. In `compact`, it would leave out the whole state machine.
+    let can_keep_tables = (opened.store.format(), arguments.to) == (Format::Redb, Format::Redb)
+        && request.group.is_none();
+    if arguments.is_compaction
+        || can_keep_tables && !arguments.consent.loss.names(LossName::OtherTables)
+    {
+        request.allow_loss.retain(|name| *name != LossName::OtherTables);
+    }
+    refuse_unreadable_format(&request, original, arguments.target.as_deref())?;
     let target = session.log_target(target_path, arguments.to, arguments.target_args.yes)?;
     let options = request.options_for(opened.into()).map_err(|error| {
         let context = session.context(path).of(&opened.description);
@@ -279,7 +327,7 @@ pub fn copy(
                 failure
                     .hints
                     .splice(..0, unread::rollback_hints(&context, (opened, &request), plan));
-                failure.hints.splice(..0, other_tables::hints(&context, (opened, arguments), plan));
+                failure.hints.splice(..0, other_tables::hints(&context, original, arguments, plan));
             }
             report(session, arguments, *outcome, Vec::new(), Some(&failure), answer);
         }
@@ -297,7 +345,7 @@ pub fn copy(
     destination.name_in(plan, arguments);
     report(session, arguments, outcome, unconfirmed, None, answer);
     if arguments.target_args.dry_run {
-        answer.next.extend((!arguments.in_place).then(|| session.context(path).without_dry_run()));
+        answer.next.steps((!arguments.in_place).then(|| session.context(path).step_after_plan()));
     } else {
         answer.next.extend(reading_command(
             session,
@@ -305,21 +353,28 @@ pub fn copy(
             (opened.store.format(), destination.place),
             (&options.sink, &groups),
         ));
-        let paths = (opened.description.store.as_path(), target_path);
-        answer.chown =
-            other_tables::chown_hint(session, arguments, paths).filter(|_| !arguments.in_place);
+        if !arguments.in_place && !is_backup {
+            let store = &opened.description.store;
+            answer.chown = other_tables::chown_hint(session, arguments, store, target_path);
+        }
     }
     // If the source is damaged, `repair` may recover entries that the copy lacks.
-    answer.next.extend(remedy::repair_command(&answer.findings));
+    if !is_backup {
+        answer.next.extend(remedy::repair_command(&answer.findings));
+    }
     Ok(())
 }
 
 /// Refuses a format that the server of this data directory would not open.
 fn refuse_unreadable_format(
     request: &Request,
-    opened: &OpenStore,
+    Original { opened, is_backup, .. }: &Original<'_>,
     target: Option<&Path>,
 ) -> Result<()> {
+    // No server runs on a backup, and the log in it could not be named.
+    if *is_backup {
+        return Ok(());
+    }
     let Some(message) = request.lacking_backend(&opened.description) else {
         return Ok(());
     };

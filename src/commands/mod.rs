@@ -18,9 +18,12 @@ mod get;
 mod guess;
 mod help;
 mod inspect;
+mod json_error;
+mod line;
 mod ls;
 mod man;
 mod migrate;
+mod no_effect;
 mod parser;
 mod recover;
 mod repair;
@@ -30,6 +33,7 @@ mod rewind;
 mod runbook;
 mod schema;
 mod simulate;
+mod spelling;
 mod summary;
 mod verify;
 
@@ -40,6 +44,7 @@ use std::process::ExitCode;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
+use crate::commands::line::Line;
 use crate::ui::destination::refuse_standard_output;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{MessageArgs, OutputArgs, StoreArgs};
@@ -105,8 +110,8 @@ enum Command {
     Simulate(simulate::Simulate),
     /// Print a summary of a node, to run compare on another machine
     Summary(summary::Summary),
-    /// Compare the stopped nodes of a cluster, and show which can lead
-    Compare(compare::Compare),
+    /// Compare the nodes of a cluster, and show which can lead
+    Compare(compare::Arguments),
     /// Recover a cluster that lost its quorum, or has new addresses
     Recover(recover::Recover),
     /// Fix a damaged node, or copy what is still readable into a new store
@@ -129,6 +134,8 @@ enum Command {
     Formats {
         #[command(flatten)]
         output: OutputArgs,
+        #[command(flatten)]
+        messages: MessageArgs,
     },
     /// Explain a finding, an exit code or a loss, and what to do about it
     Explain {
@@ -136,24 +143,32 @@ enum Command {
         /// (appended-at) [default: list all topics]
         #[arg(value_name = "CODE")]
         topic: Option<String>,
+        #[command(flatten)]
+        messages: MessageArgs,
     },
     /// Print the JSON Schema of a command's output
     Schema {
         /// A command that prints JSON
         #[arg(value_name = "NAME", value_parser = crate::ui::report::schema::ALL_NAMES)]
         name: String,
+        #[command(flatten)]
+        messages: MessageArgs,
     },
     /// Print the completion script for a shell
     Completions {
         /// The shell
         #[arg(value_name = "SHELL")]
         shell: completions::Shell,
+        #[command(flatten)]
+        messages: MessageArgs,
     },
     /// Write the manual pages into a directory
     Man {
         /// Directory; it is created if it does not exist
         #[arg(value_name = "DIR")]
         dir: PathBuf,
+        #[command(flatten)]
+        messages: MessageArgs,
     },
 }
 
@@ -178,43 +193,72 @@ fn guarded(run: impl FnOnce() -> Exit) -> Exit {
     catch_unwind(AssertUnwindSafe(run)).unwrap_or(Exit::Internal)
 }
 
-fn run_with(mut arguments: Vec<OsString>) -> Exit {
-    let program = parser::choose(&mut arguments);
-    let parsed = parser::parse(program, &arguments);
-    let color = color_before_parsing(&arguments);
-    let mut session = Session::new(arguments.clone(), color);
-    let ended = match parsed {
-        Err(error) => print_help_or_usage_error(&session, error, &arguments),
-        Ok(parsed) => match Interruption::install() {
-            Ok(interruption) => {
-                session.interruption = interruption;
-                dispatch(&session, parsed.command)
+fn run_with(mut typed: Vec<OsString>) -> Exit {
+    let program = parser::choose(&mut typed);
+    let mut line = Line::of(&program, &typed);
+    let (mut to_parse, mut for_hints) = (typed.clone(), typed.clone());
+    if let Some(respelled) = line.as_ref().and_then(|line| spelling::respell(&program, line)) {
+        to_parse = respelled.line.words();
+        if respelled.is_for_hints {
+            for_hints.clone_from(&to_parse);
+        }
+        line = Some(respelled.line);
+    }
+    let mut session = Session::new(for_hints, color_before_parsing(&typed));
+    let failure = match parser::parse(program, &to_parse) {
+        Err(error) if error.use_stderr() => print_usage_error(&session, error, &typed),
+        parsed => {
+            let ended = match parsed {
+                Ok(parsed) => run_command(&mut session, parsed.command, line.as_ref()),
+                Err(help) => session.print_text(&rendered(&help, session.out)),
+            };
+            match ended {
+                Ok(exit) => return exit,
+                Err(failure) => {
+                    session.print_failure(&failure);
+                    failure
+                }
             }
-            Err(error) => Err(Failure::new(Kind::Io, "cannot listen for signals").cause(error)),
-        },
+        }
     };
-    ended.unwrap_or_else(|failure| session.print_failure(&failure))
+    let exit = failure.kind.exit();
+    if let Some(line) = &line {
+        json_error::print(&session, line, failure);
+    }
+    exit
 }
 
-/// Prints the help or the version if it was requested, and otherwise the usage error.
-fn print_help_or_usage_error(
+fn run_command(session: &mut Session, command: Command, line: Option<&Line>) -> Result<Exit> {
+    session.interruption = Interruption::install()
+        .map_err(|error| Failure::new(Kind::Io, "cannot listen for signals").cause(error))?;
+    if let Some(line) = line {
+        no_effect::print_notes(session, line);
+    }
+    dispatch(session, command)
+}
+
+/// The help, the version or a usage error.
+fn rendered(error: &clap::Error, paint: Paint) -> String {
+    let text = error.render();
+    let text = if paint.is_colored() { text.ansi().to_string() } else { text.to_string() };
+    paint.folded(&text)
+}
+
+/// Also returns the error as a failure, for the JSON.
+fn print_usage_error(
     session: &Session,
     mut error: clap::Error,
     arguments: &[OsString],
-) -> Result<Exit> {
-    let hints = if error.use_stderr() { guess::hints(&mut error, arguments) } else { Vec::new() };
-    let paint = if error.use_stderr() { session.err } else { session.out };
-    let text = error.render();
-    let text = if paint.is_colored() { text.ansi().to_string() } else { text.to_string() };
-    let text = paint.folded(&text);
-    if error.use_stderr() {
-        tell(&text);
-        for hint in hints {
-            tell(&hint.lines("hint:", paint));
-        }
-        return Ok(Exit::Usage);
+) -> Box<Failure> {
+    let hints = guess::hints(&mut error, arguments);
+    tell(&rendered(&error, session.err));
+    for hint in &hints {
+        tell(&hint.lines("hint:", session.err));
     }
-    session.print_text(&text)
+    // Tips and the usage follow after an empty line.
+    let text = error.render().to_string();
+    let reason = text.trim_start_matches("error: ").lines().take_while(|line| !line.is_empty());
+    Failure::new(Kind::Usage, reason.map(str::trim).collect::<Vec<_>>().join(" ")).hints(hints)
 }
 
 fn dispatch(session: &Session, command: Command) -> Result<Exit> {
@@ -237,9 +281,12 @@ fn dispatch(session: &Session, command: Command) -> Result<Exit> {
             verify::run(&session.with_live(given.live), given)
         }
         Command::Migrate(given) => {
-            migrate::run(&with_archive(&given.store, &Vec::from_iter(&given.source))?, given)
+            let session = with_archive(&given.store, &Vec::from_iter(&given.source))?;
+            migrate::run(&session.with_live(given.live), given)
         }
-        Command::Compact(given) => compact::run(&plain(&given.store, &[&given.source])?, given),
+        Command::Compact(given) => {
+            compact::run(&plain(&given.store, &[&given.source])?.with_live(given.live), given)
+        }
         Command::Backup(given) => backup::run(
             &plain(&given.store, &[given.paths(session)?.0])?.with_live(given.live),
             given,
@@ -258,13 +305,16 @@ fn dispatch(session: &Session, command: Command) -> Result<Exit> {
             simulate::run(&session.with_live(given.live), given)
         }
         Command::Compare(given) => {
-            compare::run(&plain(&given.store, &Vec::from_iter(&given.nodes))?, given)
+            let session = plain(&given.compare.store, &Vec::from_iter(&given.compare.nodes))?;
+            compare::run(&session.with_live(given.live), &given.compare)
         }
         Command::Recover(given) => recover::run(
             &plain(&given.compare.store, &Vec::from_iter(&given.compare.nodes))?,
             given,
         ),
-        Command::Repair(given) => repair::run(&plain(&given.store, &[&given.source])?, given),
+        Command::Repair(given) => {
+            repair::run(&plain(&given.store, &[&given.source])?.with_live(given.live), given)
+        }
         Command::Rewind(given) => {
             rewind::run(&plain(&given.store, &[&given.node])?.with_live(given.live), given)
         }
@@ -282,11 +332,13 @@ fn dispatch(session: &Session, command: Command) -> Result<Exit> {
         }
         Command::Runbook(given) => runbook::run(session, given),
         Command::Bench(given) => bench::run(&with_output(given.output, given.messages), given),
-        Command::Formats { output } => formats::run(&with_output(*output, MessageArgs::default())),
-        Command::Explain { topic } => explain::run(session, topic.as_deref()),
-        Command::Schema { name } => schema::run(session, name),
-        Command::Completions { shell } => completions::run(session, *shell),
-        Command::Man { dir } => man::run(session, dir),
+        Command::Formats { output, messages } => formats::run(&with_output(*output, *messages)),
+        Command::Explain { topic, .. } => explain::run(session, topic.as_deref()),
+        Command::Schema { name, .. } => schema::run(session, name),
+        Command::Completions { shell, .. } => completions::run(session, *shell),
+        Command::Man { dir, messages } => {
+            man::run(&with_output(OutputArgs::default(), *messages), dir)
+        }
     }
 }
 
@@ -312,6 +364,19 @@ mod tests {
     #[test]
     fn the_command_tree_is_valid() {
         command().debug_assert();
+    }
+
+    #[test]
+    fn the_grammar_of_each_command_agrees_with_its_flags() {
+        use crate::ui::grammar::{Grammar, Live, Nodes, Target};
+        for sub in command().get_subcommands() {
+            let name = sub.get_name();
+            let grammar = Grammar::of(name).expect("a row");
+            let has = |flag| sub.get_arguments().any(|it| it.get_long() == Some(flag));
+            assert_eq!(has("live"), !matches!(grammar.live, Live::Never(_)), "{name}");
+            assert_eq!(has("wal-dir"), grammar.nodes != Nodes::None, "{name}");
+            assert!(has("out") || grammar.target != Target::Flag, "{name}");
+        }
     }
 
     #[test]

@@ -72,7 +72,7 @@ fn single_command(name: &str) -> Option<clap::Command> {
         "diff" => define::<diff::Diff>("diff"),
         "simulate" => define::<simulate::Simulate>("simulate"),
         "summary" => define::<summary::Summary>("summary"),
-        "compare" => define::<compare::Compare>("compare"),
+        "compare" => define::<compare::Arguments>("compare"),
         "recover" => define::<recover::Recover>("recover"),
         "repair" => define::<repair::Arguments>("repair"),
         "rewind" => define::<rewind::Rewind>("rewind"),

@@ -23,12 +23,13 @@ use crate::store::servers::{Facts, UNKNOWN_PROGRAM, listed};
 use crate::store::{Level, Owner, Recognised};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
-use crate::ui::flags::one_of;
+use crate::ui::flags::{LossArgs, one_of};
 use crate::ui::nodes::{Given, Home, Located, Stored};
 use crate::ui::quote::{group_flag, quoted, quoted_path};
 use crate::ui::report::Paint;
 use crate::ui::report::{Exit, words};
 use crate::ui::session::Session;
+use crate::ui::shared_flags::{self, Shared};
 use crate::ui::step::Step;
 use crate::ui::{location, remedy};
 
@@ -36,6 +37,7 @@ use crate::ui::{location, remedy};
 static SERVERS: LazyLock<Vec<Owner>> = LazyLock::new(|| listed(Facts::uses_raft_folder));
 
 #[derive(Debug, Args)]
+#[command(mut_arg("allow_loss", |flag| flag.requires("copy_log").hide_short_help(true)))]
 pub struct Recover {
     /// Write peers.json next to the log of the node to keep, or the YAML files of dqlite
     #[arg(long)]
@@ -43,11 +45,9 @@ pub struct Recover {
     /// For dqlite, after .reconfigure: copy the log of the first node to the others
     #[arg(long, conflicts_with_all = ["write", "member", "address"], hide_short_help = true)]
     pub copy_log: bool,
-    /// With --copy-log: accept that the other nodes lose their own entries and votes
-    #[arg(long, requires = "copy_log", hide_short_help = true)]
-    pub allow_loss: bool,
-    /// Id of the node to keep, if its files do not record it
-    #[arg(long, value_name = "ID")]
+    #[command(flatten)]
+    pub loss: LossArgs,
+    #[arg(long, shared = shared_flags::MEMBER)]
     pub member: Option<String>,
     /// A member's new address, or a new id with its address; repeat for each member that moves
     ///
@@ -100,7 +100,7 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
             return Err(Failure::new(Kind::Refused, message).hints(steps));
         }
         if arguments.copy_log {
-            return writing::copy_log(session, &nodes, arguments.allow_loss, answer);
+            return writing::copy_log(session, &nodes, arguments.loss.allowed(), answer);
         }
         let refused = |why: &Refusal| refused(why, arguments, &nodes);
         let mut servers = nodes.iter().filter_map(Given::server).peekable();
@@ -188,6 +188,7 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
         recovery.steps = steps.iter().map(Step::to_string).collect();
         answer.text = headline(&recovery.keep, arguments.write, session.out)
             + &text(recovery, steps, other_peers, removed, home, session.out);
+        answer.is_plan = !arguments.write;
         answer.exit = if recovery.lost.is_empty() { Exit::Ok } else { Exit::Warnings };
         let lost = recovery.lost.iter().find(|lost| Some(lost.last()) <= recovery.last_index);
         answer.next.steps(lost.zip(kept).map(|(lost, node)| {
@@ -367,15 +368,16 @@ fn worded(RecoveryStep { say, means, .. }: &RecoveryStep, write: Option<&String>
 
 fn headline(kept: &str, is_written: bool, paint: Paint) -> String {
     let kept = words::escaped_except_backslashes(kept);
-    paint.folded(&match is_written {
-        true => format!(
+    paint.folded(&if is_written {
+        format!(
             "{}  {kept} is prepared for the recovery; continue with the steps below\n",
             paint.good("done")
-        ),
-        false => format!(
+        )
+    } else {
+        format!(
             "{}  recover the cluster from {kept} as follows; nothing was changed\n",
             paint.strong("plan")
-        ),
+        )
     })
 }
 

@@ -10,6 +10,7 @@ use crate::ui::flags::{LossArgs, StoreArgs};
 use crate::ui::opening::source_at;
 use crate::ui::report::{Exit, Sources};
 use crate::ui::session::Session;
+use crate::ui::shared_flags::{self, Shared};
 
 #[derive(Debug, Args)]
 pub struct Revert {
@@ -21,8 +22,7 @@ pub struct Revert {
     pub change: Option<u64>,
     #[command(flatten)]
     pub loss: LossArgs,
-    /// Check everything, but change nothing
-    #[arg(long)]
+    #[arg(long, shared = shared_flags::DRY_RUN)]
     pub dry_run: bool,
     #[command(flatten)]
     pub store: StoreArgs,

@@ -18,6 +18,7 @@ use crate::ui::quote::{new_path, quoted, quoted_path};
 use crate::ui::report::rewound::{SHOWN_MAX, refused_text, text};
 use crate::ui::report::{Exit, Sources, words};
 use crate::ui::session::{Answer, Session, chown_command, exit_for_severity};
+use crate::ui::shared_flags::{self, Shared};
 use crate::ui::step::{Rank, Step};
 use crate::ui::when::When;
 use crate::ui::{errors, location, remedy};
@@ -28,28 +29,22 @@ use crate::vfs::Clock;
 pub struct Rewind {
     /// A data directory or a backup of Dkron, Consul, Nomad, Vault, OpenBao or etcd
     pub node: PathBuf,
-    /// End the log just before this entry; the copy becomes a single-node cluster
-    #[arg(long, value_name = "INDEX")]
+    #[arg(long, shared = shared_flags::BEFORE)]
     pub before: Option<u64>,
-    /// Like --before, for the first entry after this time: 14:04, "2026-12-20 14:04", 2h
-    #[arg(long, value_name = "TIME", value_parser = When::of, allow_hyphen_values = true)]
+    #[arg(long, shared = shared_flags::UNTIL, value_parser = When::of, allow_hyphen_values = true)]
     pub until: Option<When>,
     /// Replace this entry with a no-op; keep the members and all later entries
     #[arg(long, value_name = "INDEX")]
     pub skip: Option<u64>,
-    /// The new data directory
-    #[arg(long, value_name = "DIR", required_unless_present_any = ["dry_run", "in_place"])]
+    #[arg(long, shared = shared_flags::OUT, required_unless_present_any = ["dry_run", "in_place"])]
     pub out: Option<PathBuf>,
-    /// Replace the node's own log and state, and keep the old files for `raftlog revert`
-    #[arg(long, conflicts_with_all = ["out", "live"])]
+    #[arg(long, shared = shared_flags::IN_PLACE, conflicts_with_all = ["out", "live"])]
     pub in_place: bool,
     #[command(flatten)]
     pub loss: LossArgs,
-    /// A backup or a saved snapshot that provides an earlier state or entries; may be repeated
-    #[arg(long, value_name = "BACKUP")]
+    #[arg(long, shared = shared_flags::BASE)]
     pub base: Vec<PathBuf>,
-    /// Id of the node, if its files do not record it
-    #[arg(long, value_name = "ID", conflicts_with = "skip")]
+    #[arg(long, shared = shared_flags::MEMBER, conflicts_with = "skip")]
     pub member: Option<String>,
     #[command(flatten)]
     pub target_args: TargetArgs,
@@ -84,10 +79,12 @@ pub fn run(session: &Session, arguments: &Rewind) -> Result<Exit> {
     let cut = cut(session, arguments)?;
     session.run("rewind", |answer| {
         answer.sources = Sources::One(source_at(&arguments.node));
-        match arguments.in_place {
-            true => replace_node(session, arguments, cut, answer),
-            false => write_copy(session, arguments, cut, answer),
+        if arguments.in_place {
+            let session =
+                session.reach_own_files(&arguments.node, &session.open_options(), Kind::Refused)?;
+            return replace_node(&session, arguments, cut, answer);
         }
+        write_copy(&session.without_pipe(&arguments.node)?, arguments, cut, answer)
     })
 }
 

@@ -19,6 +19,7 @@ use crate::store::servers::usual_place_of_log;
 use crate::store::{RedbSchema, StoreError};
 use crate::ui::failure::{Context, Failure, Kind, Result};
 use crate::ui::flags::KnownArgs;
+use crate::ui::pipe::is_piped;
 use crate::ui::quote::{quoted_path, redb_flags};
 use crate::ui::report::status::Status as Verdict;
 use crate::ui::report::table::detail;
@@ -44,11 +45,9 @@ pub struct InPlace<'s> {
     dry_run: bool,
 }
 
-/// The path of a node, and what is done with the node when it is found.
-type Prepared<'p> = (&'p Path, &'p dyn Fn(Node) -> Node);
-
 impl Session {
     pub fn node(&self, path: &Path) -> Result<Node> {
+        refuse_pipe(path)?;
         Node::at(&self.fs, path, &self.open_options())
             .map_err(|error| failure(error, &self.context(path)))
     }
@@ -63,15 +62,17 @@ impl Session {
 
     /// Locks the node at `path`, and waits for that for up to `--lock-timeout`.
     pub fn lock_node(&self, origin: Origin, path: &Path, dry_run: bool) -> Result<InPlace<'_>> {
-        self.lock_prepared(origin, (path, &|node| node), dry_run)
+        self.lock_prepared(origin, path, &|node| node, dry_run)
     }
 
     fn lock_prepared(
         &self,
         origin: Origin,
-        (path, prepare): Prepared<'_>,
+        path: &Path,
+        prepare: &dyn Fn(Node) -> Node,
         dry_run: bool,
     ) -> Result<InPlace<'_>> {
+        refuse_pipe(path)?;
         let lease = self.retry_while_locked(Error::is_locked, |wait| {
             let node = prepare(Node::at(&self.fs, path, &self.open_options())?);
             let lease = Lease::take(node, &self.clock);
@@ -94,19 +95,20 @@ impl Session {
         dry_run: bool,
         answer: &mut Answer<R>,
     ) -> Result<Option<InPlace<'_>>> {
-        self.in_place_with(command, (path, &|node| node), dry_run, answer)
+        self.in_place_with(command, path, &|node| node, dry_run, answer)
     }
 
     /// As [`Session::in_place`], for a node that is adjusted before it is locked.
     pub fn in_place_with<R>(
         &self,
         command: &str,
-        node: Prepared<'_>,
+        path: &Path,
+        prepare: &dyn Fn(Node) -> Node,
         dry_run: bool,
         answer: &mut Answer<R>,
     ) -> Result<Option<InPlace<'_>>> {
-        let origin = Origin::new(command, request_of(self.context(node.0)));
-        self.lock_prepared(origin, node, dry_run)?.unless_interrupted(answer)
+        let origin = Origin::new(command, request_of(self.context(path)));
+        self.lock_prepared(origin, path, prepare, dry_run)?.unless_interrupted(answer)
     }
 
     /// The step that installs a result in the node at `path`. The caller still holds the node's lock.
@@ -150,6 +152,14 @@ impl Session {
     }
 }
 
+fn refuse_pipe(node: &Path) -> Result<()> {
+    if !is_piped(node) {
+        return Ok(());
+    }
+    let message = format!("{}: this is a pipe, not a node; nothing was changed", words::path(node));
+    Err(Failure::new(Kind::Refused, message).hint("specify the data directory of the node"))
+}
+
 /// The command that installs in `node` a `result` that another program is yet to write. For a node that
 /// cannot be read, it is the command that says why.
 pub fn command_to_apply_later(
@@ -191,10 +201,10 @@ pub fn consent_flag(losses: Losses) -> String {
 
 /// The command line without the flags that do not decide its result.
 fn request_of(mut context: Context) -> String {
-    const SWITCHES: [&str; 7] =
-        ["--dry-run", "--json", "--quiet", "-q", "--verbose", "-v", "--yes"];
+    const SWITCHES: [&str; 8] =
+        ["--dry-run", "--live", "--json", "--quiet", "-q", "--verbose", "-v", "--yes"];
     context.arguments = without_consent(&context).arguments;
-    for flag in ["--output", "--format", "--progress", "--color", "--lock-timeout"] {
+    for flag in ["--output", "--format", "--progress", "--color", "--lock-timeout", "--pause"] {
         context.arguments = context.arguments_without(Some(flag));
     }
     context.arguments.retain(|word| !SWITCHES.iter().any(|switch| word == switch));
@@ -295,7 +305,7 @@ impl InPlace<'_> {
         answer.is_plan = self.dry_run;
         answer.next.steps(changed.conditions.iter().map(Step::say));
         match changed.effect {
-            Effect::Planned => answer.next.push(session.context(path).without_dry_run()),
+            Effect::Planned => answer.next.steps([session.context(path).step_after_plan()]),
             Effect::Applied => {
                 answer.undo = Some(Step::run(session.context(path).on_path("revert")));
                 self.verify(path, new_log, answer);
@@ -453,6 +463,7 @@ pub fn failure(error: Error, context: &Context) -> Box<Failure> {
     match error {
         Error::Store(error @ StoreError::Locked { .. }) => {
             Failure::new(Kind::Locked, format!("{error}; nothing was changed"))
+                .hints(errors::hints_for_live(None, context))
                 .hint("stop the server, and prevent its service manager from restarting it")
                 .hints([Step::both(
                     "to wait for the lock",
@@ -510,7 +521,7 @@ pub fn failure(error: Error, context: &Context) -> Box<Failure> {
             )
             .hints([Step::both(
                 "to leave the node as it is, and move the old files out of it",
-                context.on_path("discard") + " --to DIR",
+                context.on_path("discard") + " --move-to DIR",
             )]),
         Error::NoChange => Failure::new(Kind::NotFound, message).hint(
             "specify the data directory that was changed. After `raftlog discard`, the old files \

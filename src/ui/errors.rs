@@ -23,6 +23,7 @@ use crate::store::{Choice, Found, OpenError, OpenOptions, Recognised, StoreError
 use crate::ui::failure::{Context, Failure, Kind};
 use crate::ui::finding_parts;
 use crate::ui::flags::time_form_word;
+use crate::ui::grammar::Live;
 use crate::ui::location;
 use crate::ui::nodes::HEAD_BYTES;
 use crate::ui::quote::{exclude_flag, new_path, quoted, quoted_path};
@@ -127,24 +128,18 @@ fn hints_to_stop_server(path: &Path) -> Vec<Step> {
 }
 
 /// The commands that work beside the server, if there are any.
-fn hints_for_live(found: Option<&Recognised>, context: &Context) -> Vec<Step> {
+pub fn hints_for_live(found: Option<&Recognised>, context: &Context) -> Vec<Step> {
     // A busy log may not be recognised.
     if found.is_some_and(|found| !found.format.can_be_caught()) || context.has("--live") {
         return Vec::new();
     }
-    const COMMANDS: [&str; 12] = [
-        "inspect", "verify", "backup", "summary", "export", "rewind", "diff", "simulate",
-        "compare", "ls", "get", "dump",
-    ];
-    let mut words = context.arguments.iter();
-    let command = words.find_map(|word| COMMANDS.into_iter().find(|name| word == name));
-    Vec::from_iter(command.map(|command| match command {
-        "compare" => Step::both(
-            "to compare running nodes, create a summary of each node and compare the summaries",
-            context.on_path("summary") + " --live",
-        ),
-        _ => Step::run(context.rerun_with("--live")),
-    }))
+    let accepts_live = match context.live() {
+        // `rewind --in-place` changes the node.
+        Some(Live::Always) => !context.has("--in-place"),
+        Some(Live::InDryRun) => context.has("--dry-run"),
+        Some(Live::Never(_)) | None => false,
+    };
+    Vec::from_iter(accepts_live.then(|| Step::run(context.rerun_with("--live"))))
 }
 
 /// The command that comes closest to `--follow`, for a format that cannot be followed.

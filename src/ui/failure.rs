@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use crate::model::remedy::Advice;
 use crate::model::{Finding, Findings, Place};
 use crate::store::{Found, Recognised};
+use crate::ui::grammar::{Grammar, Live};
 use crate::ui::quote::{REDB_FLAGS, quoted, quoted_path};
 use crate::ui::report::{ErrorNote, Exit, Paint, findings, words};
 use crate::ui::step::{self, Step};
@@ -332,10 +333,28 @@ impl Context {
         self.words_without(None).join(" ")
     }
 
+    /// The command line that carries out the plan of this dry run.
     pub fn without_dry_run(&self) -> String {
-        let mut words = self.words_without(None);
-        words.retain(|word| word != "--dry-run");
+        let needs_stop = self.is_live_plan();
+        let mut words = self.words_without(needs_stop.then_some("--pause"));
+        words.retain(|word| word != "--dry-run" && !(needs_stop && word == "--live"));
         words.join(" ")
+    }
+
+    /// [`Context::without_dry_run`], with its condition.
+    pub fn step_after_plan(&self) -> Step {
+        let say = self.is_live_plan().then(|| "stop the server, and then run".to_owned());
+        Step { say, ..Step::run(self.without_dry_run()) }
+    }
+
+    /// Whether this is the dry run, beside a running server, of a command that needs a stopped one.
+    fn is_live_plan(&self) -> bool {
+        self.has("--live") && self.live() == Some(Live::InDryRun)
+    }
+
+    /// When the command of this command line accepts `--live`.
+    pub fn live(&self) -> Option<Live> {
+        Grammar::in_line(&self.arguments).map(|it| it.live)
     }
 
     /// The command line without `flag` and its value.
@@ -378,7 +397,8 @@ impl Context {
 
     /// Another command that reads the same path.
     pub fn on_path(&self, command: &str) -> String {
-        let live = if self.has("--live") { " --live" } else { "" };
+        let has_live = Grammar::of(command).is_some_and(|it| it.live == Live::Always);
+        let live = if has_live && self.has("--live") { " --live" } else { "" };
         location::command(command, &self.path, "") + live
     }
 

@@ -5,21 +5,22 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
-use clap::{Args, ValueEnum};
+use clap::{Arg, Args, ValueEnum};
 use jiff::{Span, SpanRelativeTo};
 
 use crate::inspect::PayloadMode;
-use crate::migrate::{ACCEPTABLE, LossName};
-use crate::model::change::Losses;
+use crate::migrate::ACCEPTABLE;
 use crate::model::{Code, Durability, GroupId, TimeForm};
 use crate::simulate::DiskModel;
 use crate::store::codec::ValueCodec;
 use crate::store::open::target_profile;
 use crate::store::redb::schemas::{self, Schema};
 use crate::store::{Format, Reading, RedbFormat, RedbSchema, SinkOptions};
+pub use crate::ui::consent::LossArgs;
 use crate::ui::layout_file;
 use crate::ui::quote::redb_flags;
 use crate::ui::report::progress;
+use crate::ui::shared_flags::{self, Shared};
 use crate::vfs::sim::Seed;
 
 /// The `--help` heading for flags that few people need, such as those for unusual logs and for
@@ -47,10 +48,10 @@ pub enum OutputFormat {
 
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub struct OutputArgs {
-    /// Output format (old name: --format)
+    /// Output format
     #[arg(long = "output", alias = "format", value_name = "FORMAT", conflicts_with = "json")]
     pub format: Option<OutputFormat>,
-    /// Short for --output json
+    /// Short for --output json, or for jsonl if entries or records are listed
     #[arg(long, hide_short_help = true)]
     pub json: bool,
 }
@@ -60,7 +61,7 @@ pub struct MessageArgs {
     /// How to show progress, on standard error
     #[arg(long, value_name = "WHEN", default_value = "auto", hide_short_help = true)]
     pub progress: progress::Mode,
-    /// Print only errors and the requested output
+    /// Print nothing on success, except requested data or a plan
     #[arg(short, long, conflicts_with_all = ["verbose", "progress"])]
     pub quiet: bool,
     /// Also print details, how the format was recognised, and how long the command took
@@ -88,10 +89,7 @@ pub struct StoreArgs {
 
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub struct ReadingArgs {
-    /// Ignore snapshots and other files next to the store
-    ///
-    /// These include leftover files, the log of a second backend, and a fastlog archive.
-    #[arg(long, hide_short_help = true)]
+    #[arg(long, shared = shared_flags::ALONE, hide_short_help = true)]
     pub alone: bool,
     /// How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that
     /// the server restores at startup
@@ -117,53 +115,25 @@ pub struct LiveArgs {
     pub pause: Option<Duration>,
 }
 
+/// `--live` in a command whose real run needs a stopped server.
+pub fn only_in_dry_run(live: Arg) -> Arg {
+    live.requires("dry_run").hide_short_help(true)
+}
+
 /// The flags of every command that writes a target.
 #[derive(Clone, Copy, Debug, Args)]
 pub struct TargetArgs {
-    /// Check everything and print the plan, but write nothing
-    #[arg(long)]
+    #[arg(long, shared = shared_flags::DRY_RUN)]
     pub dry_run: bool,
     /// Replace an interrupted run's output
     #[arg(long)]
     pub yes: bool,
 }
 
-/// What a change to a node may lose.
-#[derive(Clone, Debug, Default, Args)]
-pub struct LossArgs {
-    /// Allow the change to lose data: entries, vote, or all [default without a value: all]
-    ///
-    /// Files of another member or cluster also need the value identity, which all does not include.
-    #[arg(long, value_name = "LOSS", value_delimiter = ',', num_args = 0..=1)]
-    #[arg(default_missing_value = "all", hide_possible_values = true)]
-    allow_loss: Vec<AllowedLoss>,
-}
-
-#[derive(Clone, Copy, Debug, ValueEnum)]
-enum AllowedLoss {
-    Entries,
-    Vote,
-    Identity,
-    All,
-}
-
-impl LossArgs {
-    pub fn allowed(&self) -> Losses {
-        let losses = self.allow_loss.iter().map(|loss| match loss {
-            AllowedLoss::Entries => Losses::ENTRIES,
-            AllowedLoss::Vote => Losses::VOTE,
-            AllowedLoss::Identity => Losses::IDENTITY,
-            AllowedLoss::All => Losses::ALL,
-        });
-        losses.fold(Losses::NONE, Losses::and)
-    }
-}
-
 /// What the operator knows about a node, and its files may not show.
 #[derive(Clone, Debug, Default, Args)]
 pub struct KnownArgs {
-    /// A backup, another node, a converted log or a saved snapshot with the damaged entries; may be repeated
-    #[arg(long, value_name = "BACKUP")]
+    #[arg(long, shared = shared_flags::BASE)]
     pub base: Vec<PathBuf>,
     /// State that the node is a single-node cluster, if its files do not show that
     ///
@@ -176,10 +146,8 @@ pub struct KnownArgs {
 /// What a copy may lose, and which rules its log may break.
 #[derive(Clone, Debug, Default, Args)]
 pub struct ConsentArgs {
-    /// Accept these losses
-    #[arg(long, value_name = "NAME", value_delimiter = ',', hide_short_help = true)]
-    #[arg(value_parser = one_of(LossName::ALL, LossName::as_str))]
-    pub allow_loss: Vec<LossName>,
+    #[command(flatten)]
+    pub loss: LossArgs,
     /// Copy the log even if it has findings with these codes
     #[arg(long, value_name = "CODE", value_delimiter = ',', hide_short_help = true)]
     #[arg(value_parser = one_of(&ACCEPTABLE, Code::as_str))]
@@ -212,7 +180,6 @@ pub struct RedbArgs {
     /// Layout file that describes where a redb log stores its terms and vote; `inspect --layout`
     /// prints one
     #[arg(long, value_name = "FILE", help_heading = REDB, value_parser = layout_file::read)]
-    #[arg(value_hint = clap::ValueHint::FilePath)]
     #[arg(conflicts_with_all = ["redb_schema", "redb_logs_table", "redb_conf_table", "redb_codec", "redb_group_pattern"])]
     pub redb_layout: Option<RedbSchema>,
     /// Override the detected redb schema; `raftlog formats` lists the schemas
@@ -345,11 +312,13 @@ pub fn durability() -> impl TypedValueParser<Value = Durability> {
 }
 
 fn file_pattern(text: &str) -> Result<String, String> {
-    match text.contains("{}") {
-        true if text.contains('/') => Err("expected a file name, without a path".to_owned()),
-        true => Ok(text.to_owned()),
-        false => Err("write {} for the group, as in group-{}.redb".to_owned()),
+    if !text.contains("{}") {
+        return Err("write {} for the group, as in group-{}.redb".to_owned());
     }
+    if text.contains('/') {
+        return Err("expected a file name, without a path".to_owned());
+    }
+    Ok(text.to_owned())
 }
 
 // clap's derive treats an `Option` field as an optional flag, and a `Vec` field as a repeatable

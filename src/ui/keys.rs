@@ -20,24 +20,22 @@ use crate::ui::report::output::tell;
 use crate::ui::report::stream::shown_time;
 use crate::ui::report::{keys, words};
 use crate::ui::session::Session;
+use crate::ui::shared_flags::{self, Shared};
 use crate::ui::step::Step;
 use crate::ui::when::When;
 use crate::vfs::Clock;
 
-/// The moment whose keys are read.
+/// The moment whose keys are read. Without a flag, it is the end of the log.
 #[derive(Debug, Args)]
 pub struct MomentArgs {
-    /// Use the state just before this entry [default: the state after the last entry]
-    #[arg(long, value_name = "INDEX", conflicts_with = "until")]
+    #[arg(long, shared = shared_flags::BEFORE, conflicts_with = "until")]
     pub before: Option<u64>,
-    /// Like --before, for the first entry after this time: 14:04, "2026-12-20 14:04", 2h
-    #[arg(long, value_name = "TIME", value_parser = When::of, allow_hyphen_values = true)]
+    #[arg(long, shared = shared_flags::UNTIL, value_parser = When::of, allow_hyphen_values = true)]
     pub until: Option<When>,
     /// Use this revision in the history of etcd's store or snapshot
     #[arg(long, value_name = "REVISION", conflicts_with_all = ["before", "until", "base"])]
     pub revision: Option<u64>,
-    /// A backup or a saved snapshot that provides an earlier state or entries; may be repeated
-    #[arg(long, value_name = "BACKUP")]
+    #[arg(long, shared = shared_flags::BASE)]
     pub base: Vec<PathBuf>,
 }
 

@@ -1,12 +1,14 @@
 //! What the operator sees and types: flags that commands share, reports, errors and remedies.
 
 pub(crate) mod changing;
+pub(crate) mod consent;
 pub(crate) mod destination;
 pub(crate) mod errors;
 pub(crate) mod extent;
 pub(crate) mod failure;
 pub(crate) mod finding_parts;
 pub(crate) mod flags;
+pub(crate) mod grammar;
 pub(crate) mod interruption;
 pub(crate) mod keys;
 pub(crate) mod layout_file;
@@ -22,6 +24,7 @@ pub(crate) mod reach;
 pub(crate) mod remedy;
 pub mod report;
 pub(crate) mod session;
+pub(crate) mod shared_flags;
 pub(crate) mod step;
 mod wal_dir;
 pub(crate) mod when;

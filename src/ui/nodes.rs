@@ -16,6 +16,7 @@ use crate::ui::location;
 use crate::ui::opening::{source_at, source_of};
 use crate::ui::pipe::is_piped;
 use crate::ui::quote::quoted_path;
+use crate::ui::reach::begins_as_archive;
 use crate::ui::report::{Source, archive, words};
 use crate::ui::session::Session;
 use crate::ui::step::Step;
@@ -30,6 +31,8 @@ pub struct Given {
     pub read: Result<Stored>,
     /// `None` for a directory of this machine.
     pub home: Option<Home>,
+    /// Whether this is a live copy of a directory of this machine.
+    pub is_live_copy: bool,
     /// Whether its name or its first bytes show that it is meant to be a summary.
     is_summary: bool,
 }
@@ -79,6 +82,9 @@ pub struct Located<T> {
     /// What was compared besides the logs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub also_compared: Option<&'static str>,
+    /// Whether nodes were read with `--live`, so that their servers may have written more since.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub live: bool,
 }
 
 impl<T> Located<T> {
@@ -94,12 +100,13 @@ impl<T> Located<T> {
             homes: nodes.iter().filter_map(|node| node.home.clone()).collect(),
             cannot_tell,
             also_compared: None,
+            live: nodes.iter().any(|node| node.is_live_copy),
         }
     }
 
     /// The short form of [`Located::text`]: only what could change the operator's decision.
     pub fn limits(&self) -> String {
-        let is_live = self.homes.iter().any(|home| home.live);
+        let is_live = self.live || self.homes.iter().any(|home| home.live);
         let has_backup = self.homes.iter().any(|home| home.kind == "backup" && !home.live);
         let lines = [
             (is_live, "a server was running, and may have written more since"),
@@ -148,7 +155,10 @@ impl<T> Located<T> {
         let more = untold.len().checked_sub(SHOWN).filter(|more| *more > 0);
         let more = more.map(|more| format!("and {more} more such ranges, which --json lists"));
         let also = self.also_compared.map(|what| format!("compared: the logs and the {what}"));
+        let live = "the nodes were copied with --live, one after the other. Their servers may have \
+                    written more since";
         also.into_iter()
+            .chain(self.live.then(|| live.to_owned()))
             .chain(homes)
             .chain(lines)
             .chain(more)
@@ -177,7 +187,9 @@ impl Home {
 impl Given {
     pub fn subject(&self) -> Option<Compared<'_>> {
         Some(match self.read.as_ref().ok()? {
-            Stored::Opened(opened) if self.home.as_ref().is_some_and(|home| home.live) => {
+            Stored::Opened(opened)
+                if self.is_live_copy || self.home.as_ref().is_some_and(|home| home.live) =>
+            {
                 Compared::Live(opened.as_ref().into())
             }
             Stored::Opened(opened) => Compared::Store(opened.as_ref().into()),
@@ -216,6 +228,9 @@ impl Given {
     pub fn reading(&self, command: &str, more: &str) -> Step {
         match &self.read {
             Ok(Stored::Summary(_)) => self.at_home(command, more),
+            _ if self.is_live_copy => {
+                Step::run(location::command(command, &self.name, more) + " --live")
+            }
             _ => Step::run(location::command(command, &self.name, more)),
         }
     }
@@ -278,6 +293,7 @@ impl Session {
     pub fn open_node(&mut self, name: &Path) -> (Given, Source) {
         let (mut source, mut home, node) =
             (source_at(name), None, name.to_string_lossy().into_owned());
+        let mut is_live_copy = false;
         let summary = self.read_summary(name);
         let is_summary = is_named_as_summary(name)
             || summary.as_ref().map_or_else(|failure| failure.kind != Kind::Io, Option::is_some);
@@ -319,14 +335,18 @@ impl Session {
                 made_at: reached.made_unix_s.and_then(in_utc),
                 live: reached.is_live,
             });
-            self.fs = reached.session.fs.clone();
-            Ok(Stored::Opened(Box::new(reached.open(name, &mut source, &options)?)))
+            is_live_copy = self.live.live && reached.backup.is_none();
+            self.include_backup(&reached);
+            let opened = reached.open(name, &mut source, &options)?;
+            self.print_evidence(&source);
+            Ok(Stored::Opened(Box::new(opened)))
         });
-        (Given { name: name.to_owned(), read, home, is_summary }, source)
+        (Given { name: name.to_owned(), read, home, is_live_copy, is_summary }, source)
     }
 
-    /// The summary at `path`. `None` if this is something else.
-    fn read_summary(&self, path: &Path) -> Result<Option<Summary>> {
+    /// The summary at `path`. `None` if this is something else. An archive in a pipe is kept, so that
+    /// this session can open it.
+    fn read_summary(&mut self, path: &Path) -> Result<Option<Summary>> {
         let mut file = match (is_piped(path), self.fs.open(path, OpenMode::Read)) {
             (true, _) => self.open_pipe(path)?,
             (_, Ok(file)) => Box::new(FileReader::new(file)),
@@ -338,11 +358,13 @@ impl Session {
             .read_to_end(&mut bytes)
             .map_err(self.io_failure("read", path))?;
         if !Summary::begins(&bytes) {
-            let what = if bytes.is_empty() { "is empty" } else { "does not contain a summary" };
-            return match is_piped(path) || is_named_as_summary(path) {
-                true => Err(Failure::new(Kind::NotFound, format!("{name} {what}"))),
-                false => Ok(None),
-            };
+            if is_piped(path) && begins_as_archive(&bytes) {
+                *self = self.with_copy_of(path, &mut bytes.as_slice().chain(file))?;
+            } else if is_piped(path) || is_named_as_summary(path) {
+                let what = if bytes.is_empty() { "is empty" } else { "does not contain a summary" };
+                return Err(Failure::new(Kind::NotFound, format!("{name} {what}")));
+            }
+            return Ok(None);
         }
         file.take(BYTES_MAX as u64)
             .read_to_end(&mut bytes)

@@ -3,28 +3,26 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::backup;
 use crate::model::IoError;
 use crate::node::{lock_note, watching};
 use crate::store::open::Opener;
 use crate::store::target::Target;
 use crate::store::{
     Format, Found, OpenError, OpenOptions, OpenStore, Recognised, StoreError, StoreFile,
-    unused_name,
 };
 use crate::ui::destination::{refuse_false_promise_of_log, refuse_standard_output};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Result};
 use crate::ui::location;
-use crate::ui::quote::quoted_path;
 use crate::ui::report::output::tell;
-use crate::ui::report::{Source, SourceFile, SourceLayout, Sources, words};
+use crate::ui::report::{Source, SourceFile, SourceLayout, words};
 use crate::ui::session::Session;
 use crate::ui::step::Step;
 use crate::vfs::{Fs, OpenMode};
 
 impl Session {
-    /// Opens the store at `path`, and waits for its lock for up to `--lock-timeout`.
+    /// Opens the store at `path`, and waits for its lock for up to `--lock-timeout`. A path that the
+    /// operator has given as a source is opened with [`Session::open_source`].
     pub fn open(&self, path: &Path, options: &OpenOptions) -> Result<OpenStore, OpenError> {
         let opened = self.retry_while_locked(OpenError::is_locked, |lock_timeout| {
             let options = OpenOptions { lock_timeout, ..options.clone() };
@@ -42,40 +40,6 @@ impl Session {
             self.warn_of_lock(&opened.description, prints_stream);
         }
         Ok(opened)
-    }
-
-    /// Opens the only store that a command works on, and describes it in `sources`.
-    pub fn open_source(
-        &self,
-        path: &Path,
-        options: &OpenOptions,
-        sources: &mut Sources,
-    ) -> Result<OpenStore> {
-        let opened = self.open(path, options);
-        *sources = Sources::One(match &opened {
-            Ok(opened) => source_of(&opened.description),
-            Err(error) => source_found(path, error.found.as_ref()),
-        });
-        opened.map_err(|error| self.opening_failure(path, error))
-    }
-
-    /// Opens one of several stores, and describes it in `source`.
-    pub fn open_and_describe(
-        &self,
-        (path, source): (&Path, &mut Source),
-        options: &OpenOptions,
-    ) -> Result<OpenStore> {
-        match self.open(path, options) {
-            Ok(opened) => {
-                *source = source_of(&opened.description);
-                self.print_evidence(source);
-                Ok(opened)
-            }
-            Err(error) => {
-                *source = source_found(path, error.found.as_ref());
-                Err(self.opening_failure(path, error))
-            }
-        }
     }
 
     /// See [`Recognised::refuse_set_aside`].
@@ -148,23 +112,12 @@ impl Session {
         written.map_err(|error| errors::for_target(error, self, &path))
     }
 
-    /// Builds the failure for a `path` that could not be opened. If `path` is an archive, the hints
-    /// suggest commands that accept archives.
+    /// Builds the failure for a `path` that could not be opened.
     pub fn opening_failure(&self, path: &Path, error: OpenError) -> Box<Failure> {
         let is_archive = matches!(error.found, Some(Found::Archive(_)));
         let mut failure = errors::for_store(error, &self.context(path));
         if is_archive {
-            let quoted = quoted_path(path);
             failure.hints = vec![Step::run(location::command("verify", path, ""))];
-            if backup::begins_as_backup(self.fs.as_ref(), path) {
-                let restored = unused_name(self.fs.as_ref(), Path::new("restored"), "");
-                let new = quoted_path(&restored);
-                failure.hints.push(Step::run(format!("raftlog restore {quoted} {new}")));
-                let context = self.context(path);
-                let reads_copy = context.has("migrate") || context.has("simulate");
-                let again = context.with_paths(&[&restored]).filter(|_| reads_copy);
-                failure.hints.extend(again.map(Step::run));
-            }
         }
         failure
     }

@@ -1,18 +1,21 @@
-//! Reaches a node whose files cannot simply be opened: one whose server runs, or one in a backup
-//! or a pipe.
+//! Opens a source, whatever it is: a data directory, a log, a node whose server runs, or a backup in
+//! a file or a pipe.
 
-use std::io::Read;
+use std::io::{IsTerminal, Read, stdin};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
-use crate::backup::{self, Origin, Provenance};
+use crate::backup::{self, Foreign, Origin, Provenance};
 use crate::live;
 use crate::store::detect::Packing;
 use crate::store::open::recognise;
-use crate::store::{Found, OpenOptions, OpenStore};
+use crate::store::{Found, Level, OpenOptions, OpenStore, unused_name};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
+use crate::ui::flags::LiveArgs;
 use crate::ui::location;
+use crate::ui::opening::{is_stream, source_found, source_of};
 use crate::ui::pipe::is_piped;
 use crate::ui::quote::{new_path, quoted_path};
 use crate::ui::report::{Source, words};
@@ -24,6 +27,8 @@ use crate::vfs::{FileKind, VfsFile};
 
 /// The device that the copy of a pipe claims to be on.
 const COPY_DEVICE: u64 = u64::MAX;
+/// The inode of the next such copy. It tells two copies apart, and is far from those of real files.
+static COPY_INODE: AtomicU64 = AtomicU64::new(1 << 63);
 
 /// Where a node can be opened.
 pub struct Reached {
@@ -56,16 +61,91 @@ impl Session {
         self.live.live.then_some(options)
     }
 
-    /// With `--live`, a session that sees the node at `path` as it was at one instant.
+    /// Opens the log that the operator has called `path`, and describes it in `source`, even if it
+    /// cannot be opened.
+    pub fn open_source(
+        &self,
+        path: &Path,
+        options: &OpenOptions,
+        source: &mut Source,
+    ) -> Result<(Reached, OpenStore)> {
+        let reached = self.reach(path, options)?;
+        let opened = reached.open(path, source, options)?;
+        self.print_evidence(source);
+        Ok((reached, opened))
+    }
+
+    /// The first half of [`Session::open_source`], for a caller that needs the node even if its log
+    /// cannot be opened.
+    pub fn reach(&self, path: &Path, options: &OpenOptions) -> Result<Reached> {
+        // A log that is followed is read where its server writes it.
+        if options.live {
+            return Ok(Reached::on_disk(self.clone(), path));
+        }
+        let session = self.without_pipe(path)?;
+        let caught = session.caught(path, options)?;
+        if matches!(recognise(&caught.fs, path, options), Ok(Found::Archive(_))) {
+            return session.mount(path);
+        }
+        Ok(Reached::on_disk(caught, path))
+    }
+
+    /// As [`Session::reach`], for a command that needs the node's own files, and so refuses a backup
+    /// with a failure of this `kind`.
+    pub fn reach_own_files(
+        &self,
+        path: &Path,
+        options: &OpenOptions,
+        kind: Kind,
+    ) -> Result<Session> {
+        let is_archive = || matches!(recognise(&self.fs, path, options), Ok(Found::Archive(_)));
+        if !is_piped(path) && (path.is_dir() || !is_archive()) {
+            return self.caught(path, options);
+        }
+        let what = if is_piped(path) { "a pipe" } else { "an archive" };
+        let message = format!(
+            "{}: this is {what}, but this command works on the files of a node; nothing was changed",
+            words::path(path)
+        );
+        Err(Failure::new(kind, message).hints(self.steps_to_unpack(path)))
+    }
+
+    /// The steps that get the files out of the archive at `path`, and repeat the command for them.
+    fn steps_to_unpack(&self, path: &Path) -> Vec<Step> {
+        let is_backup = is_piped(path) || backup::begins_as_backup(self.fs.as_ref(), path);
+        let check = || backup::verify(&self.fs, path, Level::Quick, &mut self.watch());
+        let foreign = match (!is_backup).then(check) {
+            Some(Ok(checked)) => checked.foreign,
+            Some(Err(backup::Error::Foreign { foreign, .. })) => Some(foreign),
+            _ => None,
+        };
+        let dir = unused_name(self.fs.as_ref(), Path::new("unpacked"), "");
+        let archive = if is_piped(path) { "BACKUP".to_owned() } else { quoted_path(path) };
+        let new = quoted_path(&dir);
+        let unpack = match foreign {
+            None => format!("raftlog restore {archive} {new}"),
+            Some(Foreign::Tree { .. }) => format!("mkdir {new} && tar -xf {archive} -C {new}"),
+            Some(other) => return errors::hints_or_inspect(path, &other),
+        };
+        let again = self.context(path).with_paths(&[&dir]);
+        [unpack].into_iter().chain(again).map(Step::run).collect()
+    }
+
+    /// With `--live`, a session that sees the node at `path` as it was at one instant, and does not
+    /// copy it again.
     pub fn caught(&self, path: &Path, open: &OpenOptions) -> Result<Session> {
         let Some(options) = self.live_options() else { return Ok(self.clone()) };
         let caught = live::catch(&self.fs, &self.clock, (path, open), &options, &mut self.watch());
-        Ok(self.with_fs(caught.map_err(|error| errors::for_live(error, &self.context(path)))?))
+        let fs = caught.map_err(|error| errors::for_live(error, &self.context(path)))?;
+        Ok(self.with_fs(fs).with_live(LiveArgs::default()))
     }
 
-    /// As [`Session::caught`], and opens a backup too.
-    pub fn reach(&self, path: &Path, open: &OpenOptions) -> Result<Reached> {
-        self.without_pipe(path)?.reach_file(path, open)
+    /// Lets this session see the files of `reached` from now on, if that is a backup. A live copy stays
+    /// apart, because it would hide the servers of the other nodes.
+    pub fn include_backup(&mut self, reached: &Reached) {
+        if reached.backup.is_some() {
+            self.fs = Arc::clone(&reached.session.fs);
+        }
     }
 
     /// A session in which `path` can be read twice.
@@ -74,9 +154,24 @@ impl Session {
         if is_piped(path) && !is_copied { self.with_copy_of_pipe(path) } else { Ok(self.clone()) }
     }
 
+    /// Refuses to wait for an archive that somebody would have to type.
+    pub fn refuse_terminal(&self, path: &Path) -> Result<()> {
+        if !is_stream(path) || !stdin().is_terminal() {
+            return Ok(());
+        }
+        let failure = Failure::new(Kind::Refused, "an archive cannot be read from a terminal");
+        Err(failure.command(format!("{} < archive.tar.gz", self.context(path).command_line())))
+    }
+
     /// A session in which the pipe at `path` is a file, because an archive is read twice.
     pub fn with_copy_of_pipe(&self, path: &Path) -> Result<Session> {
-        let (mut pipe, scratch) = (self.open_pipe(path)?, self.scratch_dir());
+        self.refuse_terminal(path)?;
+        self.with_copy_of(path, &mut self.open_pipe(path)?)
+    }
+
+    /// A session in which `path` is a file with the bytes of `pipe`.
+    pub fn with_copy_of(&self, path: &Path, pipe: &mut dyn Read) -> Result<Session> {
+        let scratch = self.scratch_dir();
         let no_copy = |error| {
             errors::for_scratch(format!("cannot copy the pipe: {error}"), &self.context(path))
         };
@@ -84,12 +179,11 @@ impl Session {
         let (mut block, mut len) = (Vec::new(), 0);
         loop {
             block.clear();
-            let read = pipe.by_ref().take(1 << 20).read_to_end(&mut block);
+            let read = (&mut *pipe).take(1 << 20).read_to_end(&mut block);
             if read.map_err(self.io_failure("read", path))? == 0 {
                 break;
             }
-            let is_tar = block.get(257..262) == Some(b"ustar");
-            if len == 0 && !is_tar && !backup::is_zip(&block) && Packing::of(&block).is_none() {
+            if len == 0 && !begins_as_archive(&block) {
                 let message = format!(
                     "{}: input from a pipe must be an archive, but this input is not",
                     words::path(path)
@@ -101,22 +195,12 @@ impl Session {
             len += block.len() as u64;
         }
         let mut view = View::new(Arc::clone(&self.fs));
-        view.show(path, Shown::File(made_up(FileKind::File, len, (COPY_DEVICE, len)), copy, 0));
+        let identity = (COPY_DEVICE, COPY_INODE.fetch_add(1, Ordering::Relaxed));
+        view.show(path, Shown::File(made_up(FileKind::File, len, identity), copy, 0));
         Ok(self.with_fs(Arc::new(view)))
     }
 
-    fn reach_file(&self, path: &Path, open: &OpenOptions) -> Result<Reached> {
-        let session = self.caught(path, open)?;
-        if !matches!(recognise(&session.fs, path, open), Ok(Found::Archive(_))) {
-            return Ok(Reached {
-                session,
-                path: path.to_owned(),
-                backup: None,
-                provenance: None,
-                made_unix_s: None,
-                is_live: false,
-            });
-        }
+    fn mount(&self, path: &Path) -> Result<Reached> {
         let mounted = backup::mount(&self.fs, path, &self.scratch_dir(), &mut self.watch());
         let mounted = mounted.map_err(|error| match error {
             backup::Error::NoSpace { needed_bytes, .. } => errors::for_scratch(
@@ -151,7 +235,16 @@ impl Session {
     }
 }
 
+/// Whether `head` may be the beginning of an archive.
+pub fn begins_as_archive(head: &[u8]) -> bool {
+    head.get(257..262) == Some(b"ustar") || backup::is_zip(head) || Packing::of(head).is_some()
+}
+
 impl Reached {
+    fn on_disk(session: Session, path: &Path) -> Reached {
+        Reached { session, path: path.to_owned(), backup: None, provenance: None, made_unix_s: None, is_live: false }
+    }
+
     /// Opens the node that the operator has called `name`, and describes it in `source`.
     pub fn open(
         &self,
@@ -159,9 +252,14 @@ impl Reached {
         source: &mut Source,
         options: &OpenOptions,
     ) -> Result<OpenStore> {
-        let opened = self.session.open_and_describe((&self.path, source), options);
+        let opened = self.session.open(&self.path, options);
+        *source = match &opened {
+            Ok(opened) => source_of(&opened.description),
+            Err(error) => source_found(&self.path, error.found.as_ref()),
+        };
         source.path = name.to_string_lossy().into_owned();
-        opened.map_err(|mut failure| {
+        opened.map_err(|error| {
+            let mut failure = self.session.opening_failure(&self.path, error);
             // No command can change a file in an archive.
             if self.backup.is_some() && failure.kind == Kind::Damaged {
                 let (name, new) = (quoted_path(name), new_path(Path::new("restored"), ""));
@@ -178,7 +276,7 @@ impl Reached {
         })
     }
 
-    /// Mends the `failure` for an archive with several logs, since none of them can be named there.
+    /// Rewrites the `failure` for an archive with several logs, since none of them can be named there.
     fn advise_unpacking(&self, name: &Path, options: &OpenOptions, failure: &mut Failure) {
         let several = recognise(&self.session.fs, &self.path, options).err();
         if several.is_none_or(|error| error.candidates().is_empty()) {

@@ -18,6 +18,7 @@ use crate::store::target::partial_of;
 use crate::store::{OpenOptions, StoreError};
 use crate::ui::failure::{Context, Failure, Kind, Result};
 use crate::ui::flags::{LiveArgs, OutputArgs, OutputFormat, ReadingArgs, StoreArgs};
+use crate::ui::grammar::{Grammar, Prints};
 use crate::ui::interruption::Interruption;
 use crate::ui::options::Superseding;
 use crate::ui::quote::quoted_path;
@@ -220,12 +221,6 @@ impl Session {
         self.flags.output.refuse_stream(command)?;
         let mut answer = Answer::new(Sources::None);
         if let Err(failure) = job(&mut answer) {
-            // A usage error is reported on standard error only, except that these three commands
-            // also put it into their JSON, where existing scripts may read it.
-            let is_in_json = matches!(command, "backup" | "bench" | "recover");
-            if failure.kind == Kind::Usage && !is_in_json {
-                return Err(failure);
-            }
             answer.exit = failure.kind.exit();
             answer.failure = Some(failure);
         }
@@ -253,18 +248,12 @@ impl Session {
     }
 
     fn print<R: Serialize>(&self, command: &'static str, answer: Answer<R>) -> Exit {
-        /// Commands that print no result on success under `--quiet`, because the exit code is
-        /// enough.
-        const SILENT: [&str; 9] = [
-            "verify", "migrate", "compact", "backup", "restore", "repair", "apply", "revert",
-            "discard",
-        ];
         /// Commands whose result has text to copy, which must keep its lines.
         const UNFOLDED: [&str; 2] = ["recover", "verify"];
         let exit = answer.exit;
         let is_quiet = self.flags.messages.quiet;
-        let is_silent =
-            is_quiet && exit == Exit::Ok && !answer.is_plan && SILENT.contains(&command);
+        let is_report = Grammar::of(command).is_some_and(|it| it.prints == Prints::Report);
+        let is_silent = is_quiet && is_report && exit == Exit::Ok && !answer.is_plan;
         // If a command failed without a plan to show, no text goes to standard output. The failure
         // is explained on standard error. JSON is written in any case.
         let has_answer = !exit.is_failure() || answer.is_plan || answer.has_results;
@@ -274,14 +263,16 @@ impl Session {
         let fails_first = is_text && !answer.is_plan && !answer.has_results;
         let leading_failure = answer.failure.as_ref().filter(|_| fails_first);
         leading_failure.iter().for_each(|failure| tell(&failure.message_text(self.err)));
-        let written = match is_json {
-            true => write_out(&self.envelope(command, &answer)),
-            false if self.flags.output.is_prometheus() => write_out(&answer.text),
-            false if has_answer && !is_silent && !UNFOLDED.contains(&command) => {
-                write_out(&self.out.folded(&answer.text))
-            }
-            false if has_answer && !is_silent => write_out(&answer.text),
-            false => Ok(()),
+        let written = if is_json {
+            write_out(&document(&self.envelope(command, &answer)))
+        } else if !is_text {
+            write_out(&answer.text)
+        } else if !has_answer || is_silent {
+            Ok(())
+        } else if UNFOLDED.contains(&command) {
+            write_out(&answer.text)
+        } else {
+            write_out(&self.out.folded(&answer.text))
         };
         if matches!(written, Err(Stopped::Closed)) && answer.failure.is_none() {
             // Keep the exit code even if nobody reads the text, because a script may rely on it.
@@ -316,7 +307,11 @@ impl Session {
         }
     }
 
-    pub fn envelope<R: Serialize>(&self, command: &'static str, answer: &Answer<R>) -> String {
+    pub(crate) fn envelope<'a, R>(
+        &self,
+        command: &'static str,
+        answer: &'a Answer<R>,
+    ) -> AdvisedEnvelope<&'a R> {
         let mut findings = answer.findings.clone();
         if let Some(failure) = &answer.failure {
             findings.merge(failure.all_findings());
@@ -345,7 +340,7 @@ impl Session {
             matches!(it.kind, Kind::Refused | Kind::Damaged | Kind::Loss)
                 || (it.kind == Kind::NotFound && it.hints.len() > 1)
         };
-        document(&AdvisedEnvelope {
+        AdvisedEnvelope {
             change: answer.change.clone(),
             backup: answer.backup.clone(),
             envelope: match answer.recommended.clone() {
@@ -359,7 +354,7 @@ impl Session {
                 }
                 _ => answer.next.0.clone(),
             },
-        })
+        }
     }
 
     /// The `chown` command that gives `target` the owner of `source`. `None` if `target` already

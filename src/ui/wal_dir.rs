@@ -6,12 +6,17 @@ use std::sync::Arc;
 use crate::store::servers::usual_place_of_log;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::location;
+use crate::ui::opening::is_stream;
 use crate::ui::session::Session;
 use crate::vfs::graft::Graft;
 
 impl Session {
     /// The session for a command that reads these `nodes`.
     pub fn for_nodes<P: AsRef<Path>>(mut self, nodes: &[P]) -> Result<Session> {
+        if nodes.iter().filter(|node| is_stream(node.as_ref())).count() > 1 {
+            let failure = Failure::new(Kind::Usage, "standard input can be read only once");
+            return Err(failure.hint("give the path \"-\" only once"));
+        }
         let dirs = self.flags.wal_dir.clone();
         if !dirs.is_empty() && dirs.len() != nodes.len() {
             let message =

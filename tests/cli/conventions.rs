@@ -51,7 +51,6 @@ fn usage_errors_exit_with_2_and_print_nothing_on_stdout() {
         ("inspect {} --entries --payload all", "invalid value"),
         ("inspect {} --state --format jsonl", "hint: --output json"),
         ("inspect {} --state --format csv", "hint: --output json"),
-        ("inspect {} --json --format text", "cannot be used with"),
         ("inspect {} --group a --unnamed", "cannot be used with"),
         ("inspect {} --quiet --verbose", "cannot be used with"),
         ("inspect {} --lock-timeout 5", "a unit is missing"),
@@ -75,11 +74,9 @@ fn usage_errors_exit_with_2_and_print_nothing_on_stdout() {
         ),
         ("migrate {} /nowhere/x --to fastlog --allow-loss everything", "invalid value"),
         ("migrate {} /nowhere/x --to fastlog --accept R119", "invalid value"),
-        ("backup {} - --json", "JSON cannot be written there too"),
         ("backup {} /nowhere/x --compression 10", "10 is not in 0..=9"),
         ("diff {}", "required arguments"),
         ("diff {} {} --ignore colour", "is not a field"),
-        ("diff {} {} --ignore colour --json", "is not a field"),
         ("compare", "required arguments"),
         ("runbook", "required arguments"),
         ("runbook everything", "invalid value"),
@@ -88,7 +85,7 @@ fn usage_errors_exit_with_2_and_print_nothing_on_stdout() {
         ("runbook dkron-fastlog --render pdf", "invalid value"),
         ("compare {} {}", "are the same node"),
         ("compare {} --format jsonl", "hint: --output json"),
-        ("formats --json --lock-timeout 1s", "unexpected argument"),
+        ("formats --lock-timeout 1s", "unexpected argument"),
         ("compact {}", "required arguments"),
         ("compact {} --out /nowhere/x --in-place", "cannot be used with"),
         ("schema explain", "invalid value"),
@@ -99,6 +96,21 @@ fn usage_errors_exit_with_2_and_print_nothing_on_stdout() {
         let (code, stdout, stderr) = run(arguments);
         assert_eq!((code, stdout.as_str()), (2, ""), "{arguments}: {stderr}");
         assert!(stderr.contains(message), "{arguments}: {stderr}");
+    }
+}
+
+#[test]
+fn usage_errors_with_json_are_on_both_streams() {
+    for (arguments, message) in [
+        ("backup {} - --json", "JSON cannot be written there too"),
+        ("diff {} {} --ignore colour --json", "is not a field"),
+        ("inspect {} --json --format text", "cannot be used with"),
+        ("--json formats", "unexpected argument"),
+    ] {
+        let (code, stdout, stderr) = run(arguments);
+        assert!(code == 2 && stderr.contains(message), "{arguments}: {stderr}");
+        let envelope: Value = serde_json::from_str(&stdout).expect("one object");
+        assert_eq!(envelope["error"]["kind"], "usage", "{arguments}");
     }
 }
 
@@ -192,12 +204,12 @@ fn verify_prints_nothing_with_quiet_if_it_succeeds() {
 }
 
 #[test]
-fn diff_and_compare_print_their_result_even_with_quiet() {
-    for command in ["diff {} {}", "compare {}"] {
-        let (code, shown, _) = run(command);
-        assert!(code == 0 && !shown.is_empty(), "{command}: {code}");
-        assert_eq!(run(&format!("{command} --quiet")), (0, shown, String::new()));
-    }
+fn diff_prints_a_difference_even_with_quiet() {
+    let other = redb("redb-twins", "twin-dkron-3node-n1");
+    let command = format!("diff {{}} {}", other.display());
+    let (code, shown, _) = run(&command);
+    assert!(code == 1 && !shown.is_empty(), "{code}");
+    assert_eq!(run(&format!("{command} --quiet")), (1, shown, String::new()));
 }
 
 #[test]

@@ -119,9 +119,6 @@ fn simulate_reaches_a_running_server_and_a_backup() {
     let printed = shell.run(0, &format!("{server} {live} 2>&1"));
     let next = printed.lines().find_map(|line| line.strip_prefix("next: ")).expect(&printed);
     shell.run(0, &format!("{server} {next} {TINY} --profile kill"));
-    shell.run(0, "raftlog backup d copy.tar");
-    let printed = shell.run(15, "raftlog simulate copy.tar");
-    assert_eq!(hints(&printed).last(), Some(&"raftlog simulate restored"));
 }
 
 #[test]

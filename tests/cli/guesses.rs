@@ -377,6 +377,8 @@ fn a_running_server_leads_first_to_live_in_every_command_that_has_it() {
             "backup" => " b.tar",
             "diff" => " n1",
             "get" => " key",
+            "migrate" => " m --to fastlog --dry-run",
+            "compact" | "repair" => " --in-place --dry-run",
             "rewind" => " --before 5 --out r",
             _ => "",
         };

@@ -8,6 +8,7 @@ mod compact;
 mod conventions;
 mod first_use;
 mod generated;
+mod grammar;
 pub mod guesses;
 mod inputs;
 mod json;

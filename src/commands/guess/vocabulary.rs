@@ -82,7 +82,6 @@ pub const NOTES: &[(&str, &str, &str)] = &[
     ("backup", "endpoints http-addr address", "run raftlog on the node, with its data directory"),
     ("backup", "PATH", "backup accepts one source at a time; run it once for each node"),
     ("restore", "name initial", "restore keeps the node's name and members; recover changes them"),
-    ("migrate repair compact", "live online hot", "stop the server before you run this command"),
     ("backup migrate restore repair compact rewind", "force f overwrite", NO_OVERWRITING),
 ];
 const NO_OVERWRITING: &str = "raftlog never overwrites a target: if it exists, choose another name";

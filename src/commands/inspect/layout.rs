@@ -21,8 +21,7 @@ pub(super) fn run(session: &Session, arguments: &Inspect) -> Result<Exit> {
         let failure = Failure::new(Kind::Usage, "a layout can only be printed as TOML");
         return Err(failure.command(context.on_path("inspect") + " --layout"));
     }
-    let reached = session.reach(path, &options)?;
-    let opened = reached.open(path, &mut source_at(path), &options)?;
+    let (_, opened) = session.open_source(path, &options, &mut source_at(path))?;
     let found = layout_of(opened.store.as_ref());
     let Some(PrintedLayout { text, doubts, .. }) =
         found.map_err(|error| errors::for_store(error, &context))?

@@ -29,9 +29,10 @@ pub(super) fn migrate(
 ) -> Result<()> {
     let (inputs, target_path) = inputs(arguments)?;
     let mut sources: Vec<Source> = inputs.iter().map(|(_, path)| source_at(path)).collect();
+    let session = &mut session.clone();
     let opened = open(session, arguments, &inputs, &mut sources);
     answer.sources = Sources::Many(sources);
-    let joined = opened?;
+    let (joined, has_backup) = opened?;
     let target = session.target(&target_path, arguments.target_args.yes)?;
     let first = joined.paths().next().unwrap_or(Path::new(""));
     let targets = RealTargets { fs: &session.fs, clock: &session.clock };
@@ -55,8 +56,8 @@ pub(super) fn migrate(
     })?;
     report(session, arguments, outcome, Vec::new(), None, answer);
     if arguments.target_args.dry_run {
-        answer.next.push(session.context(&target_path).without_dry_run());
-    } else {
+        answer.next.steps([session.context(&target_path).step_after_plan()]);
+    } else if !has_backup {
         answer.chown = session.chown_hint(first, &target_path);
     }
     Ok(())
@@ -101,19 +102,22 @@ fn input(word: &OsStr) -> Option<Input> {
     is_complete.then(|| (GroupId::named(name), PathBuf::from(OsStr::from_bytes(path))))
 }
 
-/// Opens every store, and describes it in `sources`.
+/// Opens every store, and describes it in `sources`. Also returns whether one is in a backup, whose
+/// files `session` then sees.
 fn open(
-    session: &Session,
+    session: &mut Session,
     arguments: &Migrate,
     inputs: &[Input],
     sources: &mut [Source],
-) -> Result<Joined> {
+) -> Result<(Joined, bool)> {
     let options = session.reading_options(arguments.reading);
-    let mut stores = Vec::new();
+    let (mut stores, mut has_backup) = (Vec::new(), false);
     for ((group, path), source) in inputs.iter().zip(sources) {
-        let opened = session.open_and_describe((path, source), &options)?;
+        let (reached, opened) = session.open_source(path, &options, source)?;
+        session.include_backup(&reached);
+        has_backup |= reached.backup.is_some();
         session.refuse_set_aside(&opened)?;
-        let opened = session.with_newest_commit(opened)?;
+        let opened = reached.session.with_newest_commit(opened)?;
         stores.push((group.clone(), opened));
     }
     let named = stores.iter().map(|(group, opened)| (group, opened.description.store.as_path()));
@@ -121,10 +125,11 @@ fn open(
         let message = format!("groups {} and {} are the same log", escaped(one), escaped(other));
         return Err(Failure::new(Kind::Usage, message).hint("give each group its own log"));
     }
-    Joined::of(stores).map_err(|error| {
+    let joined = Joined::of(stores).map_err(|error| {
         let path = inputs.first().map_or(Path::new(""), |(_, path)| path);
         errors::for_store(error, &session.context(path))
-    })
+    })?;
+    Ok((joined, has_backup))
 }
 
 /// The group in which `error` was found, if it names one.

@@ -11,8 +11,6 @@ use crate::store::releases::Releases;
 use crate::store::target::{CHANGES_FOLDER, LOST_AND_FOUND};
 use crate::store::{Format, OpenStore, Recognised, unused_name};
 use crate::ui::failure::Result;
-use crate::ui::opening::source_at;
-use crate::ui::report::Sources;
 use crate::ui::report::migration::Migrated;
 use crate::ui::session::{Answer, Session};
 use crate::ui::step::Step;
@@ -27,21 +25,19 @@ pub(super) fn in_place(
     answer: &mut Answer<Migrated>,
 ) -> Result<()> {
     let (fs, dry_run) = (session.fs.as_ref(), arguments.target_args.dry_run);
-    answer.sources = Sources::One(source_at(path));
     // A directory that is replaced by a log of another format cannot keep the old files itself.
     let prepare = |node: Node| match node.description() {
         Some(found) if found.format != arguments.to => node.housed_beside_log(),
         _ => node,
     };
-    let Some(mut node) = session.in_place_with("migrate", (path, &prepare), dry_run, answer)?
-    else {
+    let Some(mut node) = session.in_place_with("migrate", path, &prepare, dry_run, answer)? else {
         return Ok(());
     };
     if node.report_repetition(answer)? {
         return Ok(());
     }
-    let opened = open(session, arguments, path, answer)?;
-    let own = &opened.description;
+    let original = open(session, arguments, path, answer)?;
+    let own = &original.opened.description;
     let mut installation = Installation::default();
     installation.at.clone_from(&arguments.target);
     let place = installation.place(node.lease.node(), own, arguments.to);
@@ -52,7 +48,7 @@ pub(super) fn in_place(
     // The program may have gone on using the old redb file for its state machine.
     let replaces_state = arguments.other_tables_from.as_deref().is_some_and(is_place);
     if !is_place(&own.store) && !replaces_state {
-        require_free(session, (own, arguments.to), &place)?;
+        require_free(session, own, arguments.to, &place)?;
     }
     if let Some(file) = &arguments.other_tables_to {
         session.target(file, arguments.target_args.yes)?;
@@ -60,22 +56,20 @@ pub(super) fn in_place(
     let (log, other_tables) = scratch_paths(session, arguments, node.scratch()?)?;
     let destination =
         Destination { log: &log, other_tables: other_tables.as_deref(), place: &place };
-    copy(session, arguments, &opened, (path, destination), answer)?;
+    copy(arguments, &original, destination, answer)?;
     installation.result = log;
     installation.at = Some(place.clone());
     installation.also.extend(other_tables.zip(arguments.other_tables_to.clone()));
     installation.set_aside.extend(arguments.other_tables_from.clone().filter(|_| !replaces_state));
-    let mut change = match dry_run || replaces_state {
-        true => {
-            let files = [(installation.result, place.clone())].into_iter().chain(installation.also);
-            let old = Some(own.store.clone()).filter(|log| !is_place(log));
-            let gone = old.into_iter().chain(installation.set_aside).map(Action::SetAside);
-            let mut change =
-                Change::of(files.map(|(new, at)| Action::Install { new, at }).chain(gone));
-            change.new_log = Some(Log::new(place, arguments.to));
-            change
-        }
-        false => node.change_for(&installation)?,
+    let mut change = if dry_run || replaces_state {
+        let files = [(installation.result, place.clone())].into_iter().chain(installation.also);
+        let old = Some(own.store.clone()).filter(|log| !is_place(log));
+        let gone = old.into_iter().chain(installation.set_aside).map(Action::SetAside);
+        let mut change = Change::of(files.map(|(new, at)| Action::Install { new, at }).chain(gone));
+        change.new_log = Some(Log::new(place, arguments.to));
+        change
+    } else {
+        node.change_for(&installation)?
     };
     change.conditions = conditions(own, arguments.to);
     if own.format == arguments.to || !arguments.consent.accept.is_empty() {
@@ -94,7 +88,7 @@ pub fn forget_copy(answer: &mut Answer<Migrated>) {
 }
 
 /// Refuses a `place` for the new log that holds anything but the placeholder of the old log.
-fn require_free(session: &Session, (own, to): (&Recognised, Format), place: &Path) -> Result<()> {
+fn require_free(session: &Session, own: &Recognised, to: Format, place: &Path) -> Result<()> {
     let is_no_data =
         |name: &PathBuf| name.ends_with(CHANGES_FOLDER) || name.ends_with(LOST_AND_FOUND);
     let is_empty_dir = session.fs.list(place).is_ok_and(|names| names.iter().all(is_no_data));
@@ -168,7 +162,8 @@ pub fn step_to_move_back(own: &Recognised) -> Option<Step> {
 pub(super) fn steps_to_switch(
     session: &Session,
     own: &Recognised,
-    (new, to): (&Path, Format),
+    new: &Path,
+    to: Format,
 ) -> Result<Vec<Step>> {
     let Recognised { ownership: Some(layout), store, format, .. } = own else {
         return Ok(Vec::new());

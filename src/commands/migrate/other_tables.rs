@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::commands::migrate::Migrate;
+use crate::commands::migrate::{Migrate, Original};
 use crate::migrate::{Error, LossName, OtherTables, Plan};
 use crate::store::redb::other_tables::file_of_other_tables;
 use crate::store::{Format, OpenStore, StoreError};
@@ -43,7 +43,8 @@ pub(super) fn path_of_error<'a>(error: &Error, arguments: &'a Migrate) -> Option
 /// The hints that avoid a loss of this plan. They come before the hint that accepts it.
 pub(super) fn hints(
     context: &Context,
-    (opened, arguments): (&OpenStore, &Migrate),
+    Original { opened, is_backup, .. }: &Original<'_>,
+    arguments: &Migrate,
     plan: &Plan,
 ) -> Vec<Step> {
     let is_refused = |name| plan.losses.iter().any(|loss| loss.name == name && !loss.accepted);
@@ -53,7 +54,8 @@ pub(super) fn hints(
     if arguments.group.chosen().is_some() {
         Vec::new()
     } else if is_refused(LossName::OtherTables) && can_split {
-        let file = new_path(&store.with_file_name(USUAL_NAME), "");
+        let usual = if *is_backup { USUAL_NAME.into() } else { store.with_file_name(USUAL_NAME) };
+        let file = new_path(&usual, "");
         vec![Step::run(context.rerun_with(&format!("--other-tables-to {file}")))]
     } else if !is_refused(LossName::StateMachine) && !is_refused(LossName::StaleStateMachine) {
         Vec::new()
@@ -84,7 +86,8 @@ fn recorded_file(context: &Context, opened: &OpenStore) -> Option<PathBuf> {
 pub(super) fn chown_hint(
     session: &Session,
     arguments: &Migrate,
-    (source, target): (&Path, &Path),
+    source: &Path,
+    target: &Path,
 ) -> Option<String> {
     let command =
         session.chown_hint(arguments.other_tables_from.as_deref().unwrap_or(source), target)?;

@@ -10,6 +10,7 @@ use crate::store::journal::Status;
 use crate::store::servers::copy_reconfigured_log;
 use crate::store::servers::questions::{Means, RecoveryStep};
 use crate::store::{Level, OpenStore};
+use crate::ui::changing::step_to_accept;
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::nodes::{Given, Stored};
@@ -63,7 +64,7 @@ pub(super) fn has_written_peers(session: &Session, node: &Given) -> bool {
 pub(super) fn copy_log<R>(
     session: &Session,
     nodes: &[Given],
-    allows_loss: bool,
+    allowed: Losses,
     answer: &mut Answer<R>,
 ) -> Result<()> {
     let refused = |node: &Given, why: &str| {
@@ -93,12 +94,10 @@ pub(super) fn copy_log<R>(
         (change.losses, change.goal) = (Losses::ALL, Goal::NoNewError);
         changes.push((node, change));
     }
-    if !allows_loss {
-        let again = session.context(&first.name).rerun_with("--allow-loss");
+    if Losses::ALL.beyond(allowed) != Losses::NONE {
         let message = "the other nodes would lose their own entries and votes; nothing was changed";
-        return Err(
-            Failure::new(Kind::Loss, message).hints([Step::both("to accept that loss", again)])
-        );
+        let accept = step_to_accept(Losses::ALL, &session.context(&first.name));
+        return Err(Failure::new(Kind::Loss, message).hints([accept]));
     }
     for (node, done) in others.iter().zip(execute(session, "--copy-log", &changes)?) {
         let (is_heading, home) = (true, session.node(&node.name)?);

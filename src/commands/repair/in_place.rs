@@ -11,7 +11,7 @@ use crate::ui::changing::{self, InPlace};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::finding_parts::without_planned;
-use crate::ui::opening::{source_at, source_found};
+use crate::ui::opening::source_found;
 use crate::ui::options::{Options, base_flags};
 use crate::ui::report::repaired::{self, Heading, Outcome};
 use crate::ui::report::{Exit, Sources, bases, findings, rewound, words};
@@ -24,7 +24,6 @@ pub(super) fn repair(
     answer: &mut Answer<Outcome>,
 ) -> Result<()> {
     let (path, request) = (&arguments.source, arguments.request(session));
-    answer.sources = Sources::One(source_at(path));
     let Some(mut in_place) = session.in_place("repair", path, request.dry_run, answer)? else {
         return Ok(());
     };

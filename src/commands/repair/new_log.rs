@@ -82,7 +82,7 @@ pub(super) fn write(
     answer.result = Some(Outcome::new(repair.clone(), account.clone()));
     if request.dry_run {
         answer.next.steps(options.before_recommended());
-        answer.next.extend(repair.is_needed().then(|| session.context(path).without_dry_run()));
+        answer.next.steps(repair.is_needed().then(|| session.context(path).step_after_plan()));
         return Ok(());
     }
     answer.chown = session.chown_hint(&description.store, out);

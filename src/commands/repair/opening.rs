@@ -1,8 +1,5 @@
 //! Opens the source of `repair`, and says what to do if it cannot be opened.
 
-use std::path::Path;
-
-use crate::backup::{self, Foreign};
 use crate::commands::repair::Arguments;
 use crate::model::remedy::Remedy;
 use crate::node::watching;
@@ -10,13 +7,10 @@ use crate::repair::Bases;
 use crate::store::codec::ValueCodec;
 use crate::store::open::{can_salvage, reads, recognise};
 use crate::store::redb::schemas;
-use crate::store::{
-    DamagedStore, Format, Found, Level, OpenError, OpenOptions, StoreError, unused_name,
-};
+use crate::store::{DamagedStore, Format, Found, OpenError, OpenOptions, StoreError};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::opening::source_found;
-use crate::ui::quote::quoted_path;
 use crate::ui::remedy::NO_LOG_LEFT;
 use crate::ui::report::Sources;
 use crate::ui::session::Session;
@@ -39,7 +33,7 @@ pub(super) fn open(
     })
 }
 
-fn options_of(session: &Session, arguments: &Arguments) -> OpenOptions {
+pub(super) fn options_of(session: &Session, arguments: &Arguments) -> OpenOptions {
     OpenOptions { format: arguments.from, ..session.open_options() }
 }
 
@@ -58,7 +52,6 @@ pub(super) fn failure(session: &Session, arguments: &Arguments, error: OpenError
         failure.hints = tables.into_iter().flatten().chain([last_resort]).collect();
     }
     match found {
-        Some(Found::Archive(_)) => failure.hints = steps_for_archive(session, path),
         Some(Found::Store(found))
             if failure.kind == Kind::Unsupported
                 && reads(found.format)
@@ -118,23 +111,4 @@ fn with_each_encoding(
     };
     let encodings = schemas::all().filter(|it| !it.known && it.codec != ValueCodec::Raw);
     encodings.map(|it| it.name()).filter(saves_entries).take(ENCODINGS_MAX).map(step).collect()
-}
-
-/// The steps that get the files out of the archive at `path`, and repair them if they hold a log.
-fn steps_for_archive(session: &Session, path: &Path) -> Vec<Step> {
-    let check = || backup::verify(&session.fs, path, Level::Quick, &mut session.watch());
-    let foreign = match (!backup::begins_as_backup(session.fs.as_ref(), path)).then(check) {
-        Some(Ok(checked)) => checked.foreign,
-        Some(Err(backup::Error::Foreign { foreign, .. })) => Some(foreign),
-        _ => None,
-    };
-    let dir = unused_name(session.fs.as_ref(), Path::new("unpacked"), "");
-    let (archive, new) = (quoted_path(path), quoted_path(&dir));
-    let unpack = match foreign {
-        None => format!("raftlog restore {archive} {new}"),
-        Some(Foreign::Tree { .. }) => format!("mkdir {new} && tar -xf {archive} -C {new}"),
-        Some(other) => return errors::hints_or_inspect(path, &other),
-    };
-    let again = session.context(path).with_paths(&[&dir]);
-    [unpack].into_iter().chain(again).map(Step::run).collect()
 }

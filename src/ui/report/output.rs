@@ -3,7 +3,7 @@
 
 use std::io::{self, Write};
 use std::ops::ControlFlow;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -145,6 +145,7 @@ fn flush_until_ended(state: &Mutex<State>, ended: &Receiver<()>) {
 impl State {
     fn write_out(&mut self) {
         if self.stopped.is_none() {
+            HAS_BEGUN.fetch_or(!self.buffer.is_empty(), Ordering::Relaxed);
             let written = self.sink.write_all(&self.buffer).and_then(|()| self.sink.flush());
             self.stopped = match written {
                 Ok(()) => None,
@@ -161,6 +162,13 @@ impl State {
             Some(_) => ControlFlow::Break(()),
         }
     }
+}
+
+static HAS_BEGUN: AtomicBool = AtomicBool::new(false);
+
+/// Whether any [`Output`] has written something out.
+pub(crate) fn has_begun() -> bool {
+    HAS_BEGUN.load(Ordering::Relaxed)
 }
 
 /// Number of calls to [`Watched`] writers that have begun, and that have ended.

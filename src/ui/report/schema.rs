@@ -59,6 +59,15 @@ enum Ls {
     Line(Box<super::keys::KeyLine>),
 }
 
+/// The data that was requested, or with `--json` the reason why there is none.
+#[derive(JsonSchema)]
+#[serde(untagged)]
+#[allow(dead_code, reason = "only its schema is used")]
+enum OrFailure<T> {
+    Data(T),
+    Failure(Box<AdvisedEnvelope<()>>),
+}
+
 #[derive(JsonSchema)]
 #[serde(untagged)]
 #[allow(dead_code, reason = "only its schema is used")]
@@ -103,12 +112,12 @@ pub fn of(command: &str) -> Option<Schema> {
         "diff" => schema_for!(AdvisedEnvelope<compare::Difference>),
         "compare" => schema_for!(AdvisedEnvelope<Located<compare::nodes::Cluster>>),
         "recover" => schema_for!(AdvisedEnvelope<Located<compare::recover::Plan>>),
-        "summary" => schema_for!(compare::summary::SummaryFile),
+        "summary" => schema_for!(OrFailure<compare::summary::SummaryFile>),
         "repair" => schema_for!(AdvisedEnvelope<super::repaired::Outcome>),
         "rewind" => schema_for!(AdvisedEnvelope<crate::rewind::Rewound>),
         "apply" | "revert" => schema_for!(AdvisedEnvelope<crate::change::Changed>),
         "discard" => schema_for!(AdvisedEnvelope<crate::change::Discarded>),
-        "export" => schema_for!(Vec<Exported>),
+        "export" => schema_for!(OrFailure<Vec<Exported>>),
         "ls" => schema_for!(Ls),
         "get" => schema_for!(AdvisedEnvelope<super::keys::Got>),
         "formats" => schema_for!(AdvisedEnvelope<Formats>),

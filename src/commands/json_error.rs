@@ -1,0 +1,50 @@
+//! The JSON for a failure that a command has not reported itself, such as a usage error.
+
+use crate::commands::line::Line;
+use crate::model::Findings;
+use crate::ui::failure::Failure;
+use crate::ui::opening::source_at;
+use crate::ui::report::output::has_begun;
+use crate::ui::report::{self, Sources, Summary, SummaryLine, document, simulation};
+use crate::ui::session::{Answer, Session, write_out};
+
+/// Prints `failure` as the output of the command, if `line` asks for JSON. The exit code and the
+/// message on standard error remain if that fails.
+pub(super) fn print(session: &Session, line: &Line, failure: Box<Failure>) {
+    let command = line.grammar.command;
+    let is_document = line.has_value("output", "json");
+    let can_print_lines = matches!(command, "inspect" | "dump");
+    let is_asked =
+        line.has("json") || is_document || can_print_lines && line.has_value("output", "jsonl");
+    // A second document would only hide that the first is incomplete.
+    if !is_asked || has_begun() {
+        return;
+    }
+    let exit = failure.kind.exit();
+    let text = match command {
+        "simulate" => document(&simulation::failed(failure.note(), exit, session.elapsed_ms())),
+        // Its output always ends with this line.
+        "dump" => {
+            let summary = Summary::of(&Findings::default(), session.elapsed_ms());
+            let last =
+                SummaryLine { items: 0, summary, error: Some(failure.note()), exit: exit.into() };
+            if is_document { document(&[last]) } else { one_line(&last) }
+        }
+        _ => {
+            let sources = match line.nodes()[..] {
+                [path] => Sources::One(source_at(path)),
+                _ => Sources::None,
+            };
+            let answer = Answer::<()> { exit, failure: Some(failure), ..Answer::new(sources) };
+            let envelope = session.envelope(command, &answer);
+            if can_print_lines { one_line(&envelope) } else { document(&envelope) }
+        }
+    };
+    let _already_failing = write_out(&text);
+}
+
+fn one_line(value: &impl serde::Serialize) -> String {
+    let mut buffer = Vec::new();
+    report::line(value, &mut buffer);
+    String::from_utf8_lossy(&buffer).into_owned()
+}

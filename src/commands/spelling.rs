@@ -1,0 +1,125 @@
+//! Turns the other spellings of paths into those that the help shows, so that no command has to know
+//! them: `--data-dir` for a node, either an argument or `--out` for a target, and a path that follows
+//! a bare `--allow-loss`.
+
+use std::ffi::{OsStr, OsString};
+use std::os::unix::ffi::OsStrExt;
+use std::path::Path;
+
+use clap::Command;
+
+use crate::commands::line::{DATA_DIR, Flag, Line, OUT};
+use crate::ui::consent::Consent;
+use crate::ui::grammar::{Nodes, Target};
+
+/// A command line in the spelling that the parser knows.
+pub(super) struct Respelled {
+    pub line: Line,
+    /// Whether hints must be built from this line too. They can replace the value of `--data-dir` or
+    /// `--out`, but would not find a target without its flag, or a path after `--allow-loss`.
+    pub is_for_hints: bool,
+}
+
+/// `None` if `typed` has no other spelling, or if the place of a path is not certain. The parser then
+/// reports what is wrong with the line as it was typed.
+pub(super) fn respell(program: &Command, typed: &Line) -> Option<Respelled> {
+    let command = program.find_subcommand(typed.grammar.command)?;
+    let mut line = typed.clone();
+    let mut is_for_hints = false;
+    let lacks_path = lacks_path(command, typed);
+    // From the last flag to the first, so that the positions of the others stay right.
+    for flag in line.flags.iter_mut().rev() {
+        if flag.name == "allow-loss"
+            && let Some(path) = flag.words.get(1).cloned()
+            && is_path(&path, typed, lacks_path)
+        {
+            line.arguments.insert(flag.position, path);
+            flag.words.truncate(1);
+            (flag.value, is_for_hints) = (None, true);
+        } else if is_spelling(flag, DATA_DIR) && typed.grammar.nodes == Nodes::All {
+            line.arguments.insert(flag.position, flag.value.clone()?);
+        }
+    }
+    place_node(&mut line)?;
+    place_target(&mut line)?;
+    is_for_hints |= name_target(&mut line);
+    let is_changed = is_for_hints || line.flags.len() != typed.flags.len();
+    let takes_many =
+        command.get_positionals().any(|it| matches!(it.get_action(), clap::ArgAction::Append));
+    let fits = takes_many || line.arguments.len() <= command.get_positionals().count();
+    (is_changed && fits).then_some(Respelled { line, is_for_hints })
+}
+
+fn is_spelling(flag: &Flag, name: &str) -> bool {
+    flag.name == name && !flag.is_defined
+}
+
+/// Removes the flags called `name` that only stand for an argument, and returns their values.
+fn take_values(line: &mut Line, name: &str) -> Option<Vec<OsString>> {
+    line.flags.extract_if(.., |flag| is_spelling(flag, name)).map(|flag| flag.value).collect()
+}
+
+fn place_node(line: &mut Line) -> Option<()> {
+    let nodes = take_values(line, DATA_DIR)?;
+    match (line.grammar.nodes, nodes.as_slice()) {
+        (_, []) | (Nodes::All, _) => {}
+        (Nodes::First, [node]) => line.arguments.insert(0, node.clone()),
+        (Nodes::Second, [node]) if line.arguments.len() == 1 => line.arguments.push(node.clone()),
+        _ => return None,
+    }
+    Some(())
+}
+
+fn place_target(line: &mut Line) -> Option<()> {
+    let targets = take_values(line, OUT)?;
+    // Without a source before it, the target would be taken for the source.
+    let source_count = usize::from(!line.has("group-of"));
+    match (line.grammar.target, targets.as_slice()) {
+        (_, []) => {}
+        (Target::Argument, [target]) if line.arguments.len() == source_count => {
+            line.arguments.push(target.clone());
+        }
+        _ => return None,
+    }
+    Some(())
+}
+
+/// Makes a second argument the value of `--out`. Returns whether there was one.
+fn name_target(line: &mut Line) -> bool {
+    // The word may also be the value of a flag that does not exist.
+    let is_free =
+        !line.has(OUT) && !line.has("in-place") && line.flags.iter().all(|it| it.is_defined);
+    if line.grammar.target != Target::Flag || !is_free || line.arguments.len() != 2 {
+        return false;
+    }
+    let target = line.arguments.remove(1);
+    let mut word = OsString::from("--out=");
+    word.push(&target);
+    let (name, words) = (OUT.to_owned(), vec![word]);
+    line.flags.insert(0, Flag { name, is_defined: true, value: Some(target), words, position: 1 });
+    true
+}
+
+/// Whether the command needs more paths than `line` has, not counting one after `--allow-loss`.
+fn lacks_path(command: &Command, line: &Line) -> bool {
+    let mut needed = command.get_positionals().filter(|it| it.is_required_set()).count();
+    if line.grammar.target == Target::Argument {
+        needed = needed.max(if line.has("in-place") { 1 } else { 2 });
+    }
+    let as_flags = line.flags.iter().filter(|it| is_spelling(it, DATA_DIR) || is_spelling(it, OUT));
+    line.arguments.len() + as_flags.count() < needed
+}
+
+/// Whether the `word` after `--allow-loss` is a path. The flag then allows all losses, so a misspelt
+/// name must stay a usage error.
+fn is_path(word: &OsStr, line: &Line, lacks_path: bool) -> bool {
+    let is_list =
+        word.to_str().is_some_and(|it| it.split(',').all(|name| Consent::named(name).is_some()));
+    let exists = || Path::new(word).exists();
+    // Released versions of `recover` took no value, so a node called `vote` remains a node.
+    if line.grammar.command == "recover" {
+        return !is_list || exists();
+    }
+    let has = |byte| word.as_bytes().contains(&byte);
+    !is_list && (has(b'/') || exists() || lacks_path && !has(b','))
+}
