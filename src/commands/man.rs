@@ -39,6 +39,9 @@ pub fn run(session: &Session, dir: &Path) -> Result<Exit> {
         names.push_str(&format!("{}\n", words::path(&path)));
     }
     session.fs.sync_dir(dir).map_err(session.io_failure("sync", dir))?;
+    if session.flags.messages.quiet {
+        return Ok(Exit::Ok);
+    }
     session.print_text(&names)
 }
 

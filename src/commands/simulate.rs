@@ -29,7 +29,7 @@ use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::*;
 use crate::ui::location;
-use crate::ui::opening::source_of;
+use crate::ui::opening::source_at;
 use crate::ui::quote::quoted_path;
 use crate::ui::report::output::tell;
 use crate::ui::report::simulation::{Answer, Setting};
@@ -48,7 +48,7 @@ const SHORT_RUN_POINTS: usize = 64;
 #[command(mut_arg("live", |flag| flag.requires("path")))]
 #[command(mut_arg("json", |flag| flag.help("Short for --output json; runs the full test, as --details does")))]
 pub struct Simulate {
-    /// A store whose entry sizes and peak write rate are used for the simulation; it is only read
+    /// A store or backup whose entry sizes and peak write rate are used for the simulation; it is only read
     pub path: Option<PathBuf>,
     /// The log engine to test: FastLog, or the raft-fastlog of Dkron Pro
     ///
@@ -58,7 +58,7 @@ pub struct Simulate {
     pub engine: Option<Engine>,
     /// Durability levels to test: -1 (low), 0 (mid), 1 (high) [default: all]
     #[arg(long, value_name = "LEVEL", value_delimiter = ',', allow_negative_numbers = true)]
-    #[arg(allow_hyphen_values = true, value_parser = durability(), visible_alias = "raft-duration")]
+    #[arg(allow_hyphen_values = true, value_parser = durability(), alias = "raft-duration")]
     pub durability: Vec<Durability>,
     /// Strategies to test [default: both]
     #[arg(long, value_name = "STRATEGY", value_delimiter = ',', help_heading = ADVANCED)]
@@ -391,10 +391,8 @@ fn imitate_store(
         options.source = Some("the store that the case was modelled on".to_owned());
     }
     let Some(path) = &arguments.path else { return Ok(None) };
-    let session = &session.caught(path, &session.open_options())?;
-    let opened = session
-        .open(path, &session.open_options())
-        .map_err(|error| session.opening_failure(path, error))?;
+    let mut source = source_at(path);
+    let (_, opened) = session.open_source(path, &session.open_options(), &mut source)?;
     session.refuse_set_aside(&opened)?;
     if leaves_engine_open(arguments) && setting::can_use_raft_fastlog(&opened) {
         *options = options.clone().of_raft_fastlog();
@@ -425,8 +423,6 @@ fn imitate_store(
     if setting::can_use_raft_fastlog(&opened) {
         setting.raft_fastlog_command = setting::raft_fastlog_command(arguments, options);
     }
-    let source = source_of(&opened.description);
-    session.print_evidence(&source);
     Ok(Some(source))
 }
 

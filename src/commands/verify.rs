@@ -56,10 +56,6 @@ pub struct Verify {
 }
 
 pub fn run(session: &Session, arguments: &Verify) -> Result<Exit> {
-    if arguments.paths.iter().filter(|path| is_stream(path)).count() > 1 {
-        let failure = Failure::new(Kind::Usage, "standard input can be read only once");
-        return Err(failure.hint("give the path \"-\" only once"));
-    }
     let request = request_of(session, arguments);
     session.run("verify", |answer| {
         let mut listing = Listing::new(session, arguments, answer);

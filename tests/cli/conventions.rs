@@ -49,7 +49,6 @@ fn usage_errors_exit_with_2_and_print_nothing_on_stdout() {
         ("inspect {} --entries --index a..b", "one end is not a number"),
         ("inspect {} --entries --kind nonsense", "invalid value"),
         ("inspect {} --entries --payload all", "invalid value"),
-        ("inspect {} --state --format jsonl", "hint: --output json"),
         ("inspect {} --state --format csv", "hint: --output json"),
         ("inspect {} --group a --unnamed", "cannot be used with"),
         ("inspect {} --quiet --verbose", "cannot be used with"),
@@ -105,6 +104,7 @@ fn usage_errors_with_json_are_on_both_streams() {
         ("backup {} - --json", "JSON cannot be written there too"),
         ("diff {} {} --ignore colour --json", "is not a field"),
         ("inspect {} --json --format text", "cannot be used with"),
+        ("inspect {} --state --format jsonl", "hint: --output json"),
         ("--json formats", "unexpected argument"),
     ] {
         let (code, stdout, stderr) = run(arguments);

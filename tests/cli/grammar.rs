@@ -12,6 +12,7 @@ use crate::support::{copy_tree, names_in, result_of};
 
 const OK: i32 = 0;
 const USAGE: i32 = 2;
+const NOT_FOUND: i32 = 10;
 const REFUSED: i32 = 12;
 const UNSUPPORTED: i32 = 15;
 
@@ -43,7 +44,7 @@ const TABLE: [Row; 24] = [
     report("verify @", [OK, OK, OK]),
     report("diff @ copy", [OK, OK, OK]),
     report("compare @", [OK, OK, OK]),
-    report("backup @ new", [REFUSED, REFUSED, OK]),
+    report("backup @ new", [REFUSED, NOT_FOUND, OK]),
     report("migrate @ new --to fastlog", [OK, OK, USAGE]),
     data("migrate @ new --to fastlog --dry-run", [OK, OK, OK]),
     data("migrate @ --to boltdb --in-place --dry-run", [REFUSED, REFUSED, OK]),
@@ -175,8 +176,8 @@ fn every_command_with_json_reports_its_errors_in_json() {
 
 #[test]
 fn a_shared_flag_has_one_help_text() {
-    const SHARED: &str = "allow-loss alone base before dry-run in-place json live lock-timeout member \
-                          out output pause progress quiet report verbose wal-dir yes";
+    const SHARED: &str = "allow-loss base before dry-run json live lock-timeout member \
+                          out output pause progress quiet verbose wal-dir yes";
     let program = raftlog::cli::command();
     let mut first = BTreeMap::new();
     for command in program.get_subcommands() {
