@@ -4,14 +4,16 @@ use std::fmt::Write;
 use std::path::Path;
 
 use crate::docs::examples::run;
-use crate::docs::readme::page;
-use crate::support::archives;
+use crate::support;
 
-/// Each command with its exit code. All but `verify` are printed by an earlier one.
-const COMMANDS: [(&str, i32); 3] =
-    [("raftlog verify node", 1), ("raftlog repair node --in-place", 0), ("raftlog verify node", 0)];
-/// The page that explains these commands.
-const GUIDE: &str = "docs/guides/node-does-not-start.md";
+const COMMANDS: [&str; 4] = [
+    "raftlog verify raft.redb",
+    "raftlog migrate raft.redb raft.fastlog --to fastlog --dry-run",
+    "raftlog migrate raft.redb raft.fastlog --to fastlog",
+    "raftlog verify raft.fastlog",
+];
+/// The text before each value that varies from run to run, and what the picture shows after it.
+const VARYING: [(&str, &str); 2] = [(" KiB; ", "60.0 GiB free"), (" synced   ", "69 ms")];
 const LINE_HEIGHT: usize = 18;
 const MARGIN: usize = 14;
 
@@ -61,24 +63,27 @@ fn picture(lines: &[String]) -> String {
     )
 }
 
+fn with_fixed_values(line: &str) -> String {
+    for (before, value) in VARYING {
+        if let Some((start, _)) = line.split_once(before) {
+            return format!("{start}{before}{value}");
+        }
+    }
+    line.to_owned()
+}
+
 #[test]
 fn the_picture_shows_what_raftlog_prints() {
     let temp = tempfile::tempdir().expect("directory");
-    archives::unpack("dkron-damage", temp.path());
-    std::fs::rename(temp.path().join("freelist-zero"), temp.path().join("node")).expect("renamed");
+    let sample = support::fixtures().join("dkron/raft.redb");
+    std::fs::copy(sample, temp.path().join("raft.redb")).expect("a copy");
     let mut lines: Vec<String> = Vec::new();
-    for (command, code) in COMMANDS {
-        let is_printed = lines.iter().any(|line| line.ends_with(command));
-        assert!(
-            command == COMMANDS[0].0 || is_printed,
-            "nothing has suggested {command}: {lines:#?}"
-        );
-        assert!(page(GUIDE).contains(&format!("$ {command}")), "{GUIDE} does not show {command}");
+    for command in COMMANDS {
         let (exit, out) = run(&format!("{command} --color always"), temp.path());
-        assert_eq!(exit, code, "{command}\n{out}");
+        assert_eq!(exit, 0, "{command}\n{out}");
         lines.extend((!lines.is_empty()).then(String::new));
         lines.push(format!("\x1b[32m$\x1b[0m \x1b[1m{command}\x1b[0m"));
-        lines.extend(out.lines().map(str::to_owned));
+        lines.extend(out.lines().map(with_fixed_values));
     }
     let (path, drawn) =
         (Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/terminal.svg"), picture(&lines));

@@ -145,20 +145,23 @@ fn the_first_command_runs_on_the_bundled_fixture() {
     // This test may already run under cargo, so use the built binary instead of `cargo run ... --`.
     let temp = tempfile::tempdir().expect("temporary directory");
     let binary = env!("CARGO_BIN_EXE_raftlog");
-    let command = commands[0]
-        .trim_start_matches("$ ")
-        .replace("cargo run --locked --quiet --", binary)
-        .replace("target/demo", &temp.path().join("demo").to_string_lossy());
-    let output = support::shell("sh")
-        .args(["-c", &command])
-        .current_dir(env!("CARGO_MANIFEST_DIR"))
-        .output()
-        .expect("sh runs");
-    let (code, out, err) = result_of(&output);
+    let arguments =
+        commands[0].strip_prefix("$ cargo run --locked -- ").expect("one short command");
+    let run = |flags: &str| {
+        let mut shell = support::shell("sh");
+        shell.args(["-c", &format!("\"$0\" {arguments} {flags}"), binary]);
+        shell.current_dir(env!("CARGO_MANIFEST_DIR")).env("TMPDIR", temp.path());
+        result_of(&shell.output().expect("sh runs"))
+    };
+    let (code, out, err) = run("");
+    assert_eq!((code, err.as_str()), (0, ""), "{out}");
+    assert!(out.contains("613 entries") && out.contains("every field compared: equal"), "{out}");
+    assert_eq!(out.lines().count(), 2, "the verdict and the target, without a note: {out}");
+
+    // The command can be repeated.
+    let (code, out, err) = run("--json");
     assert_eq!(code, 0, "{out}\n{err}");
-    assert!(out.contains("201 entries"), "{out}");
-    assert!(out.contains("every field compared: equal"), "{out}");
-    assert!(out.contains("identical"), "{out}");
+    assert_eq!(support::findings(&serde_json::from_str(&out).expect("JSON")), []);
 }
 
 fn ack_word(ack: Ack) -> &'static str {
