@@ -17,12 +17,13 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
+use crate::support::sparse::size_and_used_bytes;
 use crate::support::{apply_command, archives, fixtures, run_printed};
 
 const RESCUED: &str = "repair/rescued-nodes";
 
 /// The sizes and digests of files, by their paths.
-type Contents = BTreeMap<PathBuf, (usize, u64)>;
+type Contents = BTreeMap<PathBuf, (u64, u64)>;
 
 /// A directory with unpacked fixtures, in which commands run.
 struct Machine(tempfile::TempDir);
@@ -110,9 +111,9 @@ impl Machine {
                 Ok(names) => names.for_each(|name| add(&name.unwrap().path(), contents)),
                 Err(_) => {
                     // A placeholder is a link that leads nowhere.
-                    let bytes = if path.exists() { fs::read(path).unwrap() } else { Vec::new() };
-                    contents
-                        .insert(path.to_owned(), (bytes.len(), xxhash_rust::xxh3::xxh3_64(&bytes)));
+                    let (size, used) =
+                        if path.exists() { size_and_used_bytes(path) } else { (0, Vec::new()) };
+                    contents.insert(path.to_owned(), (size, xxhash_rust::xxh3::xxh3_64(&used)));
                 }
             }
         }

@@ -28,6 +28,7 @@ use redb::{ReadableDatabase, ReadableTable};
 use redb2::ReadableTable as _;
 
 use crate::support::fixtures;
+pub use crate::support::runtime::block_on;
 
 openraft::declare_raft_types!(pub Types: D = String, R = String);
 
@@ -52,10 +53,6 @@ fn with_tables<K: Codec>(
         .redb_key("vote")
         .redb_key("committed")
         .redb_key("last_purged")
-}
-
-pub fn block_on<T>(future: impl Future<Output = T>) -> T {
-    tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(future)
 }
 
 pub fn log_id(term: u64, node: u64, index: u64) -> LogId<u64> {

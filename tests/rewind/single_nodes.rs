@@ -124,8 +124,8 @@ fn repair_and_swap(case: &Case, node: &str) -> Value {
 /// Changes the bytes from each copy of `key` on.
 fn edit_at(case: &Case, file: &str, key: &[u8], change: impl Fn(&mut [u8])) {
     case.edit(file, |bytes| {
-        for at in 0..bytes.len() {
-            if bytes[at..].starts_with(key) {
+        for at in 0..crate::support::used_len(bytes) {
+            if bytes[at] == key[0] && bytes[at..].starts_with(key) {
                 change(&mut bytes[at..]);
             }
         }

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, UNIX_EPOCH};
 
-use super::used_len;
+use super::sparse::without_trailing_zeros;
 
 /// A file or directory of a `.tar.gz`.
 struct Member {
@@ -29,10 +29,9 @@ fn members(archive: &Path) -> Vec<Member> {
     let read = tar.entries().expect("members").map(|member| {
         let mut member = member.expect("member");
         let size_bytes = member.size();
-        let mut bytes = vec![0; usize::try_from(size_bytes).expect("a size")];
-        member.read_exact(&mut bytes).expect("member's bytes");
+        let used = without_trailing_zeros(&mut member);
         let (path, header) = (member.path().expect("name").into_owned(), member.header().clone());
-        Member { path, header, size_bytes, used: bytes[..used_len(&bytes)].to_vec() }
+        Member { path, header, size_bytes, used }
     });
     read.collect()
 }

@@ -36,8 +36,10 @@ pub mod raft_fastlog;
 pub mod raft_wal;
 pub mod redb_builder;
 pub mod rocksdb;
+pub mod runtime;
 pub mod schema;
 pub mod scripts;
+pub mod sparse;
 pub mod stores;
 pub mod strace;
 

@@ -19,6 +19,7 @@ mod ids;
 #[cfg(feature = "json")]
 mod json;
 mod membership;
+mod order;
 mod precaution;
 mod procedure;
 pub mod remedy;
@@ -50,6 +51,8 @@ pub use ids::{GroupId, IndexRange, LogId, LogIndex, Term};
 pub use json::{HardStateView, SnapshotView, VoteView};
 #[doc(hidden)]
 pub use membership::{Dialect, Memberships, NodeIds, Server, Suffrage};
+#[doc(hidden)]
+pub use order::Order;
 pub use remedy::Remedy;
 pub use selection::Selection;
 #[doc(hidden)]

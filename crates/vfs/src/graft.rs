@@ -165,6 +165,11 @@ impl Fs for Graft {
         self.below.writer_of_any(&real)
     }
 
+    fn user_of_any_deleted(&self, paths: &[&Path]) -> Option<(usize, Holder)> {
+        let real: Vec<_> = paths.iter().map(|path| self.real(path)).collect();
+        self.below.user_of_any_deleted(&real.iter().map(AsRef::as_ref).collect::<Vec<&Path>>())
+    }
+
     fn exchange(&self, one: &Path, other: &Path) -> io::Result<()> {
         self.below.exchange(&self.real(one), &self.real(other))
     }

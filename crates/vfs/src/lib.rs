@@ -478,6 +478,13 @@ pub trait Fs: Vfs {
     fn deleted_file(&self, _path: &Path) -> Option<(Holder, PathBuf)> {
         None
     }
+    /// Like [`Fs::deleted_file`], for many paths in one search. Returns the position of one that is
+    /// still in use, and the process.
+    #[doc(hidden)]
+    fn user_of_any_deleted(&self, paths: &[&Path]) -> Option<(usize, Holder)> {
+        let mut paths = paths.iter().enumerate();
+        paths.find_map(|(position, path)| Some((position, self.deleted_file(path)?.0)))
+    }
     /// Creates a file without a name in `dir`. It is gone when it is closed, also after a kill.
     fn scratch_file(&self, _dir: &Path) -> io::Result<Box<dyn VfsFile>> {
         Err(io::ErrorKind::Unsupported.into())

@@ -292,7 +292,11 @@ impl Fs for OsFs {
     }
 
     fn deleted_file(&self, path: &Path) -> Option<(Holder, PathBuf)> {
-        open_files::deleted_file(path)
+        open_files::deleted_file(&[path]).map(|(_, holder, open)| (holder, open))
+    }
+
+    fn user_of_any_deleted(&self, paths: &[&Path]) -> Option<(usize, Holder)> {
+        open_files::deleted_file(paths).map(|(position, holder, _)| (position, holder))
     }
 }
 

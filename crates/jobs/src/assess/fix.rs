@@ -13,6 +13,7 @@ use crate::model::remedy::{Advice, Loss, Lost, Remedy};
 use crate::model::{LogIndex, Term, TimeForm};
 use crate::store::Format;
 use crate::store::servers::Voters;
+use raftlog_model::Order;
 
 /// One thing that can be done with a node.
 #[derive(Clone, Debug)]
@@ -222,5 +223,5 @@ impl Fix {
 
 /// Sorts options that are all safe for the cluster: the least loss first, and then the fewest steps.
 pub(super) fn rank(options: &mut [Fix]) {
-    options.sort_by_key(|it| (it.is_waiting(), it.loss.weight(), !it.is_cure, it.kind));
+    options.order_by_key(|it| (it.is_waiting(), it.loss.weight(), !it.is_cure, it.kind));
 }

@@ -7,6 +7,7 @@ use crate::assess::{Assessment, Means, Request};
 use crate::event::Observer;
 use crate::model::LogIndex;
 use crate::vfs::{Clock, Fs};
+use raftlog_model::Order;
 
 /// A node whose recommended option takes entries from other nodes.
 #[doc(hidden)]
@@ -58,7 +59,7 @@ impl Request {
             }
         }
         // A new log may begin only at its snapshot.
-        repairs.sort_by_key(|it| {
+        repairs.order_by_key(|it| {
             it.assessment.repaired().map(|it| it.repair.first_index.unwrap_or(LogIndex(u64::MAX)))
         });
         repairs

@@ -7,6 +7,7 @@ use serde::Serialize;
 
 use crate::model::{Finding, Findings, Rule, Severity};
 use crate::verify::{Answer, Report};
+use raftlog_model::Order;
 
 /// The verdict on a node, from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
@@ -99,6 +100,8 @@ pub fn is_consequence(finding: &Finding) -> bool {
 /// The most severe findings first, and among them the likely causes before their consequences.
 pub fn by_relevance(findings: &Findings) -> Vec<&Finding> {
     let mut all = findings.by_place();
-    all.sort_by_key(|it| (Reverse(it.severity), is_consequence(it), it.code == Rule::REFUSED_DATA));
+    all.order_by_key(|it| {
+        (Reverse(it.severity), is_consequence(it), it.code == Rule::REFUSED_DATA)
+    });
     all
 }

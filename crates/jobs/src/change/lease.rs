@@ -12,6 +12,7 @@ use crate::store::StoreError;
 use crate::store::open::lock_shared;
 use crate::store::target::CHANGES_FOLDER;
 use crate::vfs::{Clock, Fs, Held, LockError, parent_of};
+use raftlog_model::Order;
 
 /// Of the files below one path, this many are locked. The names of segments sort before those of the
 /// files that servers lock, and etcd always locks its newest segment.
@@ -98,14 +99,17 @@ impl<'c> Lease<'c> {
     ) -> Result<(), Error> {
         let (fs, mut all) = (self.node.fs.as_ref(), Vec::new());
         let mut by_folder = std::collections::BTreeMap::<PathBuf, usize>::new();
+        let mut missing = Vec::new();
         for path in paths {
-            if let Some((holder, _)) = (!exists(fs, path)?).then(|| fs.deleted_file(path)).flatten()
-            {
-                return Err(StoreError::Locked { path: path.to_owned(), holder }.into());
+            if !exists(fs, path)? {
+                missing.push(path);
             }
             all.extend(files_below(fs, [path])?);
         }
-        all.sort();
+        if let Some((position, holder)) = fs.user_of_any_deleted(&missing) {
+            return Err(StoreError::Locked { path: missing[position].to_owned(), holder }.into());
+        }
+        all.order();
         for file in all.iter().rev() {
             let locked = by_folder.entry(parent_of(file).to_owned()).or_default();
             *locked += 1;

@@ -11,6 +11,7 @@ use crate::node::{
 use crate::store::{
     Description, Input, Level, Opened, Owner, Product, Recognised, Snapshots, Store, StoreError,
 };
+use raftlog_model::Order;
 
 #[doc(hidden)]
 pub use crate::node::{HeadVisitor as EachHead, StoreCheckStats as Container};
@@ -96,7 +97,7 @@ impl From<&Node> for NodeState {
             damage,
             broken,
         } = node.clone();
-        logs.sort_by(|one, other| one.group.cmp(&other.group));
+        logs.order_by(|one, other| one.group.cmp(&other.group));
         let (server, keys) = (product.map(Owner::from), Keys::of(&logs));
         NodeState {
             state: None,

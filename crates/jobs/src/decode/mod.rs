@@ -20,6 +20,7 @@ use serde_json::Value;
 use crate::model::{Dialect, Entry, EntryKind, Server};
 use crate::store::dqlite::{Transaction, members};
 use crate::store::servers::decoders::Decoder;
+use raftlog_model::Order;
 
 pub use crate::store::servers::decoders::{RequestType, Values};
 pub use crate::store::servers::{joint_majority, same_servers};
@@ -76,8 +77,8 @@ pub(crate) fn meaning(dialect: Dialect, kind: EntryKind, payload: &[u8]) -> Opti
     let Some(Membership { mut servers, mut joint, .. }) = membership(dialect, kind, payload) else {
         return etcd::conf_change(dialect, kind, payload).map(|change| change.to_string());
     };
-    servers.sort_by(|a, b| (&a.id, &a.address).cmp(&(&b.id, &b.address)));
-    joint.iter_mut().for_each(|set| set.sort());
+    servers.order_by(|a, b| (&a.id, &a.address).cmp(&(&b.id, &b.address)));
+    joint.iter_mut().for_each(|set| set.order());
     serde_json::to_string(&(servers, joint)).ok()
 }
 

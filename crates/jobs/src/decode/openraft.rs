@@ -18,6 +18,7 @@ use crate::bytes::{Cursor, Overlong};
 use crate::decode::Membership;
 use crate::model::{Dialect, NodeIds, Server, Suffrage};
 use crate::store::codec::read_bincode2_number;
+use raftlog_model::Order;
 
 /// Maximum number of nodes in a membership. No real cluster has more.
 const NODES_MAX: usize = 1 << 16;
@@ -128,7 +129,7 @@ fn membership_of(
             Server { id, address, suffrage }
         })
         .collect();
-    servers.sort_by_cached_key(|server| {
+    servers.order_by_cached_key(|server| {
         (server.id.parse::<u64>().unwrap_or(u64::MAX), server.id.clone())
     });
     let joint = match sets {
@@ -225,7 +226,7 @@ fn sorock(payload: &[u8]) -> Option<Membership> {
         let address = input.text()?;
         servers.push(Server { id: address.clone(), address, suffrage: Suffrage::Voter });
     }
-    servers.sort_by(|a, b| a.id.cmp(&b.id));
+    servers.order_by(|a, b| a.id.cmp(&b.id));
     let is_complete = input.cursor.is_empty() && !servers.is_empty();
     is_complete.then_some(Membership { servers, joint: Vec::new(), decoder: "sorock" })
 }

@@ -16,6 +16,7 @@ use crate::store::servers::space::{self, Segments};
 use crate::store::target::CHANGES_FOLDER;
 use crate::store::{Input, StoreFile, journal};
 use crate::vfs::{FileKind, Fs, Metadata, parent_of};
+use raftlog_model::Order;
 
 /// So many files are counted. The tasks of a scheduler may have millions.
 const NAMES_MAX: usize = 500_000;
@@ -206,7 +207,7 @@ pub fn directory_of(
         can_free.push(in_state(Waste::History, history_bytes, drop_history.collect()));
     }
     can_free.retain(|it| it.bytes > 0);
-    can_free.sort_by_key(|it| std::cmp::Reverse(it.bytes));
+    can_free.order_by_key(|it| std::cmp::Reverse(it.bytes));
 
     let part = |(&kind, &bytes): (&Purpose, &u64)| {
         let count = match kind {
@@ -346,7 +347,7 @@ impl<'c> Count<'c> {
                 error.kind() == std::io::ErrorKind::NotFound || dir.ends_with("lost+found");
             Vec::new()
         });
-        paths.sort();
+        paths.order();
         let found = |path: PathBuf| self.fs.symlink_metadata(&path).ok().map(|it| (path, it));
         let is_here = |it: &Metadata| it.kind != FileKind::Dir || Some(it.identity.0) == device;
         paths.into_iter().filter_map(found).filter(|(_, it)| is_here(it)).collect()

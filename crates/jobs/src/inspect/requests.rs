@@ -12,6 +12,7 @@ use crate::store::releases::Release;
 use crate::store::servers::decoders::Decoder;
 use crate::store::servers::owner_of_keys;
 use crate::store::{Owner, Store};
+use raftlog_model::Order;
 
 /// Maximum number of steps in a log's time span.
 const STEPS_MAX: usize = 32;
@@ -63,7 +64,7 @@ pub(super) fn count(
     meter.finish(observer)?;
     let mut stats: Vec<RequestStats> =
         types.into_iter().map(|(name, counts)| counts.stats(name, &times)).collect();
-    stats.sort_by(|a, b| b.bytes.cmp(&a.bytes).then_with(|| a.request.cmp(&b.request)));
+    stats.order_by(|a, b| b.bytes.cmp(&a.bytes).then_with(|| a.request.cmp(&b.request)));
     Ok((stats, times.view()))
 }
 

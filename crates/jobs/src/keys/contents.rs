@@ -17,6 +17,7 @@ use crate::store::servers::state_machine::Source;
 use crate::store::servers::{listed, names};
 use crate::store::snapshots::STATE;
 use crate::store::{StoreError, place_of};
+use raftlog_model::Order;
 
 /// Gets a line, and the value of its key if that can be read.
 type VisitLine<'v> = dyn FnMut(&SnapshotLine, Option<&[u8]>) -> ControlFlow<()> + 'v;
@@ -138,7 +139,7 @@ impl KeySources {
             by_kind =
                 kinds.into_iter().map(|it| Share::exact(it.name, it.count, it.bytes)).collect();
         }
-        by_kind.sort_by_key(|share| (std::cmp::Reverse(share.bytes), share.name.clone()));
+        by_kind.order_by_key(|share| (std::cmp::Reverse(share.bytes), share.name.clone()));
         if with_stats {
             let rest = by_kind.iter().fold(state_bytes, |rest, it| rest.saturating_sub(it.bytes));
             let history = if state.revisions().is_some() { "old revisions, " } else { "" };

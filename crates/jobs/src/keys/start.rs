@@ -12,6 +12,7 @@ use crate::rewind::plan::refuse_replaced;
 use crate::rewind::replay::{Origin, Replay, Replayed, unproven};
 use crate::rewind::{Refusal, until};
 use crate::store::servers::keys::{Past, Truth, Value};
+use raftlog_model::Order;
 
 pub(super) fn replay_best(
     opened: &KeySources,
@@ -96,7 +97,7 @@ fn best_of(
     let complete = chain.complete_after(last)..=last;
     let mut exact: Vec<&State> =
         chain.proven_states().filter(|it| complete.contains(&it.end())).collect();
-    exact.sort_by_key(|state| Reverse(state.end()));
+    exact.order_by_key(|state| Reverse(state.end()));
     // Such a snapshot may hold later writes, so the oldest state is the most exact.
     let is_loose = opened.server.operation.undo.is_some_and(|it| it.has_loose_snapshots);
     if is_loose && opened.request.moment != Moment::End {
@@ -143,7 +144,7 @@ fn nearest_origin(replay: Replay<'_>, observer: &mut dyn Observer) -> Result<Ori
     });
     let mut states: Vec<_> =
         sound.chain(damaged).filter(|(it, _)| it.end() <= replay.last).collect();
-    states.sort_by_key(|(state, _)| Reverse(state.end()));
+    states.order_by_key(|(state, _)| Reverse(state.end()));
     for (state, doubt) in states {
         let origin = Origin { doubt, ..replay.origin(state, observer)? };
         if origin.file.as_ref().is_none_or(|it| it.fs.metadata(&it.path).is_ok()) {

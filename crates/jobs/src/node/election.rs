@@ -6,6 +6,7 @@ use crate::decode::same_servers;
 use crate::model::{GroupId, HardState, IndexRange, LogId, LogIndex, Rule, Server, Term};
 use crate::node::identity::{has_hex_ids, is_vote_for, member_id};
 use crate::node::{Evidence, Hindrance, Log, Membership, NodeState, Recovery};
+use raftlog_model::Order;
 
 /// A node that the operator gave, and its log of the group in question.
 #[derive(Clone, Copy)]
@@ -329,7 +330,7 @@ fn non_voters<'n>(
 ) -> BTreeMap<String, NonVoter> {
     let of_log = |log: &'n Log| log.founders.iter().chain(&log.earlier).chain(&log.membership);
     let mut memberships: Vec<&Membership> = logs.flat_map(of_log).collect();
-    memberships.sort_by_key(|membership| (membership.since.term, membership.since.index));
+    memberships.order_by_key(|membership| (membership.since.term, membership.since.index));
     let mut servers: BTreeMap<&str, Option<NonVoter>> = BTreeMap::new();
     for membership in memberships.into_iter().chain([newest]) {
         let LogId { index, term } = membership.since;

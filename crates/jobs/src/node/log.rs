@@ -9,6 +9,7 @@ use crate::node::membership::{MembershipEntries, full_membership, membership_of_
 use crate::node::{Log, Membership};
 use crate::store::open::{memberships, records_initial_members};
 use crate::store::{Input, Snapshot, StoreError};
+use raftlog_model::Order;
 
 /// Maximum number of holes in [`Log::holes`]. [`Log::holes_total`] counts all of them.
 const HOLES_MAX: usize = 1_000;
@@ -119,7 +120,7 @@ impl LogReader {
         {
             memberships.clear();
         }
-        memberships.sort_by_key(|membership| Reverse(membership.since.index));
+        memberships.order_by_key(|membership| Reverse(membership.since.index));
         let mut memberships = memberships.into_iter();
         let founders = match self.first {
             Some((id, EntryKind::Configuration)) if id.index.0 <= 1 => {

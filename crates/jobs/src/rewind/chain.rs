@@ -12,6 +12,7 @@ use crate::rewind::input::{Input, State};
 use crate::rewind::{Error, history};
 use crate::store::StoreError;
 use crate::store::salvage::indexes_not_kept;
+use raftlog_model::Order;
 
 /// Entries without a hole, from one log.
 #[derive(Clone, Copy)]
@@ -69,7 +70,7 @@ impl<'s> Chain<'s> {
         };
         // An older base may reach the node only through a newer one.
         let mut newest_first: Vec<&Input> = bases.iter().collect();
-        newest_first.sort_by_key(|base| Reverse(base.last()));
+        newest_first.order_by_key(|base| Reverse(base.last()));
         let mut overlaps = Vec::new();
         for base in &newest_first {
             history::refuse_stranger(node, base)?;
@@ -138,7 +139,7 @@ impl<'s> Chain<'s> {
         let missing = base.parts.iter().filter_map(proven).flat_map(|part| self.missing_in(part));
         let added: Vec<Link<'s>> = missing.map(|range| Link { range, input: base }).collect();
         self.links.extend(added);
-        self.links.sort_by_key(|link| link.range.first());
+        self.links.order_by_key(|link| link.range.first());
     }
 
     fn add_states(&mut self, base: &'s Input, has_common_entry: bool) -> Result<(), Error> {

@@ -9,7 +9,7 @@ use crate::api::{
     Record, RecordScan, Space, Store, StoreError, StoreFile, describe_group,
 };
 use raftlog_model::remedy::Remedy;
-use raftlog_model::{Fault, Finding, GroupId, IndexRange, LogIndex, LogState, Server};
+use raftlog_model::{Fault, Finding, GroupId, IndexRange, LogIndex, LogState, Order, Server};
 
 /// Maximum number of groups that an error lists.
 const LISTED_MAX: usize = 20;
@@ -72,7 +72,7 @@ impl GroupedStore {
     /// The formats of all stores, without duplicates.
     pub fn formats(&self) -> Vec<Format> {
         let mut formats: Vec<Format> = self.parts.iter().map(|part| part.store.format()).collect();
-        formats.sort_unstable();
+        formats.order();
         formats.dedup();
         formats
     }

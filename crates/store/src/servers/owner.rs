@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use crate::api::Format;
 use crate::servers::questions::{Case, Checkup, Claim, Effect, Observation};
 use crate::servers::{Facts, Ownership, Questions, Recognised, all};
-use raftlog_model::{Findings, LogState};
+use raftlog_model::{Findings, LogState, Order};
 use raftlog_vfs::Fs;
 
 /// A server that raftlog knows, such as Consul. Later releases know more.
@@ -128,7 +128,7 @@ impl Site<'_> {
 pub fn listed(wanted: impl Fn(&Facts) -> bool) -> Vec<Owner> {
     let is_listed = |server: &Owner| server.position_in_lists.is_some() && wanted(server);
     let mut servers: Vec<Owner> = all().filter(is_listed).collect();
-    servers.sort_by_key(|server| server.position_in_lists);
+    servers.order_by_key(|server| server.position_in_lists);
     servers
 }
 

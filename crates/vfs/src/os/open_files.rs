@@ -3,10 +3,14 @@
 //! process is found.
 
 use std::collections::HashMap;
+use std::ffi::{CStr, CString};
 use std::fs;
 use std::io;
+use std::os::fd::BorrowedFd;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+
+use rustix::fs::{AtFlags, Dir, Mode, OFlags};
 
 use crate::{Holder, Writers, parent_of};
 
@@ -16,59 +20,60 @@ const ACCESS_MODE: u32 = 0o3;
 
 /// How many other processes were found.
 #[derive(Default)]
-pub(super) struct ProcessCounts {
+struct ProcessCounts {
     /// Processes that were examined.
     examined: u64,
     /// Processes that could not be examined for lack of permission.
     permission_denied: u64,
 }
 
-/// The pid and the `/proc` directory of every other process, oldest first, so that a server is
-/// found before its child processes, which may have inherited its descriptors.
-fn other_processes() -> Vec<(u32, PathBuf)> {
-    let numbered = |process: fs::DirEntry| {
-        let pid = process.file_name().to_str()?.parse().ok()?;
-        (pid != std::process::id()).then(|| (pid, process.path()))
-    };
-    let all = fs::read_dir("/proc").into_iter().flatten().flatten();
-    let mut processes: Vec<(u32, PathBuf)> = all.filter_map(numbered).collect();
-    processes.sort_by_cached_key(|(_, process)| start_time(process).unwrap_or(u64::MAX));
-    processes
+/// A descriptor of another process.
+struct Descriptor {
+    pid: u32,
+    /// Its name in `/proc/PID/fd`.
+    number: CString,
+    /// The position of its file among those that were searched for.
+    file: usize,
 }
 
-/// When a process started, in clock ticks since boot.
-fn start_time(process: &Path) -> Option<u64> {
-    let stat = fs::read(process.join("stat")).ok()?;
-    // This is the 20th field after the name, which is in parentheses and may contain any bytes.
-    let after_name = stat.rsplit(|byte| *byte == b')').next()?;
-    str::from_utf8(after_name).ok()?.split_whitespace().nth(19)?.parse().ok()
+impl Descriptor {
+    /// Its path in the directory `fd` or `fdinfo` of its process.
+    fn path_in(&self, directory: &str) -> PathBuf {
+        PathBuf::from(format!("/proc/{}/{directory}/{}", self.pid, self.number.to_string_lossy()))
+    }
+
+    /// If the system does not report how the file is open, the process counts as a writer, unless
+    /// it has closed the descriptor since the search.
+    fn may_write(&self) -> bool {
+        match self.fdinfo() {
+            Some(fdinfo) => may_write(&fdinfo),
+            None => fs::symlink_metadata(self.path_in("fd")).is_ok(),
+        }
+    }
+
+    fn fdinfo(&self) -> Option<String> {
+        fs::read_to_string(self.path_in("fdinfo")).ok()
+    }
+
+    fn holder(&self) -> Holder {
+        Holder { pid: Some(self.pid), name: process_name(self.pid) }
+    }
 }
 
-/// Calls `visit` for each descriptor for `file` that is open in another process, until `visit`
-/// returns true. `visit` receives the pid and the text of the descriptor's `fdinfo`.
-/// Returns how many processes were examined up to that point.
-pub(super) fn visit_descriptors(
-    file: &fs::Metadata,
-    mut visit: impl FnMut(u32, Option<&str>) -> bool,
-) -> ProcessCounts {
-    let files = HashMap::from([(identity(file), ())]);
-    visit_descriptors_of(&files, |(), pid, fdinfo| visit(pid, fdinfo))
-}
-
-fn identity(file: &fs::Metadata) -> (u64, u64) {
-    (file.dev(), file.ino())
-}
-
-/// Like [`visit_descriptors`], for several `files` by device and inode. `visit` also receives the
-/// value of the file.
-fn visit_descriptors_of<T>(
-    files: &HashMap<(u64, u64), T>,
-    mut visit: impl FnMut(&T, u32, Option<&str>) -> bool,
-) -> ProcessCounts {
-    let mut counts = ProcessCounts::default();
-    for (pid, process) in other_processes() {
-        let descriptors = match fs::read_dir(process.join("fd")) {
-            Ok(descriptors) => descriptors,
+/// The descriptors of other processes for which `examine` returns the position of a file. `examine`
+/// receives the directory `fd` and a name in it.
+///
+/// Those of the oldest process come first, so that a server is found before its child processes,
+/// which may have inherited its descriptors.
+fn search(
+    examine: &dyn Fn(BorrowedFd<'_>, &CStr) -> Option<usize>,
+) -> (Vec<Descriptor>, ProcessCounts) {
+    let (mut descriptors, mut counts) = (Vec::new(), ProcessCounts::default());
+    for pid in other_processes() {
+        let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC;
+        let opened = rustix::fs::open(format!("/proc/{pid}/fd"), flags, Mode::empty());
+        let mut directory = match opened.and_then(Dir::new) {
+            Ok(directory) => directory,
             Err(error) => {
                 // Count only a lack of permission. Any other error means that the process has
                 // ended.
@@ -78,30 +83,70 @@ fn visit_descriptors_of<T>(
             }
         };
         counts.examined += 1;
-        for descriptor in descriptors.flatten() {
-            let Ok(found) = fs::metadata(descriptor.path()) else { continue };
-            if let Some(file) = files.get(&identity(&found)) {
-                let fdinfo = process.join("fdinfo").join(descriptor.file_name());
-                if visit(file, pid, fs::read_to_string(fdinfo).ok().as_deref()) {
-                    return counts;
-                }
+        while let Some(Ok(entry)) = directory.read() {
+            let number = entry.file_name();
+            if number == c"." || number == c".." {
+                continue;
+            }
+            if let Some(file) = directory.fd().ok().and_then(|fd| examine(fd, number)) {
+                descriptors.push(Descriptor { pid, number: number.to_owned(), file });
             }
         }
     }
-    counts
+    descriptors.sort_by_cached_key(|descriptor| start_time(descriptor.pid).unwrap_or(u64::MAX));
+    (descriptors, counts)
+}
+
+fn other_processes() -> Vec<u32> {
+    let own = std::process::id();
+    let all = fs::read_dir("/proc").into_iter().flatten().flatten();
+    let pids = all.filter_map(|process| process.file_name().to_str()?.parse().ok());
+    pids.filter(|pid| *pid != own).collect()
+}
+
+/// When a process started, in clock ticks since boot.
+fn start_time(pid: u32) -> Option<u64> {
+    let stat = fs::read(format!("/proc/{pid}/stat")).ok()?;
+    // This is the 20th field after the name, which is in parentheses and may contain any bytes.
+    let after_name = stat.rsplit(|byte| *byte == b')').next()?;
+    str::from_utf8(after_name).ok()?.split_whitespace().nth(19)?.parse().ok()
+}
+
+/// Calls `visit` for each descriptor for `file` that is open in another process, until `visit`
+/// returns true. `visit` receives the pid and the text of the descriptor's `fdinfo`.
+#[cfg(all(target_os = "linux", not(feature = "fallbacks")))]
+pub(super) fn visit_descriptors(
+    file: &fs::Metadata,
+    mut visit: impl FnMut(u32, Option<&str>) -> bool,
+) {
+    let (descriptors, _) = descriptors_of(&HashMap::from([(identity(file), 0)]));
+    for descriptor in descriptors {
+        if visit(descriptor.pid, descriptor.fdinfo().as_deref()) {
+            break;
+        }
+    }
+}
+
+fn identity(file: &fs::Metadata) -> (u64, u64) {
+    (file.dev(), file.ino())
+}
+
+/// Searches for `files`, which has the position of each file by its device and inode.
+fn descriptors_of(files: &HashMap<(u64, u64), usize>) -> (Vec<Descriptor>, ProcessCounts) {
+    search(&|directory, number| {
+        let found = rustix::fs::statat(directory, number, AtFlags::empty()).ok()?;
+        #[allow(clippy::unnecessary_cast, reason = "the types depend on the system")]
+        let identity = (found.st_dev as u64, found.st_ino as u64);
+        files.get(&identity).copied()
+    })
 }
 
 /// Looks for another process that has the file open for writing.
 pub(super) fn writers(path: &Path) -> io::Result<Writers> {
-    let mut writer = None;
-    let counts = visit_descriptors(&fs::metadata(path)?, |pid, fdinfo| {
-        // If the system does not report how the file is open, the process counts as a writer.
-        let is_writer = fdinfo.is_none_or(may_write);
-        writer = is_writer.then_some(pid);
-        is_writer
-    });
-    Ok(match writer {
-        Some(pid) => Writers::Seen(Holder { pid: Some(pid), name: process_name(pid) }),
+    let file = identity(&fs::metadata(path)?);
+    let (descriptors, counts) = descriptors_of(&HashMap::from([(file, 0)]));
+    Ok(match descriptors.iter().find(|it| it.may_write()) {
+        Some(writer) => Writers::Seen(writer.holder()),
         None if counts.examined + counts.permission_denied == 0 => Writers::Unknown,
         None => Writers::NoneSeen { hidden: counts.permission_denied },
     })
@@ -109,35 +154,39 @@ pub(super) fn writers(path: &Path) -> io::Result<Writers> {
 
 /// Looks for another process that has one of these files open for writing.
 pub(super) fn writer_of_any(paths: &[PathBuf]) -> Option<(PathBuf, Holder)> {
-    let existing =
-        paths.iter().filter_map(|path| Some((identity(&fs::metadata(path).ok()?), path)));
-    let mut writer = None;
-    visit_descriptors_of(&existing.collect(), |path, pid, fdinfo| {
-        let holder = || Holder { pid: Some(pid), name: process_name(pid) };
-        writer = fdinfo.is_none_or(may_write).then(|| (path.to_path_buf(), holder()));
-        writer.is_some()
-    });
-    writer
+    let mut files = HashMap::new();
+    for (position, path) in paths.iter().enumerate() {
+        files.extend(fs::metadata(path).map(|file| (identity(&file), position)));
+    }
+    if files.is_empty() {
+        return None;
+    }
+    let (descriptors, _) = descriptors_of(&files);
+    let writer = descriptors.iter().find(|it| it.may_write())?;
+    Some((paths.get(writer.file)?.clone(), writer.holder()))
 }
 
-/// Looks for a process that still has the deleted file `path` open, or a file that was in the
-/// deleted directory `path`. Returns the process, and the procfs path that still reaches the file.
-pub(super) fn deleted_file(path: &Path) -> Option<(Holder, PathBuf)> {
-    let parent = parent_of(path);
-    let parent = fs::canonicalize(parent).or_else(|_| std::path::absolute(parent)).ok()?;
-    let wanted = parent.join(path.file_name()?);
-    for (pid, process) in other_processes() {
-        for descriptor in fs::read_dir(process.join("fd")).into_iter().flatten().flatten() {
-            let Ok(link) = fs::read_link(descriptor.path()) else { continue };
-            // Linux appends this suffix to the former path of a deleted file.
-            let deleted = link.to_str().and_then(|link| link.strip_suffix(" (deleted)"));
-            if deleted.is_some_and(|deleted| Path::new(deleted).starts_with(&wanted)) {
-                let holder = Holder { pid: Some(pid), name: process_name(pid) };
-                return Some((holder, descriptor.path()));
-            }
-        }
+/// Looks for a process that still has one of the deleted files `paths` open, or a file that was in
+/// one of the deleted directories `paths`. Returns the position of that path, the process, and the
+/// procfs path that still reaches the file.
+pub(super) fn deleted_file(paths: &[&Path]) -> Option<(usize, Holder, PathBuf)> {
+    if paths.is_empty() {
+        return None;
     }
-    None
+    let former_path = |path: &&Path| {
+        let parent = parent_of(path);
+        let parent = fs::canonicalize(parent).or_else(|_| std::path::absolute(parent)).ok()?;
+        Some(parent.join(path.file_name()?))
+    };
+    let wanted: Vec<Option<PathBuf>> = paths.iter().map(former_path).collect();
+    let (descriptors, _) = search(&|directory, number| {
+        let link = rustix::fs::readlinkat(directory, number, Vec::new()).ok()?;
+        // Linux appends this suffix to the former path of a deleted file.
+        let deleted = Path::new(link.to_str().ok()?.strip_suffix(" (deleted)")?);
+        wanted.iter().position(|path| path.as_ref().is_some_and(|path| deleted.starts_with(path)))
+    });
+    let first = descriptors.first()?;
+    Some((first.file, first.holder(), first.path_in("fd")))
 }
 
 /// The name of a running process.

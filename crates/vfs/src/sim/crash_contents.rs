@@ -7,6 +7,8 @@
 //! Under ext4 and XFS, some prefix of the journal survives. The journal records name changes and
 //! the file sizes set by shrinks and allocations.
 
+use std::sync::{Arc, OnceLock};
+
 use xxhash_rust::xxh3::xxh3_128;
 
 use super::disk::{CallNo, ChangeNo};
@@ -34,6 +36,8 @@ pub(super) struct PossibleContents {
     /// Whether the file only grew during the calls in `sizes_after`. If so, the file has the
     /// largest surviving size; otherwise it has the newest surviving size.
     pub(super) only_grew: bool,
+    /// The content, if only one is possible. All images share it.
+    pub(super) certain: OnceLock<Arc<Content>>,
 }
 
 /// A possible size, and the pages that are visible at that size.

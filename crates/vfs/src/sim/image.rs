@@ -114,6 +114,23 @@ impl ChosenFile {
         possible.sizes[self.size].size_bytes
     }
 
+    fn content(&self, possible: &PossibleContents) -> Arc<Content> {
+        let build = || {
+            let size_bytes = self.size_bytes(possible);
+            let mut content = Content { size_bytes, ..Content::default() };
+            for (page, version, torn) in self.pages(possible) {
+                let chosen_page = torn.unwrap_or(&page.versions[version].page);
+                content.pages.put(page.no, Arc::clone(chosen_page));
+            }
+            Arc::new(content)
+        };
+        if possible.count == 1 && self.pages.iter().all(|(_, torn)| torn.is_none()) {
+            Arc::clone(possible.certain.get_or_init(build))
+        } else {
+            build()
+        }
+    }
+
     /// The visible pages, each with its chosen version and, if it is torn, its torn content.
     fn pages<'a>(
         &'a self,
@@ -301,14 +318,8 @@ impl Images {
             disk.nodes[ino.0] = Some(Arc::clone(node));
         }
         for (file, possible, chosen) in choice.files() {
-            let size_bytes = chosen.size_bytes(possible);
-            let mut content = Content { size_bytes, ..Content::default() };
-            for (page, version, torn) in chosen.pages(possible) {
-                let chosen_page = torn.unwrap_or(&page.versions[version].page);
-                content.pages.put(page.no, Arc::clone(chosen_page));
-            }
             if let Ok(before) = self.disk.file(file.ino) {
-                let synced = FileNode::synced(Arc::new(content), before.attributes);
+                let synced = FileNode::synced(chosen.content(possible), before.attributes);
                 disk.nodes[file.ino.0] = Some(Arc::new(Node::File(synced)));
             }
         }

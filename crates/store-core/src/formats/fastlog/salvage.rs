@@ -37,8 +37,8 @@ use raftlog_fastlog::format::{
 };
 use raftlog_model::bytes::{crc32_likely_wrong_byte, crc32_wrong_byte, u32_at};
 use raftlog_model::{
-    Code, Durability, Fault, FaultKind, GroupId, IndexRange, LogIndex, LogState, Place, Severity,
-    Term,
+    Code, Durability, Fault, FaultKind, GroupId, IndexRange, LogIndex, LogState, Order, Place,
+    Severity, Term,
 };
 use raftlog_vfs::{Fs, Held};
 
@@ -172,7 +172,7 @@ impl FastLogSalvage {
             // An archive lacks the newest segments, which are still in the log directory.
             losses.push(AFTER_LAST);
         }
-        losses.sort_unstable();
+        losses.order();
         let has_base_after_losses =
             store.view.has_exact_state() && losses.last().is_some_and(|last| *last != AFTER_LAST);
         let ids = store.groups()?;

@@ -62,7 +62,7 @@ use crate::formats::redb::write::RedbSink;
 use crate::formats::redb::{origin, stable};
 use crate::salvage::{Remnant, Salvage, Salvaged, StateOrigin, merged};
 use crate::target::{LogSink, Sealed, Target};
-use raftlog_model::{Code, Fault, GroupId, IndexRange, LogIndex, LogState, Place};
+use raftlog_model::{Code, Fault, GroupId, IndexRange, LogIndex, LogState, Order, Place};
 use raftlog_vfs::{Fs, Held};
 
 /// A damaged redb file.
@@ -361,7 +361,7 @@ impl Search<'_> {
         if !self.has_last_commit || is_outdated && salvaged.missing.is_empty() {
             salvaged.open_end.get_or_insert(recovered.known.last());
         }
-        unreached.sort_by_key(|run| run.range.first());
+        unreached.order_by_key(|run| run.range.first());
         let log = log.map(|log| (log, true)).or(older.map(|older| (older, false)));
         let log = log.map(|(log, is_newest)| (log.clone(), is_newest));
         let bounds = rows.and_then(|rows| recovered.bounds_by_rows(rows));

@@ -45,7 +45,7 @@ use self::row::LostRange;
 use self::table::Table;
 use crate::api::{StoreError, StoreFile};
 use crate::containers::tikv_encryption::Encrypted;
-use raftlog_model::{Code, Fault, FaultKind, Place};
+use raftlog_model::{Code, Fault, FaultKind, Order, Place};
 use raftlog_vfs::Fs;
 
 pub use self::faults::{Logged, finding_of};
@@ -215,7 +215,7 @@ impl Database {
             if !is_supported {
                 continue;
             }
-            open.tables.sort_by(|a, b| {
+            open.tables.order_by(|a, b| {
                 let order = |table: &Table| (table.file.level, table.file.smallest.clone());
                 order(a).cmp(&order(b))
             });

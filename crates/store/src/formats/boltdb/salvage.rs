@@ -33,8 +33,8 @@ use crate::salvage::{
     CorrectedView, DROPPED_MAX, Salvage, Salvaged, StateOrigin, add_run, is_sound, merged,
 };
 use raftlog_model::{
-    ByteOrder, Code, Fault, FaultKind, GroupId, IndexRange, LogIndex, LogState, Place, Severity,
-    SharedBytes, StableMap,
+    ByteOrder, Code, Fault, FaultKind, GroupId, IndexRange, LogIndex, LogState, Order, Place,
+    Severity, SharedBytes, StableMap,
 };
 use raftlog_vfs::{Fs, Held, OpenMode};
 
@@ -201,7 +201,7 @@ fn commits(
     let mut sound: Vec<_> = sound.filter(|meta| meta.page_bytes == metas.used.page_bytes).collect();
     // Unlike a normal read, this prefers the newest commit even if its meta has no checksum. That
     // commit may hold an acknowledged entry or vote.
-    sound.sort_by_key(|meta| std::cmp::Reverse(meta.transaction));
+    sound.order_by_key(|meta| std::cmp::Reverse(meta.transaction));
     let mut commits = Vec::new();
     for meta in sound {
         let file = fs.open(name, OpenMode::Read).map_err(io_error("open", name))?;
@@ -286,7 +286,7 @@ fn find_unreached(
     let orphans = recovered.add_from_unused_pages(found.orphans, salvaged);
     salvaged.from_orphans += count_entries(&orphans);
     unreached.extend(orphans);
-    unreached.sort_by_key(|run| run.range.first());
+    unreached.order_by_key(|run| run.range.first());
     report_missing(&recovered, salvaged);
     Ok((unreached, count(&recovered)))
 }

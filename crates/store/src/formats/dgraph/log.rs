@@ -16,7 +16,7 @@ use crate::formats::dgraph::format::{
 };
 use crate::io::files::open_all;
 use crate::io::window::{Source, Window};
-use raftlog_model::{Code, Fault, FaultKind, GroupId, LogIndex, Place, Severity, Term};
+use raftlog_model::{Code, Fault, FaultKind, GroupId, LogIndex, Order, Place, Severity, Term};
 use raftlog_vfs::{FileKind, Fs};
 
 /// How many bytes after a length prefix of 0 are searched for leftover contents.
@@ -46,7 +46,7 @@ pub fn open_files(fs: &Arc<dyn Fs>, dir: &Path) -> Result<Vec<File>, StoreError>
     }
     // A file without entries is new and must come last. Its `first_index` is 0, which the
     // subtraction wraps around to `u64::MAX`.
-    files.sort_by_key(|file| (file.first_index.wrapping_sub(1), file.source.path.clone()));
+    files.order_by_key(|file| (file.first_index.wrapping_sub(1), file.source.path.clone()));
     Ok(files)
 }
 

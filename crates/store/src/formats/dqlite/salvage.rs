@@ -13,7 +13,7 @@ use crate::formats::dqlite::read::DqliteStore;
 use crate::formats::dqlite::segment::{End, read_file};
 use crate::salvage::{Remnant, Salvage, Salvaged, StateOrigin};
 use crate::target::{CHANGES_FOLDER, PartialTarget, Sealed, Target};
-use raftlog_model::{Code, Fault, GroupId, IndexRange, LogIndex, LogState, Place};
+use raftlog_model::{Code, Fault, GroupId, IndexRange, LogIndex, LogState, Order, Place};
 use raftlog_vfs::{FileKind, Fs, OpenMode, VfsFile, have_same_bytes};
 
 /// The server pads an open segment to whole blocks.
@@ -154,7 +154,7 @@ fn readable_spots(
             layout::add(&mut spots, &Arc::new(rest), first);
         }
     }
-    spots.sort_by_key(|spot| spot.first);
+    spots.order_by_key(|spot| spot.first);
     Ok(spots)
 }
 

@@ -9,7 +9,7 @@ use crate::api::{StoreError, io_error};
 use crate::formats::dqlite::format::{
     Checksum, Header, NoHeader, SegmentName, Transaction, VERSION, members,
 };
-use raftlog_model::bytes::first_nonzero;
+use raftlog_model::bytes::{first_nonzero, last_nonzero};
 use raftlog_model::{EntryKind, IndexRange, Place, Server};
 use raftlog_vfs::{Fs, OpenMode, check_memory, read_exact_at};
 
@@ -254,8 +254,10 @@ fn entries_behind(bytes: &[u8]) -> u64 {
 /// The intact headers after the beginning of `bytes`, with their offsets.
 fn batches_behind(bytes: &[u8]) -> impl Iterator<Item = (usize, Header<'_>)> {
     let (mut at, mut searched) = (8, 0);
+    // An open segment ends in megabytes of zeros, in which no header begins.
+    let used_bytes = last_nonzero(bytes).map_or(0, |last| last + 1);
     std::iter::from_fn(move || {
-        while searched < SEARCHED_BYTES_MAX {
+        while searched < SEARCHED_BYTES_MAX && at < used_bytes {
             let (start, header) = (at, Header::read(bytes.get(at..)?).ok());
             // The search for a flipped bit takes a step for each.
             searched += 8 * header.map_or(0, Header::len);

@@ -29,7 +29,7 @@ pub(super) use applied::changed_applied_index;
 use matching::{Coverage, Evidence, Suspect, suspects};
 use prints::{PROGRESS_ENTRIES, Print, Put, read_puts};
 pub(super) use prints::{PutReader, Puts, Rows};
-use raftlog_model::{Finding, IndexRange, LogIndex, Place, Remedy, Rule};
+use raftlog_model::{Finding, IndexRange, LogIndex, Order, Place, Remedy, Rule};
 use success::Success;
 
 /// Of several writes that may have made a row, the nearest is the true one only if all others differ
@@ -216,7 +216,7 @@ impl<'c> ValueCheck<'c> {
         for put in &suspect.candidates {
             originals.extend(self.original(*put, &row, &place)?);
         }
-        originals.sort_by_key(|original| original.wrong_bits);
+        originals.order_by_key(|original| original.wrong_bits);
         let mut originals = originals.into_iter();
         let without_patch = |what| Some((about_row(&row, revision, what).at(place.clone()), None));
         let may_be_repeat = suspect

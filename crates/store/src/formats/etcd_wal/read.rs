@@ -31,8 +31,8 @@ use crate::io::sparse_index::FilePosition;
 use raftlog_model::remedy::{LostFile, Obstacle, Remedy, RepairEffect, WithoutBackup};
 use raftlog_model::{
     ByteOrder, Candidate, Code, Fault, FaultKind, Finding, GroupId, HardState, IndexRange, LogId,
-    LogIndex, LogState, Place, Rule, Server, Severity, SharedBytes, StableMap, StableValue, Term,
-    Vote,
+    LogIndex, LogState, Order, Place, Rule, Server, Severity, SharedBytes, StableMap, StableValue,
+    Term, Vote,
 };
 use raftlog_vfs::{Fs, Held, parent_of};
 
@@ -618,7 +618,7 @@ impl RecordScan for EtcdWalStore {
         let frame =
             |fault: &Fault| Some((self.position_of_fault(fault)?, fault.place.as_ref()?.len_bytes));
         let mut damaged: Vec<_> = damage.filter_map(frame).collect();
-        damaged.sort_unstable();
+        damaged.order();
         scan(&self.log, self.start.index(), &damaged, visit)
     }
 }

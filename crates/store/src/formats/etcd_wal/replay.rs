@@ -28,7 +28,7 @@ use crate::formats::etcd_wal::tail;
 use crate::io::sparse_index::{Builder, FilePosition, Piece, PieceFacts, Pieces};
 use raftlog_model::bytes::crc32c_resumed;
 use raftlog_model::{
-    Code, EntryKind, Fault, FaultKind, HeadRun, IndexRange, Severity, SharedBytes, Term,
+    Code, EntryKind, Fault, FaultKind, HeadRun, IndexRange, Order, Severity, SharedBytes, Term,
 };
 
 pub use mistyped::fault_if_not_entry;
@@ -285,7 +285,7 @@ pub fn replay_visiting(
         })?;
         before_bytes = before_bytes.saturating_add(segment.source.size_bytes);
     }
-    replayer.replay.markers.sort_by_key(|marker| (marker.index, marker.term));
+    replayer.replay.markers.order_by_key(|marker| (marker.index, marker.term));
     Ok(replayer.replay)
 }
 
@@ -584,7 +584,7 @@ impl Replayer<'_> {
         }
         markers.push(marker);
         if markers.len() > MARKERS_KEPT * 2 {
-            markers.sort_by_key(|marker| (marker.index, marker.term));
+            markers.order_by_key(|marker| (marker.index, marker.term));
             markers.drain(..MARKERS_KEPT);
         }
     }

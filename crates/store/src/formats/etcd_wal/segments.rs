@@ -14,7 +14,7 @@ use crate::formats::etcd_wal::{db, start};
 use crate::io::files::open_each;
 use crate::io::window::Source;
 use raftlog_model::bytes::crc32c_resumed;
-use raftlog_model::{Code, Fault, GroupId, Place, Severity};
+use raftlog_model::{Code, Fault, GroupId, Order, Place, Severity};
 use raftlog_vfs::{FileKind, Fs};
 
 /// The extension of the copy that etcd's repair makes of a segment.
@@ -36,7 +36,7 @@ pub fn segment_paths(fs: &dyn Fs, dir: &Path) -> Result<Vec<(SegmentName, PathBu
     let with_name =
         |path: PathBuf| Some((SegmentName::read(&path.file_name()?.to_string_lossy())?, path));
     let mut segments: Vec<_> = paths.into_iter().filter_map(with_name).collect();
-    segments.sort();
+    segments.order();
     Ok(segments)
 }
 

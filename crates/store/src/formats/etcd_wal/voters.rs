@@ -18,7 +18,7 @@ use crate::formats::etcd_wal::replay::is_damage;
 use crate::formats::etcd_wal::request::{bytes_in, number_in};
 use crate::formats::etcd_wal::start::Start;
 use raftlog_model::{
-    EntryKind, Finding, IndexRange, LogIndex, Remedy, Rule, Server, Severity, Suffrage, Term,
+    EntryKind, Finding, IndexRange, LogIndex, Order, Remedy, Rule, Server, Severity, Suffrage, Term,
 };
 use raftlog_vfs::Fs;
 
@@ -93,7 +93,7 @@ impl Configurations {
             return None;
         }
         database.members.clone_from(self.since(applied).next()?);
-        database.members.sort_by(|a, b| a.id.cmp(&b.id));
+        database.members.order_by(|a, b| a.id.cmp(&b.id));
         for member in &mut database.members {
             if let Some(row) = database.member_rows.iter().find(|row| row.id == member.id) {
                 member.address.clone_from(&row.address);

@@ -34,7 +34,7 @@ use crate::formats::raft_engine::tail::{
 use crate::formats::raft_engine::{DIRECTORY, PROFILE};
 use crate::io::files::open_all;
 use raftlog_model::{
-    Code, Fault, FaultKind, GroupId, IndexRange, LogIndex, LogState, Place, Server, Term,
+    Code, Fault, FaultKind, GroupId, IndexRange, LogIndex, LogState, Order, Place, Server, Term,
 };
 use raftlog_vfs::{Fs, Held, parent_of};
 
@@ -72,7 +72,7 @@ fn select_valid(all_files: &[StoreFile]) -> (Vec<(FileName, PathBuf)>, Vec<Fault
         FileName::read(file.path.file_name()?.to_str()?).map(|name| (name, file.path.clone()))
     };
     let mut files: Vec<(FileName, PathBuf)> = all_files.iter().filter_map(name).collect();
-    files.sort();
+    files.order();
     let mut faults = Vec::new();
     for queue in [Queue::Rewrite, Queue::Append] {
         let in_queue = files.iter().filter(|(name, _)| name.queue == queue);

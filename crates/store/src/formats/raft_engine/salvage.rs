@@ -25,7 +25,7 @@ use crate::salvage::{
 };
 use raftlog_model::bytes::crc32_wrong_byte;
 use raftlog_model::{
-    Code, Fault, FaultKind, GroupId, IndexRange, LogIndex, LogState, Place, Severity,
+    Code, Fault, FaultKind, GroupId, IndexRange, LogIndex, LogState, Order, Place, Severity,
 };
 use raftlog_vfs::{Fs, Held};
 
@@ -210,7 +210,7 @@ fn uncompacted(region: &Region) -> IndexRange {
 
 /// Sorts `ranges`, and joins those that overlap.
 fn joined(mut ranges: Vec<IndexRange>) -> Vec<IndexRange> {
-    ranges.sort_by_key(|range| range.first());
+    ranges.order_by_key(|range| range.first());
     ranges.dedup_by(|next, kept| {
         let overlaps = next.first() <= kept.last();
         if overlaps {

@@ -18,7 +18,7 @@ use crate::formats::boltdb::read_stable;
 use crate::formats::raft_wal::ORDER;
 use crate::formats::raft_wal::format::{CODEC, SegmentName};
 use crate::formats::raft_wal::unlisted::{codec_of, segment_names};
-use raftlog_model::{Code, Fault, FaultKind, LogIndex, Place, StableMap};
+use raftlog_model::{Code, Fault, FaultKind, LogIndex, Order, Place, StableMap};
 use raftlog_vfs::{Fs, OpenMode};
 
 /// The bucket that contains the segment list.
@@ -207,7 +207,7 @@ impl MetaDb {
                 wrong.push(format!("{} is called {}", name.file_name(), in_list.file_name()));
             }
         }
-        infos.sort_by_key(|info| info.base_index);
+        infos.order_by_key(|info| info.base_index);
         let bases: Vec<u64> = infos.iter().map(|info| info.base_index).collect();
         for (at, info) in infos.iter_mut().enumerate() {
             let name = info.name().file_name();

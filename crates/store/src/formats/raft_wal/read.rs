@@ -31,7 +31,7 @@ use crate::formats::raft_wal::{META_FILE, PROFILE, scan};
 use crate::io::files::{OpenFiles, metadata};
 use raftlog_model::Finding;
 use raftlog_model::{
-    Code, Fault, FaultKind, GroupId, IndexRange, KnownFaults, LogIndex, LogState, Place,
+    Code, Fault, FaultKind, GroupId, IndexRange, KnownFaults, LogIndex, LogState, Order, Place,
 };
 use raftlog_vfs::{FileKind, Fs, Held, Metadata};
 
@@ -141,7 +141,7 @@ impl RaftWalStore {
             Some(fault) => faults.push(fault.clone()),
             None => faults.extend(list_faults(&meta.segment_list, meta.list_at.as_ref())),
         }
-        infos.sort_by_key(|info| info.base_index);
+        infos.order_by_key(|info| info.base_index);
         let list = dir.join(META_FILE);
         let mut files = Vec::new();
         if let Some(found) = metadata(fs.as_ref(), &list)? {

@@ -26,7 +26,7 @@ use crate::salvage::{
     CorrectedView, Salvage, Salvaged, StateOrigin, add_run, indexes_not_kept, usable_run,
 };
 use raftlog_model::{
-    Code, Fault, GroupId, IndexRange, KnownFaults, LogIndex, LogState, Place, Rule,
+    Code, Fault, GroupId, IndexRange, KnownFaults, LogIndex, LogState, Order, Place, Rule,
 };
 use raftlog_vfs::{Fs, Held};
 
@@ -116,7 +116,7 @@ impl RaftWalSalvage {
             salvage = RaftWalSalvage::read(mended.fs(), dir, snapshot)?;
         }
         let (mut mended, search_limit_warning) = (mended.places().to_vec(), budget.into_warning());
-        mended.sort();
+        mended.order();
         Ok(RaftWalSalvage { mended, search_limit_warning, _lock: lock, ..salvage })
     }
 

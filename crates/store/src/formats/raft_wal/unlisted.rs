@@ -21,7 +21,7 @@ use crate::formats::raft_wal::meta::{MetaDb, SegmentInfo, SegmentList};
 use crate::formats::raft_wal::read::{open_segment, survey_once};
 use crate::io::files::{OpenFiles, metadata};
 use raftlog_model::remedy::{Precaution, Remedy, RepairEffect};
-use raftlog_model::{Fault, FaultKind, Finding, LogIndex, Rule};
+use raftlog_model::{Fault, FaultKind, Finding, LogIndex, Order, Rule};
 use raftlog_vfs::{FileKind, Fs, OpenMode};
 
 /// How many bytes after a header are searched for the first frame.
@@ -191,7 +191,7 @@ fn segments_with_data(fs: &dyn Fs, dir: &Path, from: u64) -> Result<Vec<SegmentN
             names.push(name);
         }
     }
-    names.sort_by_key(|name| name.id);
+    names.order_by_key(|name| name.id);
     Ok(names)
 }
 

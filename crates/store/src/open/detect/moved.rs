@@ -19,7 +19,7 @@ use crate::open::{OpenError, reads};
 use crate::servers::Recognised;
 use crate::target::{imported, placeholder};
 use raftlog_model::remedy::{Precaution, Remedy};
-use raftlog_model::{Finding, Rule};
+use raftlog_model::{Finding, Order, Rule};
 use raftlog_vfs::{Fs, parent_of};
 
 /// The logs that another has replaced.
@@ -54,7 +54,7 @@ pub(super) fn take_old_logs(
         old.imported.extend(candidates.extract_if(.., |one| is_imported(one)));
     }
     old.exported.extend(candidates.extract_if(.., |one| export_number(one).is_some()));
-    old.exported.sort_by_key(export_number);
+    old.exported.order_by_key(export_number);
     for (placeholder, fastlog) in placeholders {
         let Some(own) = real(fastlog).filter(|own| fastlogs.contains(own)) else {
             return Err(error(fs, placeholder, fastlog));

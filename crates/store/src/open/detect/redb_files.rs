@@ -14,6 +14,7 @@ use crate::formats::redb::{
 };
 use crate::open::detect::walk::{Candidate, OtherFile};
 use crate::servers::COPY_SUFFIXES;
+use raftlog_model::Order;
 use raftlog_vfs::Fs;
 
 /// Why a file does not belong to the log.
@@ -315,7 +316,7 @@ fn combine(
         .map(|other| StoreFile { path: other.path.clone(), size_bytes: other.size_bytes });
     let redb = files.iter().flat_map(|one| one.files.iter().cloned());
     let mut all: Vec<StoreFile> = redb.chain(other_files).collect();
-    all.sort_by(|a, b| a.path.cmp(&b.path));
+    all.order_by(|a, b| a.path.cmp(&b.path));
     let description_of_others = match others.len() {
         0 => String::new(),
         count => format!(", {count} of them empty or not a redb file"),

@@ -12,6 +12,7 @@ use crate::servers;
 use crate::servers::content::is_leftover;
 use crate::servers::content::{Content, content};
 use crate::target::{CHANGES_FOLDER, wal_placeholder};
+use raftlog_model::Order;
 use raftlog_vfs::{FileKind, Fs, Metadata};
 
 /// Maximum directory depth of the search.
@@ -127,7 +128,7 @@ impl DirectoryContents {
         let mut found = DirectoryContents { enters_unread, ..DirectoryContents::default() };
         found.search(fs, dir)?;
         found.follow_links(fs);
-        found.candidates.sort_by(|a, b| a.path.cmp(&b.path));
+        found.candidates.order_by(|a, b| a.path.cmp(&b.path));
         Ok(found)
     }
 

@@ -9,7 +9,7 @@ use crate::servers::snapshots::{
     DIR, JSON_BYTES_MAX, META, STATE, Snapshots, UNFINISHED_SUFFIX, VerifyMethod, is_directory,
     meta, rqlite,
 };
-use raftlog_model::{FaultKind, Finding, Rule, Severity};
+use raftlog_model::{FaultKind, Finding, Order, Rule, Severity};
 use raftlog_vfs::{Fs, parent_of};
 
 impl Snapshots {
@@ -107,7 +107,7 @@ fn is_snapshot(fs: &Arc<dyn Fs>, folder: &Path) -> bool {
 /// The snapshots in `dir`. None if it holds anything else, because it may be a node that has lost its log.
 fn folders_in(fs: &Arc<dyn Fs>, dir: &Path) -> Vec<PathBuf> {
     let mut names = fs.list(dir).unwrap_or_default();
-    names.sort();
+    names.order();
     let count = names.len();
     names.retain(|name| is_snapshot(fs, name));
     if names.len() == count || dir.ends_with(DIR) { names } else { Vec::new() }

@@ -57,8 +57,8 @@ pub use procedures::ends_mix_up;
 pub(crate) use procedures::start_on_damaged_state;
 use raftlog_model::remedy::{Disorder, FileChange, Obstacle, Rejoin, Remedy};
 use raftlog_model::{
-    FaultKind, Finding, LogId, LogIndex, LogState, Place, Rule, Server, Severity, SharedBytes,
-    SnapshotNote, Term,
+    FaultKind, Finding, LogId, LogIndex, LogState, Order, Place, Rule, Server, Severity,
+    SharedBytes, SnapshotNote, Term,
 };
 use raftlog_vfs::{FileKind, Fs, parent_of};
 #[doc(hidden)]
@@ -331,7 +331,7 @@ impl Snapshots {
             false => Severity::Warning,
         };
         let (mut list, faults) = etcd::snapshots(fs.as_ref(), &dir, severity)?;
-        list.sort_by_key(|one| std::cmp::Reverse((one.term, one.index)));
+        list.order_by_key(|one| std::cmp::Reverse((one.term, one.index)));
         Ok(Some(Snapshots { list, faults, ..Snapshots::empty(fs, dir, true) }))
     }
 
@@ -361,7 +361,7 @@ impl Snapshots {
                 verify_method: None,
             });
         }
-        list.sort_by_key(|one| std::cmp::Reverse((one.term, one.index)));
+        list.order_by_key(|one| std::cmp::Reverse((one.term, one.index)));
         list.truncate(SNAPSHOTS_MAX);
         Ok((!list.is_empty()).then(|| Snapshots { list, ..Snapshots::empty(fs, dir, false) }))
     }

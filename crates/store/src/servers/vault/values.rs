@@ -12,7 +12,7 @@ use crate::servers::snapshots::vault::{DATA, STATE, changed_own_id, open, snapsh
 use crate::servers::vault::flaws::{Flaw, Harm, Scan};
 use crate::servers::vault::writes::{Write, Writes};
 use raftlog_model::remedy::{Loss, Lost, Precaution, Procedure, Rejoin, Remedy};
-use raftlog_model::{FaultKind, Finding, IndexRange, LogId, Place, Rule, Severity};
+use raftlog_model::{Order, FaultKind, Finding, IndexRange, LogId, Place, Rule, Severity};
 
 /// How much of a key a message shows.
 const KEY_BYTES_SHOWN: usize = 200;
@@ -69,7 +69,7 @@ pub(in crate::servers) fn changed_values(
         return Ok(None);
     }
     found.retain(|it| !it.write.has_zeros || it.stored_at.is_none());
-    found.sort_by_key(|it| it.write.index);
+    found.order_by_key(|it| it.write.index);
     let in_state = |finding: Finding, place: Option<Place>| {
         finding.at(place.unwrap_or_else(|| place_of(&path)))
     };

@@ -7,7 +7,7 @@ use crate::api::{
     Entries, HeadRuns, Heads, LogSource, Profile, Record, RecordScan, Store, StoreError, Unread,
 };
 use crate::formats::redb::other_tables::keys::after_split;
-use raftlog_model::{GroupId, IndexRange, LogIndex, LogState};
+use raftlog_model::{GroupId, IndexRange, LogIndex, LogState, Order};
 
 /// The log of `source` as it is after a split: without other tables and their keys, and with a note
 /// that says so.
@@ -62,7 +62,7 @@ impl LogSource for LogView<'_> {
     fn groups(&self) -> Result<Vec<GroupId>, StoreError> {
         let mut groups = self.store.groups()?;
         groups.extend(self.added.keys().cloned());
-        groups.sort();
+        groups.order();
         Ok(groups)
     }
 

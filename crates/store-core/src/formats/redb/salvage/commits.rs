@@ -21,7 +21,7 @@ use crate::formats::redb::schema::AssignedTables;
 use crate::formats::redb::search::{refuse_unknown_records, search_named, split_groups};
 use crate::formats::redb::stable;
 use crate::formats::redb::tables::{LOG_PAGE_NAME, TABLE_TREE, Table, read_tables, tables_in};
-use raftlog_model::{Code, Fault, GroupId, LogIndex};
+use raftlog_model::{Code, Fault, GroupId, LogIndex, Order};
 
 /// Read limit for finding the newest version of each table, as a multiple of the file size. The
 /// limit applies separately to log tables and record tables (term, vote and similar values). It is
@@ -61,7 +61,7 @@ impl FoundTables {
 /// the newest first.
 pub fn commits(header: &Header) -> Vec<Slot> {
     let mut commits: Vec<Slot> = header.slots.into_iter().filter(Slot::is_readable).collect();
-    commits.sort_by_key(|slot| Reverse(slot.transaction));
+    commits.order_by_key(|slot| Reverse(slot.transaction));
     commits
 }
 

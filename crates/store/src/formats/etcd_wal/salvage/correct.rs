@@ -19,6 +19,8 @@ const RECORD_BYTES_MAX: usize = 64 << 10;
 /// Maximum size of a frame's header, the part before the record's data: length word, type,
 /// checksum, data length.
 const HEAD_BYTES: usize = 8 + 2 + 6 + 6;
+/// The checksum follows the length word, the type with its tag, and the checksum's own tag.
+const CHECKSUM_AT: usize = 8 + 2 + 1;
 
 /// Corrects every record with a single wrong byte in the log in `dir`. The corrections go to the
 /// in-memory overlay `mended`; the files do not change.
@@ -158,7 +160,7 @@ fn wrong_byte_in_head(bytes: &[u8], checksum: u32) -> Option<(usize, u8)> {
         let data = attempt.get(start..end).unwrap_or_default();
         crc == *checksums.entry((start, end)).or_insert_with(|| crc32c_resumed(checksum, data))
     };
-    for at in 0..HEAD_BYTES.min(bytes.len()) {
+    for at in suspects(bytes, checksum) {
         let stored = *bytes.get(at)?;
         for right in (0..=u8::MAX).filter(|right| *right != stored) {
             *attempt.get_mut(at)? = right;
@@ -169,6 +171,20 @@ fn wrong_byte_in_head(bytes: &[u8], checksum: u32) -> Option<(usize, u8)> {
         *attempt.get_mut(at)? = stored;
     }
     None
+}
+
+/// The offsets in the header of the first frame in `bytes` at which a byte may be wrong.
+///
+/// A wrong tag or length leaves a frame that etcd would not write, and the checksum does not cover
+/// the type. So if a well-formed frame does not match, only its checksum is worth changing.
+fn suspects(bytes: &[u8], checksum: u32) -> Range<usize> {
+    if let Some((stored, data)) = canonical_frame(bytes)
+        && bytes.get(data).is_some_and(|data| crc32c_resumed(checksum, data) != stored)
+    {
+        let continued = bytes.iter().skip(CHECKSUM_AT).take_while(|byte| **byte >= 0x80).count();
+        return CHECKSUM_AT..CHECKSUM_AT + continued + 1;
+    }
+    0..HEAD_BYTES.min(bytes.len())
 }
 
 /// Checksum and data range of the first frame in `bytes`, if it has the form that etcd writes.
@@ -188,8 +204,6 @@ fn canonical_frame(bytes: &[u8]) -> Option<(u32, Range<usize>)> {
 /// Encodes the checksum `crc` for `frame`. Returns its offset in the frame and the bytes; `None` if
 /// the encoding differs in length from the stored checksum.
 fn encoded_checksum(bytes: &[u8], frame: &Frame, crc: u32) -> Option<(usize, Vec<u8>)> {
-    // The checksum follows the length word, the type with its tag, and the checksum's own tag.
-    const CHECKSUM_AT: usize = 8 + 2 + 1;
     let (mut stored, mut right) = (Vec::new(), Vec::new());
     put_varint(&mut stored, frame.crc.into());
     put_varint(&mut right, crc.into());

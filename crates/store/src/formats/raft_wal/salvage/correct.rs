@@ -20,6 +20,8 @@ use raftlog_vfs::OpenMode;
 
 /// Length of a frame header. A commit consists only of a header.
 const HEAD_BYTES: usize = 8;
+/// The bytes of a frame header that have no effect on where the frame ends.
+const RESERVED: std::ops::Range<usize> = 1..4;
 /// Offset of the checksum in a commit.
 const CHECKSUM_AT: u64 = 4;
 /// Longest batch that is searched for a wrong frame header.
@@ -193,13 +195,21 @@ fn wrong_header_byte(
     }
     let searched: Vec<usize> = frame_offsets(&bytes, first).take(HEADS_MAX).collect();
     let mut checked_bytes = 0;
-    for at in searched.into_iter().flat_map(|head| head..head + HEAD_BYTES) {
+    let stored_end = frame_offsets(&bytes, first).last().unwrap_or_default();
+    for (head, inside) in
+        searched.into_iter().flat_map(|head| (0..HEAD_BYTES).map(move |inside| (head, inside)))
+    {
+        let at = head + inside;
         let Some(original) = bytes.get(at).copied() else {
             break;
         };
         for bits in 1..=u8::MAX {
             bytes.get_mut(at).into_iter().for_each(|byte| *byte = original ^ bits);
-            let end = frame_offsets(&bytes, first).last().unwrap_or_default();
+            let end = if RESERVED.contains(&inside) {
+                stored_end
+            } else {
+                frame_offsets(&bytes, head).last().unwrap_or_default()
+            };
             checked_bytes += end.max(TRY_BYTES_MIN) as u64;
             if end > first && is_sound(&bytes, end) {
                 return Ok(Some((start.saturating_add(at as u64), bits)));

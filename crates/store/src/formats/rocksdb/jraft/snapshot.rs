@@ -22,7 +22,7 @@ use crate::io::files::{bytes_at, metadata};
 use raftlog_model::bytes::{Field, fields};
 use raftlog_model::remedy::{Obstacle, Rejoin, Remedy};
 use raftlog_model::{
-    Finding, GroupId, LogIndex, Rule, Server, Severity, SnapshotNote, Suffrage, Term,
+    Finding, GroupId, LogIndex, Order, Rule, Server, Severity, SnapshotNote, Suffrage, Term,
 };
 use raftlog_vfs::{FileKind, Fs, OpenMode, parent_of};
 
@@ -68,7 +68,7 @@ impl SnapshotFolder {
                 None => {}
             }
         }
-        numbered.sort();
+        numbered.order();
         let needs_snapshot = first > LogIndex(1) || !has_entries;
         let remedy = match needs_snapshot {
             true => Remedy::Rejoin(Rejoin::default()),

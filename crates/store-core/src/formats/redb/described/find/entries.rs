@@ -22,6 +22,7 @@ use crate::formats::redb::described::reading::{Doubt, Subject};
 use crate::formats::redb::described::rows::Sampled;
 use crate::formats::redb::types::Type;
 use crate::formats::redb::words::Words;
+use raftlog_model::Order;
 
 /// Terms stay far below this, and times in seconds above it.
 pub const TERM_END: u64 = 1 << 30;
@@ -239,7 +240,7 @@ impl Numbers {
                 && probes.iter().copied().chain(rows.all()).all(|row| rows.is_index(field, row))
         };
         let mut indexes: Vec<Field> = all.iter().filter(is_index).cloned().collect();
-        indexes.sort_by_key(rank);
+        indexes.order_by_key(rank);
         // A small number reads the same as a u64, a u32 and a varint. The widest is the program's.
         let best = indexes.first().map(|field| (Family::of(field), width(field)));
         indexes.retain(|field| {
@@ -274,7 +275,7 @@ impl Numbers {
         let mut candidates: Vec<Candidate> = all.iter().filter_map(candidate).collect();
         let is_like_index =
             |field: &Field| indexes.iter().any(|index| Family::of(index) == Family::of(field));
-        candidates.sort_by_cached_key(|it| {
+        candidates.order_by_cached_key(|it| {
             (!it.field.is_named() && !is_like_index(&it.field), rank(&it.field))
         });
         Numbers { all, candidates, indexes }
@@ -335,7 +336,7 @@ impl Numbers {
             // A program has no other reason to keep such a number outside its encoded entry.
             possible.retain(|it| is_own_member(&it.field) || it.clearly_rises(rows));
         }
-        possible.sort_by_key(|it| {
+        possible.order_by_key(|it| {
             let is_rising = it.clearly_rises(rows);
             (
                 !is_rising,

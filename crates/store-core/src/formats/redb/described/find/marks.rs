@@ -5,12 +5,13 @@ use crate::formats::redb::described::field::{Field, Form, Number, Step, Syntax, 
 use crate::formats::redb::described::find::entries::{Located, TERM_END};
 use crate::formats::redb::described::find::gather::Small;
 use crate::formats::redb::described::find::parts::{
-    Family, Item, Leaf, named_leaves, parses, with_step,
+    Family, Item, Leaf, named_leaves, whole_parses, with_step,
 };
 use crate::formats::redb::described::find::vote::{Context, lone_items};
 use crate::formats::redb::described::fit::Ends;
 use crate::formats::redb::described::layout::Role;
 use crate::formats::redb::words::{Topic, Words, topic};
+use raftlog_model::Order;
 
 /// Versions and node ids are small numbers too, so only a higher one says something by its value.
 const TELLING_INDEX_MIN: u64 = 4;
@@ -352,9 +353,8 @@ impl Log<'_> {
         if let Some(fields) = lone.into_iter().find_map(|id| self.confirm(topic, id)) {
             return Some(fields);
         }
-        let mut all = parses(row);
-        all.retain(|parse| !parse.has_unknown_prefix);
-        all.sort_by_key(|parse| {
+        let mut all = whole_parses(row);
+        all.order_by_key(|parse| {
             let is_narrow =
                 parse.items.iter().any(|item| item.width().is_some_and(|width| width < 8));
             // A 1 in the middle of an id is more likely a node than the tag of an `Option`.

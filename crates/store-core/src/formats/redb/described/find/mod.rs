@@ -40,7 +40,7 @@ use crate::formats::redb::search::several_logs;
 use crate::formats::redb::tables::{LOG_PAGE_NAME, Table};
 use crate::formats::redb::types::{TableTypes, Type};
 use crate::formats::redb::words::{Topic, Words, topic};
-use raftlog_model::{GroupId, IndexRange, LogIndex, Term};
+use raftlog_model::{GroupId, IndexRange, LogIndex, Order, Term};
 
 pub use unread::{Lacks, place_of_purge_mark, places_of_vote, unread_by};
 pub use vote::USUAL_ID_MAX;
@@ -200,7 +200,7 @@ fn ranked(
         }
         found.extend(scored.filter(|it| takes_unproven || it.signs.prove_log()));
     }
-    found.sort_by_key(|it| std::cmp::Reverse(it.signs.score()));
+    found.order_by_key(|it| std::cmp::Reverse(it.signs.score()));
     Ok(found)
 }
 
@@ -225,7 +225,7 @@ fn candidates(
         found.extend(candidates_in(pages, table, with_vote.contains(&&*table.name), &buffer)?);
     }
     add_tables_of_groups(&mut found);
-    found.sort_by_key(|candidate| std::cmp::Reverse(candidate.names()));
+    found.order_by_key(|candidate| std::cmp::Reverse(candidate.names()));
     found.truncate(CANDIDATES_MAX);
     Ok(found)
 }
@@ -249,7 +249,7 @@ pub fn possible_logs(pages: &Pages, tables: &[Table]) -> Result<Vec<String>, Sto
     let mut names: Vec<&String> =
         tables.iter().filter(says_log).filter(has_lost_root).map(|it| &it.name).collect();
     let mut found = ranked((pages, tables), &rows, (&Hint::default(), true))?;
-    found.sort_by_key(|it| !it.signs.prove_log());
+    found.order_by_key(|it| !it.signs.prove_log());
     // An empty log may be in the table of its records, unless one row there has all entries.
     let has_entries_in_row = rows.iter().any(|row| {
         row.topic.is_none() && Words::of(row.name.as_bytes()).says_log() && !row.is_blank()
@@ -416,7 +416,7 @@ fn examine(
     let mut records: Records = layout.records.drain(..).map(by_place).collect();
     // Small numbers read the same in several forms, so the group with the most bytes decides.
     let mut by_bytes: Vec<_> = groups.iter().zip(&votes).collect();
-    by_bytes.sort_by_key(|(group, votes)| std::cmp::Reverse(group.term_bytes(votes)));
+    by_bytes.order_by_key(|(group, votes)| std::cmp::Reverse(group.term_bytes(votes)));
     for (group, votes) in by_bytes {
         add_records(&mut records, (group, votes), context(group), (&located, &of));
     }
@@ -492,7 +492,7 @@ fn shown_groups<'r>(
             rows: own.collect(),
         });
     }
-    groups.sort_by_key(|group| group.sample.is_empty());
+    groups.order_by_key(|group| group.sample.is_empty());
     Ok(groups)
 }
 

@@ -1,5 +1,7 @@
 //! Takes the bytes of a row apart in every way that a serialiser could have put them together.
 
+use std::sync::LazyLock;
+
 use crate::formats::redb::described::field::{
     Field, Form, Name, Node, Number, Step, Syntax, Value, member,
 };
@@ -264,6 +266,29 @@ fn item(row: &Small<'_>, field: Field) -> Option<Item> {
 
 /// Every way to read a record as a few values.
 pub fn parses(row: &Small<'_>) -> Vec<Parse> {
+    parses_within(row, Limits { values_max: VALUES_MAX, allows_unknown_prefix: true })
+}
+
+/// Those [`parses`] that explain every byte.
+pub fn whole_parses(row: &Small<'_>) -> Vec<Parse> {
+    parses_within(row, Limits { values_max: VALUES_MAX, allows_unknown_prefix: false })
+}
+
+/// Those [`whole_parses`] that have one value.
+pub fn lone_parses(row: &Small<'_>) -> Vec<Parse> {
+    let mut found = parses_within(row, Limits { values_max: 1, allows_unknown_prefix: false });
+    found.retain(|parse| parse.items.len() == 1);
+    found
+}
+
+/// Limits the search for values without names, whose time is exponential in their number.
+#[derive(Clone, Copy)]
+struct Limits {
+    values_max: usize,
+    allows_unknown_prefix: bool,
+}
+
+fn parses_within(row: &Small<'_>, limits: Limits) -> Vec<Parse> {
     let parse = |family, fields: Vec<Field>, has_unknown_prefix| {
         let items = fields.into_iter().map(|field| item(row, field)).collect::<Option<_>>()?;
         Some(Parse { family, items, has_unknown_prefix })
@@ -305,11 +330,15 @@ pub fn parses(row: &Small<'_>) -> Vec<Parse> {
             }
         }
         for (prefix, is_unknown) in prefixes(bytes) {
+            if is_unknown && !limits.allows_unknown_prefix {
+                continue;
+            }
             let rest = prefix.iter().try_fold(bytes, |rest, step| rest.get(step.take(rest)?.1..));
-            for family in Family::POSITIONAL {
+            for (family, alphabet) in &*ALPHABETS {
                 let mut chains = Vec::new();
                 add_chains(
-                    &alphabet(family),
+                    alphabet,
+                    limits.values_max,
                     &mut Vec::new(),
                     rest.unwrap_or_default(),
                     &mut chains,
@@ -319,7 +348,9 @@ pub fn parses(row: &Small<'_>) -> Vec<Parse> {
                     heads.map(|head| [&steps, &prefix, head].concat().into()).collect()
                 };
                 found.extend(
-                    chains.into_iter().filter_map(|chain| parse(family, fields(chain), is_unknown)),
+                    chains
+                        .into_iter()
+                        .filter_map(|chain| parse(*family, fields(chain), is_unknown)),
                 );
             }
         }
@@ -384,6 +415,9 @@ fn prefixes(bytes: &[u8]) -> Vec<(Vec<Step>, bool)> {
     found
 }
 
+static ALPHABETS: LazyLock<[(Family, Vec<Step>); 4]> =
+    LazyLock::new(|| Family::POSITIONAL.map(|family| (family, alphabet(family))));
+
 /// The steps that a serialiser of this family writes for numbers and node ids.
 fn alphabet(family: Family) -> Vec<Step> {
     let numbers = family.numbers(&[8, 4, 16, 2, 1]).into_iter().map(Form::Number);
@@ -426,15 +460,30 @@ fn is_likely(step: &Step, value: &Value<'_>) -> bool {
 }
 
 /// Adds each way to continue `chain` to the end of `bytes`.
-fn add_chains(alphabet: &[Step], chain: &mut Vec<Step>, bytes: &[u8], found: &mut Vec<Vec<Step>>) {
+fn add_chains(
+    alphabet: &[Step],
+    values_max: usize,
+    chain: &mut Vec<Step>,
+    bytes: &[u8],
+    found: &mut Vec<Vec<Step>>,
+) {
     if bytes.is_empty() {
         return found.extend((!chain.is_empty()).then(|| chain.clone()));
     }
-    for step in alphabet.iter().take(if chain.len() < VALUES_MAX { alphabet.len() } else { 0 }) {
-        let taken = step.take(bytes).filter(|(value, _)| is_likely(step, value));
-        if let Some(rest) = taken.and_then(|(_, len)| bytes.get(len..)) {
+    if chain.len() >= values_max {
+        return;
+    }
+    let is_last = chain.len() + 1 == values_max;
+    for step in alphabet {
+        let Some((value, len)) = step.take(bytes) else { continue };
+        if is_last && len != bytes.len() {
+            continue;
+        }
+        if is_likely(step, &value)
+            && let Some(rest) = bytes.get(len..)
+        {
             chain.push(step.clone());
-            add_chains(alphabet, chain, rest, found);
+            add_chains(alphabet, values_max, chain, rest, found);
             chain.pop();
         }
     }

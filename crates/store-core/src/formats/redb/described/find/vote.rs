@@ -11,7 +11,7 @@ use crate::formats::redb::described::field::{Field, Form, Step, Syntax, Value};
 use crate::formats::redb::described::find::entries::{TERM_END, USUAL_TERM_END};
 use crate::formats::redb::described::find::gather::Small;
 use crate::formats::redb::described::find::parts::{
-    Family, Item, Parse, is_binary_id, is_text, parses,
+    Family, Item, Parse, is_binary_id, is_text, lone_parses, parses,
 };
 use crate::formats::redb::described::find::vote::named::by_names;
 use crate::formats::redb::described::find::vote::shaped::by_shape;
@@ -19,7 +19,7 @@ use crate::formats::redb::described::layout::Role;
 use crate::formats::redb::described::reading::{Doubt, Subject};
 use crate::formats::redb::described::records::value_words;
 use crate::formats::redb::words::{Topic, Words};
-use raftlog_model::IndexRange;
+use raftlog_model::{IndexRange, Order};
 
 /// Most clusters number their nodes from 1. A higher number may be a commit index as well.
 pub const USUAL_ID_MAX: u64 = 15;
@@ -163,7 +163,7 @@ impl Votes {
             };
             let others = || rows().filter(|(other, _)| *other != at);
             let mut named: Vec<_> = others().filter(|(_, row)| row.is_named_for_vote()).collect();
-            named.sort_by_key(|(_, row)| std::cmp::Reverse(Standing::of(row)));
+            named.order_by_key(|(_, row)| std::cmp::Reverse(Standing::of(row)));
             votes.add_vote(&named, claim.term.unwrap_or_default(), context);
             let table = rows().nth(at).map(|(_, row)| &row.table.name);
             if votes.claims.len() == 1 && votes.doubt.is_none() {
@@ -277,9 +277,9 @@ fn term_rows<'r>(
     };
     let mut wanted: Vec<_> =
         rows.iter().copied().enumerate().filter(|(_, it)| is_wanted(it)).collect();
-    wanted.sort_by_key(|(_, row)| std::cmp::Reverse(Standing::of(row)));
+    wanted.order_by_key(|(_, row)| std::cmp::Reverse(Standing::of(row)));
     let mut found: Vec<_> = wanted.into_iter().take(TRIED_ROWS_MAX).filter_map(read).collect();
-    found.sort_by_key(|it| (std::cmp::Reverse(Standing::of(it.row)), it.claim.doubt.is_some()));
+    found.order_by_key(|it| (std::cmp::Reverse(Standing::of(it.row)), it.claim.doubt.is_some()));
     found
 }
 
@@ -339,7 +339,7 @@ fn in_family<T>(mut all: Vec<(Family, T)>, context: Context) -> Vec<(Family, T)>
     if all.iter().any(|(family, _)| is_own(*family)) {
         all.retain(|(family, _)| is_own(*family) || *family == Family::Tree(Syntax::Json));
     }
-    all.sort_by_key(|(family, _)| {
+    all.order_by_key(|(family, _)| {
         (*family != Family::Tree(Syntax::Json), matches!(family, Family::Tree(_)), *family)
     });
     all
@@ -352,13 +352,12 @@ pub fn lone_items(
     is_wanted: impl Fn(&Item) -> bool,
 ) -> Vec<Item> {
     let only = |parse: Parse| {
-        let [item] =
-            <[Item; 1]>::try_from(parse.items).ok().filter(|_| !parse.has_unknown_prefix)?;
+        let [item] = <[Item; 1]>::try_from(parse.items).ok()?;
         // `option` reads the same bytes, and also a record without a value.
         let is_like_option = item.field.steps.contains(&Step::Some) && !item.is_optional;
         (!is_like_option && is_wanted(&item)).then_some((parse.family, item))
     };
-    let all = in_family(parses(row).into_iter().filter_map(only).collect(), context);
+    let all = in_family(lone_parses(row).into_iter().filter_map(only).collect(), context);
     all.into_iter().map(|(_, item)| item).collect()
 }
 
@@ -436,7 +435,7 @@ fn lone_vote(row: &Small<'_>, context: Context) -> Option<Claim> {
     if all.iter().any(is_small) {
         all.retain(is_small);
     }
-    all.sort_by_key(|item| (!item.is_optional, item.width().is_some_and(|width| width < 4)));
+    all.order_by_key(|item| (!item.is_optional, item.width().is_some_and(|width| width < 4)));
     let best = all.first()?;
     let is_rival = |it: &&Item| {
         it.value != best.value && (best.value != Value::None || it.value != Value::Number(0))

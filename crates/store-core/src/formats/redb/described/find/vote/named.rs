@@ -5,6 +5,7 @@ use crate::formats::redb::described::find::parts::{Leaf, named_leaves};
 use crate::formats::redb::described::find::vote::{Claim, LOOSE_NAME};
 use crate::formats::redb::described::layout::Role;
 use crate::formats::redb::words::{Topic, is_exact, topic};
+use raftlog_model::Order;
 
 fn has_exact_name(leaf: &Leaf) -> bool {
     leaf.path.last().is_some_and(|name| is_exact(name))
@@ -44,7 +45,7 @@ impl Members {
                 && !self.is_of_log_id(it)
         };
         let mut terms: Vec<&Leaf> = self.0.iter().filter(is_term).collect();
-        terms.sort_by_key(|it| (!has_exact_name(it), it.path.len(), !it.name().is("currentterm")));
+        terms.order_by_key(|it| (!has_exact_name(it), it.path.len(), !it.name().is("currentterm")));
         terms
     }
 
@@ -60,7 +61,7 @@ impl Members {
     fn vote(&self, row: &Small<'_>) -> Option<(&Leaf, Option<String>)> {
         let mut named: Vec<_> =
             self.values().filter(|it| it.name().topic() == Some(Topic::Vote)).collect();
-        named.sort_by_key(|it| !has_exact_name(it));
+        named.order_by_key(|it| !has_exact_name(it));
         let is_node = |it: &&Leaf| {
             let is_in_vote = row.topic == Some(Topic::Vote) || it.path.len() > 1;
             it.name().says_node() && is_in_vote && !self.is_of_log_id(it)
