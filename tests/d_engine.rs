@@ -4,7 +4,7 @@
 use std::fs;
 
 use crate::support::dumps::{dumped, inspected, unpacked};
-use crate::support::{raftlog, result_of, run_json, text};
+use crate::support::{advice, raftlog, result_of, run_json, text};
 
 /// The bundled stores, and the exit code of `verify` for each.
 const STORES: [(&str, i32); 5] = [
@@ -49,16 +49,16 @@ fn a_missing_hard_state_is_reported() {
 fn a_snapshot_next_to_the_log_covers_the_earlier_entries() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked("d-engine", "node-file", dir.path());
-    let no_snapshot = "read no snapshot of the earlier entries";
-    let (code, out, err) = result_of(&raftlog(["verify", text(&path)]));
-    assert!(code == 0 && !out.contains(no_snapshot), "{out}{err}");
+    let (code, report) = run_json(&["verify", text(&path)]);
+    let is_uncovered = crate::support::findings(&report).iter().any(|(code, _)| code == "R126");
+    assert_eq!((code, is_uncovered), (0, false), "{report:#}");
     let (_, report) = run_json(&["inspect", text(&path)]);
     let snapshot = &report["result"]["groups"][0]["snapshot"];
     assert!(snapshot["index"] == 100 && snapshot["term"] == 2, "{report:#}");
     // A node may keep its snapshots elsewhere.
     fs::remove_dir_all(path.join("snapshots")).expect("removed");
     let (code, out, err) = result_of(&raftlog(["verify", "-v", text(&path)]));
-    assert!(code == 0 && out.contains(no_snapshot), "{out}{err}");
+    assert!(code == 0 && out.contains("R126"), "{out}{err}");
 }
 
 #[test]
@@ -126,11 +126,9 @@ fn truncation_is_advised_for_a_torn_tail_but_not_for_a_damaged_one() {
     flipped[2_392 + 6] ^= 1;
     for damaged in [flipped, [&whole[..], &[0xaa; 1_000]].concat()] {
         fs::write(&file, damaged).expect("written");
-        let (code, out, _) = result_of(&raftlog(["verify", text(&path)]));
-        assert!(
-            code == 1 && out.contains("R115") && !out.contains("--remedy cut-tail"),
-            "{code} {out}"
-        );
+        assert_eq!(result_of(&raftlog(["verify", text(&path)])).0, 1);
+        assert_eq!(advice::problems_and_remedies(&path), ["R115 save-and-stop"]);
+        assert_eq!(advice::options(&path), ["save-and-stop"]);
     }
     fs::write(&file, &whole[..whole.len() - 1]).expect("written");
     let (code, _, err) = result_of(&raftlog(["verify", text(&path)]));

@@ -23,8 +23,8 @@ use crate::support::etcd::contents;
 use crate::support::etcd_builder::{bytes, numbers};
 use crate::support::raft_engine::{DUMPED, batches, dumped, inspected, unpacked};
 use crate::support::{
-    ci_or_deep, fixtures, migrate, peak_kib, printed_by, raftlog, result_of, rocksdb, run_json,
-    text,
+    advice, ci_or_deep, fixtures, migrate, peak_kib, printed_by, raftlog, result_of, rocksdb,
+    run_json, text,
 };
 
 /// The length of a log file's header.
@@ -117,7 +117,7 @@ fn a_log_whose_newest_file_is_zeroed_is_not_reported_as_complete() {
     assert!(output.contains("PARTIAL"), "{output}");
     assert!(output.contains("compare with another node's log"), "{output}");
     // raftlog must not suggest replacing the log with the result.
-    assert!(!output.contains("mv "), "{output}");
+    assert_eq!(advice::repair_plan(&path)["remedy"]["name"], "rejoin");
 }
 
 #[test]
@@ -313,7 +313,7 @@ fn verify_says_why_a_tikv_without_its_log_does_not_start() {
             output.contains("Cannot find raft data set") && output.contains("mount it"),
             "{output}"
         );
-        assert!(!output.contains("raftlog repair"), "{output}");
+        assert_eq!(advice::options(path), ["remove-store"]);
     }
     fs::remove_dir(&log).expect("removed");
     let output = printed_by(1, &["inspect", text(&store)]);
@@ -374,10 +374,9 @@ fn version_0_is_reported_as_a_damaged_version_field() {
         bytes[60] = 0;
         fs::write(path, bytes).expect("written");
         let output = printed_by(1, &["verify", text(&log)]);
-        assert!(
-            output.contains("version of the file") && !output.contains("is truncated"),
-            "{output}"
-        );
+        assert!(output.contains("version of the file"), "{output}");
+        let problems = advice::problems_and_remedies(&log);
+        assert_eq!(problems[0], "R115 repair", "{problems:?}");
     }
 }
 
@@ -472,7 +471,7 @@ fn peer_ids_from_unapplied_membership_changes_are_decimal() {
     // must still be read as decimal, not as hexadecimal.
     let report = inspect_region(&[(1001, 0)], 1003, &[&[(0, 1003)], &[(1, 1001)]]);
     assert_eq!(ids(&report), json!(["1003"]), "{report:#}");
-    assert!(!report.to_string().contains("not a member"), "{report:#}");
+    assert_eq!(crate::support::findings(&report), [], "{report:#}");
 }
 
 #[test]

@@ -23,7 +23,9 @@ use sha2::{Digest, Sha256};
 
 use crate::support::codes::{IMPOSSIBLE_VALUE, TORN_TAIL};
 use crate::support::rocksdb::{ALL, Bundled, D_ENGINE, JRAFT, JRAFT_CUT, OPENRAFT, TIKV, unpack};
-use crate::support::{expect_exit, fixtures, migrate, raftlog, result_of, run_json, succeed, text};
+use crate::support::{
+    advice, expect_exit, fixtures, migrate, raftlog, result_of, run_json, succeed, text,
+};
 
 /// The lines of a dump: one for the store, one for each group and one for each entry.
 fn dump(archive: &str) -> Vec<Value> {
@@ -362,8 +364,8 @@ fn verify_suggests_unpacking_a_compressed_write_ahead_log() {
     );
     // A compressed copy next to the original is harmless.
     fs::copy(&packed, &logs[0]).expect("copied");
-    let (_, report, _) = result_of(&raftlog(["verify", text(&path)]));
-    assert!(!report.contains("gunzip"), "{report}");
+    assert_eq!(advice::problems_and_remedies(&path), [""; 0]);
+    assert_eq!(advice::options(&path), ["start"]);
 }
 
 #[test]

@@ -12,7 +12,7 @@ use crate::support::archives::unpack;
 use crate::support::etcd::{BASIC, INSTALLED, OVERWRITE};
 use crate::support::etcd_builder::{WalBuilder, bytes, numbers, write_snap};
 use crate::support::stores::write_bolt_log;
-use crate::support::{raftlog, result_of, text};
+use crate::support::{advice, raftlog, result_of, text};
 
 /// hashicorp/raft's suffrage values, for `support::stores::write_server`.
 const VOTER: u8 = 0;
@@ -109,7 +109,9 @@ fn a_purged_log_agrees_with_a_complete_log_that_begins_at_0() {
     let through =
         ["common_through", "majority_through", "committed_through"].map(|key| &group[key]);
     assert_eq!(json!(through), json!([200, 200, 50]), "{shown}");
-    assert!(!shown.contains("missing"), "{shown}");
+    for node in 0..2 {
+        assert_eq!(report["result"]["nodes"][node]["lacks"], json!([]), "{shown}");
+    }
     assert!(shown.contains("all; not comparable below 51"), "{shown}");
     // The complete log begins at index 0, so the range that an empty log lacks begins at 0 too.
     let (code, _, shown) = compare(&[&full, &purged, &empty]);
@@ -880,7 +882,9 @@ fn a_snapshot_of_another_cluster_affects_only_its_own_node() {
     let group = &report["result"]["groups"][0];
     assert_eq!((code, &group["may_lead"]), (1, &json!([s2, s3])), "{shown}");
     assert_eq!(group["committed_through"], Value::Null, "{shown}");
-    assert!(!shown.contains("lacks 32"), "{shown}");
+    for node in 1..3 {
+        assert_eq!(report["result"]["nodes"][node]["lacks"], json!([]), "{shown}");
+    }
 }
 
 #[test]
@@ -1003,6 +1007,6 @@ fn without_a_majority_the_next_step_may_be_a_recovery() {
     let with_flags =
         recover.replace(" --member ID", " --unnamed --member ID --redb-logs-table logs");
     assert!(err.contains(&with_flags), "{err}");
-    let (_, _, err) = result_of(&raftlog(["compare", text(&n1), text(&n2)]));
-    assert!(!err.contains("raftlog recover"), "{err}");
+    let (_, report, shown) = compare(&[&n1, &n2]);
+    assert_eq!(advice::next_commands(&report), ["verify"], "{shown}");
 }

@@ -21,8 +21,8 @@ use crate::support::codes::{
 };
 use crate::support::stores::write_bolt_log;
 use crate::support::{
-    copy_tree, dumps, etcd, findings, pairs, paste, paste_change, quick_or_ci, raftlog, result_of,
-    run_json, text,
+    advice, copy_tree, dumps, etcd, findings, pairs, paste, paste_change, quick_or_ci, raftlog,
+    result_of, run_json, text,
 };
 
 /// Unpacks a fixture into a temporary directory. Returns the directory, which must live as long as
@@ -108,7 +108,8 @@ fn a_newer_log_next_to_the_active_log_is_an_error() {
         assert!(shown.contains(&ends), "{shown}");
         let command =
             format!("raftlog repair {} --in-place --remedy rearrange --allow-loss", text(path));
-        assert!(shown.contains(&command) && !shown.contains("restore a backup"), "{shown}");
+        assert!(shown.contains(&command), "{shown}");
+        assert_eq!(advice::problems_and_remedies(path), ["R117 rearrange", "R113 find-log"]);
     }
     assert_eq!(paste_change(temp.path(), &verify(&dir).2), 0);
     assert!(verify(&dir).2.contains("76 entries") && !old.exists());
@@ -178,7 +179,7 @@ fn a_lost_log_is_an_error_even_if_a_copy_exists_elsewhere() {
     fs::write(&log, "").expect("an empty file");
     let (code, _, shown) = verify(&dir);
     assert!(code == 1 && shown.contains("an earlier copy"), "{shown}");
-    assert!(!shown.contains("gunzip"), "{shown}");
+    assert_eq!(advice::options(&dir), ["restore-or-continue"]);
 }
 
 #[test]
@@ -352,7 +353,7 @@ fn the_advice_for_a_compressed_log_is_to_unpack_it() {
     fs::remove_file(&log).expect("removed");
     let (code, _, shown) = verify(&dir);
     assert!(code == 1 && shown.contains("the log is compressed"), "{shown}");
-    assert!(!shown.contains("restore a backup"), "{shown}");
+    assert_eq!(advice::options(&dir), ["rearrange"]);
     let (_, _, err) = result_of(&raftlog(["inspect", text(&dir)]));
     assert!(!err.contains("restore a backup"), "{err}");
     assert_eq!((paste_change(&dir, &shown), run_json(&["revert", text(&dir)]).0), (0, 0));
@@ -381,7 +382,8 @@ fn a_log_without_its_beginning_is_repaired_and_never_called_empty() {
         fs::write(&log, bytes).expect("written");
         let (code, _, shown) = verify(&dir);
         let is_named = shown.contains(&format!("the file is not a Raft log: {words}"));
-        assert!(code == 1 && is_named && !shown.contains("is empty"), "{shown}");
+        assert!(code == 1 && is_named, "{shown}");
+        assert_eq!(advice::problems_and_remedies(&dir), ["R119 rejoin"]);
     }
 }
 
@@ -453,10 +455,8 @@ fn a_log_in_a_renamed_directory_is_not_found_by_its_server() {
     // there.
     std::os::unix::fs::symlink("/not/mounted", &raft).expect("linked");
     let (code, _, shown) = verify(&dir);
-    assert!(
-        code == 1 && shown.contains("not mounted") && !shown.contains("--remedy rearrange"),
-        "{shown}"
-    );
+    assert!(code == 1 && shown.contains("not mounted"), "{shown}");
+    assert_eq!(advice::options(&dir), ["rejoin"]);
     // Now an empty file is at the log's path. Moving the log away would have left no file there, so
     // raftlog concludes that the log in `raft.old` is not the moved log, but a copy from an earlier
     // time.
@@ -464,7 +464,8 @@ fn a_log_in_a_renamed_directory_is_not_found_by_its_server() {
     copy_tree(&old, &raft);
     fs::write(raft.join("raft.db"), "").expect("emptied");
     let (code, _, shown) = verify(&dir);
-    assert!(code == 1 && !shown.contains("--remedy rearrange"), "{shown}");
+    assert_eq!(code, 1, "{shown}");
+    assert_eq!(advice::options(&dir), ["rejoin"]);
     assert!(shown.contains("do not start a node of a cluster with it"), "{shown}");
 }
 

@@ -19,7 +19,9 @@ use crate::support::etcd_builder::{WalBuilder, numbers, write_snap};
 use crate::support::etcd_records::{
     ENTRY, HEAD, SNAPSHOT_MARKER, STATE, damage, entry, first_segment, state,
 };
-use crate::support::{findings, json, pairs, raftlog, result_of, run_json, stdout_of, text};
+use crate::support::{
+    advice, findings, json, pairs, raftlog, result_of, run_json, stdout_of, text,
+};
 
 #[test]
 fn logs_that_etcd_refuses_are_not_reported_as_sound() {
@@ -193,8 +195,8 @@ fn a_last_record_that_some_releases_refuse_is_reported_with_advice() {
         assert!(err.contains("raftlog repair "), "{err}");
     }
     // Every release removes the incomplete record of an ordinary interrupted write.
-    let (_, out, _) = result_of(&raftlog(["verify", text(&unpacked(TORN))]));
-    assert!(out.contains(TORN_TAIL) && !out.contains("raftlog repair"), "{out}");
+    assert_eq!(advice::problems_and_remedies(&unpacked(TORN)), [TORN_TAIL]);
+    assert_eq!(advice::options(&unpacked(TORN)), ["start"]);
 }
 
 #[test]

@@ -107,7 +107,7 @@ fn a_damaged_key_value_store_has_to_be_moved_away_if_the_log_is_complete() {
             fs::write(snap.join("db"), bytes).expect("written");
             let (code, out, err) = result_of(&raftlog(["verify", text(&root)]));
             assert!(code == 1 && format!("{out}{err}").contains(advice), "{name}: {out}{err}");
-            assert!(!out.contains("is empty"), "{name}: {out}{err}");
+            assert_eq!(support::advice::options(&root), ["move-away"], "{name}");
         }
         remove_files(&snap, "");
         let (code, report) = run_json(&["verify", text(&root)]);
@@ -132,8 +132,11 @@ fn a_key_value_store_of_another_cluster_is_reported_and_ignored() {
     }
     replace_store("learner");
     // `compare` ignores the applied index of the other cluster's store.
-    let (_, out, err) = result_of(&raftlog(["compare", text(&one), text(&two)]));
-    assert!(!out.contains("lacks 33") && out.contains("belongs to another cluster"), "{out}{err}");
+    let (_, report) = run_json(&["compare", text(&one), text(&two)]);
+    assert_eq!(support::problem_codes(&report), [UNKNOWN_MEMBERS], "{report:#}");
+    for node in 0..2 {
+        assert_eq!(report["result"]["nodes"][node]["lacks"], serde_json::json!([]), "{report:#}");
+    }
     // A store from another member of the same cluster is accepted, because it lists the same
     // members.
     replace_store("five-m2");

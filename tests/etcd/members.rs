@@ -128,11 +128,12 @@ fn a_vote_for_decimal_16_is_not_mistaken_for_member_0x16() {
         log.state(1, vote, 1);
         let temp = tempfile::tempdir().expect("directory");
         log.write(temp.path());
-        verify(temp.path()).2
+        run_json(&["verify", text(temp.path())]).1
     };
     let report = report_on_vote(16);
-    assert!(report.contains("its last vote went to 10, which is not a member"), "{report}");
-    assert!(!report_on_vote(0x16).contains("its last vote went to"));
+    assert_eq!(findings(&report), pairs(&[("R110", "info")]), "{report}");
+    assert!(report.to_string().contains("went to 10, which is not a member"), "{report}");
+    assert_eq!(findings(&report_on_vote(0x16)), []);
 }
 
 #[test]

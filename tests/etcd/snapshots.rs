@@ -15,7 +15,9 @@ use crate::support::codes::{
 use crate::support::etcd::{INSTALLED, SNAP, contents, frames, unpack, write_sparse};
 use crate::support::etcd_builder::{WalBuilder, write_snap};
 use crate::support::etcd_records::{ENTRY, damage, write_log_with_snapshot};
-use crate::support::{findings, json, pairs, raftlog, result_of, run_json, stdout_of, text};
+use crate::support::{
+    advice, findings, json, pairs, raftlog, result_of, run_json, stdout_of, text,
+};
 
 #[test]
 fn snapshots_and_the_key_value_store_are_checked_with_the_log() {
@@ -90,7 +92,12 @@ fn snapshots_and_the_key_value_store_are_described_correctly() {
     let db = fs::read(snap.join("db")).expect("read");
     fs::write(snap.join("db"), &db[..db.len().min(20_000)]).expect("written");
     let (_, out, err) = result_of(&raftlog(["verify", text(&data)]));
-    assert!(out.contains(DAMAGED_DATABASE) && !out.contains("no server opens"), "{out}");
+    assert!(out.contains(DAMAGED_DATABASE), "{out}");
+    assert_eq!(advice::options(&data), ["add-member-again", "rebuild"]);
+    let report = json(1, &["verify", "--json", text(&data)]);
+    let found = report["findings"].as_array().expect("findings").iter();
+    let mut leftovers = found.filter(|finding| finding["code"] == "R117");
+    assert!(leftovers.all(|it| it["place"]["file"] != text(&snap.join("db"))), "{report:#}");
     let repairs = crate::support::raftlog_commands(&err);
     assert!(repairs.iter().all(|it| it.ends_with("--base BACKUP --sole-voter")), "{err}");
 }
@@ -171,7 +178,7 @@ fn a_damaged_snap_file_is_reported_once_and_the_members_are_known() {
             let mut found = findings(&report);
             found.retain(|(code, _)| [DAMAGED_SNAPSHOT, UNKNOWN_MEMBERS].contains(&code.as_str()));
             assert_eq!(found, pairs(&[(DAMAGED_SNAPSHOT, severity)]), "{report:#}");
-            assert!(!report.to_string().contains(".snap file is missing"), "{report:#}");
+            assert_eq!(crate::support::problem_codes(&report), [DAMAGED_SNAPSHOT], "{report:#}");
         }
     }
 }
@@ -215,7 +222,9 @@ fn the_snapshot_before_an_empty_log_stays_in_use() {
     set_applied(&database, 14);
     let target = temp.path().join("repaired");
     let (_, out, err) = result_of(&raftlog(["repair", text(&data), "--out", text(&target)]));
-    assert!(out.contains("the log is complete") && !out.contains("unusable"), "{out}{err}");
+    assert!(out.contains("the log is complete"), "{out}{err}");
+    let plan = advice::repair_plan(&data);
+    assert_eq!((findings(&plan), &plan["result"]["set_aside"]), (vec![], &serde_json::json!([])));
 }
 
 /// Writes a member's log: entries 1 to `last` with commit index 10, then the marker for a snapshot
@@ -272,12 +281,14 @@ fn a_log_that_ends_with_a_leader_snapshot_needs_no_repair() {
     stdout_of(0, &["verify", "--alone", text(&data)]);
     let target = temp.path().join("repaired");
     let out = stdout_of(0, &["repair", text(&data), "--out", text(&target)]);
-    assert!(out.contains("the log needs no repair") && !out.contains("set aside"), "{out}");
+    assert!(out.contains("the log needs no repair"), "{out}");
+    assert_eq!(advice::repair_plan(&data)["result"]["set_aside"], serde_json::json!([]));
     // If the key-value store is missing, raftlog must not advise moving the snapshot away, because
     // the old entries cannot replace the snapshot.
     fs::remove_file(store).expect("removed");
-    let out = stdout_of(1, &["verify", text(&data)]);
-    assert!(out.contains(STATE_MACHINE_DIFFERS) && !out.contains("move the .snap"), "{out}");
+    stdout_of(1, &["verify", text(&data)]);
+    assert_eq!(advice::problems_and_remedies(&data), ["R118 restore-file"]);
+    assert_eq!(advice::options(&data), ["restore-file"]);
     // If the snapshot is gone too, entries 13 to 15 are lost.
     fs::remove_file(snap).expect("removed");
     let out = stdout_of(1, &["verify", "-v", text(&data)]);

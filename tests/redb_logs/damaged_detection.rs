@@ -79,7 +79,8 @@ fn a_log_in_known_tables_is_found_even_if_the_vote_is_damaged() {
     std::fs::remove_file(&out).expect("remove");
     let command = ["repair", text(&broken), "--out", text(&out)];
     let (_, report, _) = support::result_of(&support::raftlog(command));
-    assert!(report.contains("term and vote are lost") && !report.contains("covers"), "{report}");
+    assert!(report.contains("term and vote are lost"), "{report}");
+    assert_eq!(shown["result"]["covered_by_snapshot"], false, "{shown}");
 }
 
 #[test]

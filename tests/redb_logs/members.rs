@@ -74,11 +74,12 @@ fn a_vote_for_node_0x10_is_not_mistaken_for_a_vote_for_member_10() {
         let members = r#"{"Membership":{"configs":[[1,10]],"nodes":{}}}"#;
         rows.push((6, format!(r#"{{"log_id":{id},"payload":{members}}}"#).into_bytes()));
         write_redb(&path, &[("log", rows)], &[("meta", vec![("vote", openraft_vote(4, node))])]);
-        result_of(&raftlog(["verify", "--json", text(&path)])).1
+        support::run_json(&["verify", text(&path)]).1
     };
     let report = report_on_vote(16);
-    assert!(report.contains("its last vote went to 16, which is not a member"), "{report}");
-    assert!(!report_on_vote(10).contains("its last vote went to"));
+    assert_eq!(support::findings(&report), support::pairs(&[("R110", "info")]), "{report}");
+    assert!(report.to_string().contains("went to 16, which is not a member"), "{report}");
+    assert_eq!(support::findings(&report_on_vote(10)), []);
 }
 
 #[test]

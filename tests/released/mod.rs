@@ -1,18 +1,36 @@
-//! Programs written against version 0.1.0 of the library. They must compile and behave the same
-//! with every later version, so never adapt them to a library change.
+//! Programs, scripts and files of earlier releases. They must work the same with every later
+//! release, so never adapt them to a change.
 
+/// Compiles if the type implements these traits.
+macro_rules! implements {
+    ($type:ty: $($traits:tt)*) => {{ fn f() where $type: $($traits)* {} }};
+}
+
+mod command_line;
 #[allow(deprecated)]
 mod deprecated_names;
+mod features;
 mod guide;
 #[allow(unused_imports)]
 mod paths;
 #[allow(unused_imports)]
 mod paths_2f32ddd;
+mod recent_stores;
+mod recorded;
 #[rustfmt::skip]
 mod signatures_6641360;
+#[rustfmt::skip]
+mod signatures_75a4448;
+#[rustfmt::skip]
+mod signatures_c82f883;
 mod stores;
+#[macro_use]
 #[rustfmt::skip]
 mod types_6641360;
+#[rustfmt::skip]
+mod types_75a4448;
+#[rustfmt::skip]
+mod types_c82f883;
 
 use std::path::Path;
 use std::sync::Arc;

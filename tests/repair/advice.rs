@@ -9,8 +9,9 @@ use serde_json::json;
 
 use crate::support::codes::{DAMAGED_DATABASE, SERVER_REFUSES};
 use crate::support::{
-    apply_command, archives, dumps, etcd, printed_by, quick_or_ci, raft_engine, raft_fastlog,
-    raftlog, redb, redb_names, result_of, run_json, run_printed, text,
+    advice, apply_command, archives, dumps, etcd, printed_by, quick_or_ci, raft_engine,
+    raft_fastlog, raftlog, raftlog_commands, redb, redb_names, result_of, run_json, run_printed,
+    text,
 };
 
 /// Unpacks a data directory, and truncates the file `log` in it to `len_bytes`. Returns the
@@ -21,6 +22,10 @@ fn with_truncated_log(name: &str, log: &str, len_bytes: u64, dir: &Path) -> Path
     let file = fs::OpenOptions::new().write(true).open(node.join(log)).expect("the log");
     file.set_len(len_bytes).expect("cut");
     node
+}
+
+fn suggests_repair(printed: &str) -> bool {
+    raftlog_commands(printed).iter().any(|command| command.starts_with("raftlog repair "))
 }
 
 #[test]
@@ -67,7 +72,10 @@ fn the_only_voter_goes_on_without_its_vote() {
         log.write_all_at(&[0; 4_096], page * 4_096).expect("damaged");
     }
     let output = printed_by(4, &["repair", text(&node), "--out", text(&dir.path().join("new"))]);
-    assert!(output.contains("term and vote are lost") && !output.contains("missing "), "{output}");
+    assert!(output.contains("term and vote are lost"), "{output}");
+    let plan = advice::repair_plan(&node);
+    assert_eq!(plan["result"]["holes"], json!([]), "{plan}");
+    assert_eq!(plan["remedy"]["name"], "restore-or-continue", "{plan}");
     assert!(output.contains("its vote does not matter"), "{output}");
     assert!(apply_command(&output).ends_with("--allow-loss vote"), "{output}");
 }
@@ -122,7 +130,7 @@ fn repair_mentions_a_snapshot_that_covers_the_holes_even_if_the_vote_is_lost() {
         "covers the holes only: it contains everything up to 76, but no term, no vote and no later";
     assert!(output.contains(covers) && output.contains("term and vote are lost"), "{output}");
     assert!(output.contains("This node is the sole voter"), "{output}");
-    assert!(!output.contains("does not cover"), "{output}");
+    assert_eq!(advice::repair_plan(&node)["remedy"]["name"], "restore-or-continue");
 }
 
 #[test]
@@ -345,7 +353,6 @@ fn a_damaged_snapshot_does_not_hide_damage_to_the_log() {
     bytes[138_027] ^= 4;
     fs::write(node.join("raft/raft.db"), bytes).expect("written");
     let output = printed_by(1, &["repair", text(&node), "--out", text(&out)]);
-    assert!(!output.contains("needs no repair"), "{output}");
     assert!(apply_command(&output).contains(text(&out)), "{output}");
 }
 
@@ -361,16 +368,13 @@ fn an_etcd_member_without_a_log_is_restored_from_its_key_value_store() {
         let arguments = [&["repair", text(&member), "--out", text(&out)], from].concat();
         let output = printed_by(10, &arguments);
         assert!(output.contains(&restore) && output.contains("--wal-dir"), "{output}");
-        assert!(!output.contains("--from") && !output.contains("hint: raftlog repair"), "{output}");
+        assert!(!output.contains("--from") && !suggests_repair(&output), "{output}");
     }
     // Without the key-value store, only a backup helps. No hint may lead back to the same command.
     fs::remove_dir_all(member.join("member/snap")).expect("removed");
     let without_from = ["repair", text(&member), "--out", text(&out)];
     let output = printed_by(10, &[&without_from[..], &["--from", "etcd-wal"]].concat());
-    assert!(
-        output.contains("restore a backup") && !output.contains("hint: raftlog repair"),
-        "{output}"
-    );
+    assert!(output.contains("restore a backup") && !suggests_repair(&output), "{output}");
     assert!(!printed_by(10, &without_from).contains("--from"));
 }
 

@@ -13,7 +13,7 @@ use crate::support::etcd_records::{
     ENTRY, HEAD, SNAPSHOT_MARKER, STATE, damage, entry, first_segment, state,
     write_log_with_snapshot,
 };
-use crate::support::{findings, inspect_entries, json, result_of, stdout_of, text};
+use crate::support::{advice, findings, inspect_entries, json, result_of, stdout_of, text};
 
 #[test]
 fn repair_copies_the_sound_prefix_and_reports_what_it_dropped() {
@@ -108,7 +108,8 @@ fn repair_starts_after_a_snapshot_that_covers_the_damage() {
     let out =
         stdout_of(3, &["repair", "--dry-run", text(&root), "--out", text(&dir.path().join("no"))]);
     assert!(out.contains("note: ") && out.contains(&format!("({LEFTOVER})")), "{out}");
-    assert!(!out.contains("error") && !out.contains("missing"), "{out}");
+    let found = crate::support::findings(&advice::repair_plan(&root));
+    assert_eq!(found, crate::support::pairs(&[(LEFTOVER, "info"), ("R115", "warning")]));
     let copied: Vec<&[u8]> = files.iter().map(|(_, bytes)| bytes.as_slice()).collect();
     assert_eq!(copied, [&segments[1][..], &segments[2][..]]);
     // Once the copy replaces the log, the data directory with its snapshot is sound.

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use crate::support::codes::{DAMAGE, GAP_AFTER_SNAPSHOT};
 use crate::support::stores::{write_bolt_entries, write_snapshot};
 use crate::support::{
-    archives, bolt, etcd, fixtures, raft_wal, raftlog, result_of, run_json, succeed, text,
+    advice, archives, bolt, etcd, fixtures, raft_wal, raftlog, result_of, run_json, succeed, text,
 };
 
 /// A damaged store, unpacked into a temporary directory.
@@ -383,7 +383,8 @@ fn an_etcd_member_that_lost_the_end_of_its_log_is_restored_from_its_key_value_st
         "{report}"
     );
     let swap = format!("raftlog apply {0}.restored {0} --expect ", text(&root));
-    assert!(report.contains(&swap) && !report.contains("peer "), "{report}");
+    assert!(report.contains(&swap), "{report}");
+    assert_eq!(advice::repair_plan(&root)["remedy"]["name"], "new-member");
     let (code, report, err) = result_of(&raftlog(["verify", text(&root)]));
     assert!(code == 1 && err.contains("snapshot restore"), "{report}{err}");
 }
@@ -400,7 +401,10 @@ fn entries_after_damage_are_reported_with_the_command_that_shows_them() {
     let (code, report) = repair_as_text(&source, &out);
     assert_eq!(code, 4, "{report}");
     assert!(report.contains("27 … 76   50 entries after the damage"), "{report}");
-    assert!(report.contains("this node is the sole voter") && !report.contains("peer"), "{report}");
+    assert!(report.contains("this node is the sole voter"), "{report}");
+    let plan = advice::repair_plan(&source);
+    assert_eq!(plan["result"]["voters"], 1, "{plan}");
+    assert_eq!(plan["remedy"]["name"], "repair", "{plan}");
     let command = ["inspect", text(&source), "--entries", "--index", "27..76"];
     let suggested = format!(" raftlog {} --payload auto\n", command.join(" "));
     assert!(report.contains(&suggested), "{report}");

@@ -13,6 +13,7 @@ use raftlog::vfs::os::{OsClock, OsFs};
 use serde_json::Value;
 
 use crate::support;
+use crate::support::advice;
 use crate::support::codes::{FALLING_TERM, IMPOSSIBLE_VALUE, TERM_MISMATCH, WRONG_HARD_STATE};
 use crate::support::text;
 
@@ -389,8 +390,8 @@ fn replacing_the_log_is_advised_even_if_only_redb_system_tables_are_damaged() {
     bytes[138_027] ^= 4;
     std::fs::write(&log, bytes).expect("written");
     support::expect_exit(1, &["verify", text(&log)]);
-    let (out, err) = support::expect_exit(0, &["repair", text(&log), "--out", text(&new)]);
-    assert!(!out.contains("needs no repair"), "{out}");
+    assert_eq!(advice::options(&log), ["repair"]);
+    let (_, err) = support::expect_exit(0, &["repair", text(&log), "--out", text(&new)]);
     assert!(support::run_printed(dir.path(), support::apply_command(&err)).0 == 0, "{err}");
     support::expect_exit(0, &["verify", text(&log)]);
 }

@@ -110,7 +110,11 @@ fn a_playbook_converts_the_logs_of_three_hosts_and_rolls_back() {
 
 #[test]
 fn a_playbook_stops_all_hosts_if_one_created_an_empty_log() {
-    if level() < Level::Deep || !can_run_playbooks() {
+    if level() < Level::Deep {
+        skipped_tests::skip("needs RAFTLOG_TESTS=deep");
+        return;
+    }
+    if !can_run_playbooks() {
         return;
     }
     let cluster = Cluster::nomad();

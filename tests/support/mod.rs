@@ -21,6 +21,7 @@ pub const REDB_ARCHIVES: [&str; 9] = [
     "redb-unclean",
 ];
 
+pub mod advice;
 pub mod archives;
 pub mod bolt;
 pub mod case;

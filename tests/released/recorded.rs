@@ -1,0 +1,87 @@
+//! The files that a release has written, together with its own answers about them.
+
+use std::path::{Path, PathBuf};
+use std::{fmt, fs};
+
+use serde_json::Value;
+
+use crate::support::{archives, fixtures, raftlog_in};
+
+pub const RELEASES: [&str; 2] = ["0.3.0", "0.4.0"];
+
+/// An unpacked `fixtures/released/VERSION.tar.gz`.
+pub struct Release {
+    version: &'static str,
+    temp: tempfile::TempDir,
+}
+
+impl Release {
+    pub fn unpack(version: &'static str) -> Release {
+        let temp = tempfile::tempdir().expect("a directory");
+        archives::unpack_file(&fixtures().join(format!("released/{version}.tar.gz")), temp.path());
+        Release { version, temp }
+    }
+
+    pub fn dir(&self) -> &Path {
+        self.temp.path()
+    }
+
+    pub fn path(&self, name: &str) -> PathBuf {
+        self.dir().join(name)
+    }
+
+    pub fn json(&self, name: &str) -> Value {
+        serde_json::from_slice(&fs::read(self.path(name)).expect(name)).expect("JSON")
+    }
+
+    /// Runs a command that must exit with `code`. Returns stdout.
+    #[track_caller]
+    pub fn run(&self, code: i32, command: &str) -> String {
+        let (found, out, err) = raftlog_in(self.dir(), &Vec::from_iter(command.split(' ')));
+        assert_eq!(found, code, "{self}: {command}: {out}{err}");
+        out
+    }
+
+    /// Checks that `source` has exactly the entries, terms, votes and keys that the release has read
+    /// from the store `name`.
+    #[track_caller]
+    pub fn assert_reads_as(&self, source: &str, name: &str) {
+        let then = self.json(&format!("answers/{name}.json"));
+        let lines =
+            self.run(0, &format!("inspect {source} --entries --payload base64 --output jsonl"));
+        let lines = lines.lines().map(|line| serde_json::from_str::<Value>(line).expect("JSON"));
+        let entries = Value::from_iter(lines.filter(|line| line["type"] == "entry"));
+        assert_includes(&entries, &then["entries"], &format!("{self}: {source}: entries"));
+        let state = self.run(0, &format!("inspect {source} --state --json"));
+        let state: Value = serde_json::from_str(&state).expect("JSON");
+        let groups = &state["result"]["groups"];
+        assert_includes(groups, &then["groups"], &format!("{self}: {source}: groups"));
+    }
+}
+
+impl fmt::Display for Release {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "release {}", self.version)
+    }
+}
+
+/// Checks that `now` equals `then`, apart from fields that were added to objects.
+#[track_caller]
+pub fn assert_includes(now: &Value, then: &Value, place: &str) {
+    match (now, then) {
+        (Value::Object(now), Value::Object(then)) => {
+            for (name, then) in then {
+                let place = format!("{place}.{name}");
+                let now = now.get(name).unwrap_or_else(|| panic!("{place} is missing"));
+                assert_includes(now, then, &place);
+            }
+        }
+        (Value::Array(now), Value::Array(then)) => {
+            assert_eq!(now.len(), then.len(), "{place}");
+            for (at, (now, then)) in now.iter().zip(then).enumerate() {
+                assert_includes(now, then, &format!("{place}[{at}]"));
+            }
+        }
+        _ => assert_eq!(now, then, "{place}"),
+    }
+}
