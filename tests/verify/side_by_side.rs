@@ -95,3 +95,21 @@ fn other_pairs_of_formats_are_checked_too() {
 fn a_server_is_not_started_while_it_is_unknown_which_log_it_opens() {
     converted("raft.redb", "fastlog").says("verify --before-start d", 12, &[]);
 }
+
+#[test]
+fn a_second_log_in_the_directory_of_a_server_remains_a_fault() {
+    let case = Case::of("nomad-bolt");
+    case.says("migrate server/raft/raft.db server/raft/copy --to fastlog", 0, &[]);
+    let (code, logs) = verdicts(&case, ".");
+    assert_eq!((code, logs.len()), (3, 2), "{logs:?}");
+    case.edit("server/raft/copy/00000001.seg", |bytes| bytes[20000] ^= 0xff);
+    case.says("verify .", 1, &[]);
+    case.says("verify --before-start .", 0, &[]);
+    case.remove("server/raft/copy");
+
+    // The server opens one of these twins, depending on its configuration.
+    case.says("migrate server/raft/raft.db server/raft/wal --to raft-wal", 0, &[]);
+    for path in [".", "server/raft", "--before-start ."] {
+        case.says(&format!("verify {path}"), 12, &[]);
+    }
+}

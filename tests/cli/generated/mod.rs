@@ -2,6 +2,7 @@
 //! generate. `UPDATE=1` rewrites them.
 
 mod bash;
+mod in_bash;
 mod man;
 
 use std::collections::BTreeMap;
@@ -131,5 +132,43 @@ fn pages_have_all_sections_and_nothing_after_the_last() {
         assert!(text.contains(".SH EXAMPLES\n.nf\nraftlog "), "{name}");
         let last = text.lines().last().expect("a line");
         assert!(last.starts_with('v') && last.len() < 12, "{name} ends with {last:?}");
+    }
+}
+
+/// The text of a section, without the markup of fonts, dashes and spaces.
+fn plain_section(page: &str, title: &str) -> String {
+    let section =
+        page.split(".SH ").filter(|it| it.lines().next().is_some_and(|it| it.contains(title)));
+    let markup = ["\\fB", "\\fI", "\\fR", "\\"];
+    markup.iter().fold(section.collect::<String>(), |text, it| text.replace(it, ""))
+}
+
+#[test]
+fn pages_show_the_values_of_flags_the_exit_codes_and_pages_that_exist() {
+    let (pages, mut program) = (pages(), raftlog::cli::command());
+    program.build();
+    assert!(plain_section(&pages["raftlog-migrate.1"], "SYNOPSIS").contains("\n--to FORMAT\n"));
+    for command in program.get_subcommands() {
+        let page = &pages[&format!("raftlog-{}.1", command.get_name())];
+        let [synopsis, options, exits, see_also] =
+            ["SYNOPSIS", "OPTIONS", "EXIT STATUS", "SEE ALSO"].map(|it| plain_section(page, it));
+        for flag in command.get_opts().filter(|flag| !flag.is_hide_set()) {
+            let (long, value) =
+                (flag.get_long().expect("a name"), &flag.get_value_names().expect("a value")[0]);
+            let is_flag =
+                |line: &str| line.contains(&format!("--{long}")) && line.contains(value.as_str());
+            assert!(synopsis.lines().any(is_flag), "--{long}: {synopsis}");
+            assert!(options.lines().any(is_flag), "--{long}: {options}");
+            assert!(
+                bash::choices_of(flag).iter().all(|it| options.contains(it)),
+                "--{long}: {options}"
+            );
+        }
+        for exit in raftlog::report::Exit::ALL {
+            assert!(exits.contains(&format!("\n{} ({})\n", exit.code(), exit.name())), "{exits}");
+        }
+        let related = Vec::from_iter(see_also.lines().filter_map(|line| line.split_once("(1)")));
+        let exists = |(name, _): &(&str, &str)| pages.contains_key(&format!("{name}.1"));
+        assert!(related.len() > 1 && related.iter().all(exists), "{see_also}");
     }
 }
