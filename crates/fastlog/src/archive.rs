@@ -293,6 +293,13 @@ pub(super) fn record_path(files: &Files, archive: &Path) -> Result<(), IoError> 
     })
 }
 
+/// The directory with the newest archived segments of the log `uid`, if it has an archive.
+pub(super) fn directory(files: &Files, uid: LogUid) -> Option<PathBuf> {
+    let archive = recorded_path(files)?;
+    let newest = histories::list(files.vfs.as_ref(), &archive, uid).pop_last()?;
+    Some(directory_of(&archive, uid, newest))
+}
+
 fn recorded_path(files: &Files) -> Option<PathBuf> {
     let file = files.vfs.open(&files.dir.join(PATH_FILE), OpenMode::Read).ok()?;
     let mut line = vec![0; PATH_BYTES_MAX + 1];

@@ -318,6 +318,12 @@ impl LogView {
         if has_gaps { VERSION_WITH_GAPS } else { self.tables.format }
     }
 
+    /// The directory with the log's archived segments, if it has any.
+    #[doc(hidden)]
+    pub fn archive_dir(&self) -> Option<PathBuf> {
+        archive::directory(&self.files, self.uid)
+    }
+
     /// The first segment after `number` that a purge has removed.
     #[doc(hidden)]
     pub fn next_removed(&self, number: SegmentNo) -> Option<SegmentNo> {
@@ -337,6 +343,12 @@ impl LogView {
     /// The groups, ascending.
     pub fn groups(&self) -> Vec<GroupId> {
         self.tables.names.keys().cloned().collect()
+    }
+
+    /// Whether the log has this group.
+    #[doc(hidden)]
+    pub fn has_group(&self, group: &GroupId) -> bool {
+        self.tables.names.contains_key(group)
     }
 
     /// Everything that a group stores except its entries; `None` if there is no such group.

@@ -270,6 +270,9 @@ fn most_complete(
             "has every entry that may be committed".to_owned()
         }
         [] => "has every entry that the other given nodes have".to_owned(),
+        ranges if best.iter().any(|node| node.lacks != ranges) => {
+            "is missing entries, but not the same ones".to_owned()
+        }
         ranges => format!("is missing {}", ranges_text(ranges)),
     };
     let no_vote = match first.votes || unknown_member_reason(first).is_some() {

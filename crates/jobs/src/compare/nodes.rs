@@ -9,6 +9,7 @@
 //! A node with a snapshot, or with a log that begins after index 1, is treated as having all
 //! earlier entries: only committed entries are compacted, and those are the same on every node.
 
+mod ahead;
 mod comparison;
 mod left_out;
 mod lost_commits;
@@ -39,6 +40,7 @@ pub use status::{ClusterStatus, Concern};
 pub use subject::Compared;
 
 use crate::compare::group::Side;
+use crate::compare::nodes::ahead::GroupsAhead;
 use crate::compare::nodes::merge::LogMerge;
 use crate::compare::nodes::subject::{Entrant, Origin};
 use crate::compare::nodes::verdict::judge;
@@ -48,7 +50,7 @@ use crate::model::remedy::{Loss, Procedure, Remedy, Wording};
 use crate::model::{
     Finding, Findings, GroupId, HardStateView, IndexRange, LogIndex, Rule, SnapshotView, Term,
 };
-use crate::node::{self, NodeState, advise};
+use crate::node::{self, NodeState, advise, is_placeholder};
 use crate::store::servers::questions::Objection;
 use crate::store::servers::{Recovers, differ_in_one_byte, is_uuid};
 use crate::store::{Format, StoreError};
@@ -428,6 +430,19 @@ struct ComparedNode<'s> {
     is_live: bool,
 }
 
+impl ComparedNode<'_> {
+    fn has_lost_records(&self) -> bool {
+        self.content.damage.with_code(Rule::DAMAGE) > 0
+    }
+
+    /// A group whose name is lost is one of the others, and no node lacks it.
+    fn groups(&self) -> impl Iterator<Item = &GroupId> {
+        let has_lost_records = self.has_lost_records();
+        let groups = self.content.logs.iter().map(|log| &log.group);
+        groups.filter(move |group| !(has_lost_records && group.name().is_some_and(is_placeholder)))
+    }
+}
+
 /// Why comparing the logs failed.
 struct Failure {
     /// The node that could not be read, if that is the reason.
@@ -452,8 +467,12 @@ fn compare_logs(
     group: Option<&GroupId>,
     observer: &mut dyn Observer,
 ) -> Result<Comparison, Failure> {
-    let logs = nodes.iter().flat_map(|node| &node.content.logs);
-    let groups = chosen_groups(logs.map(|log| log.group.clone()).collect(), group)?;
+    let mut present = Vec::from_iter(nodes.iter().flat_map(ComparedNode::groups).cloned());
+    if present.is_empty() || group.is_some() {
+        let logs = nodes.iter().flat_map(|node| &node.content.logs);
+        present = logs.map(|log| log.group.clone()).collect();
+    }
+    let groups = chosen_groups(present, group)?;
     // One for each node, unless some are summaries.
     let stores = nodes.iter().filter_map(|node| node.source.store());
     let mut sides: Vec<Side<'_>> = stores.map(|source| Side::new(source.store)).collect();
@@ -468,28 +487,32 @@ fn compare_logs(
     let fields = merge::fields(nodes);
     let mut cluster = Cluster { not_comparable: fields.not_comparable(), ..Cluster::default() };
     let (mut joint_groups, mut objections) = (JointGroups::new(), Vec::new());
-    for group in &groups {
-        let mut merge = LogMerge::new(nodes, group, fields);
-        if sides.len() == nodes.len() {
-            merge.run(&mut sides, &mut meter, observer)?;
-        } else {
-            let outlines = outlines::read(nodes, group, &mut sides, &mut meter, observer)?;
-            untold.extend(outlines::merge(&mut merge, (nodes, group), &outlines));
+    std::thread::scope(|scope| {
+        let mut ahead = GroupsAhead::start(scope, nodes, &groups);
+        for group in &groups {
+            let mut merge = LogMerge::new(nodes, group, fields);
+            if sides.len() == nodes.len() {
+                merge.run(&mut sides, ahead.next_group(), &mut meter, observer)?;
+            } else {
+                let outlines = outlines::read(nodes, group, &mut sides, &mut meter, observer)?;
+                untold.extend(outlines::merge(&mut merge, (nodes, group), &outlines));
+            }
+            objections.extend(objections::of(nodes, group, &merge));
+            let members = node::Cluster::of_nodes(nodes.iter().map(|node| node.content), group);
+            let (mut views, mut verdict, joint) = judge(nodes, &members, group, merge);
+            // No order of starts helps if no node may start as it is.
+            if objections.iter().all(|it: &Objection| it.keep_only.is_none()) {
+                let risk = quorums::check(nodes, &members, &mut views, &mut verdict)
+                    .or_else(|| lost_commits::check(nodes, &members, &views, &mut verdict));
+                objections.extend(risk.map(Objection::of));
+            }
+            objections.extend(changed_ids(nodes, &views).map(Objection::of));
+            joint_groups.extend(joint.map(|joint| (group.clone(), joint)));
+            cluster.nodes.extend(views);
+            cluster.groups.push(verdict);
         }
-        objections.extend(objections::of(nodes, group, &merge));
-        let members = node::Cluster::of_nodes(nodes.iter().map(|node| node.content), group);
-        let (mut views, mut verdict, joint) = judge(nodes, &members, group, merge);
-        // No order of starts helps if no node may start as it is.
-        if objections.iter().all(|it: &Objection| it.keep_only.is_none()) {
-            let risk = quorums::check(nodes, &members, &mut views, &mut verdict)
-                .or_else(|| lost_commits::check(nodes, &members, &views, &mut verdict));
-            objections.extend(risk.map(Objection::of));
-        }
-        objections.extend(changed_ids(nodes, &views).map(Objection::of));
-        joint_groups.extend(joint.map(|joint| (group.clone(), joint)));
-        cluster.nodes.extend(views);
-        cluster.groups.push(verdict);
-    }
+        Ok::<(), Failure>(())
+    })?;
     meter.finish(observer)?;
     if let [only] = cluster.groups.as_slice() {
         cluster.majority_through = only.majority_through;

@@ -25,6 +25,8 @@ pub struct Cluster {
     /// Upper bound on how many of the nodes with [`ElectionFacts::may_be_copy`] really are copies.
     copies_max: usize,
     voter_count: Option<usize>,
+    /// Every test for a majority needs this, so it is counted once.
+    given_voter_count: usize,
 }
 
 /// Why a node cannot lead, no matter who votes for it.
@@ -92,7 +94,11 @@ impl Cluster {
         let electorate = Electorate::of(nodes, group, membership.as_ref());
         let (copies_max, nodes) = (electorate.copies_max, electorate.facts());
         let voter_count = membership.is_some().then_some(electorate.voter_count);
-        Cluster { membership, is_replaced: false, nodes, copies_max, voter_count }
+        let (is_replaced, given_voter_count) = (false, 0);
+        let cluster =
+            Cluster { membership, is_replaced, nodes, copies_max, voter_count, given_voter_count };
+        let certain = (0..cluster.nodes.len()).filter(|node| cluster.is_voter(*node)).count();
+        Cluster { given_voter_count: certain + cluster.count_doubtful_voters(&|_| true), ..cluster }
     }
 
     /// The ids of the voters. During joint consensus there are two sets, and a majority of each
@@ -134,9 +140,13 @@ impl Cluster {
 
     /// A lower bound on the number of voters among the doubtful nodes that `is_counted` selects.
     fn count_doubtful_voters(&self, is_counted: &dyn Fn(usize) -> bool) -> usize {
+        let doubtful = self.count_doubtful(is_counted);
+        if doubtful == 0 {
+            return 0;
+        }
         let non_voters: BTreeSet<&String> =
             self.nodes.iter().flat_map(|node| &node.possible_nonvoters).collect();
-        self.count_doubtful(is_counted).saturating_sub(non_voters.len() + self.copies_max)
+        doubtful.saturating_sub(non_voters.len() + self.copies_max)
     }
 
     /// Number of doubtful nodes that `is_counted` selects.
@@ -206,8 +216,7 @@ impl Cluster {
 
     /// A lower bound on the number of voters among the given nodes.
     pub fn given_voter_count(&self) -> usize {
-        let certain = (0..self.nodes.len()).filter(|node| self.is_voter(*node)).count();
-        certain + self.count_doubtful_voters(&|_| true)
+        self.given_voter_count
     }
 
     /// The fewest servers that can elect a leader and commit an entry.

@@ -99,6 +99,11 @@ impl Keys {
     }
 }
 
+/// Whether this is the name that a group gets if its own is lost.
+pub(crate) fn is_placeholder(name: &str) -> bool {
+    name.strip_prefix("lost-").is_some_and(|number| number.parse::<u64>().is_ok())
+}
+
 /// Gives `findings` about `source` their remedies, unless they have them.
 pub fn advise(source: Input<'_>, findings: &mut Findings) {
     advisor(source, &[]).advise_all(findings);

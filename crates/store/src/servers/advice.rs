@@ -92,8 +92,12 @@ impl<'a> Advisor<'a> {
     }
 
     fn log_of(&self, finding: &Finding) -> Option<&Log> {
-        let group = finding.group.as_ref();
-        self.logs.iter().find(|log| group.map_or(self.logs.len() == 1, |group| log.group == *group))
+        match &finding.group {
+            Some(group) => {
+                self.logs.get(self.logs.binary_search_by(|it| it.group.cmp(group)).ok()?)
+            }
+            None => self.logs.first().filter(|_| self.logs.len() == 1),
+        }
     }
 
     /// Adds to a `Rejoin` what only the log and the server can say, and asks the server for a better

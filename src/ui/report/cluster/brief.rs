@@ -261,6 +261,13 @@ fn relation(comparison: &Comparison, node: &NodeView) -> Relation {
         _ if !node.lacks.is_empty() || node.last_index.is_some() && peers.iter().any(is_ahead) => {
             Relation::Behind
         }
+        // An unused group must not hide that the others agree.
+        _ if comparison.outcome.cluster.groups.len() > 1
+            && peers.len() > 1
+            && peers.iter().all(|it| it.last_index.is_none()) =>
+        {
+            Relation::Agrees
+        }
         _ if node.agrees_through.is_none() || peers.len() < 2 => Relation::NothingInCommon,
         _ => Relation::Agrees,
     }

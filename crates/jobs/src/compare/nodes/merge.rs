@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::compare::group::{GroupState, Log as Entries, Side};
+use crate::compare::nodes::ahead::GroupLogs;
 use crate::compare::nodes::{ComparedNode, Conflict, ConflictKind, ConflictSide, Failure};
 use crate::decode::same_meaning;
 use crate::event::{Meter, Observer};
@@ -11,6 +12,7 @@ use crate::model::{
     Dialect, Entry, EntryFields, Field, GroupId, IndexRange, LogId, LogIndex, LogState, Term,
 };
 use crate::node::Log;
+use crate::store::ahead::read_ahead;
 use crate::store::open::memberships;
 use crate::store::servers::questions::Parting;
 
@@ -226,17 +228,22 @@ impl<'n> LogMerge<'n> {
         self.compare_snapshots(&snapshot_ends, None);
     }
 
-    /// Reads all logs side by side.
+    /// Reads all logs side by side, except those that were read `ahead`.
     pub(super) fn run(
         &mut self,
         sides: &mut [Side<'_>],
+        ahead: GroupLogs<'_>,
         meter: &mut Meter,
         observer: &mut dyn Observer,
     ) -> Result<(), Failure> {
         let snapshot_ends = self.snapshot_ends();
         std::thread::scope(|scope| {
-            let mut logs = Vec::new();
+            let (mut logs, mut ahead) = (Vec::new(), ahead.into_iter());
             for (at, (side, lane)) in sides.iter_mut().zip(&self.lanes).enumerate() {
+                if let Some(entries) = ahead.next().flatten() {
+                    logs.push(Some(read_ahead(scope, entries).peekable()));
+                    continue;
+                }
                 let state = GroupState(lane.log.map(|log| log.state.clone()));
                 let log = side.log(scope, &self.group, &state, IndexRange::ALL);
                 logs.push(log.map_err(|error| Failure { node: Some(at), error })?);
@@ -403,6 +410,10 @@ impl<'n> LogMerge<'n> {
                 // One leader writes all entries of a term. So if two logs have entries of the same
                 // term at an index, these entries and all before them must be equal.
                 let kind = match (is_same_term, is_same, diverged) {
+                    // A lost record may have replaced the entries in which the logs differ.
+                    (true, true, true) if self.has_lost_records(a) || self.has_lost_records(b) => {
+                        continue;
+                    }
                     (true, false, _) | (true, true, true) => ConflictKind::Impossible,
                     (false, false, _) => ConflictKind::Diverged,
                     (_, true, _) => continue,
@@ -440,6 +451,10 @@ impl<'n> LogMerge<'n> {
         if let Some(other) = other {
             self.add_conflict(index, ConflictKind::Diverged, [(holder, committed), other]);
         }
+    }
+
+    fn has_lost_records(&self, node: usize) -> bool {
+        self.nodes.get(node).is_some_and(ComparedNode::has_lost_records)
     }
 
     /// Keeps the first conflict of each kind. `between` holds the positions of two nodes and the

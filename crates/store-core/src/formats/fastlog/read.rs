@@ -138,7 +138,9 @@ impl FastLogStore {
         &self,
         group: &GroupId,
     ) -> Result<impl Fn(Error) -> StoreError + use<>, StoreError> {
-        self.known_state(group)?;
+        if !self.view.has_group(group) {
+            return Err(self.no_such_group());
+        }
         let (dir, group) = (self.dir.clone(), group.clone());
         Ok(move |error| match store_error(&dir, error) {
             StoreError::Fault(fault) if fault.group.is_none() => fault.in_group(&group).into(),
@@ -146,12 +148,12 @@ impl FastLogStore {
         })
     }
 
-    fn known_state(&self, group: &GroupId) -> Result<LogState, StoreError> {
-        self.view.state(group).ok_or_else(|| StoreError::NotFound {
+    fn no_such_group(&self) -> StoreError {
+        StoreError::NotFound {
             path: self.dir.clone(),
             reason: "no such group".to_owned(),
             seen: self.view.groups().iter().map(describe_group).collect(),
-        })
+        }
     }
 }
 
@@ -165,7 +167,7 @@ impl LogSource for FastLogStore {
     }
 
     fn state(&self, group: &GroupId) -> Result<LogState, StoreError> {
-        let mut state = self.known_state(group)?;
+        let mut state = self.view.state(group).ok_or_else(|| self.no_such_group())?;
         // A program may keep its vote only in its own record.
         if let Some(layout) = GroupLayout::in_store(&state, self, group) {
             layout.settle(&mut state);
