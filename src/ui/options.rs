@@ -76,11 +76,13 @@ impl<'o> Options<'o> {
         let Some(first) = self.assessment.recommended() else { return Vec::new() };
         let better = Vec::from_iter(self.assessment.better_options());
         if better.iter().any(|it| it.needs.contains(&Need::SoleVoter)) {
-            return self.for_unknown_voters(first, &better);
+            let kept_logs = self.step_to_use_kept_logs().into_iter();
+            return kept_logs.chain(self.for_unknown_voters(first, &better)).collect();
         }
         let mut steps = self.before_recommended();
         // Whoever pastes every command must not end with an option that keeps less.
-        let is_safe_to_paste = better.is_empty() || first.kind == Kind::Rebuild;
+        let is_safe_to_paste = self.assessment.kept_logs.is_empty()
+            && (better.is_empty() || first.kind == Kind::Rebuild);
         steps.extend(
             self.steps_of(first, if is_safe_to_paste { Consent::Given } else { Consent::Withheld }),
         );
@@ -153,10 +155,28 @@ impl<'o> Options<'o> {
         steps
     }
 
+    fn step_to_use_kept_logs(self) -> Option<Step> {
+        let kept_logs = &self.assessment.kept_logs;
+        if kept_logs.is_empty() {
+            return None;
+        }
+        let mut flags = format!(" --in-place{}", base_flags(kept_logs));
+        if self.request.is_sole_voter {
+            flags += " --sole-voter";
+        }
+        Some(Step::both(
+            "take missing entries from the log that the conversion has kept",
+            location::command("repair", self.path, &flags),
+        ))
+    }
+
     /// Says why the recommended option does without a base, or that a base may avoid its loss.
     fn notes_on_bases(self) -> Vec<Step> {
         if let Some(error) = &self.assessment.refused_base {
             return vec![Step::say(format!("--base cannot be used: {error}"))];
+        }
+        if let Some(step) = self.step_to_use_kept_logs() {
+            return vec![step, Step::say("The remaining steps do without that log, and keep less")];
         }
         let Some(first) = self.assessment.recommended() else { return Vec::new() };
         let loses_entries =

@@ -437,3 +437,12 @@ fn diff_alone_reads_the_same_entries_as_the_migration() {
     let (code, out, err) = result_of(&raftlog(["diff", text(&log), text(&target), "--alone"]));
     assert_eq!(code, 0, "{out}{err}");
 }
+
+#[test]
+fn a_repair_says_where_the_archived_entries_stay() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let (log, new) = (log_with_archive(dir.path(), UNCOMPRESSED), dir.path().join("new"));
+    let (_, report) = run_json(&["repair", text(&log), "--out", text(&new)]);
+    let archive = report["result"]["detached_archive"].as_str().expect("a path");
+    assert!(Path::new(archive).join("00000001.seg").exists(), "{report}");
+}

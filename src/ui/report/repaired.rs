@@ -232,6 +232,15 @@ pub(crate) fn report(
             (words::escaped_except_backslashes(name), words::count(*rows, "row", "rows"));
         line("left out", &format!("{name}: {rows}, not part of a Raft log"));
     }
+    if let Some(archive) = &account.detached_archive {
+        let archive = words::escaped_except_backslashes(archive);
+        line(
+            "left out",
+            &format!(
+                "the archived entries: they stay in {archive}, but the new log begins a new archive"
+            ),
+        );
+    }
     if repair.unproven > 0 {
         let count = words::count(repair.unproven, "copy", "copies");
         line(

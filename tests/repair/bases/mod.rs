@@ -1,6 +1,8 @@
 //! Tests of `repair --base`.
 
+mod advice;
 mod cases;
+mod ends;
 mod history;
 mod memory;
 mod proofs;
@@ -18,6 +20,7 @@ use raftlog::vfs::Fs;
 use raftlog::vfs::os::{OsClock, OsFs};
 use serde_json::Value;
 
+use crate::support::case::Case;
 use crate::support::{run_json, text};
 
 /// The term and the payload at each index.
@@ -40,6 +43,11 @@ fn read_groups(path: &Path) -> BTreeMap<GroupId, (Log, HardState)> {
 
 fn read(path: &Path) -> (Log, HardState) {
     read_groups(path).pop_first().unwrap_or_default().1
+}
+
+fn empty_case() -> Case {
+    let temp = tempfile::tempdir().unwrap();
+    Case { dir: temp.path().to_owned(), _temp: temp }
 }
 
 /// The files at or below `path`, in order.

@@ -49,7 +49,18 @@ pub fn by_sink(format: Format, groups: &[(GroupId, &Member)], path: &Path) {
 
 /// The groups write in turn.
 pub fn fastlog(groups: &[(GroupId, &Member)], path: &Path) {
-    let (level, stepping) = (Some(Durability::Low), Stepping::Caller);
+    running_fastlog(groups, path, Durability::Low).close().unwrap();
+}
+
+/// What a kill leaves, after every write was synced.
+pub fn killed_fastlog(member: &Member, path: &Path) {
+    let running = tempfile::tempdir().unwrap();
+    let _log = running_fastlog(&[(GroupId::Unnamed, member)], running.path(), Durability::High);
+    crate::support::copy_tree(running.path(), path);
+}
+
+fn running_fastlog(groups: &[(GroupId, &Member)], path: &Path, level: Durability) -> FastLog {
+    let (level, stepping) = (Some(level), Stepping::Caller);
     let options = Options { level, stepping, segment_bytes: Some(48 << 10), ..Options::default() };
     let log = FastLog::on_disk(path, &options).unwrap();
     for turn in 0..groups.iter().map(|(_, it)| it.writes.len()).max().unwrap() {
@@ -71,7 +82,7 @@ pub fn fastlog(groups: &[(GroupId, &Member)], path: &Path) {
             log.write(batch).unwrap();
         }
     }
-    log.close().unwrap();
+    log
 }
 
 fn etcd(member: &Member, path: &Path) {

@@ -30,6 +30,7 @@
 mod candidates;
 mod carry_out;
 mod fix;
+mod kept_logs;
 mod new_log;
 mod peers;
 mod procedures;
@@ -106,6 +107,8 @@ pub struct Assessment {
     pub report: Report,
     /// Why the bases cannot be used, if one is unreadable, is of another history, or is ahead of the node.
     pub refused_base: Option<rewind::Error>,
+    /// Logs that conversions have kept, and that would supply missing entries as bases.
+    pub kept_logs: Vec<PathBuf>,
     /// What a new log would contain, if that was found out.
     #[doc(hidden)]
     pub trial: Option<Trial>,
@@ -175,6 +178,7 @@ impl Request {
         let assessed = assessor.options(&mut report).and_then(|(voters, options)| {
             self.refuse_contradiction(voters, path)?;
             Ok(Assessment {
+                kept_logs: assessor.helpful_kept_logs(options.first())?,
                 voters,
                 options,
                 trial: assessor.trial,
@@ -232,6 +236,7 @@ impl Assessment {
             options: Vec::from_iter(candidates::for_archive(&report).map(Fix::by_hand)),
             report,
             refused_base: None,
+            kept_logs: Vec::new(),
             trial: None,
         }
     }

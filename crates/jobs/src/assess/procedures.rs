@@ -35,12 +35,19 @@ pub(super) const UNLESS_GROWN: &str = "The lost entries may have added servers t
     and erase their logs: let it rejoin as a new member";
 
 /// For a sole voter whose `base` reaches the entry `last`. Only its server restores a saved snapshot.
-pub(super) fn restore(base: &Path, last: LogIndex, kind: BaseKind) -> Remedy {
-    let mut say = format!(
-        "Restore {}: it extends to entry {last}, which is more than a repair keeps. That loses every \
-         later write",
-        base.display()
-    );
+pub(super) fn restore(base: &Path, last: LogIndex, kind: BaseKind, is_related: bool) -> Remedy {
+    let base = base.display();
+    let mut say = if is_related {
+        format!(
+            "Restore {base}: it extends to entry {last}, which is more than a repair keeps. That \
+             loses every later write"
+        )
+    } else {
+        format!(
+            "{base} extends to entry {last}, but it may be from another cluster. Only if you know \
+             that it is a copy of this node, restore it. That replaces all of the node's data"
+        )
+    };
     if kind == BaseKind::Files {
         say += ". Make an archive of it with `raftlog backup`, and give that to `raftlog restore \
             --in-place`. A log in another format needs `raftlog migrate` first";

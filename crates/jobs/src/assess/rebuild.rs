@@ -216,14 +216,22 @@ impl Assessor<'_> {
                 continue;
             }
             match Input::open(self.fs, self.clock, base, opening, self.observer) {
-                Ok(input) => ends.push((input.last(), BaseKind::of(&input), base)),
+                // `restore` refuses the backup of a damaged log.
+                Ok(input) if !input.damage.is_empty() => {}
+                Ok(input) => {
+                    let is_related = !unused.is_some_and(|it| it.may_be_foreign);
+                    ends.push((is_related, input.last(), BaseKind::of(&input), base));
+                }
                 Err(error) => self.refused_base = Some(error),
             }
         }
         let kept = best.loss.last_kept().unwrap_or_default();
-        let (last, kind, base) = ends.into_iter().max().filter(|(last, ..)| *last > kept)?;
-        let advice = Advice::usual(procedures::restore(base, last, kind), self.path.into());
-        if kind != BaseKind::Backup {
+        let (is_related, last, kind, base) =
+            ends.into_iter().filter(|(_, last, ..)| *last > kept).max()?;
+        let remedy = procedures::restore(base, last, kind, is_related);
+        let advice = Advice::usual(remedy, self.path.into());
+        // No command is printed that could install the log of another cluster.
+        if kind != BaseKind::Backup || !is_related {
             return Some(Fix::by_hand(&advice));
         }
         Some(Fix { needs: vec![Need::Base], backup: Some(base.clone()), ..Fix::by_hand(&advice) })

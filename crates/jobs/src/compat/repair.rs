@@ -55,7 +55,7 @@ impl Patient {
             is_sole_voter: false,
             bases: None,
             is_completed: false,
-            is_level: false,
+            coverage: Default::default(),
             salvage: salvage.as_ref(),
             description,
             snapshots: snapshots.as_ref(),

@@ -62,7 +62,7 @@ impl Forgone {
                 // A base has given the group its name back, and the job has compared it under that name.
                 if new.is_none()
                     && after.logs.len() >= own.node.logs.len()
-                    && log.group.name().is_some_and(crate::repair::is_placeholder)
+                    && log.group.name().is_some_and(crate::node::is_placeholder)
                 {
                     continue;
                 }

@@ -10,6 +10,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::model::{GroupId, IndexRange, LogIndex, LogState, Severity, Term};
+use crate::node::is_placeholder;
 use crate::repair::{BaseUse, Repair, UnusedKind, may_misread_near_damage};
 use crate::store::Store;
 use crate::store::salvage::{Salvage, StateOrigin, indexes_not_kept};
@@ -50,6 +51,9 @@ pub struct Account {
     /// Groups that a base has and the new store lacks, if the damage may hide groups. They are not taken, because their votes would be missing. At most 1,000.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub groups_only_in_bases: Vec<String>,
+    /// The directory with the source's archived entries. They stay there, but the new log is not read together with them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub detached_archive: Option<String>,
     /// Whether a repair without the bases has another result.
     #[serde(skip)]
     pub needs_bases: bool,
@@ -103,6 +107,7 @@ impl Account {
             kept_tables: kept.map(|(name, _)| name).collect(),
             lost_tables: lost.map(|(name, _)| name).collect(),
             ends_on_sector_boundary: salvage.ends_on_sector_boundary(),
+            detached_archive: salvage.archive_dir().map(|it| it.to_string_lossy().into_owned()),
             ..Account::default()
         }
     }
@@ -157,11 +162,6 @@ impl Account {
 
 fn is_empty(state: &LogState) -> bool {
     state.bounds.is_none() && state.stable.is_empty() && state.hard.term.is_none()
-}
-
-/// Whether this is the name that a group gets if its own is lost.
-pub(crate) fn is_placeholder(name: &str) -> bool {
-    name.strip_prefix("lost-").is_some_and(|number| number.parse::<u64>().is_ok())
 }
 
 /// Lists the entries at the ends of a group as missing, if the report is silent about them.

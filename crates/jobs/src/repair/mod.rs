@@ -67,7 +67,6 @@ use crate::store::{
 };
 use crate::vfs::{Clock, Fs};
 
-pub(crate) use account::is_placeholder;
 pub use account::{Account, LostKey};
 pub(crate) use bases::Opening;
 pub use bases::{BaseUse, Bases, TakenEntries, Unused, UnusedKind};

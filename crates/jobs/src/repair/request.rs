@@ -8,7 +8,8 @@ use crate::model::change::Losses;
 use crate::model::remedy::{Advice, Loss, Lost, Procedure, Rejoin, Remedy};
 use crate::model::{Finding, Findings, GroupId, IndexRange, LogIndex};
 use crate::node::check_snapshots;
-use crate::repair::account::is_placeholder;
+use crate::node::is_placeholder;
+use crate::repair::bases::Coverage;
 use crate::repair::revised::Revised;
 use crate::repair::{
     Account, Bases, Error, Job, Repair, Seen, Wholeness, findings_in_log, is_state_to_move_away,
@@ -36,8 +37,7 @@ pub struct Request<'d> {
     pub bases: Option<&'d Bases>,
     /// Whether `salvage` already has what the bases can give.
     pub(crate) is_completed: bool,
-    /// Whether its groups have all that the bases have, although some have an open end.
-    pub(crate) is_level: bool,
+    pub(crate) coverage: Coverage,
     pub(crate) salvage: &'d dyn Salvage,
     pub(crate) description: &'d Recognised,
     pub(crate) snapshots: Option<&'d Snapshots>,
@@ -104,7 +104,7 @@ impl<'d> Request<'d> {
             is_sole_voter: false,
             bases: None,
             is_completed: false,
-            is_level: false,
+            coverage: Coverage::default(),
             salvage: salvage.as_ref(),
             description,
             snapshots: snapshots.as_ref(),
@@ -170,8 +170,6 @@ impl<'d> Request<'d> {
         let job = Job { salvage, snapshots, target, dry_run, redb, fs, clock };
         let (mut repair, Seen { mut beside, in_source, mut account, voters }) =
             run_and_examine(job, &description.store, observer)?;
-        account.relies_on_peers = self.is_level && has_only_doubts(&repair, &account);
-        account.needs_bases = self.is_completed || account.relies_on_peers;
         repair.is_source_sound &= !self.is_completed;
         // The job sees only the log. Add the errors of the data directory, such as a log that is not
         // where its server expects it.
@@ -193,6 +191,9 @@ impl<'d> Request<'d> {
             voters = Voters::Sole;
             repair.voters = Some(1);
         }
+        account.relies_on_peers =
+            self.coverage.relies_on_peers(salvage.format(), &repair, &account, voters);
+        account.needs_bases = self.is_completed || account.relies_on_peers;
         let in_state_file = self.covered_by_state_file(&repair, voters, in_source.iter());
         repair.covered_by_snapshot |= in_state_file.is_some();
         repair.other_logs.clone_from(&description.other_logs);
@@ -243,9 +244,14 @@ impl<'d> Request<'d> {
         }
         let rejoin =
             Some((Need::Other, Remedy::Rejoin(Rejoin::new(voters.is_sole(), &repair.other_logs))));
-        // If the last readable list of tables has only one log, a sole voter may accept the doubt.
+        // If the last readable list of tables has only one log, a sole voter may accept the doubt. So it
+        // may if the damage in a FastLog has cost none of the known groups an entry.
+        let has_whole_groups = self.salvage.format() == Format::FastLog
+            && repair.holes_total == 0
+            && !repair.open_begin
+            && repair.lost_names().is_empty();
         let accepts_doubt = voters == Voters::Sole
-            && self.salvage.groups() == [GroupId::Unnamed]
+            && (self.salvage.groups() == [GroupId::Unnamed] || has_whole_groups)
             && repair.lost_files.is_empty()
             && Account { unknown_groups: false, ..account.clone() }.is_settled();
         // No leader sends a node its own vote, or the rows that its state machine has applied.
@@ -434,15 +440,6 @@ impl<'d> Request<'d> {
             && description.data_dir.is_some()
             && description.server_place.is_none()
     }
-}
-
-/// Whether lost records may have held the end of a group or a whole group, but nothing is known to be lost.
-fn has_only_doubts(repair: &Repair, account: &Account) -> bool {
-    let has_faults = repair.holes_total + repair.unchecked + repair.broken_rules > 0
-        || repair.rejoin
-        || !repair.lost_names().is_empty()
-        || !Account { unknown_groups: false, ..account.clone() }.is_settled();
-    (repair.misses_entries() || repair.has_older_state() || account.unknown_groups) && !has_faults
 }
 
 impl Repair {

@@ -1,6 +1,7 @@
 //! A salvage in which some groups have other entries than their format has chosen.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 
 use crate::model::{Durability, EntryFields, Fault, Finding, GroupId, LogState, Place};
 use crate::store::salvage::{DatabaseAheadOfLog, Salvage, Salvaged};
@@ -79,6 +80,10 @@ impl Salvage for Revised<'_> {
 
     fn may_lack_groups(&self) -> bool {
         self.source.may_lack_groups()
+    }
+
+    fn archive_dir(&self) -> Option<PathBuf> {
+        self.source.archive_dir()
     }
 
     fn preserved_fields(&self) -> EntryFields {

@@ -195,6 +195,11 @@ pub trait Salvage {
     fn ends_on_sector_boundary(&self) -> bool {
         false
     }
+    /// Where the source's compacted entries are archived. The result does not continue that archive.
+    #[doc(hidden)]
+    fn archive_dir(&self) -> Option<std::path::PathBuf> {
+        None
+    }
     /// The groups in ascending order.
     fn groups(&self) -> Vec<GroupId>;
     /// The state of a group without its entries, as far as it could be read.

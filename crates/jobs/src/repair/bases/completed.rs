@@ -8,13 +8,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::event::{Meter, Observer, Phase};
 use crate::model::{EntryFields, GroupId, LogIndex};
-use crate::repair::account::is_placeholder;
+use crate::node::is_placeholder;
 use crate::repair::bases::completed::group::Completed;
 use crate::repair::bases::placing::place_all;
 use crate::repair::bases::replica::{OWN, Replica, only_appends};
 use crate::repair::bases::table::Table;
 use crate::repair::bases::tail::End;
-use crate::repair::bases::{BaseUse, Bases, OpenBase, Source, Unused, UnusedKind};
+use crate::repair::bases::{BaseUse, Bases, Coverage, OpenBase, Source, Unused, UnusedKind};
 use crate::repair::revised::Revised;
 use crate::repair::{Error, HOLES_MAX, Job, zeros};
 use crate::store::StoreError;
@@ -31,9 +31,7 @@ pub(super) struct Completion<'s> {
     pub uses: Vec<BaseUse>,
     /// Whether a sole voter would get other entries.
     pub depends_on_voters: bool,
-    /// Whether the node has every group and every entry of the bases, in a log with named groups. Lost
-    /// records leave each group in doubt that has been idle since, and only the other voters can end that.
-    pub is_level: bool,
+    pub coverage: Coverage,
     /// See [`crate::repair::Account::groups_only_in_bases`].
     pub groups_only_in_bases: Vec<String>,
 }
@@ -59,10 +57,12 @@ struct Completer<'s, 'c> {
 }
 
 impl<'s> Completion<'s> {
-    /// `check` recognises the requests that the node's server cannot apply.
+    /// `uses` has what the bases have supplied so far. `check` recognises the requests that the node's
+    /// server cannot apply.
     pub fn of(
         job: &Job<'s>,
         bases: &'s Bases,
+        uses: Vec<BaseUse>,
         snapshots: &Proven,
         check: Option<EntryCheck>,
         is_sole_voter: bool,
@@ -75,18 +75,19 @@ impl<'s> Completion<'s> {
         let mut completer = Completer { job, groups, donors, check, meter, observer };
         let mut completion = Completion {
             revised: Revised::of(salvage),
-            uses: bases.uses(),
+            uses,
             depends_on_voters: false,
             groups_only_in_bases: Vec::new(),
-            is_level: has_named_groups && only_appends(salvage.format()),
+            coverage: Coverage { is_level: true, ..Coverage::default() },
         };
         if has_named_groups {
             completer.compare_all_groups(&mut completion.uses)?;
         }
-        let is_torn = zeros::has_torn_end(job.fs.as_ref(), salvage);
-        for group in
-            groups.iter().filter(|it| groups.len() == 1 || is_affected(salvage.salvaged(it)))
-        {
+        let is_torn = zeros::may_hide_entries_at_end(job.fs.as_ref(), salvage);
+        let is_examined =
+            |group: &&GroupId| groups.len() == 1 || is_torn || is_affected(salvage.salvaged(group));
+        let mut peers = Vec::new();
+        for group in groups.iter().filter(is_examined) {
             let mut replicas = completer.replicas(group, &mut completion.uses)?;
             place_all(&mut replicas, &mut completer.meter, completer.observer)?;
             let own = replicas.first().map(|it| &it.remnant.state);
@@ -98,8 +99,10 @@ impl<'s> Completion<'s> {
             completer.reject_unrelated(&mut table);
             let pieces = end.pieces(&table, is_sole_voter);
             completion.depends_on_voters |= end.pieces(&table, true) != pieces;
+            peers.push(completer.count_peers(&table));
             Completed::new(job, &table, &end, pieces)?.add_to(&mut completion);
         }
+        completion.coverage.peers = peers.into_iter().min().unwrap_or_default();
         completion.settle_store(salvage, &completer.donors);
         completer.meter.finish(completer.observer)?;
         Ok(completion)
@@ -121,9 +124,11 @@ impl<'s> Completion<'s> {
             self.groups_only_in_bases =
                 names.into_iter().take(HOLES_MAX).map(str::to_owned).collect();
         }
+        self.coverage.is_level &= self.groups_only_in_bases.is_empty();
         // If no group has written after the damage, the log has lost its end, and not only a part.
         let has_end = salvage.groups().iter().any(|it| salvage.salvaged(it).open_end.is_none());
-        self.is_level &= has_end && related().count() > 0 && self.groups_only_in_bases.is_empty();
+        self.coverage.has_idle_groups =
+            only_appends(salvage.format()) && has_end && related().count() > 0;
     }
 }
 
@@ -207,6 +212,20 @@ impl<'s> Completer<'s, '_> {
         Table::read(replicas, cuts, self.check, &mut self.meter, self.observer)
     }
 
+    /// How many bases can be the current logs of other nodes. None counts if one knows of a term in which
+    /// the node may have cast a vote that is lost.
+    fn count_peers(&self, table: &Table<'_>) -> u64 {
+        let (own, bases) = (&table.replica(OWN).remnant, table.bases());
+        let knows_later_term =
+            |at: &usize| table.replica(*at).remnant.state.hard.term > own.state.hard.term;
+        if own.salvaged.state > StateOrigin::Unproven && bases.iter().any(knows_later_term) {
+            return 0;
+        }
+        let positions = BTreeSet::from_iter(bases.iter().filter_map(|at| table.replica(*at).base));
+        let donors = positions.iter().filter_map(|at| self.donors.get(at));
+        donors.filter(|donor| !donor.base.is_backup).count() as u64
+    }
+
     /// Drops each base that contradicts the node in any group, and notes which of the others agree in one.
     fn compare_all_groups(&mut self, uses: &mut [BaseUse]) -> Result<(), StoreError> {
         for group in self.groups {
@@ -235,9 +254,7 @@ impl<'s> Completer<'s, '_> {
             let (base, group) = (table.replica(at).base, table.replica(at).group());
             let donor = base.and_then(|base| self.donors.get(&base));
             if group != table.replica(OWN).group() || !donor.is_some_and(|it| it.is_related) {
-                let why = "it has no intact command in common with the node, so it may be from \
-                    another cluster";
-                table.reject(at, Unused::new(UnusedKind::Unproven, why));
+                table.reject(at, Unused::unrelated());
             }
         }
     }

@@ -8,6 +8,7 @@
 //! 5. `completed` makes a salvage of them, with the node's own term and vote.
 
 mod completed;
+mod coverage;
 mod history;
 mod placing;
 mod proof;
@@ -36,6 +37,7 @@ use crate::store::{
 };
 use crate::vfs::{Clock, Fs};
 
+pub(crate) use coverage::Coverage;
 pub use report::{BaseUse, TakenEntries, Unused, UnusedKind};
 
 /// Backups, other nodes and converted logs that may have what a damaged log has lost.
@@ -55,6 +57,7 @@ struct OpenBase {
     store: PathBuf,
     /// The id of its node, if a file records that.
     member: Option<String>,
+    is_backup: bool,
     reader: BaseReader,
 }
 
@@ -197,7 +200,8 @@ impl Opening<'_> {
             }
         };
         let member = description.ownership.and_then(|it| it.node);
-        Ok(OpenBase { fs: Arc::clone(fs), store: description.store, member, reader })
+        let is_backup = !Arc::ptr_eq(fs, self.fs);
+        Ok(OpenBase { fs: Arc::clone(fs), store: description.store, member, is_backup, reader })
     }
 }
 

@@ -48,6 +48,9 @@ pub struct Unused {
     pub kind: UnusedKind,
     /// The reason, as a clause.
     pub reason: String,
+    /// Whether nothing shows that the base is from the node's cluster.
+    #[serde(skip)]
+    pub(crate) may_be_foreign: bool,
 }
 
 /// The kinds of reasons not to use a base. If its groups have different ones, the last in this list counts.
@@ -71,7 +74,13 @@ pub enum UnusedKind {
 
 impl Unused {
     pub(super) fn new(kind: UnusedKind, reason: impl Into<String>) -> Unused {
-        Unused { kind, reason: reason.into() }
+        Unused { kind, reason: reason.into(), may_be_foreign: false }
+    }
+
+    pub(super) fn unrelated() -> Unused {
+        let why =
+            "it has no intact command in common with the node, so it may be from another cluster";
+        Unused { may_be_foreign: true, ..Unused::new(UnusedKind::Unproven, why) }
     }
 
     pub(super) fn unreadable(error: &dyn Display) -> Unused {

@@ -5,7 +5,7 @@ use crate::model::IndexRange;
 use crate::node::check_snapshots;
 use crate::repair::bases::completed::Completion;
 use crate::repair::bases::same_log::Restored;
-use crate::repair::bases::{Bases, UnusedKind};
+use crate::repair::bases::{BaseUse, Bases, UnusedKind};
 use crate::repair::{Error, Job, Repaired, Request, zeros};
 use crate::store::servers::{EntryCheck, Voters};
 use crate::store::{Level, OpenOptions, OpenStore, unwatched};
@@ -17,18 +17,34 @@ impl Request<'_> {
         job: &Job<'_>,
         observer: &mut dyn Observer,
     ) -> Result<Repaired, Error> {
-        let Job { fs, clock, target, .. } = job;
-        if let Some(restored) = Restored::of(job, &self.description.store, bases, observer)? {
-            let salvage = restored.store.salvage.as_ref();
-            let request = Request { salvage, is_completed: true, ..*self };
-            let mut repaired = request.run(&restored.fs, *clock, target.clone(), observer)?;
-            repaired.account.bases = restored.uses;
-            return Ok(repaired);
+        let Some(restored) = Restored::of(job, &self.description.store, bases, observer)? else {
+            return self.complete(bases, bases.uses(), job, observer);
+        };
+        let (fs, salvage) = (&restored.fs, restored.store.salvage.as_ref());
+        let request = Request { salvage, is_completed: true, ..*self };
+        // No later checksum proves the bytes of a torn end, so only its entries can be taken.
+        if zeros::may_hide_entries_at_end(fs.as_ref(), salvage) {
+            let job = Job { salvage, fs, target: job.target.clone(), ..*job };
+            return request.complete(bases, restored.uses, &job, observer);
         }
+        let mut repaired = request.run(fs, job.clock, job.target.clone(), observer)?;
+        repaired.account.bases = restored.uses;
+        Ok(repaired)
+    }
+
+    /// Takes entries from the `bases`, and adds them to the `uses` so far.
+    fn complete(
+        &self,
+        bases: &Bases,
+        uses: Vec<BaseUse>,
+        job: &Job<'_>,
+        observer: &mut dyn Observer,
+    ) -> Result<Repaired, Error> {
+        let Job { fs, clock, target, .. } = job;
         let snapshots = check_snapshots(self.snapshots, Level::Full, observer)?;
         let check = self.entry_check(job);
         let complete = |is_sole_voter, observer: &mut dyn Observer| {
-            Completion::of(job, bases, &snapshots, check, is_sole_voter, observer)
+            Completion::of(job, bases, uses.clone(), &snapshots, check, is_sole_voter, observer)
         };
         let mut completion = complete(false, observer)?;
         if completion.depends_on_voters {
@@ -39,11 +55,11 @@ impl Request<'_> {
                 completion = if_alone;
             }
         }
-        let Completion { revised, mut uses, is_level, groups_only_in_bases, .. } = completion;
+        let Completion { revised, mut uses, coverage, groups_only_in_bases, .. } = completion;
         let request = Request {
             salvage: &revised,
-            is_completed: !revised.groups.is_empty(),
-            is_level,
+            is_completed: self.is_completed || !revised.groups.is_empty(),
+            coverage,
             ..*self
         };
         let mut repaired = request.run(fs, *clock, target.clone(), observer)?;

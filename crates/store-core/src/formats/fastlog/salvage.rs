@@ -16,7 +16,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::api::{
@@ -663,6 +663,10 @@ impl Salvage for FastLogSalvage {
 
     fn may_lack_groups(&self) -> bool {
         self.may_lack_groups
+    }
+
+    fn archive_dir(&self) -> Option<PathBuf> {
+        self.store.view.archive_dir()
     }
 
     fn groups(&self) -> Vec<GroupId> {

@@ -229,7 +229,7 @@ impl<'s, 't> Completed<'s, 't> {
     pub fn add_to(self, completion: &mut Completion<'s>) {
         let (salvaged, group) = (self.salvaged(), self.own.group());
         let is_used = self.improves_on(&salvaged, self.salvage.salvaged(group));
-        completion.is_level &= self.is_level(&salvaged);
+        completion.coverage.is_level &= self.is_level(&salvaged);
         for (at, replica) in self.table.replicas.iter().enumerate() {
             let Some(used) = replica.base.and_then(|base| completion.uses.get_mut(base)) else {
                 continue;

@@ -1,0 +1,58 @@
+//! Decides whether a node may go on with a log whose end is open, because it has all that its bases have.
+//!
+//! Every committed entry is on a majority. So a node that has all entries of all other voters lacks no
+//! committed one, and no leader remembers a later position of it. Nodes that have each lost the end of
+//! another group have no other way out, because none of them could rejoin.
+
+use crate::repair::{Account, Repair};
+use crate::store::Format;
+use crate::store::servers::Voters;
+
+/// A single other log may just as well be an old copy of the node.
+const PEERS_MIN: u64 = 2;
+
+/// How a completed log relates to its bases.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Coverage {
+    /// Whether the node has every group and every entry of the bases.
+    pub is_level: bool,
+    /// Whether the log has named groups, and went on after its lost records. These then leave only the
+    /// groups in doubt that have been idle since.
+    pub has_idle_groups: bool,
+    /// How many bases can be the current logs of other nodes.
+    pub peers: u64,
+}
+
+impl Coverage {
+    /// See [`Account::relies_on_peers`].
+    pub fn relies_on_peers(
+        self,
+        format: Format,
+        repair: &Repair,
+        account: &Account,
+        voters: Voters,
+    ) -> bool {
+        if !self.is_level || !has_only_doubts(repair, account) {
+            return false;
+        }
+        let other_voters = repair.voters.unwrap_or_default().saturating_sub(1);
+        let has_all_peers = voters != Voters::Sole && self.peers >= other_voters.max(PEERS_MIN);
+        let is_end_covered = match format {
+            Format::FastLog => repair.open_end && has_all_peers,
+            // A lost table may be one of the state machine, which no base replaces.
+            Format::Redb => has_all_peers && repair.has_newest_state() && !account.unknown_groups,
+            // The leader of any other server sends a node the end of its log.
+            _ => false,
+        };
+        self.has_idle_groups || is_end_covered
+    }
+}
+
+/// Whether lost records may have held the end of a group or a whole group, but nothing is known to be lost.
+fn has_only_doubts(repair: &Repair, account: &Account) -> bool {
+    let has_faults = repair.holes_total + repair.unchecked + repair.broken_rules > 0
+        || repair.rejoin
+        || !repair.lost_names().is_empty()
+        || !Account { unknown_groups: false, ..account.clone() }.is_settled();
+    (repair.misses_entries() || repair.has_older_state() || account.unknown_groups) && !has_faults
+}

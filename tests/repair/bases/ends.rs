@@ -1,0 +1,71 @@
+//! Logs that have lost their last entries.
+
+use raftlog::model::GroupId;
+use raftlog::store::Format;
+
+use super::history::{Member, payload};
+use super::{empty_case, read, read_groups, writers, zero_block_of};
+use crate::support::case::Case;
+use crate::support::{raftlog_commands, run_printed};
+
+#[test]
+fn a_base_has_the_entries_that_look_torn_after_a_kill() {
+    let member = Member::new(1, 1).commits(1, 1..=38).receives(1, 39..=40);
+    for lost in [&[40][..], &[10, 40]] {
+        let case = empty_case();
+        writers::killed_fastlog(&member, &case.dir.join("node"));
+        case.says("backup node b.tar", 0, &[]);
+        for index in lost {
+            zero_block_of(&case.dir.join("node"), &payload(1, *index, 1)[32..], 16);
+        }
+        let command = "repair node --in-place --sole-voter --base b.tar";
+        case.says(command, 12, &["--allow-loss"]);
+        case.says(&format!("{command} --allow-loss"), 0, &[]);
+        assert!(read(&case.dir.join("node")).0 == member.log, "{lost:?}");
+    }
+}
+
+#[test]
+fn three_nodes_that_have_each_lost_the_end_of_another_group_repair_one_another() {
+    let case = Case::at("repair/three-groups");
+    let whole = ["n1", "n2", "n3"].map(|node| read_groups(&case.dir.join(node)));
+    for (node, group) in [("n1", "g1"), ("n2", "g2"), ("n3", "g3")] {
+        zero_block_of(&case.dir.join(node), format!("A/-{group}/15/2;00000000").as_bytes(), 4096);
+    }
+    // Backups cannot show what the other voters have now.
+    case.says("backup n2 b2.tar", 3, &[]);
+    case.says("backup n3 b3.tar", 3, &[]);
+    case.says("repair n1 --in-place --base b2.tar --base b3.tar --allow-loss", 12, &[]);
+    case.says("repair n1 --in-place --base n2 --allow-loss", 12, &[]);
+    follow_compare(&case);
+    assert!(["n1", "n2", "n3"].map(|node| read_groups(&case.dir.join(node))) == whole);
+}
+
+#[test]
+fn so_do_three_fastlogs() {
+    let case = empty_case();
+    let members =
+        [1, 2, 3].map(|cluster| Member::new(1, cluster).commits(1, 1..=18).receives(1, 19..=20));
+    let mut groups = Vec::from_iter(["a", "b", "c"].map(GroupId::named).into_iter().zip(&members));
+    for node in ["n1", "n2", "n3"] {
+        writers::fastlog(&groups, &case.dir.join(node));
+        zero_block_of(&case.dir.join(node), &groups[2].1.log[&20].1[32..], 16);
+        groups.rotate_left(1);
+    }
+    follow_compare(&case);
+    groups.sort_by_key(|(group, _)| group.clone());
+    writers::by_sink(Format::Redb, &groups, &case.dir.join("whole"));
+    let logs =
+        |name: &str| Vec::from_iter(read_groups(&case.dir.join(name)).into_values().map(|it| it.0));
+    assert!(["n1", "n2", "n3"].into_iter().all(|node| logs(node) == logs("whole")));
+}
+
+fn follow_compare(case: &Case) {
+    let printed = case.says("compare n1 n2 n3", 1, &[]);
+    let commands = raftlog_commands(&printed);
+    assert_eq!(commands.len(), 4, "{printed}");
+    for command in commands {
+        let (code, out, err) = run_printed(&case.dir, command);
+        assert_eq!(code, 0, "{command}: {out}{err}");
+    }
+}
