@@ -242,7 +242,14 @@ pub fn begins_as_archive(head: &[u8]) -> bool {
 
 impl Reached {
     fn on_disk(session: Session, path: &Path) -> Reached {
-        Reached { session, path: path.to_owned(), backup: None, provenance: None, made_unix_s: None, is_live: false }
+        Reached {
+            session,
+            path: path.to_owned(),
+            backup: None,
+            provenance: None,
+            made_unix_s: None,
+            is_live: false,
+        }
     }
 
     /// Opens the node that the operator has called `name`, and describes it in `source`.

@@ -579,12 +579,7 @@ fn decompression_bombs_are_refused() {
     assert_eq!(findings_in(&bomb), []);
 
     if support::level() != support::Level::Deep {
-<<<<<<< ours
         return skipped_tests::skip("needs RAFTLOG_TESTS=deep");
-=======
-        skipped_tests::skip("needs RAFTLOG_TESTS=deep");
-        return;
->>>>>>> theirs
     }
     let many: Vec<Value> =
         (0..100_001).map(|n| listed_file(&format!("data/{n:06}"), b"")).collect();

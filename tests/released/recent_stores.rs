@@ -33,7 +33,10 @@ fn files_in(dir: &Path) -> Vec<(String, Vec<u8>)> {
 
 #[track_caller]
 fn assert_same_files(release: &Release, node: &str, original: &str) {
-    assert!(files_in(&release.path(node)) == files_in(&release.path(original)), "{release}: {node}");
+    assert!(
+        files_in(&release.path(node)) == files_in(&release.path(original)),
+        "{release}: {node}"
+    );
 }
 
 /// Appends entry 242 to the group `busy`, and purges. Returns the indexes that the group then has.
