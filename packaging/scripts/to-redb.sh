@@ -53,6 +53,6 @@ convert --dry-run --quiet || refuse $? "$flags"
 lenient raftlog backup --quiet "$DATA" "$BACKUPS/node-before-the-way-back.tar.gz"
 echo "backed up to $BACKUPS/node-before-the-way-back.tar.gz"
 convert
-raftlog discard "$NEW_LOG" --to "$BACKUPS"
-raftlog discard --quiet "$LOG" --to "$BACKUPS"      # the file that an import has kept
+raftlog discard "$NEW_LOG" --move-to "$BACKUPS"
+raftlog discard --quiet "$LOG" --move-to "$BACKUPS"      # the file that an import has kept
 $START

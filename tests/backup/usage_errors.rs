@@ -289,11 +289,9 @@ fn nightly_backups_get_a_directory_and_no_hint_deletes_them() {
 }
 
 #[test]
-fn the_hints_for_an_archive_end_in_its_migration() {
+fn the_log_in_an_archive_can_be_migrated() {
     let shell = Shell::new();
-    let printed =
-        shell.run(15, "raftlog backup -q d b.tgz && raftlog migrate b.tgz x --to fastlog");
-    shell.run(0, &hinted_commands(&printed).join(" && "));
+    shell.run(0, "raftlog backup -q d b.tgz && raftlog migrate b.tgz x --to fastlog");
     shell.says(0, "raftlog verify -v x", "fastlog");
 }
 

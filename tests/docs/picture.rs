@@ -79,7 +79,7 @@ fn the_picture_shows_what_raftlog_prints() {
     std::fs::copy(sample, temp.path().join("raft.redb")).expect("a copy");
     let mut lines: Vec<String> = Vec::new();
     for command in COMMANDS {
-        let (exit, out) = run(&format!("{command} --color always"), temp.path());
+        let (exit, out) = run(&format!("CLICOLOR_FORCE=1 {command}"), temp.path());
         assert_eq!(exit, 0, "{command}\n{out}");
         lines.extend((!lines.is_empty()).then(String::new));
         lines.push(format!("\x1b[32m$\x1b[0m \x1b[1m{command}\x1b[0m"));

@@ -3,7 +3,7 @@
 use raftlog::model::GroupId;
 use raftlog::store::Format;
 
-use super::history::{Member, payload};
+use super::history::{Member, Write, payload};
 use super::{empty_case, read, read_groups, writers, zero_block_of};
 use crate::support::case::Case;
 use crate::support::{raftlog_commands, run_printed};
@@ -36,13 +36,37 @@ fn three_nodes_that_have_each_lost_the_end_of_another_group_repair_one_another()
     case.says("backup n2 b2.tar", 3, &[]);
     case.says("backup n3 b3.tar", 3, &[]);
     case.says("repair n1 --in-place --base b2.tar --base b3.tar --allow-loss", 12, &[]);
-    case.says("repair n1 --in-place --base n2 --allow-loss", 12, &[]);
+    case.says("repair n1 --in-place --base n2 --base ./n2 --base n1 --allow-loss", 12, &[]);
     follow_compare(&case);
     assert!(["n1", "n2", "n3"].map(|node| read_groups(&case.dir.join(node))) == whole);
 }
 
 #[test]
-fn so_do_three_fastlogs() {
+fn two_of_four_other_voters_do_not_prove_the_end_of_a_group() {
+    let case = Case::at("repair/three-groups");
+    zero_block_of(&case.dir.join("of-five/n1"), b"A/-g1/15/2;00000000", 4096);
+    let repair = "repair of-five/n1 --in-place --allow-loss --base of-five/n2 --base of-five/n3";
+    case.says(repair, 12, &[]);
+    case.says(&format!("{repair} --base of-five/n4 --base of-five/n5"), 0, &[]);
+}
+
+#[test]
+fn a_peer_in_a_later_term_may_have_received_a_vote_that_is_lost() {
+    let case = empty_case();
+    let member = Member::new(1, 1).commits(1, 1..=18).receives(1, 19..=20);
+    let mut candidate = member.clone();
+    candidate.writes.push(Write::State { term: 2, vote: 3, commit: 18 });
+    for (name, member) in [("n1", &member), ("n2", &member), ("n3", &member), ("n4", &candidate)] {
+        writers::write(Format::FastLog, member, &case.dir.join(name));
+    }
+    zero_block_of(&case.dir.join("n1"), &payload(1, 20, 1)[32..], 16);
+    case.says("repair n1 --in-place --allow-loss --base n2 --base n4", 12, &[]);
+    case.says("repair n1 --in-place --allow-loss --base n2 --base n3", 0, &[]);
+    assert!(read(&case.dir.join("n1")).0 == member.log);
+}
+
+#[test]
+fn three_fastlogs_that_have_each_lost_their_last_record_repair_one_another() {
     let case = empty_case();
     let members =
         [1, 2, 3].map(|cluster| Member::new(1, cluster).commits(1, 1..=18).receives(1, 19..=20));
@@ -64,6 +88,7 @@ fn follow_compare(case: &Case) {
     let printed = case.says("compare n1 n2 n3", 1, &[]);
     let commands = raftlog_commands(&printed);
     assert_eq!(commands.len(), 4, "{printed}");
+    assert!(printed.contains("current logs of all"), "{printed}");
     for command in commands {
         let (code, out, err) = run_printed(&case.dir, command);
         assert_eq!(code, 0, "{command}: {out}{err}");

@@ -7,9 +7,9 @@ use crate::assess::candidates::{Assessor, every_advice, is_repair, plan_of};
 use crate::assess::{Cost, Error, Fix, Means, Need, procedures};
 use crate::change::{Goal, Installation};
 use crate::event::Observer;
-use crate::model::IoError;
 use crate::model::change::Losses;
 use crate::model::remedy::{Advice, Loss, Lost, Rejoin, Remedy, RepairEffect};
+use crate::model::{IoError, Rule};
 use crate::repair::{self, BaseUse, Repaired, Wholeness};
 use crate::store::servers::questions::Need as Lack;
 use crate::store::servers::{Advisor, Voters};
@@ -192,7 +192,7 @@ impl Assessor<'_> {
         if loss.loses == Loss::LaterWrites {
             loss.loses = Loss::UnprovenEntries;
         }
-        let conditions = match advice.as_ref().map(|it| &it.remedy) {
+        let mut conditions = match advice.as_ref().map(|it| &it.remedy) {
             Some(Remedy::StartAfterLeader { .. }) => vec![procedures::AFTER_LEADER.to_owned()],
             _ if repaired.account.relies_on_peers && voters != Voters::Sole => {
                 vec![procedures::IF_ALL_PEERS.to_owned()]
@@ -200,6 +200,12 @@ impl Assessor<'_> {
             _ if voters == Voters::Several => Vec::new(),
             _ => procedures::unless_grown(loss.consent),
         };
+        let drops_torn_write = trial.description.format == Format::FastLog
+            && repaired.findings.with_code(Rule::TORN_WRITE) > 0
+            && !repair.open_end;
+        if drops_torn_write && trial.needs_bases() && voters != Voters::Sole {
+            conditions.push(procedures::TORN_END.to_owned());
+        }
         Fix {
             warnings: procedures::warnings_of(repaired, &loss.lost),
             conditions,

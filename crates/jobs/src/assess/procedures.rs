@@ -98,6 +98,9 @@ pub(super) fn warnings_of(repaired: &Repaired, lost: &[Lost]) -> Vec<String> {
             "The new log has every entry of the bases, but the damage may have hidden a later entry, \
              a vote or a group that no base has"
         }
+        _ if repaired.account.unknown_groups && repair.groups.len() > 1 => {
+            "The damage may have hidden a whole group, or the last entries or the vote of a group"
+        }
         _ if repaired.account.torn_end && !repair.misses_entries() => TORN_END,
         Some(first) if repair.misses_entries() => {
             return vec![

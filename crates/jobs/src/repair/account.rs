@@ -60,6 +60,9 @@ pub struct Account {
     /// Whether the node may start only if its bases are the current logs of all other voters.
     #[serde(skip)]
     pub relies_on_peers: bool,
+    /// The highest number of voters that a group is known to have.
+    #[serde(skip)]
+    pub(crate) voters_max: u64,
     /// How many entries with a sector of zeros no snapshot covers.
     #[serde(skip)]
     pub zeroed_after_snapshot: u64,

@@ -478,7 +478,7 @@ impl Job<'_> {
                 Err(error) => {
                     // The source is too damaged to be opened as usual, but the saved entries may name the
                     // members.
-                    let voters = self.voters(None, snapshots, repair)?;
+                    let voters = self.voters(None, snapshots, repair, &mut account)?;
                     return Ok(Seen {
                         voters,
                         beside,
@@ -567,7 +567,7 @@ impl Job<'_> {
             true => findings.is_sound(),
             false => !node.damage.iter().any(is_damage_to_log),
         };
-        let voters = self.voters(Some(&node), snapshots, repair)?;
+        let voters = self.voters(Some(&node), snapshots, repair, &mut account)?;
         if !needs_other_voters {
             return Ok(Seen { beside, in_source, account, voters });
         }

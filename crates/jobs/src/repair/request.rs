@@ -245,10 +245,11 @@ impl<'d> Request<'d> {
         let rejoin =
             Some((Need::Other, Remedy::Rejoin(Rejoin::new(voters.is_sole(), &repair.other_logs))));
         // If the last readable list of tables has only one log, a sole voter may accept the doubt. So it
-        // may if the damage in a FastLog has cost none of the known groups an entry.
+        // may if the known groups of a FastLog have no hole, and no base shows a further group.
         let has_whole_groups = self.salvage.format() == Format::FastLog
             && repair.holes_total == 0
             && !repair.open_begin
+            && !self.coverage.lacks_groups
             && repair.lost_names().is_empty();
         let accepts_doubt = voters == Voters::Sole
             && (self.salvage.groups() == [GroupId::Unnamed] || has_whole_groups)

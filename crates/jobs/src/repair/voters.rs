@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::decode;
 use crate::model::{Dialect, Entry, EntryKind, GroupId, LogId, LogIndex, LogState, Term};
 use crate::node::{Cluster, Membership, NodeState};
-use crate::repair::{Error, Job, Repair, rule_check};
+use crate::repair::{Account, Error, Job, Repair, rule_check};
 use crate::store::Format;
 use crate::store::embedded::{GroupLayout, Record};
 use crate::store::open::{SinkOptions, memberships, profile};
@@ -21,6 +21,7 @@ impl Job<'_> {
         node: Option<&NodeState>,
         snapshots: &Proven,
         repair: &mut Repair,
+        account: &mut Account,
     ) -> Result<Voters, Error> {
         let own_id = node.and_then(|it| it.identity.as_ref()).map(|it| it.id.as_str());
         let logs = node.iter().flat_map(|it| &it.logs);
@@ -49,6 +50,7 @@ impl Job<'_> {
             let voters = newest.voters_for(own_id, may_lack_entries);
             // A learner must not report its leader as a count of 1, which means that it is alone.
             let count = newest.voter_count() as u64;
+            account.voters_max = account.voters_max.max(count);
             let is_count_clear = count > 1 || voters == Voters::Sole;
             if groups.len() == 1 && repair.needs_other_voters() && is_count_clear {
                 repair.voters = Some(count);

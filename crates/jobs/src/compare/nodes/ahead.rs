@@ -36,7 +36,7 @@ impl<'s> GroupsAhead<'s> {
         groups: &'s [GroupId],
     ) -> GroupsAhead<'s> {
         let shares_files = |node: &ComparedNode<'_>| {
-            node.source.store().is_some_and(|it| it.store.files().len() < groups.len())
+            node.source.store().is_some_and(|it| it.store.files().len() < node.content.logs.len())
         };
         // With a file for each group, a batch would keep too many files open.
         let is_useful = groups.len() >= GROUPS_MIN && nodes.iter().all(shares_files);

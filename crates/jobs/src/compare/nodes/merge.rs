@@ -411,9 +411,7 @@ impl<'n> LogMerge<'n> {
                 // term at an index, these entries and all before them must be equal.
                 let kind = match (is_same_term, is_same, diverged) {
                     // A lost record may have replaced the entries in which the logs differ.
-                    (true, true, true) if self.has_lost_records(a) || self.has_lost_records(b) => {
-                        continue;
-                    }
+                    (true, true, true) if self.may_show_replaced_entries(a, b) => continue,
                     (true, false, _) | (true, true, true) => ConflictKind::Impossible,
                     (false, false, _) => ConflictKind::Diverged,
                     (_, true, _) => continue,
@@ -453,8 +451,13 @@ impl<'n> LogMerge<'n> {
         }
     }
 
-    fn has_lost_records(&self, node: usize) -> bool {
-        self.nodes.get(node).is_some_and(ComparedNode::has_lost_records)
+    /// Whether two logs have parted at an entry whose older version is on a node that has lost records.
+    fn may_show_replaced_entries(&self, a: usize, b: usize) -> bool {
+        let Some(Parting { sides: [one, other], .. }) = self.partings.get(&(a, b)) else {
+            return false;
+        };
+        let older = if one.1 < other.1 { one.0 } else { other.0 };
+        one.1 != other.1 && self.nodes.get(older).is_some_and(ComparedNode::has_lost_records)
     }
 
     /// Keeps the first conflict of each kind. `between` holds the positions of two nodes and the

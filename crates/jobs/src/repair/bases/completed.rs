@@ -5,9 +5,10 @@ mod merge;
 mod state;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 
 use crate::event::{Meter, Observer, Phase};
-use crate::model::{EntryFields, GroupId, LogIndex};
+use crate::model::{EntryFields, GroupId, HardState, LogIndex};
 use crate::node::is_placeholder;
 use crate::repair::bases::completed::group::Completed;
 use crate::repair::bases::placing::place_all;
@@ -21,6 +22,7 @@ use crate::store::StoreError;
 use crate::store::salvage::{Salvage, Salvaged, StateOrigin};
 use crate::store::servers::EntryCheck;
 use crate::store::snapshots::Proven;
+use crate::store::target::CHANGES_FOLDER;
 
 /// So many groups of one base are compared with a group, if one side has lost the name.
 const NAMELESS_MAX: usize = 32;
@@ -44,6 +46,8 @@ struct Donor<'s> {
     unmatched: Vec<GroupId>,
     /// Whether any of its groups shares the node's history.
     is_related: bool,
+    /// The real path of its log, if that can be the current log of another node.
+    peer: Option<PathBuf>,
 }
 
 struct Completer<'s, 'c> {
@@ -70,7 +74,7 @@ impl<'s> Completion<'s> {
     ) -> Result<Completion<'s>, Error> {
         let (salvage, groups) = (job.salvage, &job.salvage.groups());
         let has_named_groups = groups.iter().any(|it| it.name().is_some());
-        let donors = bases.opened().map(|(at, base)| (at, Donor::new(base, groups))).collect();
+        let donors = bases.opened().map(|(at, base)| (at, Donor::new(job, base, groups))).collect();
         let meter = Meter::start(Phase::Comparing, None, None, observer)?;
         let mut completer = Completer { job, groups, donors, check, meter, observer };
         let mut completion = Completion {
@@ -99,7 +103,7 @@ impl<'s> Completion<'s> {
             completer.reject_unrelated(&mut table);
             let pieces = end.pieces(&table, is_sole_voter);
             completion.depends_on_voters |= end.pieces(&table, true) != pieces;
-            peers.push(completer.count_peers(&table));
+            peers.push(completer.count_peers(&table, is_torn));
             Completed::new(job, &table, &end, pieces)?.add_to(&mut completion);
         }
         completion.coverage.peers = peers.into_iter().min().unwrap_or_default();
@@ -124,12 +128,31 @@ impl<'s> Completion<'s> {
             self.groups_only_in_bases =
                 names.into_iter().take(HOLES_MAX).map(str::to_owned).collect();
         }
-        self.coverage.is_level &= self.groups_only_in_bases.is_empty();
+        self.coverage.lacks_groups = !self.groups_only_in_bases.is_empty();
         // If no group has written after the damage, the log has lost its end, and not only a part.
         let has_end = salvage.groups().iter().any(|it| salvage.salvaged(it).open_end.is_none());
         self.coverage.has_idle_groups =
             only_appends(salvage.format()) && has_end && related().count() > 0;
     }
+}
+
+/// See [`Donor::peer`]. A plain copy of a node cannot be told from another node.
+fn peer_path(job: &Job<'_>, base: &OpenBase) -> Option<PathBuf> {
+    if base.is_backup {
+        return None;
+    }
+    let path = job.fs.canonicalize(&base.store).ok()?;
+    let own_file = job.fs.canonicalize(&job.salvage.files().first()?.path).ok()?;
+    let is_kept_file = path.iter().any(|name| name == CHANGES_FOLDER);
+    (!own_file.starts_with(&path) && !is_kept_file).then_some(path)
+}
+
+/// Whether `other` shows a later term than `own`, or another candidate. In openraft, several nodes can
+/// lead one term in turn.
+fn is_other_election(other: &HardState, own: &HardState) -> bool {
+    let candidate = |hard: &HardState| hard.vote.as_ref()?.candidate.clone();
+    let has_other_candidate = candidate(other).zip(candidate(own)).is_some_and(|(a, b)| a != b);
+    other.term > own.term || (other.term == own.term && has_other_candidate)
 }
 
 fn is_affected(salvaged: &Salvaged) -> bool {
@@ -142,10 +165,11 @@ fn is_affected(salvaged: &Salvaged) -> bool {
 }
 
 impl<'s> Donor<'s> {
-    fn new(base: &'s OpenBase, own_groups: &[GroupId]) -> Donor<'s> {
+    fn new(job: &Job<'_>, base: &'s OpenBase, own_groups: &[GroupId]) -> Donor<'s> {
         let groups = BTreeSet::from_iter(base.source().groups());
         let unmatched = groups.iter().filter(|it| own_groups.binary_search(it).is_err());
-        Donor { base, unmatched: unmatched.cloned().collect(), groups, is_related: false }
+        let (unmatched, peer) = (unmatched.cloned().collect(), peer_path(job, base));
+        Donor { base, unmatched, groups, is_related: false, peer }
     }
 
     /// Its groups that may be the node's `group`. Damage can destroy a name, and a conversion can drop the
@@ -185,7 +209,8 @@ impl<'s> Completer<'s, '_> {
             let Some(donor) = self.donors.get(&at) else { continue };
             let counterparts = donor.counterparts(group, self.groups.len() == 1);
             if counterparts.is_empty() {
-                used.pass_over(Unused::new(UnusedKind::NoEntries, "it lacks the damaged group"));
+                let unused = Unused::new(UnusedKind::NoEntries, "it lacks the damaged group");
+                used.pass_over(Unused { may_be_foreign: !donor.is_related, ..unused });
             }
             for counterpart in counterparts {
                 match donor.replica(at, counterpart) {
@@ -212,18 +237,18 @@ impl<'s> Completer<'s, '_> {
         Table::read(replicas, cuts, self.check, &mut self.meter, self.observer)
     }
 
-    /// How many bases can be the current logs of other nodes. None counts if one knows of a term in which
-    /// the node may have cast a vote that is lost.
-    fn count_peers(&self, table: &Table<'_>) -> u64 {
+    /// How many bases can be the current logs of other nodes. None counts if one knows of an election in
+    /// which the node may have cast a vote that is lost.
+    fn count_peers(&self, table: &Table<'_>, is_torn: bool) -> u64 {
         let (own, bases) = (&table.replica(OWN).remnant, table.bases());
-        let knows_later_term =
-            |at: &usize| table.replica(*at).remnant.state.hard.term > own.state.hard.term;
-        if own.salvaged.state > StateOrigin::Unproven && bases.iter().any(knows_later_term) {
+        let may_lack_vote = is_torn || own.salvaged.state > StateOrigin::Unproven;
+        let knows_other_election =
+            |at: &usize| is_other_election(&table.replica(*at).remnant.state.hard, &own.state.hard);
+        if may_lack_vote && bases.iter().any(knows_other_election) {
             return 0;
         }
-        let positions = BTreeSet::from_iter(bases.iter().filter_map(|at| table.replica(*at).base));
-        let donors = positions.iter().filter_map(|at| self.donors.get(at));
-        donors.filter(|donor| !donor.base.is_backup).count() as u64
+        let donors = bases.iter().filter_map(|at| self.donors.get(&table.replica(*at).base?));
+        BTreeSet::from_iter(donors.filter_map(|donor| donor.peer.as_ref())).len() as u64
     }
 
     /// Drops each base that contradicts the node in any group, and notes which of the others agree in one.

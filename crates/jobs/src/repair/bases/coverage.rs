@@ -14,8 +14,10 @@ const PEERS_MIN: u64 = 2;
 /// How a completed log relates to its bases.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Coverage {
-    /// Whether the node has every group and every entry of the bases.
+    /// Whether the node has every entry of the bases in its own groups.
     pub is_level: bool,
+    /// Whether a base has a group that the node may have lost.
+    pub lacks_groups: bool,
     /// Whether the log has named groups, and went on after its lost records. These then leave only the
     /// groups in doubt that have been idle since.
     pub has_idle_groups: bool,
@@ -32,10 +34,10 @@ impl Coverage {
         account: &Account,
         voters: Voters,
     ) -> bool {
-        if !self.is_level || !has_only_doubts(repair, account) {
+        if !self.is_level || self.lacks_groups || !has_only_doubts(repair, account) {
             return false;
         }
-        let other_voters = repair.voters.unwrap_or_default().saturating_sub(1);
+        let other_voters = account.voters_max.saturating_sub(1);
         let has_all_peers = voters != Voters::Sole && self.peers >= other_voters.max(PEERS_MIN);
         let is_end_covered = match format {
             Format::FastLog => repair.open_end && has_all_peers,

@@ -75,6 +75,9 @@ impl Request<'_> {
                 used.unused.take_if(|it| it.kind == UnusedKind::NotNeeded);
             }
         }
+        // A write from which a base has supplied entries may also have held a vote.
+        repaired.account.torn_end |=
+            repaired.repair.open_end && zeros::may_hide_entries_at_end(fs.as_ref(), self.salvage);
         repaired.account.bases = uses;
         repaired.account.groups_only_in_bases = groups_only_in_bases;
         Ok(repaired)

@@ -201,14 +201,29 @@ impl<'s, 't> Completed<'s, 't> {
         let last = self.kept.last().max(self.end.covered);
         let is_ahead = |base: &usize| {
             let (term, index) = table.end_of(*base).unzip();
-            let covered = table.replica(*base).remnant.state.covered_id().map(|id| id.index);
-            index.max(covered) > last
+            let Replica { remnant, missing, .. } = table.replica(*base);
+            let covered = remnant.state.covered_id().map(|id| id.index);
+            let committed = remnant.state.hard.commit.filter(|it| *it > LogIndex(0));
+            index.max(covered).max(committed).max(missing.last()) > last
                 || term > self.own.remnant.state.hard.term
                 || table.kinship(OWN, *base).diverged > 0
         };
         let is_complete = salvaged.open_end.is_none() && salvaged.state <= StateOrigin::Unproven;
-        is_complete
-            || !(bases.is_empty() || bases.iter().any(is_ahead) || state::has_outdated_key(table))
+        let has_all_of_bases = !bases.is_empty()
+            && !bases.iter().any(is_ahead)
+            && !self.has_disputed_tail(&bases)
+            && !state::has_outdated_key(table);
+        is_complete || has_all_of_bases
+    }
+
+    /// Whether two bases continue the node's log with entries of different leaders.
+    fn has_disputed_tail(&self, bases: &[usize]) -> bool {
+        let mut tail =
+            self.table.rows.iter().filter(|it| Some(it.range.last()) > self.end.readable);
+        tail.any(|row| {
+            let mut leaders = bases.iter().filter_map(|at| Some(&row.cell(*at)?.leader));
+            leaders.next().is_some_and(|first| leaders.any(|other| other != first))
+        })
     }
 
     /// Whether the group has more than its salvage alone, which is described by `alone`.
