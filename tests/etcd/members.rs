@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{members, shared_member_dir, verify, write_log_with_vote};
+use super::{members, shared_member_dir, write_log_with_vote};
 use crate::support::case::Case;
 use crate::support::etcd::{BASIC, unpacked};
 use crate::support::etcd_builder::{WalBuilder, change_members, numbers, write_snap_with_members};

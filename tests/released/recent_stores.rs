@@ -67,7 +67,7 @@ fn converted_logs_have_every_entry() {
 fn a_purged_fastlog_has_every_entry_and_accepts_appends() {
     for release in RELEASES.map(Release::unpack) {
         release.assert_reads_as("purged", "purged");
-        let log = Options::default().on_disk(release.path("purged")).expect("opens");
+        let log = FastLog::on_disk(release.path("purged"), &Options::default()).expect("opens");
         assert_eq!(continue_log(log), Vec::from_iter(231..=242), "{release}");
         release.run(0, "verify --strict purged");
     }
