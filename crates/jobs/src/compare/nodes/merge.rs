@@ -60,6 +60,9 @@ impl Fields {
 #[derive(Debug, Default)]
 pub(super) struct Lane<'n> {
     log: Option<&'n Log>,
+    /// Whether the log may show entries that a lost record has replaced. Its commit index may then be
+    /// meant for their replacements.
+    has_lost_records: bool,
     /// All entries through this index are in a snapshot of this node, or were compacted.
     pub(super) covered_through: Option<LogIndex>,
     /// Whether the log has the last entry of the node's snapshot. If not, the node may have
@@ -88,12 +91,14 @@ pub(super) struct Lane<'n> {
 }
 
 impl<'n> Lane<'n> {
-    fn new(log: Option<&'n Log>) -> Lane<'n> {
+    fn new(node: &'n ComparedNode<'_>, group: &GroupId) -> Lane<'n> {
+        let log = node.content.log(group);
         let state = log.map(|log| &log.state);
         let snapshot = state.and_then(LogState::snapshot_id).map(|id| id.index);
         let compacted = state.and_then(|state| state.compacted).map(|id| id.index);
         Lane {
             log,
+            has_lost_records: node.has_lost_records(),
             covered_through: snapshot.max(compacted),
             first_gap: log.and_then(|log| log.gaps().first().copied()),
             agrees: true,
@@ -120,7 +125,9 @@ impl<'n> Lane<'n> {
     pub(super) fn has_committed(&self, index: LogIndex) -> bool {
         match self.covered_through >= Some(index) {
             true => self.continues_snapshot,
-            false => self.log.and_then(Log::committed_index) >= Some(index),
+            false => {
+                !self.has_lost_records && self.log.and_then(Log::committed_index) >= Some(index)
+            }
         }
     }
 
@@ -173,7 +180,7 @@ impl<'n> LogMerge<'n> {
             nodes,
             group: group.clone(),
             fields,
-            lanes: nodes.iter().map(|node| Lane::new(node.content.log(group))).collect(),
+            lanes: nodes.iter().map(|node| Lane::new(node, group)).collect(),
             partings: BTreeMap::new(),
             has_conflict: false,
             skipped: None,
