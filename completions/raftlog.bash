@@ -39,33 +39,33 @@ _raftlog_flags() {
     flags=''
     case $1 in
         '') flags='--color -h --help -V --version' ;;
-        'inspect') flags='--entries --state --records --stats --group --unnamed --index -n --last --tail --term --kind --grep --key --prefix --since --until --limit --first -f --follow --payload --live --pause --alone --reading --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --layout --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
-        'dump') flags='--state --hardstate --group --unnamed --index -n --last --tail --term --kind --grep --key --prefix --since --until --limit --first -f --follow --live --pause --alone --reading --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --payload --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
+        'inspect') flags='--entries --state --records --stats --group --unnamed --index -n --last --term --kind --grep --key --prefix --since --until --limit -f --follow --payload --live --pause --alone --reading --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --layout --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
+        'dump') flags='--state --group --unnamed --index -n --last --term --kind --grep --key --prefix --since --until --limit -f --follow --live --pause --alone --reading --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --payload --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'ls') flags='-l --long --before --until --revision --base --escaped --live --pause --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'get') flags='--before --until --revision --base --escaped --live --pause --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'verify') flags='--group --unnamed --level --strict --before-start --base --sole-voter --live --pause --alone --reading --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
-        'migrate') flags='--in-place --group-of --from --to --group --unnamed --allow-loss --accept --durability --raft-duration --time-form --dry-run --yes --alone --reading --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --other-tables-to --other-tables-from --to-redb-schema --redb-format --redb-key --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
-        'compact') flags='--out --in-place --allow-loss --accept --dry-run --yes --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
+        'migrate') flags='--in-place --group-of --from --to --group --unnamed --accept --durability --time-form --dry-run --yes --pause --alone --reading --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --live --allow-loss --other-tables-to --other-tables-from --to-redb-schema --redb-format --redb-key --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
+        'compact') flags='--out --in-place --accept --dry-run --yes --pause --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --live --allow-loss --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'backup') flags='--compression --alone --exclude --live --pause --dry-run --yes --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'restore') flags='--in-place --allow-loss --dry-run --yes --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'diff') flags='--group --unnamed --index --ignore --live --pause --alone --reading --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
-        'simulate') flags='--engine --durability --raft-duration --strategy --flush --seed --profile --torn --disk --steps --points --states --no-psow --cluster --without --payload-max --shape --process --dir --no-faults --jobs --report --replay --keep --details --strict --pause --wal-dir --lock-timeout --output --progress -q --quiet -v --verbose --live --json --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
+        'simulate') flags='--engine --durability --strategy --flush --seed --profile --torn --disk --steps --points --states --no-psow --cluster --without --payload-max --shape --process --dir --no-faults --jobs --report --replay --keep --details --strict --pause --wal-dir --lock-timeout --output --progress -q --quiet -v --verbose --live --json --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'summary') flags='--host --live --pause --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
-        'compare') flags='--group --unnamed --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
-        'recover') flags='--write --copy-log --allow-loss --member --address --server --group --unnamed --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
-        'repair') flags='--out --in-place --base --sole-voter --remedy --member --allow-loss --from --dry-run --yes --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
+        'compare') flags='--live --pause --group --unnamed --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
+        'recover') flags='--write --copy-log --member --address --server --group --unnamed --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --allow-loss --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
+        'repair') flags='--out --in-place --base --sole-voter --remedy --member --allow-loss --from --dry-run --yes --pause --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --live --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'rewind') flags='--before --until --skip --out --in-place --allow-loss --base --member --dry-run --yes --live --pause --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'apply') flags='--expect --at --also --set-aside --keep-in --allow-loss --dry-run --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'revert') flags='--change --allow-loss --dry-run --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
-        'discard') flags='--unfinished-snapshots --to --allow-loss --dry-run --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
+        'discard') flags='--unfinished-snapshots --move-to --allow-loss --dry-run --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'export') flags='--prefix --key --namespace --overwrite --before --until --revision --base --escaped --live --pause --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'runbook') flags='--nodes --render --rolling --placeholder --color -h --help' ;;
         'bench') flags='--workload --engine --value-size --durability --strategy --flush --jobs --job --ageing --rounds --seconds --log --go --dir --report --output --json --progress -q --quiet -v --verbose --color -h --help' ;;
-        'formats') flags='--output --json --color -h --help' ;;
-        'explain') flags='--color -h --help' ;;
-        'schema') flags='--color -h --help' ;;
-        'completions') flags='--color -h --help' ;;
-        'man') flags='--color -h --help' ;;
+        'formats') flags='--output --json -q --quiet -v --verbose --color -h --help' ;;
+        'explain') flags='-q --quiet --color -h --help' ;;
+        'schema') flags='-q --quiet --color -h --help' ;;
+        'completions') flags='-q --quiet --color -h --help' ;;
+        'man') flags='-q --quiet --color -h --help' ;;
     esac
 }
 
@@ -76,8 +76,8 @@ _raftlog_flag() {
         :--color) kind=choice choices='auto always never' needed=1 ;;
         inspect:--group) kind=text needed=1 ;;
         inspect:--index) kind=text needed=1 ;;
-        inspect:--from | inspect:--start-index) kind=text needed=1 ;;
-        inspect:--to) kind=text needed=1 ;;
+        inspect:--from | inspect:--from-index | inspect:--start-index) kind=text needed=1 ;;
+        inspect:--to | inspect:--to-index) kind=text needed=1 ;;
         inspect:-n | inspect:--last | inspect:--tail) kind=text needed=1 ;;
         inspect:--term) kind=text needed=1 ;;
         inspect:--kind) kind=list choices='command noop barrier configuration add-peer remove-peer conf-change conf-change-v2 unknown' needed=1 ;;
@@ -90,7 +90,7 @@ _raftlog_flag() {
         inspect:--payload) kind=choice choices='none digest hex base64 utf8 auto readable' needed=1 ;;
         inspect:--pause) kind=text needed=1 ;;
         inspect:--reading) kind=choice choices='meant loader' needed=1 ;;
-        inspect:--wal-dir) kind=path needed=1 ;;
+        inspect:--wal-dir) kind=directory needed=1 ;;
         inspect:--lock-timeout) kind=text needed=1 ;;
         inspect:--output | inspect:--format) kind=choice choices='text json jsonl csv' needed=1 ;;
         inspect:--progress) kind=choice choices='auto plain never' needed=1 ;;
@@ -104,8 +104,8 @@ _raftlog_flag() {
         inspect:--color) kind=choice choices='auto always never' needed=1 ;;
         dump:--group) kind=text needed=1 ;;
         dump:--index) kind=text needed=1 ;;
-        dump:--from | dump:--start-index) kind=text needed=1 ;;
-        dump:--to) kind=text needed=1 ;;
+        dump:--from | dump:--from-index | dump:--start-index) kind=text needed=1 ;;
+        dump:--to | dump:--to-index) kind=text needed=1 ;;
         dump:-n | dump:--last | dump:--tail) kind=text needed=1 ;;
         dump:--term) kind=text needed=1 ;;
         dump:--kind) kind=list choices='command noop barrier configuration add-peer remove-peer conf-change conf-change-v2 unknown' needed=1 ;;
@@ -117,7 +117,7 @@ _raftlog_flag() {
         dump:--limit | dump:--first | dump:--head) kind=text needed=1 ;;
         dump:--pause) kind=text needed=1 ;;
         dump:--reading) kind=choice choices='meant loader' needed=1 ;;
-        dump:--wal-dir) kind=path needed=1 ;;
+        dump:--wal-dir) kind=directory needed=1 ;;
         dump:--lock-timeout) kind=text needed=1 ;;
         dump:--output | dump:--format) kind=choice choices='text json jsonl csv' needed=1 ;;
         dump:--progress) kind=choice choices='auto plain never' needed=1 ;;
@@ -135,7 +135,7 @@ _raftlog_flag() {
         ls:--revision) kind=text needed=1 ;;
         ls:--base) kind=path needed=1 ;;
         ls:--pause) kind=text needed=1 ;;
-        ls:--wal-dir) kind=path needed=1 ;;
+        ls:--wal-dir) kind=directory needed=1 ;;
         ls:--lock-timeout) kind=text needed=1 ;;
         ls:--output | ls:--format) kind=choice choices='text json jsonl csv' needed=1 ;;
         ls:--progress) kind=choice choices='auto plain never' needed=1 ;;
@@ -152,7 +152,7 @@ _raftlog_flag() {
         get:--revision) kind=text needed=1 ;;
         get:--base) kind=path needed=1 ;;
         get:--pause) kind=text needed=1 ;;
-        get:--wal-dir) kind=path needed=1 ;;
+        get:--wal-dir) kind=directory needed=1 ;;
         get:--lock-timeout) kind=text needed=1 ;;
         get:--output | get:--format) kind=choice choices='text json' needed=1 ;;
         get:--progress) kind=choice choices='auto plain never' needed=1 ;;
@@ -169,7 +169,7 @@ _raftlog_flag() {
         verify:--base) kind=path needed=1 ;;
         verify:--pause) kind=text needed=1 ;;
         verify:--reading) kind=choice choices='meant loader' needed=1 ;;
-        verify:--wal-dir) kind=path needed=1 ;;
+        verify:--wal-dir) kind=directory needed=1 ;;
         verify:--lock-timeout) kind=text needed=1 ;;
         verify:--output | verify:--format) kind=choice choices='text json prometheus' needed=1 ;;
         verify:--progress) kind=choice choices='auto plain never' needed=1 ;;
@@ -183,17 +183,18 @@ _raftlog_flag() {
         verify:--color) kind=choice choices='auto always never' needed=1 ;;
         migrate:--group-of) kind=text needed=1 ;;
         migrate:--from) kind=choice choices='redb fastlog boltdb raft-fastlog raft-wal etcd-wal raft-engine rocksdb dgraph d-engine pebble badger lmdb dqlite' needed=1 ;;
-        migrate:--to) kind=choice choices='redb fastlog boltdb raft-fastlog raft-wal raft-engine' needed=1 ;;
+        migrate:--to | migrate:--to-format) kind=choice choices='redb fastlog boltdb raft-fastlog raft-wal raft-engine' needed=1 ;;
         migrate:--group) kind=text needed=1 ;;
-        migrate:--allow-loss) kind=list choices='appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' needed=1 ;;
         migrate:--accept) kind=list choices='R102 R105 R106 R107 R108 R109 R113 R118' needed=1 ;;
         migrate:--durability | migrate:--raft-duration) kind=choice choices='-1 0 1' needed=1 ;;
         migrate:--time-form) kind=choice choices='old new' needed=1 ;;
+        migrate:--pause) kind=text needed=1 ;;
         migrate:--reading) kind=choice choices='meant loader' needed=1 ;;
-        migrate:--wal-dir) kind=path needed=1 ;;
+        migrate:--wal-dir) kind=directory needed=1 ;;
         migrate:--lock-timeout) kind=text needed=1 ;;
         migrate:--output | migrate:--format) kind=choice choices='text json' needed=1 ;;
         migrate:--progress) kind=choice choices='auto plain never' needed=1 ;;
+        migrate:--allow-loss) kind=list choices='entries vote identity all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
         migrate:--other-tables-to) kind=path needed=1 ;;
         migrate:--other-tables-from) kind=path needed=1 ;;
         migrate:--to-redb-schema) kind=choice choices='raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw' needed=1 ;;
@@ -208,12 +209,13 @@ _raftlog_flag() {
         migrate:--redb-file-pattern) kind=text needed=1 ;;
         migrate:--color) kind=choice choices='auto always never' needed=1 ;;
         compact:--out) kind=path needed=1 ;;
-        compact:--allow-loss) kind=list choices='appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' needed=1 ;;
         compact:--accept) kind=list choices='R102 R105 R106 R107 R108 R109 R113 R118' needed=1 ;;
-        compact:--wal-dir) kind=path needed=1 ;;
+        compact:--pause) kind=text needed=1 ;;
+        compact:--wal-dir) kind=directory needed=1 ;;
         compact:--lock-timeout) kind=text needed=1 ;;
         compact:--output | compact:--format) kind=choice choices='text json' needed=1 ;;
         compact:--progress) kind=choice choices='auto plain never' needed=1 ;;
+        compact:--allow-loss) kind=list choices='entries vote identity all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
         compact:--redb-layout) kind=path needed=1 ;;
         compact:--redb-schema) kind=choice choices='raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw' needed=1 ;;
         compact:--redb-logs-table) kind=text needed=1 ;;
@@ -227,7 +229,7 @@ _raftlog_flag() {
         backup:--compression) kind=text needed=1 ;;
         backup:--exclude) kind=text needed=1 ;;
         backup:--pause) kind=text needed=1 ;;
-        backup:--wal-dir) kind=path needed=1 ;;
+        backup:--wal-dir) kind=directory needed=1 ;;
         backup:--lock-timeout) kind=text needed=1 ;;
         backup:--output | backup:--format) kind=choice choices='text json' needed=1 ;;
         backup:--progress) kind=choice choices='auto plain never' needed=1 ;;
@@ -239,8 +241,8 @@ _raftlog_flag() {
         backup:--redb-group-pattern) kind=text needed=1 ;;
         backup:--redb-file-pattern) kind=text needed=1 ;;
         backup:--color) kind=choice choices='auto always never' needed=1 ;;
-        restore:--allow-loss) kind=list choices='entries vote identity all' is_optional=yes ;;
-        restore:--wal-dir) kind=path needed=1 ;;
+        restore:--allow-loss) kind=list choices='entries vote identity all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
+        restore:--wal-dir) kind=directory needed=1 ;;
         restore:--lock-timeout) kind=text needed=1 ;;
         restore:--output | restore:--format) kind=choice choices='text json' needed=1 ;;
         restore:--progress) kind=choice choices='auto plain never' needed=1 ;;
@@ -257,7 +259,7 @@ _raftlog_flag() {
         diff:--ignore) kind=text needed=1 ;;
         diff:--pause) kind=text needed=1 ;;
         diff:--reading) kind=choice choices='meant loader' needed=1 ;;
-        diff:--wal-dir) kind=path needed=1 ;;
+        diff:--wal-dir) kind=directory needed=1 ;;
         diff:--lock-timeout) kind=text needed=1 ;;
         diff:--output | diff:--format) kind=choice choices='text json' needed=1 ;;
         diff:--progress) kind=choice choices='auto plain never' needed=1 ;;
@@ -285,14 +287,14 @@ _raftlog_flag() {
         simulate:--payload-max) kind=text needed=1 ;;
         simulate:--shape) kind=text needed=1 ;;
         simulate:--process) kind=text needed=1 ;;
-        simulate:--dir) kind=path needed=1 ;;
+        simulate:--dir) kind=directory needed=1 ;;
         simulate:--child) kind=text needed=1 ;;
         simulate:--jobs) kind=text needed=1 ;;
         simulate:--report) kind=path needed=1 ;;
         simulate:--replay) kind=text needed=1 ;;
-        simulate:--keep) kind=path needed=1 ;;
+        simulate:--keep) kind=directory needed=1 ;;
         simulate:--pause) kind=text needed=1 ;;
-        simulate:--wal-dir) kind=path needed=1 ;;
+        simulate:--wal-dir) kind=directory needed=1 ;;
         simulate:--lock-timeout) kind=text needed=1 ;;
         simulate:--output | simulate:--format) kind=choice choices='text json' needed=1 ;;
         simulate:--progress) kind=choice choices='auto plain never' needed=1 ;;
@@ -306,7 +308,7 @@ _raftlog_flag() {
         simulate:--color) kind=choice choices='auto always never' needed=1 ;;
         summary:--host) kind=text needed=1 ;;
         summary:--pause) kind=text needed=1 ;;
-        summary:--wal-dir) kind=path needed=1 ;;
+        summary:--wal-dir) kind=directory needed=1 ;;
         summary:--lock-timeout) kind=text needed=1 ;;
         summary:--output | summary:--format) kind=choice choices='json' needed=1 ;;
         summary:--progress) kind=choice choices='auto plain never' needed=1 ;;
@@ -318,8 +320,9 @@ _raftlog_flag() {
         summary:--redb-group-pattern) kind=text needed=1 ;;
         summary:--redb-file-pattern) kind=text needed=1 ;;
         summary:--color) kind=choice choices='auto always never' needed=1 ;;
+        compare:--pause) kind=text needed=1 ;;
         compare:--group) kind=text needed=1 ;;
-        compare:--wal-dir) kind=path needed=1 ;;
+        compare:--wal-dir) kind=directory needed=1 ;;
         compare:--lock-timeout) kind=text needed=1 ;;
         compare:--output | compare:--format) kind=choice choices='text json' needed=1 ;;
         compare:--progress) kind=choice choices='auto plain never' needed=1 ;;
@@ -335,10 +338,11 @@ _raftlog_flag() {
         recover:--address) kind=text needed=1 ;;
         recover:--server) kind=choice choices='dkron consul nomad vault openbao' needed=1 ;;
         recover:--group) kind=text needed=1 ;;
-        recover:--wal-dir) kind=path needed=1 ;;
+        recover:--wal-dir) kind=directory needed=1 ;;
         recover:--lock-timeout) kind=text needed=1 ;;
         recover:--output | recover:--format) kind=choice choices='text json' needed=1 ;;
         recover:--progress) kind=choice choices='auto plain never' needed=1 ;;
+        recover:--allow-loss) kind=list choices='entries vote identity all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
         recover:--redb-layout) kind=path needed=1 ;;
         recover:--redb-schema) kind=choice choices='raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw' needed=1 ;;
         recover:--redb-logs-table) kind=text needed=1 ;;
@@ -351,9 +355,10 @@ _raftlog_flag() {
         repair:--base) kind=path needed=1 ;;
         repair:--remedy) kind=text needed=1 ;;
         repair:--member) kind=text needed=1 ;;
-        repair:--allow-loss) kind=list choices='entries vote identity all' is_optional=yes ;;
+        repair:--allow-loss) kind=list choices='entries vote identity all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
         repair:--from) kind=choice choices='redb fastlog boltdb raft-fastlog raft-wal etcd-wal raft-engine rocksdb dgraph d-engine pebble badger lmdb dqlite' needed=1 ;;
-        repair:--wal-dir) kind=path needed=1 ;;
+        repair:--pause) kind=text needed=1 ;;
+        repair:--wal-dir) kind=directory needed=1 ;;
         repair:--lock-timeout) kind=text needed=1 ;;
         repair:--output | repair:--format) kind=choice choices='text json' needed=1 ;;
         repair:--progress) kind=choice choices='auto plain never' needed=1 ;;
@@ -369,11 +374,11 @@ _raftlog_flag() {
         rewind:--until) kind=text needed=1 ;;
         rewind:--skip) kind=text needed=1 ;;
         rewind:--out) kind=path needed=1 ;;
-        rewind:--allow-loss) kind=list choices='entries vote identity all' is_optional=yes ;;
+        rewind:--allow-loss) kind=list choices='entries vote identity all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
         rewind:--base) kind=path needed=1 ;;
         rewind:--member) kind=text needed=1 ;;
         rewind:--pause) kind=text needed=1 ;;
-        rewind:--wal-dir) kind=path needed=1 ;;
+        rewind:--wal-dir) kind=directory needed=1 ;;
         rewind:--lock-timeout) kind=text needed=1 ;;
         rewind:--output | rewind:--format) kind=choice choices='text json' needed=1 ;;
         rewind:--progress) kind=choice choices='auto plain never' needed=1 ;;
@@ -389,9 +394,9 @@ _raftlog_flag() {
         apply:--at) kind=path needed=1 ;;
         apply:--also) kind=path needed=2 ;;
         apply:--set-aside) kind=path needed=1 ;;
-        apply:--keep-in) kind=path needed=1 ;;
-        apply:--allow-loss) kind=list choices='entries vote identity all' is_optional=yes ;;
-        apply:--wal-dir) kind=path needed=1 ;;
+        apply:--keep-in) kind=directory needed=1 ;;
+        apply:--allow-loss) kind=list choices='entries vote identity all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
+        apply:--wal-dir) kind=directory needed=1 ;;
         apply:--lock-timeout) kind=text needed=1 ;;
         apply:--output | apply:--format) kind=choice choices='text json' needed=1 ;;
         apply:--progress) kind=choice choices='auto plain never' needed=1 ;;
@@ -404,8 +409,8 @@ _raftlog_flag() {
         apply:--redb-file-pattern) kind=text needed=1 ;;
         apply:--color) kind=choice choices='auto always never' needed=1 ;;
         revert:--change) kind=text needed=1 ;;
-        revert:--allow-loss) kind=list choices='entries vote identity all' is_optional=yes ;;
-        revert:--wal-dir) kind=path needed=1 ;;
+        revert:--allow-loss) kind=list choices='entries vote identity all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
+        revert:--wal-dir) kind=directory needed=1 ;;
         revert:--lock-timeout) kind=text needed=1 ;;
         revert:--output | revert:--format) kind=choice choices='text json' needed=1 ;;
         revert:--progress) kind=choice choices='auto plain never' needed=1 ;;
@@ -417,9 +422,9 @@ _raftlog_flag() {
         revert:--redb-group-pattern) kind=text needed=1 ;;
         revert:--redb-file-pattern) kind=text needed=1 ;;
         revert:--color) kind=choice choices='auto always never' needed=1 ;;
-        discard:--to) kind=path needed=1 ;;
-        discard:--allow-loss) kind=list choices='entries vote identity all' is_optional=yes ;;
-        discard:--wal-dir) kind=path needed=1 ;;
+        discard:--move-to | discard:--to | discard:--out) kind=directory needed=1 ;;
+        discard:--allow-loss) kind=list choices='entries vote identity all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
+        discard:--wal-dir) kind=directory needed=1 ;;
         discard:--lock-timeout) kind=text needed=1 ;;
         discard:--output | discard:--format) kind=choice choices='text json' needed=1 ;;
         discard:--progress) kind=choice choices='auto plain never' needed=1 ;;
@@ -439,7 +444,7 @@ _raftlog_flag() {
         export:--revision) kind=text needed=1 ;;
         export:--base) kind=path needed=1 ;;
         export:--pause) kind=text needed=1 ;;
-        export:--wal-dir) kind=path needed=1 ;;
+        export:--wal-dir) kind=directory needed=1 ;;
         export:--lock-timeout) kind=text needed=1 ;;
         export:--output | export:--format) kind=choice choices='json script' needed=1 ;;
         export:--progress) kind=choice choices='auto plain never' needed=1 ;;
@@ -483,17 +488,22 @@ _raftlog_flag() {
         bench:--seconds) kind=text needed=1 ;;
         bench:--log) kind=text needed=1 ;;
         bench:--go) kind=path needed=1 ;;
-        bench:--dir) kind=path needed=1 ;;
+        bench:--dir) kind=directory needed=1 ;;
         bench:--report) kind=path needed=1 ;;
         bench:--cell) kind=text needed=1 ;;
         bench:--output | bench:--format) kind=choice choices='text json' needed=1 ;;
         bench:--progress) kind=choice choices='auto plain never' needed=1 ;;
         bench:--color) kind=choice choices='auto always never' needed=1 ;;
         formats:--output | formats:--format) kind=choice choices='text json' needed=1 ;;
+        formats:--progress) kind=choice choices='auto plain never' needed=1 ;;
         formats:--color) kind=choice choices='auto always never' needed=1 ;;
+        explain:--progress) kind=choice choices='auto plain never' needed=1 ;;
         explain:--color) kind=choice choices='auto always never' needed=1 ;;
+        schema:--progress) kind=choice choices='auto plain never' needed=1 ;;
         schema:--color) kind=choice choices='auto always never' needed=1 ;;
+        completions:--progress) kind=choice choices='auto plain never' needed=1 ;;
         completions:--color) kind=choice choices='auto always never' needed=1 ;;
+        man:--progress) kind=choice choices='auto plain never' needed=1 ;;
         man:--color) kind=choice choices='auto always never' needed=1 ;;
     esac
 }
@@ -534,7 +544,7 @@ _raftlog_argument() {
         explain:0) kind=text ;;
         schema:0) kind=choice choices='inspect verify migrate compact backup restore diff compare recover simulate repair formats bench summary rewind export apply revert discard ls get dump' ;;
         completions:0) kind=choice choices='bash elvish fish powershell zsh' ;;
-        man:0) kind=path ;;
+        man:0) kind=directory ;;
     esac
 }
 

@@ -45,7 +45,7 @@ complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "restore" -d 'Verify
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "diff" -d 'Compare two stores of any formats, entry by entry'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "simulate" -d 'Compare durability levels: what each can lose, and how fast it is'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "summary" -d 'Print a summary of a node, to run compare on another machine'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "compare" -d 'Compare the stopped nodes of a cluster, and show which can lead'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "compare" -d 'Compare the nodes of a cluster, and show which can lead'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "recover" -d 'Recover a cluster that lost its quorum, or has new addresses'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "repair" -d 'Fix a damaged node, or copy what is still readable into a new store'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "rewind" -d 'Write a copy of a node as it was before an entry, or without one entry'
@@ -64,7 +64,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l group -d 'On
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l index -d 'Only these indexes: 100..200, 100-200, 42' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l from -d 'The same as --index INDEX..' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l to -d 'The same as --index ..INDEX' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -s n -l last -l tail -d 'Only the last N matching entries of each group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -s n -l last -d 'Only the last N matching entries of each group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l term -d 'Only these terms, in the same range syntax as --index' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l kind -d 'Only entries of these kinds' -r -f -a "command\t''
 noop\t''
@@ -80,7 +80,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l key -d 'The 
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l prefix -d 'Like --key, for all names that begin with this text' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l since -d 'Only entries since this time: 2h, yesterday, 14:00; see also --until' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l until -d 'Only entries until this time, in the same syntax as --since' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l limit -l first -d 'Print at most this many lines' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l limit -d 'Print at most this many lines' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l payload -d 'How to show payloads [default: none, or readable when you search]' -r -f -a "none\t'only the size'
 digest\t'the SHA-256'
 hex\t'all bytes in hexadecimal'
@@ -91,9 +91,9 @@ readable\t'human-readable: decoded with values, or as text; without tokens and p
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
 loader\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'
 jsonl\t'One JSON object per line (for inspect: with --entries or --records)'
 csv\t'Comma-separated values (for inspect: with --entries or --records)'"
@@ -169,9 +169,9 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l stats -d 'Sh
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -s f -l follow -d 'Keep printing new entries while the server writes them'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l live -d 'Work on a live copy while the server runs'
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l alone -d 'Ignore snapshots and other files next to the store'
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l json -d 'Short for --output json, or jsonl with --entries and --records'
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -s q -l quiet -d 'Print only errors and the requested output'
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l alone -d 'Read the log alone, without the snapshots and other files next to it'
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l layout -d 'Print the layout file of a redb log, which describes where its terms and vote are stored'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -s h -l help -d 'Print help (see more with \'--help\')'
@@ -179,7 +179,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l group -d 'Only 
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l index -d 'Only these indexes: 100..200, 100-200, 42' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l from -d 'The same as --index INDEX..' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l to -d 'The same as --index ..INDEX' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand show" -s n -l last -l tail -d 'Only the last N matching entries of each group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -s n -l last -d 'Only the last N matching entries of each group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l term -d 'Only these terms, in the same range syntax as --index' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l kind -d 'Only entries of these kinds' -r -f -a "command\t''
 noop\t''
@@ -195,7 +195,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l key -d 'The his
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l prefix -d 'Like --key, for all names that begin with this text' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l since -d 'Only entries since this time: 2h, yesterday, 14:00; see also --until' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l until -d 'Only entries until this time, in the same syntax as --since' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l limit -l first -d 'Print at most this many lines' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l limit -d 'Print at most this many lines' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l payload -d 'How to show payloads [default: none, or readable when you search]' -r -f -a "none\t'only the size'
 digest\t'the SHA-256'
 hex\t'all bytes in hexadecimal'
@@ -206,9 +206,9 @@ readable\t'human-readable: decoded with values, or as text; without tokens and p
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
 loader\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'
 jsonl\t'One JSON object per line (for inspect: with --entries or --records)'
 csv\t'Comma-separated values (for inspect: with --entries or --records)'"
@@ -284,9 +284,9 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l stats -d 'Show 
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -s f -l follow -d 'Keep printing new entries while the server writes them'
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l live -d 'Work on a live copy while the server runs'
-complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l alone -d 'Ignore snapshots and other files next to the store'
-complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l json -d 'Short for --output json, or jsonl with --entries and --records'
-complete -c raftlog -n "__fish_raftlog_using_subcommand show" -s q -l quiet -d 'Print only errors and the requested output'
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l alone -d 'Read the log alone, without the snapshots and other files next to it'
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l layout -d 'Print the layout file of a redb log, which describes where its terms and vote are stored'
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -s h -l help -d 'Print help (see more with \'--help\')'
@@ -294,7 +294,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l group -d 'Onl
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l index -d 'Only these indexes: 100..200, 100-200, 42' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l from -d 'The same as --index INDEX..' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l to -d 'The same as --index ..INDEX' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand status" -s n -l last -l tail -d 'Only the last N matching entries of each group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -s n -l last -d 'Only the last N matching entries of each group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l term -d 'Only these terms, in the same range syntax as --index' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l kind -d 'Only entries of these kinds' -r -f -a "command\t''
 noop\t''
@@ -310,7 +310,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l key -d 'The h
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l prefix -d 'Like --key, for all names that begin with this text' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l since -d 'Only entries since this time: 2h, yesterday, 14:00; see also --until' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l until -d 'Only entries until this time, in the same syntax as --since' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l limit -l first -d 'Print at most this many lines' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l limit -d 'Print at most this many lines' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l payload -d 'How to show payloads [default: none, or readable when you search]' -r -f -a "none\t'only the size'
 digest\t'the SHA-256'
 hex\t'all bytes in hexadecimal'
@@ -321,9 +321,9 @@ readable\t'human-readable: decoded with values, or as text; without tokens and p
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
 loader\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'
 jsonl\t'One JSON object per line (for inspect: with --entries or --records)'
 csv\t'Comma-separated values (for inspect: with --entries or --records)'"
@@ -399,9 +399,9 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l stats -d 'Sho
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -s f -l follow -d 'Keep printing new entries while the server writes them'
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l live -d 'Work on a live copy while the server runs'
-complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l alone -d 'Ignore snapshots and other files next to the store'
-complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l json -d 'Short for --output json, or jsonl with --entries and --records'
-complete -c raftlog -n "__fish_raftlog_using_subcommand status" -s q -l quiet -d 'Print only errors and the requested output'
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l alone -d 'Read the log alone, without the snapshots and other files next to it'
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l layout -d 'Print the layout file of a redb log, which describes where its terms and vote are stored'
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -s h -l help -d 'Print help (see more with \'--help\')'
@@ -409,7 +409,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l group -d 'Only 
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l index -d 'Only these indexes: 100..200, 100-200, 42' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l from -d 'The same as --index INDEX..' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l to -d 'The same as --index ..INDEX' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -s n -l last -l tail -d 'Only the last N matching entries of each group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -s n -l last -d 'Only the last N matching entries of each group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l term -d 'Only these terms, in the same range syntax as --index' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l kind -d 'Only entries of these kinds' -r -f -a "command\t''
 noop\t''
@@ -425,13 +425,13 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l key -d 'The his
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l prefix -d 'Like --key, for all names that begin with this text' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l since -d 'Only entries since this time: 2h, yesterday, 14:00; see also --until' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l until -d 'Only entries until this time, in the same syntax as --since' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l limit -l first -d 'Print at most this many lines' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l limit -d 'Print at most this many lines' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
 loader\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'
 jsonl\t'One JSON object per line (for inspect: with --entries or --records)'
 csv\t'Comma-separated values (for inspect: with --entries or --records)'"
@@ -507,24 +507,24 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l redb-file-patte
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l state -l hardstate -d 'Print only the HardState: term, vote and commit index'
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l state -d 'Print only the HardState: term, vote and commit index'
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l entries -d 'Has no effect: the entries are printed by default'
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -s f -l follow -d 'Keep printing new entries while the server writes them'
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l live -d 'Work on a live copy while the server runs'
-complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l alone -d 'Ignore snapshots and other files next to the store'
-complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l json -d 'Short for --output jsonl'
-complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -s q -l quiet -d 'Print only errors and the requested output'
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l alone -d 'Read the log alone, without the snapshots and other files next to it'
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l before -d 'Use the state just before this entry [default: the state after the last entry]' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l before -d 'Use the state just before this entry' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l until -d 'Like --before, for the first entry after this time: 14:04, "2026-12-20 14:04", 2h' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l revision -d 'Use this revision in the history of etcd\'s store or snapshot' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l base -d 'A backup or a saved snapshot that provides an earlier state or entries; may be repeated' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l base -d 'A backup or a saved snapshot with missing entries or an earlier state; may be repeated' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'
 jsonl\t'One JSON object per line (for inspect: with --entries or --records)'
 csv\t'Comma-separated values (for inspect: with --entries or --records)'"
@@ -596,18 +596,18 @@ never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -s l -l long -d 'Also print the size of each value in bytes, and the revision or index of its last change'
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l escaped -d 'The key or prefix is written as ls prints it, with escapes such as \\n and \\x00'
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l live -d 'Work on a live copy while the server runs'
-complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -s q -l quiet -d 'Print only errors and the requested output'
+complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
+complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l before -d 'Use the state just before this entry [default: the state after the last entry]' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l before -d 'Use the state just before this entry' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l until -d 'Like --before, for the first entry after this time: 14:04, "2026-12-20 14:04", 2h' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l revision -d 'Use this revision in the history of etcd\'s store or snapshot' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l base -d 'A backup or a saved snapshot that provides an earlier state or entries; may be repeated' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l base -d 'A backup or a saved snapshot with missing entries or an earlier state; may be repeated' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
@@ -676,20 +676,20 @@ always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l escaped -d 'The key or prefix is written as ls prints it, with escapes such as \\n and \\x00'
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l live -d 'Work on a live copy while the server runs'
-complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand get" -s q -l quiet -d 'Print only errors and the requested output'
+complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
+complete -c raftlog -n "__fish_raftlog_using_subcommand get" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l group -d 'Only the group with this name' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l level -d 'How thoroughly to check [default: full]' -r -f -a "quick\t''
 full\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l base -d 'A backup, another node, a converted log or a saved snapshot with the damaged entries; may be repeated' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l base -d 'A backup or a saved snapshot with missing entries or an earlier state; may be repeated' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
 loader\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'
 prometheus\t'Metrics in Prometheus\'s text format'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
@@ -762,21 +762,21 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l strict -d 'Ex
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l before-start -d 'For a check before a server starts: exit with 0 on warnings, and for an empty directory'
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l sole-voter -d 'State that the node is a single-node cluster, if its files do not show that'
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l live -d 'Work on a live copy while the server runs'
-complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l alone -d 'Ignore snapshots and other files next to the store'
-complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -s q -l quiet -d 'Print only errors and the requested output'
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l alone -d 'Read the log alone, without the snapshots and other files next to it'
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l group -d 'Only the group with this name' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l level -d 'How thoroughly to check [default: full]' -r -f -a "quick\t''
 full\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l base -d 'A backup, another node, a converted log or a saved snapshot with the damaged entries; may be repeated' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l base -d 'A backup or a saved snapshot with missing entries or an earlier state; may be repeated' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
 loader\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'
 prometheus\t'Metrics in Prometheus\'s text format'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
@@ -849,13 +849,13 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l strict -d 'Exi
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l before-start -d 'For a check before a server starts: exit with 0 on warnings, and for an empty directory'
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l sole-voter -d 'State that the node is a single-node cluster, if its files do not show that'
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l live -d 'Work on a live copy while the server runs'
-complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l alone -d 'Ignore snapshots and other files next to the store'
-complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand check" -s q -l quiet -d 'Print only errors and the requested output'
+complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l alone -d 'Read the log alone, without the snapshots and other files next to it'
+complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
+complete -c raftlog -n "__fish_raftlog_using_subcommand check" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l group-of -d 'Copy each store PATH into DST as the group NAME' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l from -d 'Override the detected format of SRC' -r -f -a "redb\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l from -d 'Format of SRC, if it is detected wrongly or is too damaged to be recognised' -r -f -a "redb\t''
 fastlog\t''
 boltdb\t''
 raft-fastlog\t''
@@ -876,7 +876,34 @@ raft-fastlog\t''
 raft-wal\t''
 raft-engine\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l group -d 'Only the group with this name' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l allow-loss -d 'Accept these losses' -r -f -a "appended-at\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l accept -d 'Copy the log even if it has findings with these codes' -r -f -a "R102\t''
+R105\t''
+R106\t''
+R107\t''
+R108\t''
+R109\t''
+R113\t''
+R118\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l durability -d 'Default durability of a fastlog target: -1 (low), 0 (mid), 1 (high)' -r -f -a "-1\t''
+0\t''
+1\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l time-form -d 'Encoding of append times in a boltdb target: old for Dkron and Consul, new for Vault and OpenBao [default: as in the source]' -r -f -a "old\t''
+new\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
+loader\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
+json\t'One JSON document'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l allow-loss -d 'Allow these losses: entries, vote, or all [default without a value: all]' -r -f -a "entries\t''
+vote\t''
+identity\t''
+all\t''
+appended-at\t''
 extensions\t''
 unknown-fields\t''
 commit-index\t''
@@ -892,28 +919,6 @@ payloads\t''
 other-tables\t''
 state-machine\t''
 stale-state-machine\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l accept -d 'Copy the log even if it has findings with these codes' -r -f -a "R102\t''
-R105\t''
-R106\t''
-R107\t''
-R108\t''
-R109\t''
-R113\t''
-R118\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l durability -l raft-duration -d 'Default durability of a fastlog target: -1 (low), 0 (mid), 1 (high)' -r -f -a "-1\t''
-0\t''
-1\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l time-form -d 'Encoding of append times in a boltdb target: old for Dkron and Consul, new for Vault and OpenBao [default: as in the source]' -r -f -a "old\t''
-new\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
-loader\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
-json\t'One JSON document'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
-plain\t'A line every 10 s'
-never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l other-tables-to -d 'Write all data of a redb source except the log into the new redb file FILE' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l other-tables-from -d 'Also write all data of the redb file FILE except its log into DST' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l to-redb-schema -d 'Schema of a redb target [default: the schema of the source, else raft-boltdb]' -r -f -a "raft-boltdb\t''
@@ -1014,17 +1019,18 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-file-pa
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l in-place -d 'Replace the log of the stopped node SRC with the copy; DST is optional'
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l in-place -d 'Change the stopped node itself; `raftlog revert` undoes this'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l dry-run -d 'Check everything and print the plan, but write nothing'
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l dry-run -d 'Check everything and print the plan, but change nothing'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l yes -d 'Replace an interrupted run\'s output'
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l alone -d 'Ignore snapshots and other files next to the store'
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -s q -l quiet -d 'Print only errors and the requested output'
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l alone -d 'Read the log alone, without the snapshots and other files next to it'
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l group-of -d 'Copy each store PATH into DST as the group NAME' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l from -d 'Override the detected format of SRC' -r -f -a "redb\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l from -d 'Format of SRC, if it is detected wrongly or is too damaged to be recognised' -r -f -a "redb\t''
 fastlog\t''
 boltdb\t''
 raft-fastlog\t''
@@ -1045,7 +1051,34 @@ raft-fastlog\t''
 raft-wal\t''
 raft-engine\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l group -d 'Only the group with this name' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l allow-loss -d 'Accept these losses' -r -f -a "appended-at\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l accept -d 'Copy the log even if it has findings with these codes' -r -f -a "R102\t''
+R105\t''
+R106\t''
+R107\t''
+R108\t''
+R109\t''
+R113\t''
+R118\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l durability -d 'Default durability of a fastlog target: -1 (low), 0 (mid), 1 (high)' -r -f -a "-1\t''
+0\t''
+1\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l time-form -d 'Encoding of append times in a boltdb target: old for Dkron and Consul, new for Vault and OpenBao [default: as in the source]' -r -f -a "old\t''
+new\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
+loader\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
+json\t'One JSON document'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l allow-loss -d 'Allow these losses: entries, vote, or all [default without a value: all]' -r -f -a "entries\t''
+vote\t''
+identity\t''
+all\t''
+appended-at\t''
 extensions\t''
 unknown-fields\t''
 commit-index\t''
@@ -1061,28 +1094,6 @@ payloads\t''
 other-tables\t''
 state-machine\t''
 stale-state-machine\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l accept -d 'Copy the log even if it has findings with these codes' -r -f -a "R102\t''
-R105\t''
-R106\t''
-R107\t''
-R108\t''
-R109\t''
-R113\t''
-R118\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l durability -l raft-duration -d 'Default durability of a fastlog target: -1 (low), 0 (mid), 1 (high)' -r -f -a "-1\t''
-0\t''
-1\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l time-form -d 'Encoding of append times in a boltdb target: old for Dkron and Consul, new for Vault and OpenBao [default: as in the source]' -r -f -a "old\t''
-new\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
-loader\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
-json\t'One JSON document'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
-plain\t'A line every 10 s'
-never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l other-tables-to -d 'Write all data of a redb source except the log into the new redb file FILE' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l other-tables-from -d 'Also write all data of the redb file FILE except its log into DST' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l to-redb-schema -d 'Schema of a redb target [default: the schema of the source, else raft-boltdb]' -r -f -a "raft-boltdb\t''
@@ -1183,17 +1194,38 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l redb-file-pa
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l in-place -d 'Replace the log of the stopped node SRC with the copy; DST is optional'
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l in-place -d 'Change the stopped node itself; `raftlog revert` undoes this'
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
-complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l dry-run -d 'Check everything and print the plan, but write nothing'
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l dry-run -d 'Check everything and print the plan, but change nothing'
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l yes -d 'Replace an interrupted run\'s output'
-complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l alone -d 'Ignore snapshots and other files next to the store'
-complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -s q -l quiet -d 'Print only errors and the requested output'
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l alone -d 'Read the log alone, without the snapshots and other files next to it'
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l out -d 'Store to write; it must not exist yet' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l allow-loss -d 'Accept these losses' -r -f -a "appended-at\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l out -d 'Where to write the result; it must not exist yet' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l accept -d 'Copy the log even if it has findings with these codes' -r -f -a "R102\t''
+R105\t''
+R106\t''
+R107\t''
+R108\t''
+R109\t''
+R113\t''
+R118\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
+json\t'One JSON document'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l allow-loss -d 'Allow these losses: entries, vote, or all [default without a value: all]' -r -f -a "entries\t''
+vote\t''
+identity\t''
+all\t''
+appended-at\t''
 extensions\t''
 unknown-fields\t''
 commit-index\t''
@@ -1209,21 +1241,6 @@ payloads\t''
 other-tables\t''
 state-machine\t''
 stale-state-machine\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l accept -d 'Copy the log even if it has findings with these codes' -r -f -a "R102\t''
-R105\t''
-R106\t''
-R107\t''
-R108\t''
-R109\t''
-R113\t''
-R118\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
-json\t'One JSON document'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
-plain\t'A line every 10 s'
-never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l redb-layout -d 'Layout file that describes where a redb log stores its terms and vote; `inspect --layout` prints one' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
@@ -1286,21 +1303,22 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l redb-file-pa
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l in-place -d 'Replace the file, and keep the old one next to it'
-complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l dry-run -d 'Check everything and print the plan, but write nothing'
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l in-place -d 'Change the stopped node itself; `raftlog revert` undoes this'
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l dry-run -d 'Check everything and print the plan, but change nothing'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l yes -d 'Replace an interrupted run\'s output'
-complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -s q -l quiet -d 'Print only errors and the requested output'
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l data-dir -d 'The same as PATH' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l out -d 'The same as DEST' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l compression -d 'Compression, from 0 (fast) to 9 (small)' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l exclude -d 'Leave out matching paths, such as alloc or \'*.log\'; may be repeated' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
@@ -1369,19 +1387,35 @@ always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l alone -d 'Do not pack the old segments that a fastlog keeps in its archive'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l live -d 'Work on a live copy while the server runs'
-complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l dry-run -d 'Check everything and print the plan, but write nothing'
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l dry-run -d 'Check everything and print the plan, but change nothing'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l yes -d 'Replace an interrupted run\'s output'
-complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -s q -l quiet -d 'Print only errors and the requested output'
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l allow-loss -d 'Allow the change to lose data: entries, vote, or all [default without a value: all]' -r -f -a "entries\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l allow-loss -d 'Allow these losses: entries, vote, or all [default without a value: all]' -r -f -a "entries\t''
 vote\t''
 identity\t''
-all\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+all\t''
+appended-at\t''
+extensions\t''
+unknown-fields\t''
+commit-index\t''
+vote-candidate\t''
+stable-keys\t''
+snapshot-marker\t''
+entry-kind\t''
+term\t''
+hole\t''
+groups\t''
+superseded-records\t''
+payloads\t''
+other-tables\t''
+state-machine\t''
+stale-state-machine\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
@@ -1449,21 +1483,21 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l color -d 'Wh
 always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l in-place -d 'Replace the node\'s files with those of the backup; `raftlog revert` undoes this'
-complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l dry-run -d 'Check everything and print the plan, but write nothing'
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l dry-run -d 'Check everything and print the plan, but change nothing'
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l yes -d 'Replace an interrupted run\'s output'
-complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -s q -l quiet -d 'Print only errors and the requested output'
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l group -d 'Only the group with this name' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l index -d 'Only these indexes: 100..200, 100-200, ..200, 100.., 42, \'~50\' (the last 50)' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l index -d 'Only these indexes: 100..200, 100-200, 42' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l ignore -d 'Ignore these fields: term, kind, payload, extensions, appended-at, snapshot, state, state:KEY' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
 loader\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
@@ -1532,14 +1566,14 @@ always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l live -d 'Work on a live copy while the server runs'
-complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l alone -d 'Ignore snapshots and other files next to the store'
-complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -s q -l quiet -d 'Print only errors and the requested output'
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l alone -d 'Read the log alone, without the snapshots and other files next to it'
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l engine -d 'The log engine to test: FastLog, or the raft-fastlog of Dkron Pro' -r -f -a "fastlog\t''
 raft-fastlog\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l durability -l raft-duration -d 'Durability levels to test: -1 (low), 0 (mid), 1 (high) [default: all]' -r -f -a "-1\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l durability -d 'Durability levels to test: -1 (low), 0 (mid), 1 (high) [default: all]' -r -f -a "-1\t''
 0\t''
 1\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l strategy -d 'Strategies to test [default: both]' -r -f -a "disk-first\t''
@@ -1564,16 +1598,16 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l without -d 
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l payload-max -d 'Truncate longer payloads to this many bytes' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l shape -d 'Replay a case without the store that its workload was modelled on; copy SHAPE from the printed case' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l process -d 'Instead of simulating, kill N real processes that write to --dir' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l dir -d 'A directory on the disk to measure; implies --disk measured' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l dir -d 'A directory on the disk to measure; implies --disk measured' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l child -d 'Run as a child process of --process, starting at this operation' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l jobs -d 'Commands during which the power is cut: migrate-FORMAT, backup, restore, repair, rewind, archive, or none [default: all]' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l report -d 'Run the full test, and also write the result to a new HTML file' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l replay -d 'Run one case again, such as 7f3a:118:37 or 7f3a+sync-eio@42:9, with the flags printed next to it' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l keep -d 'With --replay: write the files that the simulated crash left into a new directory' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l keep -d 'With --replay: write the files that the simulated crash left into a new directory' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
@@ -1644,16 +1678,16 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l no-psow -d 
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l no-faults -d 'Test power cuts only, without failing devices and damaged files'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l details -d 'Test every crash point, mode, device fault and job, and print the results after the table'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l strict -d 'Also exit with 1 on dangerous losses that the level allows, such as a lost vote'
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -s q -l quiet -d 'Print only errors and the requested output'
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l json -d 'Short for --output json; runs the full test, as --details does'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l host -d 'The name of this machine in the steps of compare and recover [default: its host name]' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l output -d 'Output format (old name: --format)' -r -f -a "json\t'One JSON document'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l output -d 'Output format' -r -f -a "json\t'One JSON document'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -1720,14 +1754,15 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l color -d 'Wh
 always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l live -d 'Work on a live copy while the server runs'
-complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -s q -l quiet -d 'Print only errors and the requested output'
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l group -d 'Only the group with this name' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
@@ -1794,12 +1829,13 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l redb-file-pa
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
-complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -s q -l quiet -d 'Print only errors and the requested output'
+complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
+complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l member -d 'Id of the node to keep, if its files do not record it' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l member -d 'Id of the node, if its files do not record it' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l address -d 'A member\'s new address, or a new id with its address; repeat for each member that moves' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l server -d 'The server that the nodes belong to, if it cannot be detected from their files' -r -f -a "dkron\t''
 consul\t''
@@ -1807,13 +1843,33 @@ nomad\t''
 vault\t''
 openbao\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l group -d 'Only the group with this name' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l allow-loss -d 'Allow these losses: entries, vote, or all [default without a value: all]' -r -f -a "entries\t''
+vote\t''
+identity\t''
+all\t''
+appended-at\t''
+extensions\t''
+unknown-fields\t''
+commit-index\t''
+vote-candidate\t''
+stable-keys\t''
+snapshot-marker\t''
+entry-kind\t''
+term\t''
+hole\t''
+groups\t''
+superseded-records\t''
+payloads\t''
+other-tables\t''
+state-machine\t''
+stale-state-machine\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l redb-layout -d 'Layout file that describes where a redb log stores its terms and vote; `inspect --layout` prints one' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
@@ -1878,21 +1934,36 @@ always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l write -d 'Write peers.json next to the log of the node to keep, or the YAML files of dqlite'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l copy-log -d 'For dqlite, after .reconfigure: copy the log of the first node to the others'
-complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l allow-loss -d 'With --copy-log: accept that the other nodes lose their own entries and votes'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
-complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -s q -l quiet -d 'Print only errors and the requested output'
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l out -d 'Store to write, in the same format; it must not exist yet' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l base -d 'A backup, another node, a converted log or a saved snapshot with the damaged entries; may be repeated' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l out -d 'Where to write the result; it must not exist yet' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l base -d 'A backup or a saved snapshot with missing entries or an earlier state; may be repeated' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l remedy -d 'Apply only the fix with this name, as verify prints it' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l member -d 'The node\'s id, for --remedy write-node-id or a rebuild, if its files do not show it' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l allow-loss -d 'Allow the change to lose data: entries, vote, or all [default without a value: all]' -r -f -a "entries\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l member -d 'Id of the node, if its files do not record it' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l allow-loss -d 'Allow these losses: entries, vote, or all [default without a value: all]' -r -f -a "entries\t''
 vote\t''
 identity\t''
-all\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l from -d 'Format of SRC, if it is too damaged to be recognised' -r -f -a "redb\t''
+all\t''
+appended-at\t''
+extensions\t''
+unknown-fields\t''
+commit-index\t''
+vote-candidate\t''
+stable-keys\t''
+snapshot-marker\t''
+entry-kind\t''
+term\t''
+hole\t''
+groups\t''
+superseded-records\t''
+payloads\t''
+other-tables\t''
+state-machine\t''
+stale-state-machine\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l from -d 'Format of SRC, if it is detected wrongly or is too damaged to be recognised' -r -f -a "redb\t''
 fastlog\t''
 boltdb\t''
 raft-fastlog\t''
@@ -1906,9 +1977,10 @@ pebble\t''
 badger\t''
 lmdb\t''
 dqlite\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
@@ -1975,28 +2047,45 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l redb-file-pat
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l in-place -d 'Apply the fix that verify recommends; `raftlog revert` undoes it'
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l in-place -d 'Change the stopped node itself; `raftlog revert` undoes this'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l sole-voter -d 'State that the node is a single-node cluster, if its files do not show that'
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l dry-run -d 'Check everything and print the plan, but write nothing'
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l dry-run -d 'Check everything and print the plan, but change nothing'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l yes -d 'Replace an interrupted run\'s output'
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -s q -l quiet -d 'Print only errors and the requested output'
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l before -d 'End the log just before this entry; the copy becomes a single-node cluster' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l before -d 'Use the state just before this entry' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l until -d 'Like --before, for the first entry after this time: 14:04, "2026-12-20 14:04", 2h' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l skip -d 'Replace this entry with a no-op; keep the members and all later entries' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l out -d 'The new data directory' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l allow-loss -d 'Allow the change to lose data: entries, vote, or all [default without a value: all]' -r -f -a "entries\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l out -d 'Where to write the result; it must not exist yet' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l allow-loss -d 'Allow these losses: entries, vote, or all [default without a value: all]' -r -f -a "entries\t''
 vote\t''
 identity\t''
-all\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l base -d 'A backup or a saved snapshot that provides an earlier state or entries; may be repeated' -r -F
+all\t''
+appended-at\t''
+extensions\t''
+unknown-fields\t''
+commit-index\t''
+vote-candidate\t''
+stable-keys\t''
+snapshot-marker\t''
+entry-kind\t''
+term\t''
+hole\t''
+groups\t''
+superseded-records\t''
+payloads\t''
+other-tables\t''
+state-machine\t''
+stale-state-machine\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l base -d 'A backup or a saved snapshot with missing entries or an earlier state; may be repeated' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l member -d 'Id of the node, if its files do not record it' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
@@ -2063,26 +2152,42 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l redb-file-pat
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l in-place -d 'Replace the node\'s own log and state, and keep the old files for `raftlog revert`'
-complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l dry-run -d 'Check everything and print the plan, but write nothing'
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l in-place -d 'Change the stopped node itself; `raftlog revert` undoes this'
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l dry-run -d 'Check everything and print the plan, but change nothing'
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l yes -d 'Replace an interrupted run\'s output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l live -d 'Work on a live copy while the server runs'
-complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -s q -l quiet -d 'Print only errors and the requested output'
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l expect -d 'The fingerprint that was printed with RESULT' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l at -d 'Path of the new log, if it is not the usual one for its format' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l also -d 'Also install FILE, as PATH; may be repeated' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l set-aside -d 'Also move PATH aside, keeping it with the old files; may be repeated' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l keep-in -d 'Copy the old log into DIR first, if the node\'s disk has no space for both logs' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l allow-loss -d 'Allow the change to lose data: entries, vote, or all [default without a value: all]' -r -f -a "entries\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l keep-in -d 'Copy the old log into DIR first, if the node\'s disk has no space for both logs' -r -f -a "(__fish_complete_directories)"
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l allow-loss -d 'Allow these losses: entries, vote, or all [default without a value: all]' -r -f -a "entries\t''
 vote\t''
 identity\t''
-all\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+all\t''
+appended-at\t''
+extensions\t''
+unknown-fields\t''
+commit-index\t''
+vote-candidate\t''
+stable-keys\t''
+snapshot-marker\t''
+entry-kind\t''
+term\t''
+hole\t''
+groups\t''
+superseded-records\t''
+payloads\t''
+other-tables\t''
+state-machine\t''
+stale-state-machine\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
@@ -2149,19 +2254,35 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l redb-file-patt
 complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l dry-run -d 'Check everything, but change nothing'
-complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -s q -l quiet -d 'Print only errors and the requested output'
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l dry-run -d 'Check everything and print the plan, but change nothing'
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l change -d 'The number of an earlier change, once the later changes are reverted; `raftlog inspect` lists them' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l allow-loss -d 'Allow the change to lose data: entries, vote, or all [default without a value: all]' -r -f -a "entries\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l allow-loss -d 'Allow these losses: entries, vote, or all [default without a value: all]' -r -f -a "entries\t''
 vote\t''
 identity\t''
-all\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+all\t''
+appended-at\t''
+extensions\t''
+unknown-fields\t''
+commit-index\t''
+vote-candidate\t''
+stable-keys\t''
+snapshot-marker\t''
+entry-kind\t''
+term\t''
+hole\t''
+groups\t''
+superseded-records\t''
+payloads\t''
+other-tables\t''
+state-machine\t''
+stale-state-machine\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
@@ -2228,19 +2349,35 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l redb-file-pat
 complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l dry-run -d 'Check everything, but change nothing'
-complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -s q -l quiet -d 'Print only errors and the requested output'
+complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l dry-run -d 'Check everything and print the plan, but change nothing'
+complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
+complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l to -d 'Move the old files into this directory instead; they are copied, synced and compared first' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l allow-loss -d 'Allow the change to lose data: entries, vote, or all [default without a value: all]' -r -f -a "entries\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l move-to -d 'Move the old files into this directory instead; they are copied, synced and compared first' -r -f -a "(__fish_complete_directories)"
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l allow-loss -d 'Allow these losses: entries, vote, or all [default without a value: all]' -r -f -a "entries\t''
 vote\t''
 identity\t''
-all\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+all\t''
+appended-at\t''
+extensions\t''
+unknown-fields\t''
+commit-index\t''
+vote-candidate\t''
+stable-keys\t''
+snapshot-marker\t''
+entry-kind\t''
+term\t''
+hole\t''
+groups\t''
+superseded-records\t''
+payloads\t''
+other-tables\t''
+state-machine\t''
+stale-state-machine\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
@@ -2308,22 +2445,22 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l color -d 'Wh
 always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l unfinished-snapshots -d 'Discard the snapshots that the server never finished, instead of the old files'
-complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l dry-run -d 'Report the size of the old files, but remove nothing'
-complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -s q -l quiet -d 'Print only errors and the requested output'
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l dry-run -d 'Check everything and print the plan, but change nothing'
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l prefix -d 'Only the keys that begin with this prefix' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l key -d 'Only this key' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l namespace -d 'Only this Kubernetes namespace and its objects; may be repeated' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l before -d 'Use the state just before this entry [default: the state after the last entry]' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l before -d 'Use the state just before this entry' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l until -d 'Like --before, for the first entry after this time: 14:04, "2026-12-20 14:04", 2h' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l revision -d 'Use this revision in the history of etcd\'s store or snapshot' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l base -d 'A backup or a saved snapshot that provides an earlier state or entries; may be repeated' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l base -d 'A backup or a saved snapshot with missing entries or an earlier state; may be repeated' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l output -d 'Output format (old name: --format)' -r -f -a "json\t'One JSON document'
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l output -d 'Output format' -r -f -a "json\t'One JSON document'
 script\t'A POSIX script that restores the keys'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
@@ -2393,8 +2530,8 @@ never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l overwrite -d 'Let the script also replace keys that exist, which destroys their current values'
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l escaped -d 'The key or prefix is written as ls prints it, with escapes such as \\n and \\x00'
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l live -d 'Work on a live copy while the server runs'
-complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand export" -s q -l quiet -d 'Print only errors and the requested output'
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l nodes -d 'The nodes of the cluster, as NAME or NAME=DATA_DIR [default: one node]' -r
@@ -2469,10 +2606,10 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l rounds -d 'Num
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l seconds -d 'Seconds for each measurement in a round [default: 0.15]' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l log -d 'Logs for workload G and for --jobs, as ENTRIESxSIZE [default: 1048576x1KiB]' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l go -d 'With --jobs: the program built from tests/helpers/interop, to measure the Go libraries as well' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l dir -d 'Directory to work in; bench removes what it creates there' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l report -d 'Also write the result to a new file, as an HTML page with charts' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l dir -d 'Directory to work in; bench removes what it creates there' -r -f -a "(__fish_complete_directories)"
+complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l report -d 'Also write the result to a new file, as an HTML page' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l cell -d 'Run a single measurement (a cell) in this process, for example under a profiler. --dir must be empty. For each cell, bench starts a copy of itself with this flag' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
@@ -2482,30 +2619,55 @@ always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l jobs -d 'Measure migrate, verify, inspect, backup and restore instead of engines'
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l ageing -d 'Measure a log with many groups over time: size, bytes written and read, stalls and time to open'
-complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -s q -l quiet -d 'Print only errors and the requested output'
+complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
+complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c raftlog -n "__fish_raftlog_using_subcommand formats" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+complete -c raftlog -n "__fish_raftlog_using_subcommand formats" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand formats" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand formats" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand formats" -l json -d 'Short for --output json'
+complete -c raftlog -n "__fish_raftlog_using_subcommand formats" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
+complete -c raftlog -n "__fish_raftlog_using_subcommand formats" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand formats" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand formats" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c raftlog -n "__fish_raftlog_using_subcommand explain" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand explain" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand explain" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand explain" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand explain" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c raftlog -n "__fish_raftlog_using_subcommand schema" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand schema" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand schema" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand schema" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand schema" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c raftlog -n "__fish_raftlog_using_subcommand completions" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand completions" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand completions" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand completions" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand completions" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c raftlog -n "__fish_raftlog_using_subcommand man" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand man" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand man" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand man" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand man" -s h -l help -d 'Print help (see more with \'--help\')'

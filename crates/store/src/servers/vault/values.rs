@@ -12,7 +12,7 @@ use crate::servers::snapshots::vault::{DATA, STATE, changed_own_id, open, snapsh
 use crate::servers::vault::flaws::{Flaw, Harm, Scan};
 use crate::servers::vault::writes::{Write, Writes};
 use raftlog_model::remedy::{Loss, Lost, Precaution, Procedure, Rejoin, Remedy};
-use raftlog_model::{Order, FaultKind, Finding, IndexRange, LogId, Place, Rule, Severity};
+use raftlog_model::{FaultKind, Finding, IndexRange, LogId, Order, Place, Rule, Severity};
 
 /// How much of a key a message shows.
 const KEY_BYTES_SHOWN: usize = 200;
