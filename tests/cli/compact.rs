@@ -379,7 +379,9 @@ fn files_that_only_redb_can_compact_are_refused() {
         for flags in [&["--in-place"][..], &["--in-place", "--allow-loss", "other-tables"]] {
             let (code, _, err) = result_of(&raftlog([&["compact", text(&file)], flags].concat()));
             assert_eq!(code, 12, "{name}: {err}");
-            assert!(err.contains("redb's own compact()") && !err.contains("--allow"), "{err}");
+            let (_, refusal) = err.split_once("error:").expect("an error");
+            assert!(refusal.contains("redb's own compact()"), "{err}");
+            assert!(!refusal.contains("--allow"), "{err}");
         }
         assert!(fs::read(&file).expect("read") == before);
         assert_eq!(fs::read_dir(temp.path()).expect("directory").count(), 1);

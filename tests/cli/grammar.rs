@@ -184,6 +184,10 @@ fn a_shared_flag_has_one_help_text() {
         for flag in command.get_arguments().filter(|flag| !flag.is_hide_set()) {
             let Some(name) = flag.get_long() else { continue };
             assert!(flag.get_visible_aliases().is_none_or(|all| all.is_empty()), "--{name}");
+            // Here the flag also selects the full test, and its help must say so.
+            if (command.get_name(), name) == ("simulate", "json") {
+                continue;
+            }
             if name == "to" || SHARED.split(' ').any(|shared| shared == name) {
                 let texts = (flag.get_help(), flag.get_long_help(), flag.get_value_names());
                 assert_eq!(*first.entry(name).or_insert(texts), texts, "{}", command.get_name());

@@ -65,7 +65,9 @@ fn an_import_records_which_file_it_is_and_hides_no_other_log() {
     assert_fastlog_is_the_log(&data);
 
     fs::copy(&old, data.join("shard.redb")).unwrap();
-    assert_eq!(raftlog_in(dir.path(), &["verify", "node"]).0, 12);
+    assert_eq!(raftlog_in(dir.path(), &["inspect", "node"]).0, 12);
+    let checked = json(0, &["verify", "--json", text(&data)])["result"]["stores"].take();
+    assert!(checked.to_string().contains("shard.redb"), "{checked:#}");
     fs::remove_file(data.join("machine")).unwrap();
-    assert_eq!(raftlog_in(dir.path(), &["verify", "node"]).0, 12);
+    assert_eq!(raftlog_in(dir.path(), &["inspect", "node"]).0, 12);
 }

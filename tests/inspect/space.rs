@@ -59,7 +59,7 @@ fn the_unfinished_snapshots_of_a_damaged_node_are_only_moved() {
     let scene = Scene::of("consul-unfinished-snapshots");
     fs::write(scene.dir.join("node/raft/snapshots/2-30-1798547718456/state.bin"), "lost").unwrap();
     let (_, err) = scene.run(12, "discard node --unfinished-snapshots");
-    let command = raftlog_commands(&err).into_iter().find(|it| it.contains(" --to ")).unwrap();
+    let command = raftlog_commands(&err).into_iter().find(|it| it.contains(" --move-to ")).unwrap();
     assert_eq!(run_printed(&scene.dir, command).0, 0);
     assert_eq!(size_of(&scene.dir.join("old-logs")), UNFINISHED_BYTES);
     assert_eq!(names_in(&scene.dir.join("node/raft/snapshots")).len(), 1);

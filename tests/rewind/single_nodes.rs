@@ -90,10 +90,10 @@ fn one_of_several_voters_is_not_rebuilt() {
 }
 
 #[test]
-fn the_codes_that_advise_a_backup_name_rewind() {
+fn the_codes_that_advise_a_backup_name_a_repair_from_it() {
     let case = Case::of("only-voters");
     for code in ["R101", "R107", "R109", "R115", "R118", "R119"] {
-        case.says(&format!("explain {code}"), 0, &["rewind", "--base"]);
+        case.says(&format!("explain {code}"), 0, &["--in-place", "--base"]);
     }
 }
 

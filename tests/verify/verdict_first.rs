@@ -210,7 +210,7 @@ fn no_recovery_is_offered_while_a_node_is_running() {
     log.lock().unwrap();
     let steps = case.json("compare n1 n2")["next"].take();
     let commands = steps.as_array().unwrap().iter().filter_map(|step| step["command"].as_str());
-    assert!(commands.eq(["raftlog verify n2"]), "{steps}");
+    assert!(commands.eq(["raftlog compare n1 n2 --live", "raftlog verify n2"]), "{steps}");
     drop(log);
     // Without the lock, a single node is offered a recovery that works as printed.
     let steps = case.json("compare n2")["next"].take();

@@ -275,11 +275,12 @@ impl<'s> Completer<'s, '_> {
     /// Rejects the bases of which nothing shows that they share the node's history. A group that has lost
     /// all its entries relies on the other groups.
     fn reject_unrelated(&self, table: &mut Table<'_>) {
+        let has_commands = table.rows.iter().any(|it| it.is_distinctive && it.cell(OWN).is_some());
         for at in table.unrelated_bases() {
             let (base, group) = (table.replica(at).base, table.replica(at).group());
             let donor = base.and_then(|base| self.donors.get(&base));
             if group != table.replica(OWN).group() || !donor.is_some_and(|it| it.is_related) {
-                table.reject(at, Unused::unrelated());
+                table.reject(at, Unused::unrelated(has_commands));
             }
         }
     }

@@ -48,7 +48,7 @@ pub struct Unused {
     pub kind: UnusedKind,
     /// The reason, as a clause.
     pub reason: String,
-    /// Whether nothing shows that the base is from the node's cluster.
+    /// Whether the base lacks the signs that a copy of the node would probably have.
     #[serde(skip)]
     pub(crate) may_be_foreign: bool,
 }
@@ -77,10 +77,11 @@ impl Unused {
         Unused { kind, reason: reason.into(), may_be_foreign: false }
     }
 
-    pub(super) fn unrelated() -> Unused {
+    /// If the node has no intact command at all, not even its own backup can show that it is related.
+    pub(super) fn unrelated(node_has_commands: bool) -> Unused {
         let why =
             "it has no intact command in common with the node, so it may be from another cluster";
-        Unused { may_be_foreign: true, ..Unused::new(UnusedKind::Unproven, why) }
+        Unused { may_be_foreign: node_has_commands, ..Unused::new(UnusedKind::Unproven, why) }
     }
 
     pub(super) fn unreadable(error: &dyn Display) -> Unused {
