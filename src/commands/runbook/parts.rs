@@ -11,7 +11,7 @@ use clap::{Args, Parser, ValueEnum};
 use crate::change::{self, Lease, Node};
 use crate::commands::{Arguments, dispatch};
 use crate::runbook::strays::process_using_log;
-use crate::runbook::{Name, ServerLog, new_log_of_node};
+use crate::runbook::{Name, ServerLog};
 use crate::store::journal::{self, Recorded, Status, resolved};
 use crate::store::open::recognise;
 use crate::store::redb::placeholder;
@@ -128,7 +128,6 @@ pub(super) fn run(
     // As in the shell's "$DATA/$LOG", a path that begins with a slash is still in the data directory.
     let inside = |path: &PathBuf| data.join(path.strip_prefix("/").unwrap_or(path));
     let (log, new_log, state) = (inside(log), inside(new_log), settings.state.as_ref().map(inside));
-    let new_log = new_log_of_node(&session.fs, procedure, &log, new_log);
     let member = Member {
         session,
         procedure,

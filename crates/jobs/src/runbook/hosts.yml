@@ -15,7 +15,7 @@ raft:
       DATA: "{{ data }}"
 <!-- redb -->
       LOG: [[log]]
-      # Empty: beside LOG, where `raftlog migrate --in-place` puts the FastLog.
+      # Empty: the same as LOG.
       NEW_LOG: ""
       STATE: ""
       SCHEMA: ""
