@@ -902,7 +902,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
             [CompletionResult]::new('--in-use', '--in-use', [CompletionResultType]::ParameterName, 'Used by the generated scripts: exit with 11 if a server has this log open')
             [CompletionResult]::new('--placeholder', '--placeholder', [CompletionResultType]::ParameterName, 'Only write a placeholder at LOG, so that the old application does not start')
             [CompletionResult]::new('--plan-for', '--plan-for', [CompletionResultType]::ParameterName, 'Used by the generated scripts: print the notes, and check that BACKUPS has enough space for these nodes')
-            [CompletionResult]::new('--moved-to', '--moved-to', [CompletionResultType]::ParameterName, 'Used by the packaged scripts: if a FastLog has replaced LOG, print its path')
+            [CompletionResult]::new('--moved-to', '--moved-to', [CompletionResultType]::ParameterName, 'Used by the packaged scripts: if LOG is a placeholder, print the path of its FastLog')
             [CompletionResult]::new('--part', '--part', [CompletionResultType]::ParameterName, 'Used by the generated scripts: run this part of a step on one node')
             [CompletionResult]::new('--with-name', '--with-name', [CompletionResultType]::ParameterName, 'For --part: the name of the node')
             [CompletionResult]::new('--with-data', '--with-data', [CompletionResultType]::ParameterName, 'For --part: DATA')

@@ -874,7 +874,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
             cand --in-use 'Used by the generated scripts: exit with 11 if a server has this log open'
             cand --placeholder 'Only write a placeholder at LOG, so that the old application does not start'
             cand --plan-for 'Used by the generated scripts: print the notes, and check that BACKUPS has enough space for these nodes'
-            cand --moved-to 'Used by the packaged scripts: if a FastLog has replaced LOG, print its path'
+            cand --moved-to 'Used by the packaged scripts: if LOG is a placeholder, print the path of its FastLog'
             cand --part 'Used by the generated scripts: run this part of a step on one node'
             cand --with-name 'For --part: the name of the node'
             cand --with-data 'For --part: DATA'

@@ -2545,7 +2545,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l patience -d 
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l in-use -d 'Used by the generated scripts: exit with 11 if a server has this log open' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l placeholder -d 'Only write a placeholder at LOG, so that the old application does not start' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l plan-for -d 'Used by the generated scripts: print the notes, and check that BACKUPS has enough space for these nodes' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l moved-to -d 'Used by the packaged scripts: if a FastLog has replaced LOG, print its path' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l moved-to -d 'Used by the packaged scripts: if LOG is a placeholder, print the path of its FastLog' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l part -d 'Used by the generated scripts: run this part of a step on one node' -r -f -a "check\t''
 state\t''
 describe\t''
