@@ -31,6 +31,7 @@ flags="For the flags --other-tables-to, --redb-layout and --redb-codec, set STAT
 
 [ -d "$DATA" ] || refuse 10 "DATA is $DATA, which is not a directory."
 [ -e "$LOG" ] || refuse 10 "LOG is $LOG, which does not exist."
+[ "$(raftlog runbook redb-to-fastlog --moved-to "$LOG")" != "$LOG" ] || refuse 12 "LOG is $LOG, which is already a FastLog."
 if [ ! -d "$BACKUPS" ] || [ ! -w "$BACKUPS" ]; then refuse 2 "BACKUPS is $BACKUPS, which is not a writable directory."; fi
 is_in_data "$LOG" || leads_through_data "$(CDPATH='' cd -- "$(dirname "$LOG")" && pwd)" || refuse 10 "LOG is $LOG, which is not in $DATA."
 if is_in_data "$BACKUPS"; then refuse 12 "BACKUPS is $BACKUPS, which is inside $DATA."; fi

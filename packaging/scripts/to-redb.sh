@@ -7,7 +7,7 @@
 #   BACKUPS       an existing directory, for the backup and the FastLog
 #   STOP, START   commands that stop the application, and start it on redb
 #   NEW_LOG       the path of the FastLog; by default the path in the placeholder at LOG,
-#                 or else $LOG.fastlog
+#                 LOG itself if that is a FastLog, or else $LOG.fastlog
 #   STATE         only if the state machine belongs inside the log's file: the redb file that holds it
 #   SCHEMA, REDB_FORMAT
 #                 only for a node that never had a redb log: the values of --to-redb-schema and

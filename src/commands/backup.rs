@@ -26,6 +26,7 @@ use crate::ui::remedy;
 use crate::ui::report::output::{Watched, tell};
 use crate::ui::report::{Exit, Sources, archive, words};
 use crate::ui::session::{Answer, Session, exit_for_severity};
+use crate::ui::shared_flags::{self, Shared};
 use crate::ui::step::Step;
 use crate::vfs::os::host_name;
 use crate::vfs::{Clock, parent_of};
@@ -51,10 +52,7 @@ pub struct Backup {
     #[arg(long, value_name = "0..9", default_value_t = 6)]
     #[arg(value_parser = compression_level)]
     pub compression: u8,
-    /// Do not pack the old segments that a fastlog keeps in its archive
-    ///
-    /// Verification then also ignores snapshots and other files next to the log.
-    #[arg(long, hide_short_help = true)]
+    #[arg(long, shared = shared_flags::ALONE, hide_short_help = true)]
     pub alone: bool,
     /// Leave out matching paths, such as alloc or '*.log'; may be repeated
     ///
@@ -196,6 +194,15 @@ fn refuse_mistaken_paths(session: &Session, path: &Path, dest: &Path) -> Result<
         );
         let step = Step::both("back up the whole data directory", again);
         return Err(Failure::new(Kind::Refused, message).hints([step]));
+    }
+    if is_stream(path) {
+        let message = "backup reads the files of a node, and cannot read them from standard input";
+        let failure = Failure::new(Kind::NotFound, message);
+        if !dest.is_dir() {
+            return Err(failure.hint("specify the data directory or the log as the source"));
+        }
+        let swapped = context.replacing(&[(path, &[dest]), (dest, &[path])]);
+        return Err(failure.hint("the source comes first:").command(swapped));
     }
     let resolved = |path: &Path| session.fs.canonicalize(path).ok();
     let Some(there) = resolved(dest).filter(|_| !is_stream(dest)) else { return Ok(()) };

@@ -22,6 +22,7 @@ use crate::ui::quote::quoted_path;
 use crate::ui::remedy::beside;
 use crate::ui::report::{Exit, SourceFile, Sources, archive, words};
 use crate::ui::session::{Answer, Session, chown_command, exit_for_severity};
+use crate::ui::shared_flags::{self, Shared};
 use crate::ui::step::Step;
 use crate::vfs::parent_of;
 
@@ -37,8 +38,7 @@ pub struct Restore {
     pub archive: PathBuf,
     /// Directory to create; with --in-place, the data directory of the stopped node
     pub dest: PathBuf,
-    /// Replace the node's files with those of the backup; `raftlog revert` undoes this
-    #[arg(long)]
+    #[arg(long, shared = shared_flags::IN_PLACE)]
     pub in_place: bool,
     #[command(flatten)]
     pub loss: LossArgs,

@@ -61,7 +61,7 @@ pub struct Runbook {
     /// these nodes
     #[arg(long, hide = true, num_args = 1.., value_name = "DATA", requires = "backups")]
     pub plan_for: Vec<PathBuf>,
-    /// Used by the packaged scripts: if LOG is a placeholder, print the path of its FastLog
+    /// Used by the packaged scripts: if a FastLog has replaced LOG, print its path
     #[arg(long, hide = true, value_name = "LOG")]
     pub moved_to: Option<PathBuf>,
     #[command(flatten)]
@@ -79,7 +79,7 @@ pub fn run(session: &Session, arguments: &Runbook) -> Result<Exit> {
         return Ok(checks::check_room(session, backups, plan_for));
     }
     if let Some(log) = &arguments.moved_to {
-        let moved = placeholder::read(session.fs.as_ref(), log).ok().flatten();
+        let moved = runbook::fastlog_of(&session.fs, log);
         return session
             .print_text(&moved.map(|it| format!("{}\n", it.display())).unwrap_or_default());
     }

@@ -176,8 +176,8 @@ fn every_command_with_json_reports_its_errors_in_json() {
 
 #[test]
 fn a_shared_flag_has_one_help_text() {
-    const SHARED: &str = "allow-loss base before dry-run json live lock-timeout member \
-                          out output pause progress quiet verbose wal-dir yes";
+    const SHARED: &str = "allow-loss alone base before dry-run in-place json live lock-timeout \
+                          member out output pause progress quiet report verbose wal-dir yes";
     let program = raftlog::cli::command();
     let mut first = BTreeMap::new();
     for command in program.get_subcommands() {
@@ -185,7 +185,7 @@ fn a_shared_flag_has_one_help_text() {
             let Some(name) = flag.get_long() else { continue };
             assert!(flag.get_visible_aliases().is_none_or(|all| all.is_empty()), "--{name}");
             // Here the flag also selects the full test, and its help must say so.
-            if (command.get_name(), name) == ("simulate", "json") {
+            if command.get_name() == "simulate" && ["json", "report"].contains(&name) {
                 continue;
             }
             if name == "to" || SHARED.split(' ').any(|shared| shared == name) {

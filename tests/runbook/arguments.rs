@@ -163,7 +163,12 @@ fn the_old_log_of_a_switch_is_no_warning() {
                 "{printed}"
             );
             assert_eq!(support::names_in(&data), ["raft"], "{name}");
-            assert_eq!(cluster.log_dir_names("n1").len(), 2, "{name}");
+            let has_placeholder = name == "redb-to-fastlog" && !is_released;
+            assert_eq!(
+                cluster.log_dir_names("n1").len(),
+                2 + usize::from(has_placeholder),
+                "{name}"
+            );
         }
     }
 }

@@ -19,6 +19,8 @@ const NAME: &str = "redb-to-fastlog";
 const LOG: (&str, &str) = ("LOG", "log.redb");
 const NEW_LOG: (&str, &str) = ("NEW_LOG", "raft.fastlog");
 const STATE: (&str, &str) = ("STATE", "state.redb");
+/// Where a FastLog goes by default.
+const USUAL_PLACE: &str = "log.redb.fastlog";
 /// The last index of every log in the fixtures.
 const LAST: u64 = 155;
 
@@ -162,8 +164,8 @@ fn the_runbook_runs_through_and_rolls_back_with_what_was_written() {
     let settings: [Variables<'_>; 5] = [
         &[LOG, NEW_LOG, STATE],
         &[LOG],
+        &[LOG, ("NEW_LOG", LOG.1)],
         &[LOG, NEW_LOG],
-        &[LOG, ("NEW_LOG", "log.redb.fastlog")],
         &[LOG, STATE],
     ];
     for variables in settings.into_iter().take(ci_or_deep(3, usize::MAX)) {
@@ -173,11 +175,64 @@ fn the_runbook_runs_through_and_rolls_back_with_what_was_written() {
         let before = nodes.cluster.files();
         nodes.run(0, &[], variables);
         assert!(nodes.cluster.files() == before, "a second run changes nothing");
-        write_to(&nodes.cluster.data("n1").join(new_log_in(variables, LOG.1)));
+        write_to(&nodes.cluster.data("n1").join(new_log_in(variables, USUAL_PLACE)));
         nodes.run(0, &["rollback"], variables);
         nodes.assert_back(1);
         assert_eq!(nodes.cluster.log_ends()[1], ("redb".to_owned(), LAST));
     }
+}
+
+#[test]
+fn the_runbook_puts_the_fastlog_where_migrate_does_and_rolls_back_both_places() {
+    let nodes = Nodes::new(&[LOG]);
+    let data = |node| nodes.cluster.data(node);
+    // Runbooks up to release 0.4.0 put the FastLog at the path of the log.
+    let old_place = data("n1").join(LOG.1);
+    succeed(&["migrate", text(&old_place), text(&old_place), "--to", "fastlog", "--in-place"]);
+    succeed(&["migrate", text(&data("n2")), "--to", "fastlog", "--in-place"]);
+    nodes.run(0, &["convert", "switch"], &[LOG]);
+    assert!(old_place.is_dir() && data("n3").join(USUAL_PLACE).is_dir());
+    assert_eq!(names_in(&data("n3")), names_in(&data("n2")));
+    assert!(nodes.run(10, &["rollback"], &[("LOG", "wrong")]).contains("set LOG=log.redb\n"));
+    write_to(&old_place);
+    nodes.run(0, &["rollback"], &[LOG]);
+    nodes.assert_back(1);
+    assert_eq!(nodes.cluster.log_ends()[1..], vec![("redb".to_owned(), LAST); 2]);
+}
+
+#[test]
+fn nodes_that_an_earlier_runbook_converted_are_rolled_back_by_the_runbook_and_by_the_script() {
+    if support::skip_if_quick() {
+        return;
+    }
+    for variables in [&[LOG][..], &[LOG, STATE]] {
+        for (is_0_3_0, by_runbook) in [(true, true), (true, false), (false, true), (false, false)] {
+            let nodes = Nodes::new(variables);
+            // The runbook of release 0.4.0 differs from the current one in this default.
+            nodes.cluster.uses_released.set(is_0_3_0);
+            nodes.run(0, &["convert", "switch"], &[variables, &[("NEW_LOG", LOG.1)]].concat());
+            nodes.cluster.uses_released.set(false);
+            write_to(&nodes.cluster.data("n1").join(LOG.1));
+            if by_runbook {
+                nodes.run(0, &["rollback"], variables);
+            } else {
+                nodes.run_page(12, 1, &[LOG]);
+                nodes.run_page(0, 2, variables);
+            }
+            nodes.assert_back(1);
+        }
+    }
+}
+
+/// Only the redb file has the state machine.
+#[test]
+fn a_conversion_that_was_never_installed_does_not_replace_the_log() {
+    let nodes = Nodes::new(&[LOG, STATE]);
+    let [log, copy] = [LOG.1, USUAL_PLACE].map(|name| nodes.cluster.data("n1").join(name));
+    let state = nodes.cluster.temp.path().join("unused-state.redb");
+    migrate(&log, copy, "fastlog", &["--other-tables-to", text(&state)]);
+    nodes.run(0, &["freeze"], &[LOG, STATE]);
+    nodes.assert_back(0);
 }
 
 #[test]
@@ -287,7 +342,7 @@ fn the_scripts_of_the_page_run_through_and_back() {
         nodes.run_page(0, 1, variables);
         let data = nodes.cluster.data("n1");
         succeed(&["verify", "--strict", text(&data)]);
-        write_to(&data.join(new_log_in(variables, "log.redb.fastlog")));
+        write_to(&data.join(new_log_in(variables, USUAL_PLACE)));
         if variables.contains(&STATE) {
             refuses_without_state(2);
         }
@@ -308,15 +363,19 @@ fn the_scripts_of_release_0_3_0_run_through_and_back() {
                 let nodes = Nodes::new(variables);
                 nodes.cluster.uses_released.set(is_released_forth);
                 let (_, default) = match is_runbook {
-                    true => (nodes.run(0, &[], variables), LOG.1),
-                    false => (nodes.run_page(0, 1, variables), "log.redb.fastlog"),
+                    true if is_released_forth => (nodes.run(0, &[], variables), LOG.1),
+                    true => (nodes.run(0, &[], variables), USUAL_PLACE),
+                    false => (nodes.run_page(0, 1, variables), USUAL_PLACE),
                 };
                 let data = nodes.cluster.data("n1");
                 succeed(&["verify", "--strict", text(&data)]);
                 write_to(&data.join(new_log_in(variables, default)));
                 nodes.cluster.uses_released.set(is_released_back);
+                // A released runbook must be told where a newer one has put the FastLog.
+                let place = [("NEW_LOG", new_log_in(variables, default))];
+                let told = [variables, &place[..usize::from(is_released_back)]].concat();
                 match is_runbook {
-                    true => nodes.run(0, &["rollback"], variables),
+                    true => nodes.run(0, &["rollback"], &told),
                     false => nodes.run_page(0, 2, variables),
                 };
                 if is_runbook && !is_released_forth {

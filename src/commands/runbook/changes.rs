@@ -221,6 +221,10 @@ impl Member<'_> {
 
     fn is_switched(&self) -> Result<bool> {
         let is_switched = self.has_format(&self.new_log, self.to.format)?;
+        if is_switched && self.has_two_logs() {
+            let text = format!("it has both {} and {}", self.log.display(), self.new_log.display());
+            return Err(self.failure(Kind::Refused, &text).hint("run the freeze step"));
+        }
         if is_switched {
             self.say("already switched");
         }

@@ -5,6 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use crate::commands::runbook::parts::{Member, command_line};
+use crate::runbook::is_usual_place;
 use crate::store::journal::resolved;
 use crate::store::redb::other_tables::{Whereabouts, whereabouts};
 use crate::store::redb::placeholder;
@@ -131,12 +132,17 @@ impl Member<'_> {
     /// The placeholder for `NEW_LOG`, if `LOG` is missing or is `NEW_LOG` itself.
     fn placeholder_elsewhere(&self) -> Option<PathBuf> {
         let is_free = self.log == self.new_log || !self.exists(&self.log);
-        let dirs = [parent_of(&self.new_log), self.data].into_iter().filter(|_| is_free);
+        if is_free { self.placeholder_of(&self.new_log) } else { None }
+    }
+
+    /// The placeholder that leads to the FastLog at `fastlog`.
+    fn placeholder_of(&self, fastlog: &Path) -> Option<PathBuf> {
+        let dirs = [parent_of(fastlog), self.data].into_iter();
         let is_file =
             |path: &PathBuf| self.fs().metadata(path).is_ok_and(|it| it.kind == FileKind::File);
         dirs.flat_map(|dir| self.fs().list(dir).unwrap_or_default()).filter(is_file).find(|path| {
             let moved = placeholder::read(self.fs(), path).ok().flatten();
-            moved.is_some_and(|moved| self.is_same_path(&moved, &self.new_log))
+            moved.is_some_and(|moved| self.is_same_path(&moved, fastlog))
         })
     }
 
@@ -150,10 +156,7 @@ impl Member<'_> {
                 "this is the log itself: set the data directory to its parent directory".to_owned()
             }
             Ok(found) if found.format == self.from.format => self.setting("LOG", &found.store),
-            Ok(found) if found.format == self.to.format => {
-                let is_one_path = self.log == self.new_log;
-                self.setting(if is_one_path { "LOG" } else { "NEW_LOG" }, &found.store)
-            }
+            Ok(found) if found.format == self.to.format => self.offer_for_switched(&found.store),
             Ok(found) => format!(
                 "{} is a {} log, which this procedure does not convert",
                 found.store.display(),
@@ -161,6 +164,16 @@ impl Member<'_> {
             ),
             Err(_) => "set LOG to the path of the log in the data directory".to_owned(),
         }
+    }
+
+    /// What to set for a node whose new log is at `found`.
+    fn offer_for_switched(&self, found: &Path) -> String {
+        let follows_log = self.log == self.new_log || is_usual_place(&self.log, &self.new_log);
+        if !follows_log {
+            return self.setting("NEW_LOG", found);
+        }
+        let log = self.placeholder_of(found).unwrap_or_else(|| found.to_owned());
+        self.setting("LOG", &log)
     }
 
     fn setting(&self, variable: &str, path: &Path) -> String {

@@ -11,7 +11,7 @@ use clap::{Args, Parser, ValueEnum};
 use crate::change::{self, Lease, Node};
 use crate::commands::{Arguments, dispatch};
 use crate::runbook::strays::process_using_log;
-use crate::runbook::{Name, ServerLog};
+use crate::runbook::{Name, ServerLog, new_log_of_node};
 use crate::store::journal::{self, Recorded, Status, resolved};
 use crate::store::open::recognise;
 use crate::store::redb::placeholder;
@@ -128,7 +128,8 @@ pub(super) fn run(
     // As in the shell's "$DATA/$LOG", a path that begins with a slash is still in the data directory.
     let inside = |path: &PathBuf| data.join(path.strip_prefix("/").unwrap_or(path));
     let (log, new_log, state) = (inside(log), inside(new_log), settings.state.as_ref().map(inside));
-    let member = Member {
+    let find_new_log = || new_log_of_node(&session.fs, procedure, &log, new_log.clone());
+    let mut member = Member {
         session,
         procedure,
         from,
@@ -138,8 +139,8 @@ pub(super) fn run(
         name,
         data,
         backups,
-        log,
-        new_log,
+        log: log.clone(),
+        new_log: find_new_log(),
         state,
     };
     let done = match part {
@@ -151,7 +152,16 @@ pub(super) fn run(
         }
         Part::Where => return member.print_place(),
         Part::Plan => member.plan(),
-        Part::Tidy => member.tidy(),
+        Part::Tidy => member.tidy().and_then(|()| {
+            // If the kept log has replaced a FastLog at LOG, the usual place counts again. An earlier
+            // script may have left a converted copy there.
+            let new_log = find_new_log();
+            if new_log == member.new_log {
+                return Ok(());
+            }
+            member.new_log = new_log;
+            member.tidy()
+        }),
         Part::Backup => member.back_up(),
         Part::Convert => member.convert(),
         Part::Switch => member.switch(),
@@ -229,7 +239,7 @@ impl<'a> Member<'a> {
         if is_named { self.current_log() } else { self.data }
     }
 
-    fn has_two_logs(&self) -> bool {
+    pub fn has_two_logs(&self) -> bool {
         self.log != self.new_log && self.has_log_at(&self.log) && self.has_log_at(&self.new_log)
     }
 

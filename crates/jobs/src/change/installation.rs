@@ -18,6 +18,11 @@ use crate::store::target::placeholder;
 use crate::store::{Format, Found, OpenOptions, Recognised, with_suffix};
 use crate::vfs::parent_of;
 
+/// Where the FastLog goes that replaces the redb log at `log`.
+pub(crate) fn fastlog_beside(log: &Path) -> PathBuf {
+    with_suffix(log, ".fastlog")
+}
+
 /// A result, and how it gets into a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -120,7 +125,7 @@ impl Installation {
         };
         let usual = match (own.format, format) {
             (old, new) if old == new => None,
-            (Format::Redb, Format::FastLog) => Some(with_suffix(log, ".fastlog")),
+            (Format::Redb, Format::FastLog) => Some(fastlog_beside(log)),
             (Format::FastLog, Format::Redb) => by_placeholder(),
             _ => by_server(),
         };

@@ -35,6 +35,7 @@ use crate::store::journal::{Recorded, Status};
 pub use discard::{Discarded, Kept, kept_at, kept_bytes, may_be_needed};
 pub use error::Error;
 pub use imported::ImportedStore;
+pub(crate) use installation::fastlog_beside;
 pub use installation::{Fingerprint, Installation};
 pub use lease::Lease;
 pub use node::{Log, Node};

@@ -15,7 +15,7 @@ raft:
       DATA: "{{ data }}"
 <!-- redb -->
       LOG: [[log]]
-      # Empty: the same as LOG.
+      # Empty: beside LOG, where `raftlog migrate --in-place` puts the FastLog.
       NEW_LOG: ""
       STATE: ""
       SCHEMA: ""

@@ -8,12 +8,15 @@
 //! if the new log needs a certain release of the server. `<!-- all -->` ends all three. In the
 //! same way, `<!-- window -->` and `<!-- rolling -->` select by `Pace`, up to `<!-- both -->`.
 
+mod places;
 mod procedure;
 pub mod strays;
 
 use std::collections::HashSet;
 use std::str::FromStr;
 
+#[doc(hidden)]
+pub use places::{fastlog_of, is_usual_place, new_log_of_node};
 pub use procedure::Name;
 #[doc(hidden)]
 pub use procedure::ServerLog;

@@ -3,6 +3,9 @@
 
 mod wal;
 
+use std::path::Path;
+
+use crate::change::fastlog_beside;
 use crate::store::Format;
 use crate::store::raft_fastlog::{PRECAUTIONS, RISKS};
 use crate::store::releases::{Release, Releases, Trouble};
@@ -158,9 +161,12 @@ impl Procedure {
     /// The placeholders of the template and their values.
     pub(super) fn placeholders(&self) -> Vec<(&'static str, String)> {
         let Procedure { from, to, .. } = self;
-        let new_log = match from.path == to.path {
-            true => "\"$LOG\"".to_owned(),
-            false => format!("'{}'", to.path),
+        let new_log = if to.format == Format::FastLog {
+            format!("\"{}\"", fastlog_beside(Path::new("${LOG%/}")).display())
+        } else if from.path == to.path {
+            "\"$LOG\"".to_owned()
+        } else {
+            format!("'{}'", to.path)
         };
         let old_name = from.path.rsplit('/').next().unwrap_or(from.path);
         let mut placeholders = self.program.placeholders();

@@ -238,7 +238,7 @@ pub fn find(
     }
     let own_may_be_new_log = log.is_none() || places.log == places.new_log;
     let (own, other) = match (log, new_log) {
-        (Some(log), Some(new_log)) => match choose_own(log, new_log, keep)? {
+        (Some(log), Some(new_log)) => match choose_own(procedure, log, new_log, keep)? {
             Ok((own, other)) => (own, Some(other)),
             Err(verdict) => return Ok(verdict),
         },
@@ -371,6 +371,7 @@ fn contents(fs: &dyn Fs, path: &Path) -> io::Result<Contents> {
 /// Decides which of two logs belongs to the node, and returns `(own, other)`. If each log has
 /// writes that the other lacks, the inner error is a [`Verdict::Undecided`].
 fn choose_own(
+    procedure: Name,
     a: FoundLog,
     b: FoundLog,
     keep: Option<&str>,
@@ -384,6 +385,8 @@ fn choose_own(
     let is_a = match (only_a, only_b) {
         _ if keep == Some(&a.name) => true,
         _ if keep == Some(&b.name) => false,
+        // A conversion that was never installed lacks the state machine, which may be in the redb file.
+        (0, 0) if procedure == Name::RedbToFastlog && is_unused_copy(&a, &b)? => true,
         // Both logs have every command. The one whose last entry is newer, by term and then by
         // index, also has the later votes.
         (0, 0) => a.last_id()?.map(term_and_index) > b.last_id()?.map(term_and_index),
@@ -402,6 +405,20 @@ fn choose_own(
         }
     };
     Ok(Ok(if is_a { (a, b) } else { (b, a) }))
+}
+
+/// Whether `copy` ends with the same entry as `log` in every group, and has the same term and vote.
+fn is_unused_copy(log: &FoundLog, copy: &FoundLog) -> Result<bool, StoreError> {
+    if log.groups != copy.groups || log.last_id()? != copy.last_id()? {
+        return Ok(false);
+    }
+    for group in &log.groups {
+        let (own, copied) = (log.opened.store.state(group)?, copy.opened.store.state(group)?);
+        if own.bounds != copied.bounds || own.hard != copied.hard {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
 fn term_and_index(id: LogId) -> (u64, u64) {
