@@ -5,7 +5,7 @@ use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 
-use clap::{Arg, Command};
+use clap::{Arg, ArgAction, Command};
 
 use crate::ui::grammar::{Grammar, Nodes};
 
@@ -27,6 +27,8 @@ pub(super) struct Flag {
     pub name: String,
     /// Whether the parser of the command knows it.
     pub is_defined: bool,
+    /// Whether it takes several values, or may be repeated.
+    pub is_list: bool,
     /// Its first value.
     pub value: Option<OsString>,
     /// The flag and its values, as they were typed.
@@ -120,7 +122,8 @@ impl Flag {
         // A long flag with a single dash is none of ours.
         let name = if definition.is_some() || typed.starts_with("--") { name } else { &typed };
         let (name, is_defined) = (name.to_owned(), definition.is_some());
-        (Flag { name, is_defined, value, words: vec![word], position: 0 }, counts)
+        let is_list = definition.is_some_and(|it| matches!(it.get_action(), ArgAction::Append));
+        (Flag { name, is_defined, is_list, value, words: vec![word], position: 0 }, counts)
     }
 }
 

@@ -42,7 +42,9 @@ pub(super) fn respell(program: &Command, typed: &Line) -> Option<Respelled> {
     }
     place_node(&mut line)?;
     place_target(&mut line)?;
-    is_for_hints |= name_target(&mut line);
+    if !may_continue_list(typed) {
+        is_for_hints |= name_target(&mut line);
+    }
     let is_changed = is_for_hints || line.flags.len() != typed.flags.len();
     let takes_many =
         command.get_positionals().any(|it| matches!(it.get_action(), clap::ArgAction::Append));
@@ -84,6 +86,17 @@ fn place_target(line: &mut Line) -> Option<()> {
     Some(())
 }
 
+/// Whether the last argument directly follows the value of a flag that takes several, as in
+/// `--skip 470 471`. It was probably meant as another value.
+fn may_continue_list(typed: &Line) -> bool {
+    let before = typed.flags.iter().rfind(|flag| flag.position + 1 == typed.arguments.len());
+    before.is_some_and(|flag| {
+        let has_path_as_value = flag.name == "allow-loss"
+            && flag.value.as_ref().is_some_and(|value| Path::new(value).exists());
+        flag.is_list && flag.words.len() > 1 && !has_path_as_value
+    })
+}
+
 /// Makes a second argument the value of `--out`. Returns whether there was one.
 fn name_target(line: &mut Line) -> bool {
     // The word may also be the value of a flag that does not exist.
@@ -96,7 +109,9 @@ fn name_target(line: &mut Line) -> bool {
     let mut word = OsString::from("--out=");
     word.push(&target);
     let (name, words) = (OUT.to_owned(), vec![word]);
-    line.flags.insert(0, Flag { name, is_defined: true, value: Some(target), words, position: 1 });
+    let value = Some(target);
+    line.flags
+        .insert(0, Flag { name, is_defined: true, is_list: false, value, words, position: 1 });
     true
 }
 
@@ -120,6 +135,14 @@ fn is_path(word: &OsStr, line: &Line, lacks_path: bool) -> bool {
     if line.grammar.command == "recover" {
         return !is_list || exists();
     }
+    if is_list || exists() {
+        return !is_list;
+    }
     let has = |byte| word.as_bytes().contains(&byte);
-    !is_list && (has(b'/') || exists() || lacks_path && !has(b','))
+    let is_in_directory = Path::new(word).parent().is_some_and(Path::is_dir);
+    let is_misspelt = word.to_str().is_some_and(|it| it.split('/').any(Consent::is_like_name));
+    if is_misspelt && !is_in_directory {
+        return false;
+    }
+    has(b'/') || (lacks_path && !has(b','))
 }

@@ -49,6 +49,16 @@ impl Consent {
         Consent::values().find(|it| it.name() == name)
     }
 
+    /// Whether `word` is a name, perhaps with a typing error.
+    pub fn is_like_name(word: &str) -> bool {
+        let word = word.to_lowercase();
+        Consent::values().map(Consent::name).any(|name| {
+            // Two errors turn a short name into an ordinary word, such as `vote` into `node`.
+            let errors_max = if name.len() > 5 { 2 } else { 1 };
+            strsim::osa_distance(&word, name) <= errors_max
+        })
+    }
+
     fn of_node(self) -> Losses {
         match self {
             Consent::Entries => Losses::ENTRIES,

@@ -144,3 +144,35 @@ fn a_restore_in_place_writes_through_no_link_beside_the_log() {
     assert_eq!(fs::read_to_string(shell.path("outside")).unwrap(), "kept\n");
     assert_eq!(target(&shell, "d/raft/raft.db.txt"), "../../outside");
 }
+
+#[test]
+fn a_link_to_an_excluded_file_is_reported() {
+    let shell = Shell::new();
+    shell.run(0, "mkdir d/conf && echo 1 > d/conf/id && ln -s conf/id d/id");
+    for command in ["backup d b.tgz --exclude conf", "backup --live d l.tgz --exclude conf"] {
+        assert_eq!(named(&report(&shell, 3, command), "warning"), ["id"], "{command}");
+    }
+}
+
+#[test]
+fn a_restore_in_place_follows_a_link_among_the_files_of_the_log() {
+    let shell = Shell::new();
+    let node = crate::support::dumps::unpacked("dqlite", "recovered", shell.0.path()).join("n2");
+    fs::rename(node, shell.path("q")).unwrap();
+    shell.run(0, "raftlog backup q b.tgz || [ $? = 3 ]");
+    shell.run(
+        0,
+        "mv q/info.yaml original && echo wrong > elsewhere && ln -s ../elsewhere q/info.yaml",
+    );
+    shell.run(0, "raftlog restore b.tgz q --in-place || [ $? = 3 ]");
+    shell.run(0, "cmp original q/info.yaml");
+}
+
+#[test]
+fn discard_moves_the_links_that_a_restore_has_replaced() {
+    let shell = Shell::new();
+    shell.run(0, "echo 1 > d/a && echo 2 > d/b && ln -s a d/current && raftlog backup d b.tgz");
+    shell.run(0, "ln -sf b d/current && raftlog restore b.tgz d --in-place");
+    shell.run(0, "mkdir old && raftlog discard d --move-to old");
+    assert_eq!(shell.run(0, "readlink old/*/current").trim(), "b");
+}

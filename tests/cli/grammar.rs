@@ -205,6 +205,7 @@ fn a_target_is_an_argument_or_follows_out() {
         "migrate --out=t --to-format fastlog --data-dir=n1",
         "migrate --to fastlog --group-of a=b.tar --out t",
         "compact n1 t",
+        "compact --allow-loss n1 t",
         "repair --data-dir n1 t",
         "rewind --before 141 -- n1 t",
         "backup --out t n1",
@@ -224,6 +225,12 @@ fn a_target_is_an_argument_or_follows_out() {
         "compact n1 t --in-place",
         "repair n1 t --out u",
         "repair n1 --wait 30",
+        "rewind n1 --skip 140 141",
+        "repair n1 --allow-loss entries vote",
+        "repair n1 --base b.tar other.tar",
+        "migrate n1 --to raft-engine --allow-loss appended_at",
+        "migrate n1 --to raft-fastlog --in-place --allow-loss appended-at/extensions",
+        "migrate --group-of g=n1 --allow-loss hoel --to fastlog",
     ] {
         site.expect(line, USAGE);
     }

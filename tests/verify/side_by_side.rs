@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::support::case::Case;
 use crate::support::stores::write_bolt_log;
-use crate::support::{fixtures, raftlog_commands, run_printed};
+use crate::support::{fixtures, raftlog_commands, redb, run_printed};
 
 /// A directory `d` with the redb log `old`, and its conversion `new` in FastLog.
 fn converted(old: &str, new: &str) -> Case {
@@ -67,14 +67,25 @@ fn both_logs_are_checked_whatever_their_names() {
 }
 
 #[test]
-fn the_steps_name_the_damaged_log() {
+fn the_first_step_repairs_the_damaged_log_from_the_other() {
     let case = converted("raft.redb", "fastlog");
     damage(&case, "d/fastlog/00000001.seg");
     let printed = case.says("verify d", 1, &["d/raft.redb", "d/fastlog"]);
     let commands = raftlog_commands(&printed);
     let repair = commands.iter().find(|it| it.starts_with("raftlog repair d/fastlog "));
     let (code, out, err) = run_printed(&case.dir, repair.expect(&printed));
-    assert!(matches!(code, 0 | 3 | 4), "{out}{err}");
+    assert!(matches!(code, 0 | 3), "{out}{err}");
+    case.says("diff d/raft.redb d/fastlog", 0, &[]);
+}
+
+#[test]
+fn a_second_log_after_a_conversion_in_place_remains_a_fault() {
+    let case = converted("raft.redb", "fastlog");
+    case.remove("d/fastlog");
+    case.says("migrate d/raft.redb --in-place --to fastlog", 0, &[]);
+    fs::copy(redb("redb-twins", "twin-dkron-3node-n1"), case.dir.join("d/raft.redb")).unwrap();
+    assert_ne!(case.json("verify d")["exit_code"], 0);
+    case.says("verify --strict d", 1, &[]);
 }
 
 #[test]

@@ -93,12 +93,16 @@ fn replace(
     let Replacement { change, findings, .. } =
         planned.map_err(|error| failure(session, arguments, error))?;
     restored.result.target = node.display().to_string();
+    let has_skipped_files = findings.total() > 0;
     restored.findings.merge(findings);
     answer.exit = exit_for_severity(restored.findings.worst(), false);
     if change.actions.is_empty() {
         let mut changed = Changed::planned(&change);
         changed.effect = Effect::AlreadyDone;
         in_place.report(changed, None, answer);
+        if has_skipped_files {
+            answer.text = format!("{}: nothing was changed\n", words::path(node));
+        }
         answer.text += &archive::origin_detail(&done.provenance);
     } else {
         in_place.fs = fs;

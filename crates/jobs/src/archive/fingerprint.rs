@@ -2,8 +2,8 @@
 //!
 //! Without SHA instructions, SHA-256 takes longer than all other work on an archive. A job therefore
 //! computes it once, and takes a fingerprint from the same buffer. Later passes compare only the
-//! fingerprint: XXH3 with 128 bits, which is many times faster. Its seed is random, so that nobody can
-//! prepare a collision, and a fingerprint is never stored.
+//! fingerprint: XXH3 with 128 bits, which is many times faster. It detects accidental changes, but is
+//! not cryptographic, so a fingerprint has a random seed and is never stored.
 
 use std::fmt;
 use std::hash::{BuildHasher, RandomState};

@@ -18,7 +18,8 @@ impl Assessor<'_> {
         {
             return Ok(Vec::new());
         }
-        let bases = self.logs_before_conversions();
+        let mut bases = self.logs_before_conversions();
+        bases.extend(self.request.logs_beside.iter().cloned());
         if bases.is_empty() {
             return Ok(bases);
         }

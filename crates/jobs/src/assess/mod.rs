@@ -88,6 +88,8 @@ pub struct Request {
     pub allowed: Losses,
     /// For a repair: check everything, but change nothing.
     pub dry_run: bool,
+    /// The other logs of the directory, one of which may be the original of this one.
+    logs_beside: Vec<PathBuf>,
 }
 
 /// The state of a node, and what can be done about it.

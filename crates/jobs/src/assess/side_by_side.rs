@@ -10,6 +10,7 @@ use crate::assess::candidates::serious;
 use crate::assess::{Assessment, Request};
 use crate::event::Observer;
 use crate::model::{Finding, Rule, Severity};
+use crate::store::journal::{self, Recorded, Status};
 use crate::store::open::{format_of_remains, kept_beside, recognise};
 use crate::store::{Format, Found, OpenOptions, Recognised, servers};
 use crate::verify::Report;
@@ -59,7 +60,7 @@ impl Request {
             }
             Some(chosen) => {
                 let mut logs = passed_over(fs, report, chosen);
-                if !logs.is_empty() && is_choice_a_guess(report, chosen, &logs) {
+                if !logs.is_empty() && is_choice_a_guess(fs, report, chosen, &logs) {
                     let (path, format) = (chosen.store.clone(), chosen.format);
                     logs.insert(0, LogBelow { path, format, is_headless: false });
                     (Vec::new(), logs)
@@ -68,8 +69,10 @@ impl Request {
                 }
             }
         };
+        let paths = Vec::from_iter(logs.iter().map(|log| log.path.clone()));
         for LogBelow { path, format, is_headless } in logs {
             let mut request = self.clone();
+            request.logs_beside = paths.iter().filter(|other| **other != path).cloned().collect();
             request.check.open.format = is_headless.then_some(format);
             let assessment = request.run(fs, clock, &path, observer);
             let is_stopped = assessment.report.is_stopped();
@@ -121,7 +124,12 @@ fn passed_over(fs: &Arc<dyn Fs>, report: &Report, chosen: &Recognised) -> Vec<Lo
 
 /// Whether only the names speak for the `chosen` log, and nothing but the `others` is wrong with the
 /// directory. Calling the others unused would then be a guess.
-fn is_choice_a_guess(report: &Report, chosen: &Recognised, others: &[LogBelow]) -> bool {
+fn is_choice_a_guess(
+    fs: &Arc<dyn Fs>,
+    report: &Report,
+    chosen: &Recognised,
+    others: &[LogBelow],
+) -> bool {
     let is_about_other = |finding: &Finding| {
         stray_path(finding).is_some_and(|path| others.iter().any(|log| log.path == path))
     };
@@ -129,6 +137,16 @@ fn is_choice_a_guess(report: &Report, chosen: &Recognised, others: &[LogBelow]) 
         && chosen.store != chosen.path
         && report.problem.is_none()
         && serious(report).all(is_about_other)
+        && !was_converted_in_place(fs.as_ref(), &chosen.store)
+}
+
+/// Such a conversion leaves only one log, so a program has begun any other since.
+fn was_converted_in_place(fs: &dyn Fs, log: &Path) -> bool {
+    let is_conversion = |change: &Recorded| {
+        change.status == Status::Applied
+            && ["migrate", "runbook"].contains(&&*change.journal.command)
+    };
+    journal::concerning(fs, log).unwrap_or_default().iter().any(is_conversion)
 }
 
 fn stray_path(finding: &Finding) -> Option<&Path> {

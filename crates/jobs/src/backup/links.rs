@@ -92,6 +92,13 @@ fn climbs_of(target: &Path) -> usize {
     steps(target).take_while(|step| *step == Component::ParentDir).count()
 }
 
+/// The path below the source to which the link at `below` leads, if it is stored with this `target`.
+pub(super) fn reached_below(below: &Path, target: &Path) -> PathBuf {
+    let climbs = climbs_of(target);
+    let dir = below.ancestors().nth(climbs + 1).unwrap_or(Path::new(""));
+    dir.components().chain(steps(target).skip(climbs)).collect()
+}
+
 /// The target to store for the link at `below` in `root`, whose target is `written`. `None` if the link
 /// leaves `root`. An absolute target becomes relative, so that a restored copy does not lead into the
 /// original.

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use crate::archive::member_place;
 use crate::backup::codec::compare_names;
 use crate::backup::file_list::FileList;
-use crate::backup::links::{Link, target_inside};
+use crate::backup::links::{Link, reached_below, target_inside};
 use crate::backup::manifest::{Manifest, NotPacked};
 use crate::backup::names::member_name;
 use crate::backup::state::{belongs_to_server, is_needed_by_server};
@@ -60,6 +60,8 @@ impl OnDisk<'_> {
     pub fn special_files(self, paths: BTreeSet<PathBuf>, list: &FileList) -> SpecialFiles {
         let mut special = SpecialFiles::default();
         let directories: HashSet<&Path> = list.directories.iter().map(|it| &*it.path).collect();
+        let files = list.files.iter().map(|it| &*it.path);
+        let packed: HashSet<&Path> = files.chain(directories.iter().copied()).collect();
         let tasks = with_known_state(self.fs, self.root).map(|server| server.task_folders());
         for path in &paths {
             let below = path.strip_prefix(self.root).unwrap_or(path);
@@ -73,7 +75,15 @@ impl OnDisk<'_> {
                 continue;
             }
             let written = self.fs.read_link(path).unwrap_or_default();
-            let Some(target) = self.stored_target(below, &written) else {
+            // `--exclude` may have left out what the link leads to.
+            let leads_into_archive = |target: &PathBuf| {
+                let end = self.root.join(reached_below(below, target));
+                packed.contains(&*end)
+                    || end.ancestors().any(|it| paths.contains(it))
+                    || self.fs.metadata(path).is_err()
+            };
+            let Some(target) = self.stored_target(below, &written).filter(leads_into_archive)
+            else {
                 // A task can create any link, and must not be able to make a backup warn.
                 let is_of_task = tasks.unwrap_or_default().iter().any(|it| below.starts_with(it));
                 let kind = if is_of_task { NotPacked::TASK_LINK } else { NotPacked::LINK };

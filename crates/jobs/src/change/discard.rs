@@ -5,7 +5,9 @@ use std::path::{Path, PathBuf};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::change::files::{Unsynced, duplicate, exists, failed, files_below, moved, tree};
+use crate::change::files::{
+    Unsynced, duplicate, duplicate_link, exists, failed, files_below, moved, tree,
+};
 use crate::change::resume::{check_trust, other_unfinished};
 use crate::change::work_dirs::{OLD, remove_work_dir, suffix_of};
 use crate::change::{Error, ImportedStore, Node, switch};
@@ -234,7 +236,14 @@ pub(super) fn copy_out(
     dir: PathBuf,
     observer: &mut dyn Observer,
 ) -> Result<Option<PathBuf>, Error> {
-    if files_below(fs, tops.iter().map(PathBuf::as_path))?.is_empty() {
+    let mut copied = Vec::new();
+    for top in tops {
+        let base = if top.ends_with(OLD) { top } else { parent_of(top) };
+        let is_copied = |(_, kind): &(PathBuf, _)| matches!(kind, FileKind::File | FileKind::Link);
+        let found = tree(fs, top)?.into_iter().filter(is_copied);
+        copied.extend(found.map(|(from, kind)| (from, kind, base)));
+    }
+    if copied.is_empty() {
         return Ok(None);
     }
     let (partial, mut unsynced) = (with_suffix(&dir, ".partial"), Unsynced::default());
@@ -244,15 +253,15 @@ pub(super) fn copy_out(
     let own = real.ancestors().take_while(|dir| !fs.is_mount_point(dir).unwrap_or_default());
     own.filter(|dir| fs.list(parent_of(dir)).is_ok()).for_each(|dir| unsynced.add(dir));
     let mut copy = || {
-        for top in tops {
-            let base = if top.ends_with(OLD) { top } else { parent_of(top) };
-            for (from, _) in tree(fs, top)?.into_iter().filter(|(_, kind)| *kind == FileKind::File)
-            {
-                let copy = unused_name(fs, &moved(&from, base, &partial), "");
-                unsynced.create_dirs(fs, parent_of(&copy))?;
-                duplicate(fs, (&from, &copy), observer)?;
-                unsynced.add(&copy);
+        for (from, kind, base) in &copied {
+            let copy = unused_name(fs, &moved(from, base, &partial), "");
+            unsynced.create_dirs(fs, parent_of(&copy))?;
+            if *kind == FileKind::Link {
+                duplicate_link(fs, from, &copy)?;
+            } else {
+                duplicate(fs, (from, &copy), observer)?;
             }
+            unsynced.add(&copy);
         }
         unsynced.sync(fs)?;
         unsynced.rename(fs, &partial, &dir)?;

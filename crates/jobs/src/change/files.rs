@@ -109,6 +109,13 @@ pub(super) fn duplicate(
     progress.finish()
 }
 
+/// Creates a symbolic link with the target and the owner of the link `from`.
+pub(super) fn duplicate_link(fs: &dyn Fs, from: &Path, to: &Path) -> Result<(), Error> {
+    let owner = fs.symlink_metadata(from).map_err(failed("access", from))?.owner;
+    let target = fs.read_link(from).map_err(failed("read", from))?;
+    fs.symlink(to, &target, owner).map_err(failed("create", to))
+}
+
 /// The directories whose names have changed since they were last synced.
 #[derive(Default)]
 pub(super) struct Unsynced(BTreeSet<PathBuf>);

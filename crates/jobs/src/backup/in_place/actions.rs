@@ -89,7 +89,8 @@ impl Walk<'_> {
         let is_link = fs.symlink_metadata(at).is_ok_and(|it| it.kind == FileKind::Link);
         // A link that leads nowhere is replaced itself.
         let is_broken_state = is_state && fs.metadata(at).is_err();
-        if is_link && !is_broken_state && !place.is_followed(at) {
+        // Inside the directories of its state, only the operator and the server create links.
+        if is_link && !is_broken_state && !is_in_state && !place.is_followed(at) {
             let found =
                 "this is now a symbolic link, so the backup's file or directory is not restored";
             let link = model::Place { file: at.into(), offset_bytes: 0, len_bytes: 0 };
