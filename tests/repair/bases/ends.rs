@@ -66,6 +66,32 @@ fn a_peer_in_a_later_term_may_have_received_a_vote_that_is_lost() {
 }
 
 #[test]
+fn peers_that_disagree_about_the_last_entry_do_not_prove_the_end() {
+    let case = empty_case();
+    let behind = Member::new(1, 1).commits(1, 1..=18);
+    // Neither a higher index nor a later term, and no contradiction of a readable entry of the node.
+    let deposed = behind.clone().receives(1, 19..=19);
+    let member = behind.clone().receives(2, 19..=19);
+    let nodes = [("n1", &member), ("n2", &member), ("deposed", &deposed), ("behind", &behind)];
+    for (name, member) in nodes {
+        writers::write(Format::FastLog, member, &case.dir.join(name));
+    }
+    zero_block_of(&case.dir.join("n1"), &payload(1, 19, 2)[32..], 16);
+    let repair = "repair n1 --in-place --allow-loss --base n2 --base";
+
+    let refused = case.json(&format!("{repair} deposed"));
+    assert_eq!(refused["exit_code"], 12, "{refused}");
+    assert_eq!(refused["remedy"]["name"], "rejoin", "{refused}");
+    assert!(refused["change"].is_null(), "{refused}");
+    // The entry is available and both bases are accepted, so only their dispute is in the way.
+    assert_eq!(refused["result"]["last_index"], 19, "{refused}");
+    assert_eq!(refused["result"]["bases"][1]["unused"]["kind"], "not-needed", "{refused}");
+
+    case.says(&format!("{repair} behind"), 0, &[]);
+    assert!(read(&case.dir.join("n1")).0 == member.log);
+}
+
+#[test]
 fn three_fastlogs_that_have_each_lost_their_last_record_repair_one_another() {
     let case = empty_case();
     let members =
