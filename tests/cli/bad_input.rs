@@ -122,8 +122,11 @@ fn unsupported_versions_are_not_reported_as_corrupt() {
     let files = Files::new();
     let format_1 = files.copy("redb-basic", "format-v1");
     check_commands(&files, &format_1, [15, 15, 15], "not 1");
-    let (_, _, err) = result_of(&raftlog([Path::new("inspect"), &format_1]));
-    assert!(!err.contains("corrupt"), "{err}");
+    let (_, out, err) = result_of(&raftlog(["inspect", text(&format_1), "--json"]));
+    let envelope: Value = serde_json::from_str(&out).expect("one object");
+    assert_eq!(envelope["error"]["kind"], "unsupported", "{out}");
+    assert_eq!(envelope["error"]["causes"], serde_json::json!([]), "{out}");
+    assert_eq!(envelope["findings"], serde_json::json!([]), "{out}");
     assert!(err.contains("hint: "), "the hint explains how to upgrade: {err}");
 }
 

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use crate::support::{archives, fixtures, raftlog_in, text};
+use crate::support::{archives, fixtures, raftlog_commands, raftlog_in, text};
 
 fn with_stores(names: &[&str]) -> tempfile::TempDir {
     let temp = tempfile::tempdir().expect("directory");
@@ -38,8 +38,11 @@ fn nothing_is_suggested_that_has_nothing_to_find() {
     let temp = with_stores(&["dkron-single"]);
     let simulate = "simulate --steps 24 --states 4 --points 4 --durability -1 --jobs none";
     for command in ["repair dkron-single --out new.db", simulate] {
-        let all = printed(temp.path(), command);
-        assert!(!all.contains("next: "), "{all}");
+        let arguments = Vec::from_iter(command.split(' ').chain(["--progress", "never"]));
+        let (code, out, err) = raftlog_in(temp.path(), &arguments);
+        // Both commands print their next steps on stderr.
+        assert_eq!((code, err.as_str()), (0, ""), "{command}: {out}");
+        assert!(raftlog_commands(&out).is_empty(), "{command}: {out}");
     }
 }
 

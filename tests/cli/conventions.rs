@@ -134,11 +134,12 @@ fn long_help_begins_with_examples_and_short_help_is_short() {
     for command in ["", "inspect", "verify", "migrate", "backup", "restore", "diff", "compare"] {
         let (code, long, stderr) = run(&format!("{command} --help"));
         assert_eq!((code, stderr.as_str()), (0, ""));
-        let examples = long.find("Examples:\n  raftlog ").expect("examples");
+        let heading = "Examples:";
+        let examples = long.find(&format!("{heading}\n  raftlog ")).expect("examples");
         assert!(examples < long.find("Usage:").expect("usage"), "{long}");
         let (code, short, _) = run(&format!("{command} -h"));
         assert_eq!(code, 0);
-        assert!(!short.contains("Examples:") && short.len() < long.len(), "{short}");
+        assert!(!short.contains(heading) && short.len() < long.len(), "{short}");
     }
     let (code, version, _) = run("--version");
     assert_eq!((code, version), (0, format!("raftlog {}\n", env!("CARGO_PKG_VERSION"))));
@@ -606,10 +607,12 @@ fn a_store_too_damaged_to_open_gets_a_verdict() {
     let (code, stdout, stderr) = run(&format!("verify {slots}"));
     assert_eq!(code, 1);
     assert!(stdout.starts_with("DAMAGED  ") && stdout.contains("(R119)"), "{stdout}");
-    assert!(!stderr.contains("error:"), "{stderr}");
+    let is_step = |line: &str| support::without_label(line).starts_with("raftlog repair ");
+    assert!(stderr.lines().all(is_step), "{stderr}");
     let (code, stdout, _) = run(&format!("verify {slots} --json"));
     assert_eq!(code, 1);
     let envelope: Value = serde_json::from_str(&stdout).expect("one object");
+    assert_eq!(envelope.get("error"), Some(&Value::Null), "{stdout}");
     assert_eq!(envelope["findings"][0]["code"], "R119");
     assert_eq!(envelope["result"]["stores"][0]["sound"], false);
 
