@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::support::case::Case;
 
@@ -31,8 +31,18 @@ fn a_sound_directory_starts_but_a_quick_check_does_not_know() {
 #[test]
 fn the_only_voter_of_a_vault_starts_on_its_state() {
     let case = Case::of("vault-only-voter-log-deleted");
-    assert!(!case.says("verify n1", 1, &["start this node as it is"]).contains("Do not start"));
-    let start = case.start("n1");
+    case.says("verify n1", 1, &["start this node as it is"]);
+    let report = case.json("verify n1");
+    let (store, finding) = (&report["result"]["stores"][0], &report["findings"][0]);
+    assert_eq!(report["summary"]["findings_total"], 1, "{report}");
+    assert_eq!(finding["remedy"]["name"], "start", "{report}");
+    assert_eq!(store["options"][0]["name"], "start", "{report}");
+    assert_eq!(store["options"][0]["conditions"], json!([]), "{report}");
+    // Precautions have no names. The only one is to delete nothing, so none forbids the start.
+    let count = |steps: &Value| steps.as_array().unwrap().len();
+    assert_eq!(count(&finding["next"]), count(&finding["remedy"]["steps"]) + 1, "{report}");
+    assert_eq!(store["options"][0]["steps"], finding["next"], "{report}");
+    let start = &store["start"];
     assert_eq!((&start["answer"], &start["remedy"]["name"]), (&json!("yes"), &json!("start")));
     assert_eq!(start["remedy"]["lost"], json!([{"first": 292, "last": null}]));
     fs::copy(case.dir.join("n1/vault.db"), case.dir.join("saved.db")).unwrap();
