@@ -170,14 +170,13 @@ mod tests {
         let mut narrow = Paint::PLAIN;
         narrow.width = Some(30);
         let step = Step::both("if you can read the old log again", "raftlog verify 'a long name'");
-        insta::assert_snapshot!(step.lines("hint:", narrow), @r"
-        hint: if you can read the old
-              log again:
-              raftlog verify 'a long name'
-        ");
-        insta::assert_snapshot!(step.lines("hint:", Paint::PLAIN), @r"
-        hint: if you can read the old log again:
-              raftlog verify 'a long name'
-        ");
+        assert_eq!(
+            step.lines("hint:", narrow),
+            "hint: if you can read the old\n      log again:\n      raftlog verify 'a long name'\n"
+        );
+        assert_eq!(
+            step.lines("hint:", Paint::PLAIN),
+            "hint: if you can read the old log again:\n      raftlog verify 'a long name'\n"
+        );
     }
 }

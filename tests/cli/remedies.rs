@@ -98,7 +98,7 @@ fn the_steps_of_a_remedy_can_be_carried_out() {
 fn a_lost_log_is_explained_in_these_words() {
     let temp = nodes(LOST);
     let report = json_in(temp.path(), &["verify", "a b"]);
-    insta::assert_snapshot!(format!("{:#}", remedies(&report)[0]), @r#"
+    let expected = r#"
     {
       "loses": "own-copy-or-later-writes",
       "lost": [],
@@ -122,7 +122,8 @@ fn a_lost_log_is_explained_in_these_words() {
         }
       ]
     }
-    "#);
+    "#;
+    assert_eq!(remedies(&report)[0].to_string(), expected.parse::<Value>().unwrap().to_string());
 }
 
 #[test]

@@ -98,8 +98,8 @@ fn an_only_voter_goes_on_under_a_new_id() {
 #[test]
 fn a_node_that_lost_its_vote_is_not_started() {
     let case = Case::of("repair-vote-lost-says-start");
-    let printed = case.says("repair n2 --out r", 4, &["do not start the node", "rejoin"]);
-    assert!(!printed.contains("start this node only"), "{printed}");
+    case.says("repair n2 --out r", 4, &["do not start the node", "rejoin"]);
+    assert_eq!(case.json("repair n2 --out r2")["remedy"]["name"], "rejoin");
 }
 
 #[test]

@@ -614,6 +614,12 @@ impl SegmentReader {
                 continue;
             }
             let buffered = self.buffered();
+            // Most of a new segment is zeros, and no header consists only of those.
+            let zeros = first_nonzero(buffered).unwrap_or(buffered.len());
+            if zeros >= FRAME_HEADER_BYTES {
+                self.next += (zeros - (FRAME_HEADER_BYTES - 1)) as u64;
+                continue;
+            }
             let candidate = buffered
                 .windows(FRAME_HEADER_BYTES)
                 .position(|window| Found::plausible(window, *range.start(), *range.end()));

@@ -231,14 +231,15 @@ mod tests {
     fn a_long_finding_wraps_with_a_hanging_indent_and_its_location_on_a_separate_line() {
         let mut narrow = Paint::PLAIN;
         narrow.width = Some(50);
-        insta::assert_snapshot!(lines(&checksum(), narrow), @r#"
-        error   R119  group "evil\x1b[31m", index 7:
-                      checksum mismatch in a leaf page
-                      place     a\x1b.redb, bytes
-                                8192-12287
-                      expected  aa
-                      found     bb
-        "#);
+        let expected = [
+            r#"error   R119  group "evil\x1b[31m", index 7:"#,
+            "              checksum mismatch in a leaf page",
+            r"              place     a\x1b.redb, bytes",
+            "                        8192-12287",
+            "              expected  aa",
+            "              found     bb",
+        ];
+        assert_eq!(Vec::from_iter(lines(&checksum(), narrow).lines()), expected);
     }
 
     #[test]

@@ -37,6 +37,12 @@ fn three_nodes_that_have_each_lost_the_end_of_another_group_repair_one_another()
     case.says("backup n3 b3.tar", 3, &[]);
     case.says("repair n1 --in-place --base b2.tar --base b3.tar --allow-loss", 12, &[]);
     case.says("repair n1 --in-place --base n2 --base ./n2 --base n1 --allow-loss", 12, &[]);
+    let recovery = case.json("recover n1 n2 n3");
+    assert_eq!(recovery["exit_code"], 12, "{recovery}");
+    assert!(
+        recovery["error"]["message"].as_str().unwrap().contains("would not start"),
+        "{recovery}"
+    );
     follow_compare(&case);
     assert!(["n1", "n2", "n3"].map(|node| read_groups(&case.dir.join(node))) == whole);
 }
@@ -63,6 +69,42 @@ fn a_peer_in_a_later_term_may_have_received_a_vote_that_is_lost() {
     case.says("repair n1 --in-place --allow-loss --base n2 --base n4", 12, &[]);
     case.says("repair n1 --in-place --allow-loss --base n2 --base n3", 0, &[]);
     assert!(read(&case.dir.join("n1")).0 == member.log);
+}
+
+#[test]
+fn a_first_vote_in_the_saved_term_may_be_lost() {
+    let case = empty_case();
+    let mut member = Member::new(1, 1).commits(1, 1..=18);
+    member.writes.push(Write::State { term: 2, vote: 0, commit: 18 });
+    let mut voted = member.clone().receives(1, 19..=20);
+    voted.writes.push(Write::State { term: 2, vote: 3, commit: 18 });
+    writers::write(Format::FastLog, &member.receives(1, 19..=20), &case.dir.join("n1"));
+    for name in ["n2", "n3"] {
+        writers::write(Format::FastLog, &voted, &case.dir.join(name));
+    }
+    zero_block_of(&case.dir.join("n1"), &payload(1, 20, 1)[32..], 16);
+    case.says("repair n1 --in-place --allow-loss --base n2 --base n3", 12, &[]);
+}
+
+#[test]
+fn an_idle_group_needs_a_current_peer_that_knows_of_no_other_election() {
+    let case = empty_case();
+    let (busy, idle) = (Member::new(1, 1).commits(1, 1..=40), Member::new(1, 2).commits(1, 1..=5));
+    let mut candidate = idle.clone();
+    candidate.writes.push(Write::State { term: 2, vote: 3, commit: 5 });
+    for (name, idle) in [("n1", &idle), ("n2", &idle), ("n3", &candidate)] {
+        let groups = [(GroupId::named("a"), &busy), (GroupId::named("b"), idle)];
+        if name == "n1" {
+            writers::fastlog(&groups, &case.dir.join(name));
+        } else {
+            writers::by_sink(Format::Redb, &groups, &case.dir.join(name));
+        }
+    }
+    zero_block_of(&case.dir.join("n1"), &payload(1, 20, 1), 4096);
+    case.says("backup n2 b2.tar", 0, &[]);
+    for (base, code) in [("b2.tar", 12), ("n3", 12), ("n2", 0)] {
+        case.says(&format!("repair n1 --in-place --allow-loss --base {base}"), code, &[]);
+    }
 }
 
 #[test]

@@ -27,7 +27,9 @@ pub fn write(format: Format, member: &Member, path: &Path) {
 }
 
 fn hard_state(term: u64, candidate: Candidate, commit: Option<u64>) -> HardState {
-    let (term, candidate) = (Some(Term(term)), Some(candidate));
+    // As in raft-rs, 0 stands for no vote.
+    let (term, candidate) =
+        (Some(Term(term)), Some(candidate).filter(|it| *it != Candidate::Id(0)));
     HardState { term, vote: Some(Vote { term, candidate }), commit: commit.map(LogIndex) }
 }
 

@@ -196,6 +196,7 @@ pub(crate) fn choice_with_joint_groups<'c>(
         return Err(Refusal::Doubtful { path: path.clone(), why: why.to_owned() });
     }
     if !verdict.may_lead.is_empty() {
+        refuse_trouble_in_other_groups(cluster)?;
         return Err(Refusal::CanLead(verdict.may_lead.clone()));
     }
     let is_best = |node: &&NodeView| verdict.most_complete.contains(&node.path);
@@ -219,6 +220,25 @@ pub(crate) fn choice_with_joint_groups<'c>(
         startable(node)?;
     }
     Ok((verdict, best))
+}
+
+/// That the first group can elect a leader says nothing about the others, which share its nodes.
+fn refuse_trouble_in_other_groups(cluster: &Cluster) -> Result<(), Refusal> {
+    if cluster.groups.len() < 2 {
+        return Ok(());
+    }
+    for node in &cluster.nodes {
+        startable(node)?;
+    }
+    let without_leader = cluster.groups.iter().find(|group| group.may_lead.is_empty());
+    if let Some(path) = without_leader.and_then(|group| group.most_complete.first()) {
+        let why =
+            "some of its groups can elect a leader and others cannot, but a recovery changes \
+            all of them"
+                .to_owned();
+        return Err(Refusal::Doubtful { path: path.clone(), why });
+    }
+    Ok(())
 }
 
 /// The verdict on nodes that can all be read, and are of one cluster with one history.

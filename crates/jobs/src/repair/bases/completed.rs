@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use crate::event::{Meter, Observer, Phase};
-use crate::model::{EntryFields, GroupId, HardState, LogIndex};
+use crate::model::{EntryFields, GroupId, HardState, LogIndex, Term};
 use crate::node::is_placeholder;
 use crate::repair::bases::completed::group::Completed;
 use crate::repair::bases::placing::place_all;
@@ -103,7 +103,8 @@ impl<'s> Completion<'s> {
             completer.reject_unrelated(&mut table);
             let pieces = end.pieces(&table, is_sole_voter);
             completion.depends_on_voters |= end.pieces(&table, true) != pieces;
-            peers.push(completer.count_peers(&table, is_torn));
+            peers.push(completer.count_peers(&table));
+            completion.coverage.may_lack_vote |= may_lack_vote(&table, is_torn);
             Completed::new(job, &table, &end, pieces)?.add_to(&mut completion);
         }
         completion.coverage.peers = peers.into_iter().min().unwrap_or_default();
@@ -147,11 +148,28 @@ fn peer_path(job: &Job<'_>, base: &OpenBase) -> Option<PathBuf> {
     (!own_file.starts_with(&path) && !is_kept_file).then_some(path)
 }
 
+/// See [`Coverage::may_lack_vote`].
+fn may_lack_vote(table: &Table<'_>, is_torn: bool) -> bool {
+    let own = &table.replica(OWN).remnant;
+    if !is_torn && own.salvaged.state <= StateOrigin::Unproven {
+        return false;
+    }
+    let last_term = table.end_of(OWN).map(|(term, _)| term);
+    table.bases().into_iter().any(|at| {
+        is_other_election(&table.replica(at).remnant.state.hard, &own.state.hard, last_term)
+    })
+}
+
 /// Whether `other` shows a later term than `own`, or another candidate. In openraft, several nodes can
-/// lead one term in turn.
-fn is_other_election(other: &HardState, own: &HardState) -> bool {
+/// lead one term in turn. `last_term` is that of the node's last entry.
+fn is_other_election(other: &HardState, own: &HardState, last_term: Option<Term>) -> bool {
     let candidate = |hard: &HardState| hard.vote.as_ref()?.candidate.clone();
-    let has_other_candidate = candidate(other).zip(candidate(own)).is_some_and(|(a, b)| a != b);
+    let has_other_candidate = match (candidate(other), candidate(own)) {
+        (Some(other), Some(own)) => other != own,
+        // A node that has an entry of this term grants no vote in it to a node that lacks the entry.
+        (Some(_), None) => last_term < own.term,
+        (None, _) => false,
+    };
     other.term > own.term || (other.term == own.term && has_other_candidate)
 }
 
@@ -237,16 +255,9 @@ impl<'s> Completer<'s, '_> {
         Table::read(replicas, cuts, self.check, &mut self.meter, self.observer)
     }
 
-    /// How many bases can be the current logs of other nodes. None counts if one knows of an election in
-    /// which the node may have cast a vote that is lost.
-    fn count_peers(&self, table: &Table<'_>, is_torn: bool) -> u64 {
-        let (own, bases) = (&table.replica(OWN).remnant, table.bases());
-        let may_lack_vote = is_torn || own.salvaged.state > StateOrigin::Unproven;
-        let knows_other_election =
-            |at: &usize| is_other_election(&table.replica(*at).remnant.state.hard, &own.state.hard);
-        if may_lack_vote && bases.iter().any(knows_other_election) {
-            return 0;
-        }
+    /// How many bases can be the current logs of other nodes.
+    fn count_peers(&self, table: &Table<'_>) -> u64 {
+        let bases = table.bases();
         let donors = bases.iter().filter_map(|at| self.donors.get(&table.replica(*at).base?));
         BTreeSet::from_iter(donors.filter_map(|donor| donor.peer.as_ref())).len() as u64
     }

@@ -23,6 +23,8 @@ pub(crate) struct Coverage {
     pub has_idle_groups: bool,
     /// How many bases can be the current logs of other nodes.
     pub peers: u64,
+    /// Whether a base knows of an election in which the node may have cast a vote that is lost.
+    pub may_lack_vote: bool,
 }
 
 impl Coverage {
@@ -37,8 +39,14 @@ impl Coverage {
         if !self.is_level || self.lacks_groups || !has_only_doubts(repair, account) {
             return false;
         }
+        if voters == Voters::Sole {
+            return self.has_idle_groups;
+        }
         let other_voters = account.voters_max.saturating_sub(1);
-        let has_all_peers = voters != Voters::Sole && self.peers >= other_voters.max(PEERS_MIN);
+        if self.may_lack_vote || self.peers < other_voters.max(1) {
+            return false;
+        }
+        let has_all_peers = self.peers >= PEERS_MIN;
         let is_end_covered = match format {
             Format::FastLog => repair.open_end && has_all_peers,
             // A lost table may be one of the state machine, which no base replaces.
