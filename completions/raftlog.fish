@@ -1385,7 +1385,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l redb-file-pat
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l alone -d 'Do not pack the old segments that a fastlog keeps in its archive'
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l alone -d 'Read the log alone, without the snapshots and other files next to it'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l dry-run -d 'Check everything and print the plan, but change nothing'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l yes -d 'Replace an interrupted run\'s output'
@@ -1482,7 +1482,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l redb-file-pa
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l in-place -d 'Replace the node\'s files with those of the backup; `raftlog revert` undoes this'
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l in-place -d 'Change the stopped node itself; `raftlog revert` undoes this'
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l dry-run -d 'Check everything and print the plan, but change nothing'
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l yes -d 'Replace an interrupted run\'s output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
@@ -2545,7 +2545,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l patience -d 
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l in-use -d 'Used by the generated scripts: exit with 11 if a server has this log open' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l placeholder -d 'Only write a placeholder at LOG, so that the old application does not start' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l plan-for -d 'Used by the generated scripts: print the notes, and check that BACKUPS has enough space for these nodes' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l moved-to -d 'Used by the packaged scripts: if LOG is a placeholder, print the path of its FastLog' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l moved-to -d 'Used by the packaged scripts: if a FastLog has replaced LOG, print its path' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l part -d 'Used by the generated scripts: run this part of a step on one node' -r -f -a "check\t''
 state\t''
 describe\t''

@@ -86,14 +86,16 @@ fn place_target(line: &mut Line) -> Option<()> {
     Some(())
 }
 
-/// Whether the last argument directly follows the value of a flag that takes several, as in
-/// `--skip 470 471`. It was probably meant as another value.
+/// Whether the last argument directly follows the value of a flag, and was probably meant as another
+/// value: in `--base a.tar b.tar`, or in `--skip 470 471`.
 fn may_continue_list(typed: &Line) -> bool {
+    let is_number =
+        typed.arguments.last().is_some_and(|it| it.as_bytes().iter().all(u8::is_ascii_digit));
     let before = typed.flags.iter().rfind(|flag| flag.position + 1 == typed.arguments.len());
     before.is_some_and(|flag| {
         let has_path_as_value = flag.name == "allow-loss"
             && flag.value.as_ref().is_some_and(|value| Path::new(value).exists());
-        flag.is_list && flag.words.len() > 1 && !has_path_as_value
+        (flag.is_list || is_number) && flag.words.len() > 1 && !has_path_as_value
     })
 }
 

@@ -218,6 +218,8 @@ fn nodes_that_an_earlier_runbook_converted_are_rolled_back_by_the_runbook_and_by
             } else {
                 nodes.run_page(12, 1, &[LOG]);
                 nodes.run_page(0, 2, variables);
+                // The old log that the runbook has kept is not the script's to move.
+                nodes.run(0, &["clean"], variables);
             }
             nodes.assert_back(1);
         }

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use crate::event::{Meter, Observer, Phase};
-use crate::model::{EntryFields, GroupId, HardState, LogIndex, Term};
+use crate::model::{Candidate, EntryFields, GroupId, HardState, LogIndex, Term};
 use crate::node::is_placeholder;
 use crate::repair::bases::completed::group::Completed;
 use crate::repair::bases::placing::place_all;
@@ -163,7 +163,11 @@ fn may_lack_vote(table: &Table<'_>, is_torn: bool) -> bool {
 /// Whether `other` shows a later term than `own`, or another candidate. In openraft, several nodes can
 /// lead one term in turn. `last_term` is that of the node's last entry.
 fn is_other_election(other: &HardState, own: &HardState, last_term: Option<Term>) -> bool {
-    let candidate = |hard: &HardState| hard.vote.as_ref()?.candidate.clone();
+    // A conversion may have written a number as text.
+    let candidate = |hard: &HardState| match hard.vote.as_ref()?.candidate.as_ref()? {
+        Candidate::Id(number) => Some(number.to_string().into_bytes()),
+        Candidate::Bytes(bytes) => Some(bytes.to_vec()),
+    };
     let has_other_candidate = match (candidate(other), candidate(own)) {
         (Some(other), Some(own)) => other != own,
         // A node that has an entry of this term grants no vote in it to a node that lacks the entry.
