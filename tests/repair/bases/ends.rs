@@ -91,7 +91,7 @@ fn an_idle_group_needs_a_current_peer_that_knows_of_no_other_election() {
     let case = empty_case();
     let (busy, idle) = (Member::new(1, 1).commits(1, 1..=40), Member::new(1, 2).commits(1, 1..=5));
     let mut candidate = idle.clone();
-    candidate.writes.push(Write::State { term: 2, vote: 3, commit: 5 });
+    candidate.term = 2;
     for (name, idle) in [("n1", &idle), ("n2", &idle), ("n3", &candidate)] {
         let groups = [(GroupId::named("a"), &busy), (GroupId::named("b"), idle)];
         if name == "n1" {
