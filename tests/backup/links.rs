@@ -82,6 +82,8 @@ fn a_dangling_link_and_a_loop_are_stored_with_a_note() {
     shell.run(0, "ln -s rotated d/dangling && ln -s loop d/loop");
     assert_eq!(named(&report(&shell, 0, "backup d b.tgz"), "info"), ["dangling", "loop"]);
     shell.run(0, "raftlog inspect b.tgz; raftlog restore b.tgz r && diff -r --no-dereference d r");
+    shell.run(0, "raftlog verify --strict d b.tgz r");
+    shell.run(3, "ln -s /not/mounted d/disk && raftlog verify d");
 }
 
 #[test]

@@ -162,3 +162,19 @@ fn follow_compare(case: &Case) {
         assert_eq!(code, 0, "{command}: {out}{err}");
     }
 }
+
+#[test]
+fn zeros_from_the_last_leaf_into_the_branch_above_it_leave_the_end_open() {
+    // The last leaf of this file is page 60, and page 61 is the branch above all leaves.
+    for first_sector in [481, 483, 487] {
+        let case = Case::of("dkron-single");
+        case.says("backup raft/raft.db b.tar", 0, &[]);
+        case.zero("raft/raft.db", first_sector * 512, (489 - first_sector) * 512);
+        let alone = case.json("repair raft/raft.db --out alone");
+        assert_eq!(alone["exit_code"], 4, "{alone}");
+        case.says("repair . --in-place", 12, &[]);
+        let completed = case.json("repair raft/raft.db --out completed --base b.tar");
+        assert_eq!(completed["result"]["last_index"], 613, "{completed}");
+        case.says("diff completed b.tar", 0, &[]);
+    }
+}

@@ -21,8 +21,8 @@ use std::sync::Arc;
 use crate::api::{Entries, Format, Located, StoreError, StoreFile, io_error};
 use crate::codec::hard_state;
 use crate::containers::bolt::{
-    Bucket, Leaf, Metas, PageId, Pages, Root, Visit, Walk, buckets_including, likely_page_bytes,
-    mend_metas, read_freelist, read_metas,
+    Bucket, Element, Leaf, Metas, PageId, Pages, Root, Visit, Walk, buckets_including,
+    likely_page_bytes, mend_metas, read_freelist, read_metas,
 };
 use crate::containers::btree::{self, NewestEntries, PageSet, Recovered, count_entries};
 use crate::formats::boltdb::entries::{EntryWalk, bounds, entry_at, index_of, zeroed_sectors};
@@ -272,7 +272,12 @@ fn find_unreached(
     let used_pages = commits.first().map(UsedPages::of).transpose()?.flatten();
     let found = SearchResult::of_pages(all_pages, &recovered, used_pages.as_ref())?;
     found.not_searched.into_iter().for_each(|fault| salvaged.add_dropped(fault));
-    let mut unreached = add_in_use(&mut recovered, found.in_use, found.unreadable);
+    let room = DROPPED_MAX.saturating_sub(salvaged.odd.len());
+    salvaged.odd.extend(found.zeroed.into_iter().take(room));
+    let mut unreached = recovered.add_from_used_pages(found.in_use);
+    if !found.has_damaged_entries {
+        forget_damaged_branches(&mut recovered, &unreached, found.unreadable);
+    }
     // These entries count as orphans, although their leaves are in use: the branches above them are
     // damaged, so the newest commit no longer reaches them.
     salvaged.from_orphans = count_entries(&unreached);
@@ -450,6 +455,10 @@ struct SearchResult {
     orphans: NewestEntries<LeafPlace>,
     /// Number of damaged pages that the newest commit uses.
     unreadable: u64,
+    /// Whether a leaf that the newest commit uses can be read, but not all of its entries.
+    has_damaged_entries: bool,
+    /// The warnings about sectors of zeros in the entries of `in_use`.
+    zeroed: Vec<Fault>,
     /// Reports the first page that was not searched, because too many pages claim the same overflow
     /// pages.
     not_searched: Option<Fault>,
@@ -487,17 +496,46 @@ impl SearchResult {
                 }
                 Err(error) => return Err(error),
             };
-            let newest = if is_used { &mut found.in_use } else { &mut found.orphans };
             let inline = leaf.as_ref().and_then(|leaf| inline_log(pages, leaf));
-            for run in inline.iter().chain(&leaf).flat_map(|leaf| runs_in(pages, leaf)) {
-                let missing = run.filter(|index| recovered.known.may_be_missing(index));
-                missing.into_iter().for_each(|run| newest.add(run));
+            for leaf in inline.iter().chain(&leaf) {
+                let runs = runs_in(pages, leaf);
+                if is_used {
+                    found.note_damage_in(pages, leaf, &runs, recovered);
+                }
+                let newest = if is_used { &mut found.in_use } else { &mut found.orphans };
+                for run in runs {
+                    let missing = run.filter(|index| recovered.known.may_be_missing(index));
+                    missing.into_iter().for_each(|run| newest.add(run));
+                }
             }
             // The overflow pages of a leaf contain values, and a value may look like a page. So
             // they are skipped if the leaf is in use.
             page = PageId(page.0.saturating_add(if is_used { own_pages } else { 1 }));
         }
         Ok(found)
+    }
+
+    /// Examines a `leaf` in use, whose sound entries are `runs`.
+    fn note_damage_in(
+        &mut self,
+        pages: &Pages,
+        leaf: &Leaf,
+        runs: &[LeafRun],
+        recovered: &Recovered,
+    ) {
+        let is_entry =
+            |element: &Element| !element.is_bucket && index_of(leaf.slice(&element.key)).is_some();
+        if !leaf.elements().any(|element| is_entry(&element)) {
+            return;
+        }
+        self.has_damaged_entries |= count_entries(runs) < leaf.elements().count() as u64;
+        if self.zeroed.len() < DROPPED_MAX {
+            let is_unreached = |doubt: &Fault| {
+                doubt.index.is_some_and(|index| recovered.known.may_be_missing(index))
+            };
+            let doubts = zeroed_sectors(pages, leaf).into_iter().filter(is_unreached);
+            self.zeroed.extend(doubts.map(|doubt| doubt.as_severity(Severity::Warning)));
+        }
     }
 }
 
@@ -524,15 +562,10 @@ fn inline_log(pages: &Pages, leaf: &Leaf) -> Option<Leaf> {
     }
 }
 
-/// Adds entries from leaves of the newest commit whose parent branches are damaged. `unreadable` is
-/// the number of damaged pages in use. If all of those pages turn out to be such branches, no leaf
-/// was lost, and the log is complete again.
-fn add_in_use(
-    recovered: &mut Recovered,
-    in_use: NewestEntries<LeafPlace>,
-    unreadable: u64,
-) -> Vec<LeafRun> {
-    let added = recovered.add_from_used_pages(in_use);
+/// `added` has the entries from leaves of the newest commit whose parent branches are damaged, and
+/// `unreadable` is the number of damaged pages in use. If all of those pages turn out to be such
+/// branches, no leaf was lost, and the log is complete again.
+fn forget_damaged_branches(recovered: &mut Recovered, added: &[LeafRun], unreadable: u64) {
     // If entries were found in the range of a damaged page, the page was a branch, which has no
     // entries itself.
     let was_branch = |(from, end): &(LogIndex, Option<LogIndex>)| {
@@ -543,7 +576,6 @@ fn add_in_use(
     if unreadable == damaged.len() as u64 && damaged.iter().all(was_branch) {
         damaged.clear();
     }
-    added
 }
 
 /// Reports the entries that are still missing.

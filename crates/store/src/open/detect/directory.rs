@@ -148,7 +148,8 @@ pub(super) fn detect_directory(
             .chain(doubts.into_iter().flatten())
             .chain(half_copies)
             .collect();
-        faults = faults_beside(&log, place_faults, contents, other_logs, unrelated, &options.redb);
+        faults =
+            faults_beside(fs, &log, place_faults, contents, other_logs, unrelated, &options.redb);
     }
     let mut description = describe(fs, path, log, faults, options)?;
     (description.server_place, description.move_back) = (server_place, move_back);
@@ -425,6 +426,7 @@ fn renamed_segments_error(fs: &dyn Fs, path: &Path, segments: &[PathBuf]) -> Ope
 /// The faults for everything in the directory other than `log` itself. `place_faults` report that
 /// a server would not open it.
 fn faults_beside(
+    fs: &dyn Fs,
     log: &Candidate,
     place_faults: Vec<Finding>,
     contents: DirectoryContents,
@@ -450,7 +452,7 @@ fn faults_beside(
         }
     }
     for (link, description) in &contents.broken_links {
-        faults.push(link_fault(log, (link, description), schema));
+        faults.push(link_fault(fs, log, (link, description), schema));
     }
     if let Some((path, error)) = contents.unreadable_path {
         faults.push(skipped_fault(&path, &error));

@@ -24,15 +24,27 @@ pub(super) fn skipped_fault(path: &Path, error: &StoreError) -> Finding {
 /// The fault for a broken link next to a store. If the link is named like a group's file, that file
 /// may be on an unmounted disk.
 pub(super) fn link_fault(
+    fs: &dyn Fs,
     store: &Candidate,
     (link, explanation): (&Path, &str),
     schema: &RedbSchema,
 ) -> Finding {
-    if !is_lost_group(store, link, schema) {
-        return leftover(link, 0, explanation);
+    if is_lost_group(store, link, schema) {
+        let explanation = "a broken link named like a group's file; the file is missing";
+        return leftover(link, 0, explanation).as_severity(Severity::Error);
     }
-    let explanation = "a broken link named like a group's file; the file is missing";
-    leftover(link, 0, explanation).as_severity(Severity::Error)
+    let fault = leftover(link, 0, explanation);
+    if fs.read_link(link).is_ok_and(|target| hides_nothing(&target)) {
+        return fault.as_severity(Severity::Info);
+    }
+    fault
+}
+
+/// Whether the missing `target` of a link is a file that was deleted, such as a rotated text log,
+/// rather than something on a disk that is not mounted.
+fn hides_nothing(target: &Path) -> bool {
+    let is_beside_link = target.is_relative() && target.iter().count() == 1;
+    is_beside_link || target.extension().is_some_and(|ending| ending == "log")
 }
 
 /// The fault for a log that no server opens.

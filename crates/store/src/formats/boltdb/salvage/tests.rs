@@ -79,7 +79,9 @@ fn entries_in_a_page_in_use_need_no_other_proof() {
     // Adds entries 3 and 4, found in leaves that are in use. `unreadable` is the number of pages
     // that are in use but damaged.
     let added = |recovered: &mut Recovered, unreadable| {
-        rows(&add_in_use(recovered, found_entries(&[(3, 1), (4, 2)]), unreadable))
+        let added = recovered.add_from_used_pages(found_entries(&[(3, 1), (4, 2)]));
+        forget_damaged_branches(recovered, &added, unreadable);
+        rows(&added)
     };
     // Two pages are damaged: the branch above these entries, and a page with unknown contents.
     let mut log = recovered(&[], &[(0, None)]);
