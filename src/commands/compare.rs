@@ -9,7 +9,7 @@ use crate::assess::PeerRepair;
 use crate::compare::nodes::{Comparison, Standing};
 use crate::compare::nodes::{Conflict, ConflictKind};
 use crate::model::remedy::Advice;
-use crate::model::{Remedy, Severity};
+use crate::model::{Order, Remedy, Severity};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::finding_parts;
@@ -50,7 +50,7 @@ pub fn run(session: &Session, arguments: &Compare) -> Result<Exit> {
     session.run("compare", |answer| {
         let (mut comparison, mut nodes) =
             open_and_compare(session, arguments, &mut answer.sources, Kind::NotFound)?;
-        nodes.sort_by(|a, b| a.name.cmp(&b.name));
+        nodes.order_by(|a, b| a.name.cmp(&b.name));
         answer.exit = match comparison.standing() {
             Standing::Sound => Exit::Ok,
             Standing::Doubtful => Exit::Warnings,
@@ -319,7 +319,7 @@ fn why_not_opened(node: &Given) -> String {
 
 /// One `verify` command for the nodes on this machine, and one for each other node.
 fn verify_steps(mut nodes: Vec<&Given>) -> Vec<Step> {
-    nodes.sort_by(|a, b| a.name.cmp(&b.name));
+    nodes.order_by(|a, b| a.name.cmp(&b.name));
     nodes.dedup_by(|a, b| a.name == b.name);
     let (far, near): (Vec<_>, Vec<_>) =
         nodes.into_iter().partition(|node| matches!(node.read, Ok(Stored::Summary(_))));

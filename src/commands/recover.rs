@@ -14,8 +14,8 @@ use crate::compare::addresses::{self, Address, new_members};
 use crate::compare::nodes::Comparison;
 use crate::compare::recover::{self, Peers, Plan, Recovery, Refusal, Survivor};
 use crate::compare::summary::relocated;
-use crate::model::Server;
 use crate::model::remedy::{Advice, Remedy};
+use crate::model::{Order, Server};
 use crate::node::NodeState;
 use crate::store::servers::questions::{Means, RecoveryStep};
 use crate::store::servers::snapshots::undialable;
@@ -266,7 +266,7 @@ fn plan(
     let others = nodes.iter().filter(|node| is_spread && node.name != kept.name);
     let others: Vec<String> = others.map(place).collect();
     let mut views: Vec<_> = comparison.outcome.cluster.nodes.iter().collect();
-    views.sort_by_key(|view| view.path != best.path);
+    views.order_by_key(|view| view.path != best.path);
     let members = (!arguments.address.is_empty())
         .then(|| new_members(verdict, &views, &node, member, &arguments.address));
     let members = members.transpose().map_err(|error| match error {

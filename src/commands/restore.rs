@@ -10,6 +10,7 @@ use clap::{ArgGroup, Args};
 
 use crate::backup::{self, Manifest, Part, Provenance, Restoration, RestoreOptions, RestoreResult};
 use crate::commands::backup::{failure_of, logs_in, verify_command};
+use crate::model::Order;
 use crate::store::unused_name;
 use crate::ui::destination::{
     archives_in, refuse_false_promise_of_log, refuse_standard_output, source_in_dated_name,
@@ -237,7 +238,7 @@ fn note_part(
 fn steps_to_newest(session: &Session, dir: &Path, command: impl Fn(&Path) -> String) -> Vec<Step> {
     let fs = session.fs.as_ref();
     let mut archives = archives_in(fs, dir);
-    archives.sort_by_cached_key(|path| fs.metadata(path).ok().map(|it| it.modified_unix_ns));
+    archives.order_by_cached_key(|path| fs.metadata(path).ok().map(|it| it.modified_unix_ns));
     let described: Vec<_> =
         archives.iter().map(|path| (path.as_path(), Provenance::of_archive(fs, path))).collect();
     if let Some(steps) = newest_of_each_source(&described) {

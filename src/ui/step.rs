@@ -5,7 +5,7 @@ use std::fmt::{self, Display};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::model::Findings;
+use crate::model::{Findings, Order};
 use crate::ui::report::findings::explain_commands;
 use crate::ui::report::{Paint, words};
 
@@ -111,7 +111,7 @@ pub fn shown(steps: &[Step], has_problem: bool, paint: Paint) -> Vec<Step> {
     /// A view of the damage, and the explanation of its code.
     const REFERENCES_MAX: usize = 2;
     let mut steps = steps.to_vec();
-    steps.sort_by_key(|step| step.rank);
+    steps.order_by_key(|step| step.rank);
     if !paint.is_brief {
         return steps;
     }

@@ -7,7 +7,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use crate::outcome::DiskShape;
-use raftlog_model::IoError;
+use raftlog_model::{IoError, Order};
 use raftlog_vfs::{Clock, OpenMode, Vfs, VfsFile};
 
 /// The bytes of each write that is timed.
@@ -162,7 +162,7 @@ fn timed(clock: &dyn Clock, call: impl FnOnce() -> io::Result<()>) -> io::Result
 
 /// The median, but at least one microsecond, so that simulated time passes with every call.
 fn median(times: &mut [u64]) -> u64 {
-    times.sort_unstable();
+    times.order();
     times.get(times.len() / 2).copied().unwrap_or_default().max(1)
 }
 

@@ -12,7 +12,7 @@ use serde::Serialize;
 
 use crate::oracle::{TERM_KEY, VOTE_KEYS};
 use crate::tally::Histogram;
-use raftlog_model::{GroupId, IndexRange, LogIndex};
+use raftlog_model::{GroupId, IndexRange, LogIndex, Order};
 use raftlog_store::{LogSource, StoreError};
 
 /// Maximum number of groups to take from a store. More would only spread the operations thinner.
@@ -251,7 +251,7 @@ pub fn shape_of(store: &dyn LogSource, steps: usize) -> Result<Shape, StoreError
             sizes.add(head.payload_len_bytes.min(STORE_PAYLOAD_MAX_BYTES));
         }
     }
-    keys.sort_unstable();
+    keys.order();
     keys.dedup();
     keys.truncate(KEYS_MAX);
     let payload_bytes = representative_sizes(&sizes);

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::api::{StoreError, io_error};
 use crate::target::CHANGES_FOLDER;
+use raftlog_model::Order;
 use raftlog_vfs::{Fs, OpenMode, parent_of, read_exact_at};
 
 /// The version of the journals that this release writes, and the only one that it reads.
@@ -258,7 +259,7 @@ pub fn all_in(fs: &dyn Fs, home: &Path) -> Result<Vec<Recorded>, StoreError> {
         journal.paths_mut().for_each(|path| path.0 = home.join(&**path).components().collect());
         changes.push(Recorded { home: home.clone(), number, status, journal });
     }
-    changes.sort_by_key(|change| change.number);
+    changes.order_by_key(|change| change.number);
     Ok(changes)
 }
 
@@ -277,7 +278,7 @@ pub fn concerning(fs: &dyn Fs, path: &Path) -> Result<Vec<Recorded>, StoreError>
     let above = [&written, &real].map(|path| path.ancestors().take(DEPTH_MAX + 1));
     let homes = above.into_iter().flatten().filter(|it| fs.list(&it.join(CHANGES_FOLDER)).is_ok());
     let mut homes: Vec<PathBuf> = homes.map(|home| resolved(fs, home)).collect();
-    homes.sort();
+    homes.order();
     homes.dedup();
     let mut changes = Vec::new();
     for home in homes {

@@ -9,7 +9,7 @@ use crate::change::Node;
 use crate::commands::compact;
 use crate::commands::verify::steps::{next_steps, step_for_unfinished, step_to_discard};
 use crate::commands::verify::{Verify, failure};
-use crate::model::{Findings, Severity};
+use crate::model::{Findings, Order, Severity};
 use crate::store::{Found, Level, journal};
 use crate::ui::destination::archives_in;
 use crate::ui::errors;
@@ -291,7 +291,7 @@ fn text_of(mut blocks: Vec<Block>, given_paths: usize, paint: Paint) -> String {
         (Status::Unknown, "unknown"),
         (Status::Ok, "ok"),
     ];
-    blocks.sort_by_key(|block| Reverse(block.status));
+    blocks.order_by_key(|block| Reverse(block.status));
     let texts = blocks.iter().filter_map(|block| block.text.as_deref());
     let texts = texts.collect::<Vec<_>>().join(if paint.is_brief { "" } else { "\n" });
     let [worst, _, ..] = blocks.as_slice() else { return texts };

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use std::path::Path;
 
 pub use crate::assess::{by_relevance, is_consequence};
-use crate::model::{FaultKind, Finding, Findings, Rule, Severity};
+use crate::model::{FaultKind, Finding, Findings, Order, Rule, Severity};
 use crate::ui::finding_parts;
 use crate::ui::report::{Paint, words};
 use crate::ui::step::{self, Step};
@@ -30,7 +30,7 @@ const HAVE_OWN_INDEXES: [Rule; 6] = [
 /// severe come first.
 pub fn distinct<'f>(findings: impl IntoIterator<Item = &'f Finding>) -> Vec<&'f Finding> {
     let mut all: Vec<&Finding> = findings.into_iter().collect();
-    all.sort_by_key(|it| Reverse(it.severity));
+    all.order_by_key(|it| Reverse(it.severity));
     let mut causes: Vec<&Finding> = Vec::new();
     for finding in all {
         let covers = |cause: &&Finding| match cause.severity {

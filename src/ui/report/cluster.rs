@@ -11,7 +11,7 @@ use crate::compare::nodes::{
 };
 use crate::model::Fault;
 use crate::model::remedy::Rejoin;
-use crate::model::{Findings, IndexRange, LogIndex};
+use crate::model::{Findings, IndexRange, LogIndex, Order};
 use crate::ui::remedy::rejoining;
 use crate::ui::report::table::Grid;
 use crate::ui::report::{Paint, findings, words};
@@ -35,7 +35,7 @@ pub(crate) fn full_text(
     let has_left_out = cluster.has_left_out();
     for verdict in &cluster.groups {
         let mut nodes = Vec::from_iter(cluster.compared_in(&verdict.group));
-        nodes.sort_by(|a, b| a.path.cmp(&b.path));
+        nodes.order_by(|a, b| a.path.cmp(&b.path));
         if with_group {
             let heading = format!("group {}", words::group(&verdict.group));
             text.push_str(&format!("{}\n", paint.strong(heading)));

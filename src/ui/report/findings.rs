@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use crate::model::{Fault, FaultKind, Finding, Findings, Rule, Severity};
+use crate::model::{Fault, FaultKind, Finding, Findings, Order, Rule, Severity};
 use crate::ui::finding_parts;
 use crate::ui::report::words::wrap;
 use crate::ui::report::{Paint, causes, words};
@@ -31,7 +31,7 @@ pub fn text(findings: &Findings, paint: Paint) -> String {
         return causes::text(findings, Path::new(""), paint);
     }
     let mut faults = findings.by_place();
-    faults.sort_by_key(|fault| std::cmp::Reverse(fault.severity));
+    faults.order_by_key(|fault| std::cmp::Reverse(fault.severity));
     let mut listed: BTreeMap<Rule, u64> = BTreeMap::new();
     let (mut text, mut steps_above) = (String::new(), Vec::new());
     for fault in &faults {
@@ -183,7 +183,7 @@ pub(super) fn counts_of(errors: u64, warnings: u64, infos: u64) -> Option<String
 pub fn explain_commands(findings: &Findings) -> Vec<String> {
     let mut codes: Vec<(Severity, Rule)> =
         findings.iter().map(|fault| (fault.severity, fault.code)).collect();
-    codes.sort_by(|a, b| b.0.cmp(&a.0).then(a.1.cmp(&b.1)));
+    codes.order_by(|a, b| b.0.cmp(&a.0).then(a.1.cmp(&b.1)));
     let mut seen = BTreeSet::new();
     codes.retain(|(_, code)| seen.insert(*code));
     codes.into_iter().take(3).map(|(_, code)| format!("raftlog explain {code}")).collect()

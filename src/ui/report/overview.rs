@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::inspect::{
     Contents, Directory, GroupView, Overview, SizeBucket, Stats, TimesView, UtcTime,
 };
-use crate::model::{EntryKind, Findings, LogState, Server, VoteView};
+use crate::model::{EntryKind, Findings, LogState, Order, Server, VoteView};
 use crate::store::raft_engine::is_peer;
 use crate::store::redb::described::RecordedLayout;
 use crate::store::redb::other_tables::other_keys;
@@ -515,7 +515,7 @@ fn downgrade_note(source: &Source, stats: &Stats) -> String {
         "\ncheck before you downgrade: a server stops if it reads a request type it does not know\n"
             .to_owned();
     for (release, mut requests) in by_release.into_values().rev() {
-        requests.sort_unstable();
+        requests.order();
         let verb = if requests.len() == 1 { "does not know" } else { "does not know these:" };
         text.push_str(&format!("{program} before {release} {verb} {}\n", requests.join(", ")));
     }

@@ -14,7 +14,7 @@ mod page;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::model::Severity;
+use crate::model::{Order, Severity};
 use crate::simulate::{
     CALLERS, DiskModel, Engine, Finding, ModeResult, Options, Outcome, Replayed, Simulated,
     Simulation, Summary,
@@ -432,7 +432,7 @@ fn callers_text(result: &Simulated) -> String {
 /// The modes, the one with the strongest guarantee first. What a run observed does not matter.
 fn modes_by_guarantee(result: &Simulated) -> Vec<&ModeResult> {
     let mut modes: Vec<&ModeResult> = result.modes.iter().collect();
-    modes.sort_by_key(|mode| levels::rank_of(mode, result));
+    modes.order_by_key(|mode| levels::rank_of(mode, result));
     modes
 }
 

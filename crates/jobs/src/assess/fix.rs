@@ -10,10 +10,9 @@ use crate::assess::Rebuild;
 use crate::change::{Change, Log};
 use crate::model::change::Losses;
 use crate::model::remedy::{Advice, Loss, Lost, Remedy};
-use crate::model::{LogIndex, Term, TimeForm};
+use crate::model::{LogIndex, Order, Term, TimeForm};
 use crate::store::Format;
 use crate::store::servers::Voters;
-use raftlog_model::Order;
 
 /// One thing that can be done with a node.
 #[derive(Clone, Debug)]

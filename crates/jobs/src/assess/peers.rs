@@ -5,9 +5,8 @@ use std::sync::Arc;
 
 use crate::assess::{Assessment, Means, Request};
 use crate::event::Observer;
-use crate::model::LogIndex;
+use crate::model::{LogIndex, Order};
 use crate::vfs::{Clock, Fs};
-use raftlog_model::Order;
 
 /// A node whose recommended option takes entries from other nodes.
 #[doc(hidden)]

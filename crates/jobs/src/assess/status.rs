@@ -5,9 +5,8 @@ use std::cmp::Reverse;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::model::{Finding, Findings, Rule, Severity};
+use crate::model::{Finding, Findings, Order, Rule, Severity};
 use crate::verify::{Answer, Report};
-use raftlog_model::Order;
 
 /// The verdict on a node, from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]

@@ -12,6 +12,7 @@ use crate::backup::content::{Part, SPARSE_HOLE_BYTES_MIN, extents_if_sparse, rea
 use crate::backup::file_list::ListedFile;
 use crate::backup::pack::changed;
 use crate::backup::{Error, io_error};
+use crate::model::Order;
 use crate::vfs::{Fs, OpenMode};
 
 /// For less, another thread is not worth its start.
@@ -145,7 +146,7 @@ impl<'s> FirstPass<'s> {
             digests.extend(worker.join().unwrap_or_else(|panic| resume_unwind(panic))?);
         }
         digests.extend(digest_rest(self.fs, self.files, &self.next, advance)?);
-        digests.sort_by_key(|(position, _)| *position);
+        digests.order_by_key(|(position, _)| *position);
         Ok(digests.into_iter().map(|(_, digest)| digest).collect())
     }
 }

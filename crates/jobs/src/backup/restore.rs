@@ -29,7 +29,7 @@ use crate::backup::{
 };
 use crate::event::{Observer, Phase};
 use crate::model::remedy::Precaution;
-use crate::model::{Code, Fault, FaultKind, Finding, Findings, IoError, Rule, Severity};
+use crate::model::{Code, Fault, FaultKind, Finding, Findings, IoError, Order, Rule, Severity};
 use crate::store::StoreError;
 use crate::store::target::{Sealed, Target, wal_placeholder};
 use crate::vfs::{FileKind, Fs, OpenMode, Owner, VfsFile};
@@ -341,7 +341,7 @@ impl FileWriter<'_> {
     /// In the manifest, the substitute for a very deep directory may come before its parent.
     fn parents_first<'m>(&self, manifest: &'m Manifest) -> Vec<&'m DirectoryLine> {
         let mut lines = Vec::from_iter(&manifest.directories);
-        lines.sort_by(|a, b| self.paths.of(&a.path).cmp(self.paths.of(&b.path)));
+        lines.order_by(|a, b| self.paths.of(&a.path).cmp(self.paths.of(&b.path)));
         lines
     }
 

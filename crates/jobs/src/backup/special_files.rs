@@ -14,7 +14,7 @@ use crate::backup::links::{Link, reached_below, target_inside};
 use crate::backup::manifest::{Manifest, NotPacked};
 use crate::backup::names::member_name;
 use crate::backup::state::{belongs_to_server, is_needed_by_server};
-use crate::model::{Finding, Findings, Rule, Severity};
+use crate::model::{Finding, Findings, Order, Rule, Severity};
 use crate::store::servers::with_known_state;
 use crate::store::{Recognised, place_of};
 use crate::vfs::{FileKind, Fs};
@@ -112,7 +112,7 @@ impl OnDisk<'_> {
                 owner: found.owner,
             });
         }
-        special.links.sort_by(|one, other| compare_names(&one.name, &other.name));
+        special.links.order_by(|one, other| compare_names(&one.name, &other.name));
         for path in &list.placeholders {
             let below = path.strip_prefix(self.root).unwrap_or(path);
             special.not_packed.push(line(below, NotPacked::PLACEHOLDER));

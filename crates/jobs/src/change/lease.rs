@@ -8,11 +8,11 @@ use crate::change::files::{exists, failed, files_below};
 use crate::change::inventory::Inventory;
 use crate::change::work_dirs::{self, WorkDirs};
 use crate::change::{Error, Node};
+use crate::model::Order;
 use crate::store::StoreError;
 use crate::store::open::lock_shared;
 use crate::store::target::CHANGES_FOLDER;
 use crate::vfs::{Clock, Fs, Held, LockError, parent_of};
-use raftlog_model::Order;
 
 /// Of the files below one path, this many are locked. The names of segments sort before those of the
 /// files that servers lock, and etcd always locks its newest segment.

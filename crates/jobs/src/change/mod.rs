@@ -29,6 +29,7 @@ use std::path::PathBuf;
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use crate::model::Order;
 use crate::model::change::{Action, Losses};
 use crate::store::journal::{Recorded, Status};
 
@@ -195,7 +196,7 @@ impl Changed {
         let owned = journal.handovers.iter().map(|it| &*it.path);
         let mut paths: Vec<String> =
             switch::changed_paths(journal).chain(owned).map(text).collect();
-        paths.sort();
+        paths.order();
         paths.dedup();
         let is_applied = change.status == Status::Applied;
         let old_dirs = journal

@@ -2,7 +2,7 @@
 
 use crate::compare::nodes::{Comparison, GroupVerdict, NodeView};
 use crate::compare::recover::{Refusal, one_history};
-use crate::model::{Rule, Server, Suffrage};
+use crate::model::{Order, Rule, Server, Suffrage};
 use crate::node::{Evidence, NodeState};
 use crate::store::servers::{Recovers, is_uuid};
 
@@ -173,7 +173,7 @@ fn moved_members(
     }
     let position =
         |server: &Server| given.iter().position(|it| it.member.as_ref() == Some(&server.id));
-    members.sort_by_key(|server| position(server).unwrap_or(usize::MAX));
+    members.order_by_key(|server| position(server).unwrap_or(usize::MAX));
     // dqlite's steps pair each directory with a member.
     if server.files.peers.is_none() && members.iter().filter_map(position).count() < given.len() {
         return Err(doubtful(

@@ -46,7 +46,7 @@ use serde::Serialize;
 use crate::compare::fields::ComparedFields;
 use crate::compare::group::{GroupState, Side, Sides};
 use crate::event::{EntryCount, Meter, Observer, Phase, Stopped};
-use crate::model::{Findings, GroupId, IndexRange, LogIndex, Selection};
+use crate::model::{Findings, GroupId, IndexRange, LogIndex, Order, Selection};
 use crate::store::embedded::WayBack;
 use crate::store::{Store, StoreError};
 
@@ -234,7 +234,7 @@ fn chosen_groups(
     mut present: Vec<GroupId>,
     group: Option<&GroupId>,
 ) -> Result<Vec<GroupId>, Error> {
-    present.sort();
+    present.order();
     present.dedup();
     match group {
         None => Ok(present),

@@ -10,7 +10,7 @@ use crate::compare::nodes::{
     Cluster, ConflictKind, GroupVerdict, JointGroups, LeftOut, LeftOutKind, NodeView, WhyNotKind,
 };
 use crate::model::remedy::{Advice, Loss, Lost, Procedure, Remedy};
-use crate::model::{Finding, Findings, IndexRange, LogIndex, Server, Suffrage, Term};
+use crate::model::{Finding, Findings, IndexRange, LogIndex, Order, Server, Suffrage, Term};
 use crate::node::{Evidence, Log, NodeState};
 use crate::store::etcd_wal::START_FROM_COPY;
 use crate::store::servers::questions::{Kept, PeersJson};
@@ -519,7 +519,7 @@ fn own_server(node: &NodeState, best: &NodeView, member: Option<&str>) -> Result
     let membership = log.and_then(|log| log.last_known_membership());
     let servers = membership.map(|known| known.servers.as_slice()).unwrap_or_default();
     let mut members: Vec<String> = servers.iter().map(|one| one.id.clone()).collect();
-    members.sort();
+    members.order();
     let path = best.path.clone();
     let by_files = node.identity.as_ref().filter(|one| one.evidence == Evidence::Files);
     let id = match (by_files.map(|one| one.id.as_str()), member) {

@@ -4,14 +4,13 @@ use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
 use crate::event::Observer;
-use crate::model::{Fault, Findings, GroupId};
+use crate::model::{Fault, Findings, GroupId, Order};
 use crate::node::{
     Cluster, HeadVisitor, Identity, Keys, Log, NodeState, Recovery, StoreCheckStats,
 };
 use crate::store::{
     Description, Input, Level, Opened, Owner, Product, Recognised, Snapshots, Store, StoreError,
 };
-use raftlog_model::Order;
 
 #[doc(hidden)]
 pub use crate::node::{HeadVisitor as EachHead, StoreCheckStats as Container};

@@ -17,10 +17,9 @@ use std::collections::BTreeSet;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
-use crate::model::{Dialect, Entry, EntryKind, Server};
+use crate::model::{Dialect, Entry, EntryKind, Order, Server};
 use crate::store::dqlite::{Transaction, members};
 use crate::store::servers::decoders::Decoder;
-use raftlog_model::Order;
 
 pub use crate::store::servers::decoders::{RequestType, Values};
 pub use crate::store::servers::{joint_majority, same_servers};

@@ -16,9 +16,8 @@ use serde_json::Value;
 
 use crate::bytes::{Cursor, Overlong};
 use crate::decode::Membership;
-use crate::model::{Dialect, NodeIds, Server, Suffrage};
+use crate::model::{Dialect, NodeIds, Order, Server, Suffrage};
 use crate::store::codec::read_bincode2_number;
-use raftlog_model::Order;
 
 /// Maximum number of nodes in a membership. No real cluster has more.
 const NODES_MAX: usize = 1 << 16;

@@ -9,14 +9,13 @@ use serde::Serialize;
 use crate::change::kept_bytes;
 use crate::event::{EntryCount, Meter, Observer, Phase};
 use crate::inspect::{Defragmentation, Error, Overview, usage_of};
-use crate::model::Findings;
+use crate::model::{Findings, Order};
 use crate::node::files::{SNAPSHOT_NAMES, STATE_NAMES};
 use crate::store::open::snapshot_folders;
 use crate::store::servers::space::{self, Segments};
 use crate::store::target::CHANGES_FOLDER;
 use crate::store::{Input, StoreFile, journal};
 use crate::vfs::{FileKind, Fs, Metadata, parent_of};
-use raftlog_model::Order;
 
 /// So many files are counted. The tasks of a scheduler may have millions.
 const NAMES_MAX: usize = 500_000;

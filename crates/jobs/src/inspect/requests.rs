@@ -7,12 +7,11 @@ use std::collections::HashMap;
 
 use crate::event::{Meter, Observer, Phase};
 use crate::inspect::{Error, RequestStats, TimesView, UtcTime, fault_or_error};
-use crate::model::{Entry, EntryKind, GroupId, IndexRange, LogIndex};
+use crate::model::{Entry, EntryKind, GroupId, IndexRange, LogIndex, Order};
 use crate::store::releases::Release;
 use crate::store::servers::decoders::Decoder;
 use crate::store::servers::owner_of_keys;
 use crate::store::{Owner, Store};
-use raftlog_model::Order;
 
 /// Maximum number of steps in a log's time span.
 const STEPS_MAX: usize = 32;

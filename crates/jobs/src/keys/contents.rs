@@ -10,14 +10,13 @@ use crate::event::{Meter, Observer, Phase};
 use crate::inspect::tally::{Counted, Row, Tally};
 use crate::inspect::{EntryQuery, SnapshotLine};
 use crate::keys::{Content, Error, KeySources, Revisions, Selection};
-use crate::model::{Finding, LogIndex, Rule, Server, Severity, Term};
+use crate::model::{Finding, LogIndex, Order, Rule, Server, Severity, Term};
 use crate::rewind::input::Kind;
 use crate::store::servers::decoders::{Wanted, readable};
 use crate::store::servers::state_machine::Source;
 use crate::store::servers::{listed, names};
 use crate::store::snapshots::STATE;
 use crate::store::{StoreError, place_of};
-use raftlog_model::Order;
 
 /// Gets a line, and the value of its key if that can be read.
 type VisitLine<'v> = dyn FnMut(&SnapshotLine, Option<&[u8]>) -> ControlFlow<()> + 'v;

@@ -5,6 +5,7 @@ use std::ops::ControlFlow;
 
 use crate::event::Observer;
 use crate::keys::{Doubt, Error, KeySources, Moment, commits};
+use crate::model::Order;
 use crate::rewind::chain::Chain;
 use crate::rewind::indexes::{after, next, previous};
 use crate::rewind::input::State;
@@ -12,7 +13,6 @@ use crate::rewind::plan::refuse_replaced;
 use crate::rewind::replay::{Origin, Replay, Replayed, unproven};
 use crate::rewind::{Refusal, until};
 use crate::store::servers::keys::{Past, Truth, Value};
-use raftlog_model::Order;
 
 pub(super) fn replay_best(
     opened: &KeySources,

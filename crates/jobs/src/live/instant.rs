@@ -17,7 +17,7 @@ use crate::event::{Event, Meter, Observer, Phase};
 use crate::live::descriptors::{GONE, Reopened, SharedScratch, kept_open_max};
 use crate::live::listing::{Lister, Listing, Role};
 use crate::live::{Error, Options};
-use crate::model::IoError;
+use crate::model::{IoError, Order};
 use crate::store::StoreError;
 use crate::store::fastlog::FastLogStore;
 use crate::store::open::live::{FileCopy, Habits};
@@ -79,7 +79,7 @@ impl<'c> Catcher<'c> {
             Some((found.modified_unix_ns, path.clone(), habits.delay))
         };
         let mut known: Vec<_> = caught.filter_map(habits).collect();
-        known.sort();
+        known.order();
         let (mut server, mut may_miss_server) = (None, false);
         // Even a look at a lock takes it for a moment, in which a starting server would fail.
         for (_, path, _) in known.iter().rev().take(4) {
@@ -203,7 +203,7 @@ impl<'c> Catcher<'c> {
         self.kept_open.retain(|path| self.copies.contains_key(path));
         let mut files: Vec<_> = listing.iter().filter(|(_, (role, _))| is_caught(*role)).collect();
         // Large files gain most from descriptors of their own, which allow a reflink or no copy at all.
-        files.sort_by_key(|(_, (_, found))| Reverse(found.size_bytes));
+        files.order_by_key(|(_, (_, found))| Reverse(found.size_bytes));
         let kept_open_max = kept_open_max();
         for (path, (role, found)) in files {
             if let Some(copy) = self.copies.get_mut(path) {
@@ -264,7 +264,7 @@ impl<'c> Catcher<'c> {
         self.copy_new_files(meter, observer)?;
         let mut copies: Vec<_> = self.copies.iter_mut().collect();
         // The busiest file gets the shortest time between the two looks at its head.
-        copies.sort_by_key(|(_, copy)| (copy.is_log(), copy.listed.modified_unix_ns));
+        copies.order_by_key(|(_, copy)| (copy.is_log(), copy.listed.modified_unix_ns));
         let (began, mut busy) = (self.clock.monotonic(), None);
         for _ in 0..TRIES {
             busy = busy_file(&mut copies, self.options)?;
@@ -313,7 +313,7 @@ impl<'c> Catcher<'c> {
         let mut is_proven = true;
         let mut copies: Vec<_> = self.copies.iter_mut().collect();
         // The pages of a tree are overwritten soon, and a log keeps what it has.
-        copies.sort_by_key(|(_, copy)| (copy.is_log(), copy.listed.size_bytes));
+        copies.order_by_key(|(_, copy)| (copy.is_log(), copy.listed.size_bytes));
         for (path, copy) in copies {
             if !copy.prove(&mut progress(meter, observer)).map_err(failure(path, self.options))? {
                 (is_proven, self.busy) = (false, path.clone());

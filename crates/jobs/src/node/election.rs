@@ -3,10 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::decode::same_servers;
-use crate::model::{GroupId, HardState, IndexRange, LogId, LogIndex, Rule, Server, Term};
+use crate::model::{GroupId, HardState, IndexRange, LogId, LogIndex, Order, Rule, Server, Term};
 use crate::node::identity::{has_hex_ids, is_vote_for, member_id};
 use crate::node::{Evidence, Hindrance, Log, Membership, NodeState, Recovery};
-use raftlog_model::Order;
 
 /// A node that the operator gave, and its log of the group in question.
 #[derive(Clone, Copy)]

@@ -3,13 +3,13 @@
 use std::cmp::Reverse;
 
 use crate::model::{
-    EntryHead, EntryKind, Finding, GroupId, HeadRun, IndexRange, LogId, LogIndex, LogState, Rule,
+    EntryHead, EntryKind, Finding, GroupId, HeadRun, IndexRange, LogId, LogIndex, LogState, Order,
+    Rule,
 };
 use crate::node::membership::{MembershipEntries, full_membership, membership_of_snapshot};
 use crate::node::{Log, Membership};
 use crate::store::open::{memberships, records_initial_members};
 use crate::store::{Input, Snapshot, StoreError};
-use raftlog_model::Order;
 
 /// Maximum number of holes in [`Log::holes`]. [`Log::holes_total`] counts all of them.
 const HOLES_MAX: usize = 1_000;

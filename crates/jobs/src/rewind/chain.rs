@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::ptr;
 
 use crate::event::Observer;
-use crate::model::{Entry, IndexRange, LogIndex};
+use crate::model::{Entry, IndexRange, LogIndex, Order};
 use crate::node::Log;
 use crate::rewind::flawed::Flawed;
 use crate::rewind::indexes::{next, previous};
@@ -12,7 +12,6 @@ use crate::rewind::input::{Input, State};
 use crate::rewind::{Error, history};
 use crate::store::StoreError;
 use crate::store::salvage::indexes_not_kept;
-use raftlog_model::Order;
 
 /// Entries without a hole, from one log.
 #[derive(Clone, Copy)]

@@ -9,7 +9,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::model::remedy::{Advice, Loss, Procedure, Remedy};
-use crate::model::{AppendInstant, Finding, Findings, LogIndex, Rule};
+use crate::model::{AppendInstant, Finding, Findings, LogIndex, Order, Rule};
 use crate::node::files::log_folder;
 use crate::node::{LOST_ID, Log, NodeState};
 use crate::store::servers::is_uuid;
@@ -490,7 +490,7 @@ fn plan(doubts: &[Doubt], answer: Answer) -> Vec<Advice> {
     }
     // The files must get their owner before another step moves one of them away.
     if plan.first().is_some_and(|first| is_local_and_lossless(&first.remedy)) {
-        plan.sort_by_key(|it| !is_chown(it));
+        plan.order_by_key(|it| !is_chown(it));
     }
     plan
 }
@@ -525,7 +525,7 @@ fn plan_of_mix_up(mut mix_up: Advice, doubts: &[Doubt]) -> Vec<Advice> {
         }
     }
     if is_lossless {
-        plan.sort_by_key(|it| !is_chown(it));
+        plan.order_by_key(|it| !is_chown(it));
     }
     plan
 }

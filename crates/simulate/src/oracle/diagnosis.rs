@@ -9,7 +9,7 @@ use std::ops::RangeInclusive;
 use crate::check::Check;
 use crate::oracle::history::{History, OpNumber, Promises};
 use crate::oracle::model::{Action, GroupContents, State};
-use raftlog_model::{Entry, GroupId, LogIndex, Term};
+use raftlog_model::{Entry, GroupId, LogIndex, Order, Term};
 
 /// A check that failed.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -105,7 +105,7 @@ pub fn diagnose(history: &History, promises: &Promises, found: &State) -> Vec<Fa
     if failed_checks.is_empty() {
         failed_checks.push(inconsistent_groups(history, &matches));
     }
-    failed_checks.sort();
+    failed_checks.order();
     failed_checks.dedup();
     failed_checks
 }

@@ -10,7 +10,7 @@ use super::{
 use crate::compare::nodes::{
     ClusterStatus, Comparison, Concern, ConflictKind, GroupVerdict, NodeView, Standing, WhyNotKind,
 };
-use crate::model::{Fault, Finding, Findings, Rule, Severity};
+use crate::model::{Fault, Finding, Findings, Order, Rule, Severity};
 use crate::ui::report::status::Status;
 use crate::ui::report::table::Grid;
 use crate::ui::report::{Paint, causes, words};
@@ -121,7 +121,7 @@ fn list(paths: &[&str]) -> String {
 /// The order of the arguments must not change the report.
 fn by_path(comparison: &Comparison) -> Vec<&NodeView> {
     let mut nodes = Vec::from_iter(&comparison.outcome.cluster.nodes);
-    nodes.sort_by_key(|node| &node.path);
+    nodes.order_by_key(|node| &node.path);
     nodes
 }
 
@@ -163,7 +163,7 @@ pub fn causes(comparison: &Comparison) -> Vec<&Finding> {
         Severity::Info => is_relevant(it),
     });
     let mut others: Vec<&Finding> = others.collect();
-    others.sort_by_key(|it| it.code != Rule::LOST_COMMIT);
+    others.order_by_key(|it| it.code != Rule::LOST_COMMIT);
     let (first, later) =
         others.split_at(others.iter().take_while(|it| it.code == Rule::LOST_COMMIT).count());
     causes::distinct([first, &of_nodes, later].concat())
@@ -213,7 +213,7 @@ fn group_notes(
 ) -> String {
     let cluster = &comparison.outcome.cluster;
     let mut nodes = Vec::from_iter(cluster.compared_in(&verdict.group));
-    nodes.sort_by(|a, b| a.path.cmp(&b.path));
+    nodes.order_by(|a, b| a.path.cmp(&b.path));
     let group = (verdict, comparison.joint_groups.get(&verdict.group));
     let has_left_out = cluster.has_left_out();
     let mut text =

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::model::Severity;
+use crate::model::{Order, Severity};
 use crate::simulate::{CALLERS, Check, Finding, LogSample, Outcome, Simulated, Simulation};
 use crate::store::Format;
 use crate::store::raft_fastlog::{PRECAUTIONS, RISKS};
@@ -238,7 +238,7 @@ impl Answer {
 
 fn by_guarantee(levels: &[Level]) -> Vec<&Level> {
     let mut levels = Vec::from_iter(levels);
-    levels.sort_by_key(|level| (level.rank(), std::cmp::Reverse(level.durability)));
+    levels.order_by_key(|level| (level.rank(), std::cmp::Reverse(level.durability)));
     levels
 }
 

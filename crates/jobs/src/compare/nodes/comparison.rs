@@ -12,7 +12,7 @@ use crate::compare::nodes::{
 use crate::compare::recover::{self, Refusal};
 use crate::event::Observer;
 use crate::model::remedy::Wording;
-use crate::model::{Fault, Finding, GroupId, Rule, Severity};
+use crate::model::{Fault, Finding, GroupId, Order, Rule, Severity};
 use crate::vfs::Fs;
 
 /// For the path of a node and a group, the error that keeps its server from starting.
@@ -96,7 +96,7 @@ impl Comparison {
         let position = |path: &str| nodes.iter().position(|(given, _)| *given == path);
         // Names break every tie, so the order of the nodes decides nothing.
         let mut nodes = nodes.to_vec();
-        nodes.sort_by_key(|(path, _)| *path);
+        nodes.order_by_key(|(path, _)| *path);
         let origins: Vec<_> =
             nodes.iter().map(|(_, node)| node.and_then(Compared::origin).ok()).collect();
         let inputs = nodes.iter().zip(twins(fs, &origins)).map(|((path, subject), twin)| Entrant {
@@ -107,7 +107,7 @@ impl Comparison {
             is_live: subject.is_ok_and(Compared::is_live),
         });
         let mut comparison = compare_nodes(&inputs.collect::<Vec<_>>(), group, wording, observer)?;
-        comparison.outcome.cluster.nodes.sort_by_cached_key(|row| {
+        comparison.outcome.cluster.nodes.order_by_cached_key(|row| {
             let is_left_out = row.left_out.is_some();
             (is_left_out, (!is_left_out).then(|| row.group.clone()), position(&row.path))
         });

@@ -8,7 +8,7 @@ use std::cmp::Reverse;
 use crate::compare::nodes::procedures::{mend_first, recover_from, start_in_order};
 use crate::compare::nodes::{ComparedNode, ConflictKind, GroupVerdict, NodeView, WhyNotKind};
 use crate::model::remedy::Remedy;
-use crate::model::{Finding, IndexRange, LogIndex, Rule, Severity, Term};
+use crate::model::{Finding, IndexRange, LogIndex, Order, Rule, Severity, Term};
 use crate::node::{Cluster, Log};
 use crate::store::snapshots::is_hashicorp_format;
 
@@ -249,7 +249,7 @@ fn order_of_starts(
     let mut others: Vec<_> =
         all.iter().filter(|it| it.can_vote() && it.view.path != *path).collect();
     // A log as new as its own could win too, which loses nothing.
-    others.sort_by_key(|it| (it.recency == keeper.recency, Reverse(it.end)));
+    others.order_by_key(|it| (it.recency == keeper.recency, Reverse(it.end)));
     let others = others.get(..usize::try_from(verdict.majority.saturating_sub(1)).ok()?)?;
     (keeper.can_vote() && !is_outranked).then(|| start_in_order(path, &paths(others)))
 }

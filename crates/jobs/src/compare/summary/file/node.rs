@@ -12,7 +12,7 @@ use crate::compare::summary::file::log::LogNote;
 use crate::compare::summary::file::members::{IdentityNote, PeersNote};
 use crate::compare::summary::file::{NoSummary, lossy, named, number_of};
 use crate::compare::summary::{Likeness, Summarized, Traits};
-use crate::model::Rule;
+use crate::model::{Order, Rule};
 use crate::node::{Log, NodeState};
 use crate::store::{Format, Owner, Recognised, StateMark};
 
@@ -88,7 +88,7 @@ impl NodeNote {
         let keys = LogNote::keys(&self.logs);
         let mut logs: Vec<(Log, Outline)> =
             self.logs.into_iter().map(LogNote::read).collect::<Result<_, _>>()?;
-        logs.sort_by(|(one, _), (other, _)| one.group.cmp(&other.group));
+        logs.order_by(|(one, _), (other, _)| one.group.cmp(&other.group));
         let outlines =
             logs.iter().map(|(log, outline)| (log.group.clone(), outline.clone())).collect();
         let server = |name: String| {
