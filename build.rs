@@ -1,11 +1,15 @@
-//! Chooses flags for the linker, if it knows them, and tells the program whether it is optimised.
+//! Compresses the files that the program embeds, chooses flags for the linker, if it knows them, and
+//! tells the program whether it is optimised.
 
 #![expect(clippy::disallowed_methods, reason = "a build script has no `Fs`")]
 
 use std::env::{var, var_os};
 use std::io::{Write, stdout};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
+
+use flate2::Compression;
+use flate2::write::DeflateEncoder;
 
 /// Keeps one copy of identical functions. lld knows it, but GNU's and Apple's linkers do not.
 const FOLD: &str = "-Wl,--icf=all";
@@ -15,12 +19,28 @@ const FIXED_ADDRESS: &str = "-no-pie";
 
 fn main() -> std::io::Result<()> {
     writeln!(stdout(), "cargo::rerun-if-changed=build.rs")?;
+    let out_dir = PathBuf::from(var_os("OUT_DIR").unwrap_or_default());
+    for dir in ["completions", "man"] {
+        writeln!(stdout(), "cargo::rerun-if-changed={dir}")?;
+        compress_files(Path::new(dir), &out_dir.join(dir))?;
+    }
     let level = var("OPT_LEVEL").unwrap_or_default();
     writeln!(stdout(), "cargo::rustc-env=RAFTLOG_OPT_LEVEL={level}")?;
     let is_release = var("PROFILE").is_ok_and(|profile| profile == "release");
     let flag = if is_release { Some(FOLD) } else { is_dynamic_linux().then_some(FIXED_ADDRESS) };
     if let Some(flag) = flag.filter(|flag| links_with(flag) == Some(true)) {
         writeln!(stdout(), "cargo::rustc-link-arg-bins={flag}")?;
+    }
+    Ok(())
+}
+
+fn compress_files(from: &Path, to: &Path) -> std::io::Result<()> {
+    std::fs::create_dir_all(to)?;
+    for file in std::fs::read_dir(from)? {
+        let file = file?;
+        let mut encoder = DeflateEncoder::new(Vec::new(), Compression::best());
+        encoder.write_all(&std::fs::read(file.path())?)?;
+        std::fs::write(to.join(file.file_name()), encoder.finish()?)?;
     }
     Ok(())
 }

@@ -11,6 +11,7 @@ mod completions;
 mod diff;
 mod discard;
 mod dump;
+mod embedded;
 mod explain;
 mod export;
 mod formats;
