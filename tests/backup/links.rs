@@ -82,8 +82,14 @@ fn a_dangling_link_and_a_loop_are_stored_with_a_note() {
     shell.run(0, "ln -s rotated d/dangling && ln -s loop d/loop");
     assert_eq!(named(&report(&shell, 0, "backup d b.tgz"), "info"), ["dangling", "loop"]);
     shell.run(0, "raftlog inspect b.tgz; raftlog restore b.tgz r && diff -r --no-dereference d r");
-    shell.run(0, "raftlog verify --strict d b.tgz r");
-    shell.run(3, "ln -s /not/mounted d/disk && raftlog verify d");
+}
+
+#[test]
+fn only_a_broken_link_to_a_text_log_is_no_warning() {
+    let shell = Shell::new();
+    shell.run(0, "ln -s app-1.log d/app.log && raftlog backup d b.tgz");
+    shell.run(0, "raftlog verify --strict d b.tgz");
+    shell.run(3, "rm -rf d/raft/snapshots && ln -s gone d/raft/snapshots && raftlog verify d");
 }
 
 #[test]

@@ -34,17 +34,16 @@ pub(super) fn link_fault(
         return leftover(link, 0, explanation).as_severity(Severity::Error);
     }
     let fault = leftover(link, 0, explanation);
-    if fs.read_link(link).is_ok_and(|target| hides_nothing(&target)) {
+    if fs.read_link(link).is_ok_and(|target| is_rotated_log(&target)) {
         return fault.as_severity(Severity::Info);
     }
     fault
 }
 
-/// Whether the missing `target` of a link is a file that was deleted, such as a rotated text log,
-/// rather than something on a disk that is not mounted.
-fn hides_nothing(target: &Path) -> bool {
-    let is_beside_link = target.is_relative() && target.iter().count() == 1;
-    is_beside_link || target.extension().is_some_and(|ending| ending == "log")
+/// Whether the missing `target` of a link is a text log that was rotated away. Any other broken link
+/// may lead to a disk that is not mounted, or have a name that the server needs.
+fn is_rotated_log(target: &Path) -> bool {
+    target.extension().is_some_and(|ending| ending == "log")
 }
 
 /// The fault for a log that no server opens.
