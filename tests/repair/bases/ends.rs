@@ -178,3 +178,17 @@ fn zeros_from_the_last_leaf_into_the_branch_above_it_leave_the_end_open() {
         case.says("diff completed b.tar", 0, &[]);
     }
 }
+
+#[test]
+fn a_page_whose_count_is_too_low_loses_no_entry() {
+    // The count is at offset 10 of the last leaf, and of the branch above all leaves.
+    for (page, count) in [(60, 1), (61, 43)] {
+        let case = Case::of("dkron-single");
+        case.says("backup raft/raft.db b.tar", 0, &[]);
+        case.edit("raft/raft.db", |bytes| bytes[page * 4096 + 10] = count);
+        case.says("verify --before-start .", 1, &[]);
+        let repaired = case.json("repair raft/raft.db --out repaired");
+        assert_eq!(repaired["result"]["last_index"], 613, "{repaired}");
+        case.says("diff repaired b.tar", 0, &[]);
+    }
+}

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use crate::api::Format;
-use crate::containers::bolt::{is_no_freelist, is_overlooked};
+use crate::containers::bolt::{hides_elements, is_no_freelist, is_overlooked};
 use crate::formats::boltdb::NAME_OF_CONF;
 use crate::formats::raft_wal::losses::LostTail;
 use crate::servers::questions::{Case, Claim, Effect, Need, Problem};
@@ -33,6 +33,9 @@ pub(super) fn on_hashicorp_raft(case: Case<'_>) -> Effect {
         _ if case.lost_tail() == Some(LostTail::Gone) => Effect::Loses,
         _ if case.lost_tail() == Some(LostTail::Outdated) => Effect::Refuses,
         (Rule::DAMAGED_DATABASE, true) if is_no_freelist(&case.finding.facts) => Effect::Refuses,
+        (Rule::DAMAGED_DATABASE, true) if hides_elements(&case.finding.facts) && case.is_at_end => {
+            Effect::Loses
+        }
         (Rule::DAMAGED_DATABASE, false) if is_overlooked(&case.finding.facts) => Effect::Harmless,
         _ if let Some(effect) = of_changed_description(case) => effect,
         (Rule::STRAY_FILES, _) if case.is_only_voter && case.is_snapshot_ahead() => Effect::Loses,

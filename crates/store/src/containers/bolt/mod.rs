@@ -33,8 +33,8 @@ pub(crate) use links::BoltLinks;
 pub use metas::{
     Metas, SlotState, has_pages, is_little_endian, likely_page_bytes, mend_metas, read_metas,
 };
-pub(crate) use page::is_no_tree_page;
 pub use page::{Element, Leaf};
+pub(crate) use page::{hides_elements, is_no_tree_page};
 pub use page_reader::{Damaged, Pages, Root, Visit, Walk};
 pub use skim::{Row, Skim};
 pub use write::{BucketValue, NEW_FILE_TRANSACTION_ID, PAGE_BYTES_USUAL, Writer, key_length_error};

@@ -65,11 +65,13 @@ struct RawElement {
 impl RawElement {
     fn of_leaf(bytes: &[u8], n: usize) -> Option<RawElement> {
         let at = element_offset(n)?;
+        // One read for all four fields, because this runs several times for each entry.
+        let fields = u128::from_le_bytes(*bytes.get(at..)?.first_chunk()?);
         Some(RawElement {
-            flags: u32_at(bytes, at)?,
-            key_at: (at as u64).checked_add(u32_at(bytes, at + 4)?.into())?,
-            key_bytes: u32_at(bytes, at + 8)?.into(),
-            value_bytes: u32_at(bytes, at + 12)?.into(),
+            flags: fields as u32,
+            key_at: at as u64 + u64::from((fields >> 32) as u32),
+            key_bytes: u64::from((fields >> 64) as u32),
+            value_bytes: u64::from((fields >> 96) as u32),
         })
     }
 
@@ -135,6 +137,12 @@ pub fn element_places(
 
 const PAGE_TYPE: &str = "a page is damaged: its type";
 pub(super) const ELEMENT_FLAG: &str = "flag of an element";
+const ELEMENT_COUNT: &str = "a page is damaged: its number of elements";
+
+/// Whether `facts` say that a page has more elements than its count. bbolt does not see the others.
+pub(crate) fn hides_elements(facts: &FaultKind) -> bool {
+    matches!(facts, FaultKind::Field { what: ELEMENT_COUNT, .. })
+}
 
 /// Whether `facts` say that a page of a tree is neither a branch nor a leaf.
 pub(crate) fn is_no_tree_page(facts: &FaultKind) -> bool {
@@ -216,7 +224,23 @@ fn check_elements(
         }
         end = raw.end();
     }
+    if first_gap == Some(0)
+        && let Some(count) = uncounted_elements(header, bytes, end)
+    {
+        let (expected, found) = (count.to_string(), header.count.to_string());
+        return Err(FaultKind::Field { what: ELEMENT_COUNT, expected, found });
+    }
     Ok(first_gap)
+}
+
+/// The true number of elements, if the count in the header is too low. bbolt puts the first key directly
+/// after the element array, and each other key directly after the previous element. `end` is where the
+/// last counted element ends.
+fn uncounted_elements(header: &PageHeader, bytes: &[u8], end: u64) -> Option<u64> {
+    let array = RawElement::of(header, bytes, 0)?.key_at.checked_sub(HEADER_BYTES as u64)?;
+    let next = RawElement::of(header, bytes, usize::from(header.count))?;
+    let is_continued = array.is_multiple_of(ELEMENT_BYTES as u64) && next.key_at == end;
+    is_continued.then_some(array / ELEMENT_BYTES as u64)
 }
 
 impl Leaf {
