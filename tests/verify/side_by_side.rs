@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::support::case::Case;
 use crate::support::stores::write_bolt_log;
-use crate::support::{fixtures, raftlog_commands, redb, run_printed};
+use crate::support::{fixtures, problem_codes, raftlog_commands, redb, run_printed};
 
 /// A directory `d` with the redb log `old`, and its conversion `new` in FastLog.
 fn converted(old: &str, new: &str) -> Case {
@@ -63,6 +63,35 @@ fn both_logs_are_checked_whatever_their_names() {
         case.edit(&old_file, |bytes| *bytes = intact);
         damage(&case, &segment);
         assert_eq!(verdicts(&case, "d"), expected(1, [(old, true), (new, false)]));
+    }
+}
+
+#[test]
+fn a_log_of_which_only_the_name_is_left_is_reported() {
+    let segments = ["new/00000001.seg", "new/anchor.fastlog"];
+    for (wiped, files) in [("log.redb", &["log.redb"][..]), ("new", &segments)] {
+        for size in [0, 8192] {
+            let case = converted("log.redb", "new");
+            for file in files {
+                fs::write(case.dir.join("d").join(file), vec![0; size]).unwrap();
+            }
+            let report = case.json("verify d");
+            assert_eq!(report["exit_code"], 3, "{report}");
+            assert_eq!(problem_codes(&report), ["R117"]);
+            case.says("verify --strict d", 1, &[wiped]);
+        }
+    }
+}
+
+#[test]
+fn a_conversion_does_not_hide_that_the_log_of_a_server_is_wiped() {
+    for copy in ["raft.fastlog", "raft.db.fastlog", "copy"] {
+        let case = Case::of("dkron-single");
+        case.says(&format!("migrate raft/raft.db raft/{copy} --to fastlog"), 0, &[]);
+        for size in [0, 8192] {
+            fs::write(case.dir.join("raft/raft.db"), vec![0; size]).unwrap();
+            case.says("verify --before-start .", 1, &["raft.db"]);
+        }
     }
 }
 

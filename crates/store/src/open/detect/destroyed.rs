@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::api::{Format, leftover};
+use crate::formats::fastlog::ANCHOR_FILE;
 use crate::formats::format_of_remains;
 use crate::io::files::has_bytes_at;
 use crate::open::detect::is_named_like_log;
@@ -13,7 +14,7 @@ use crate::open::detect::procedures::search_as_redb;
 use crate::open::detect::redb_files::is_copy_beside;
 use crate::open::detect::walk::{Candidate, OtherFile};
 use crate::servers::set_aside::{has_word_for_copy, original_of};
-use crate::servers::usual_format_at;
+use crate::servers::{data_dir, usual_format_at};
 use raftlog_model::remedy::{Loss, Precaution, Procedure, Remedy};
 use raftlog_model::{Finding, Severity};
 use raftlog_vfs::Fs;
@@ -68,15 +69,27 @@ fn is_copy_of(fs: &dyn Fs, dir: &Path, log: &Path, file: &OtherFile) -> bool {
 
 /// Whether a file of no format is named like a database that may hold a log.
 fn was_database(fs: &dyn Fs, file: &OtherFile) -> bool {
-    let OtherFile { path, size_bytes } = file;
-    let is_wiped =
-        || *size_bytes == 0 || matches!(has_bytes_at(fs, path, 0, &WIPED_HEAD), Ok(true));
+    let path = &file.path;
     match path.extension().and_then(|ending| ending.to_str()) {
         Some("redb") => true,
         // Sound databases of many other kinds have these endings too.
-        Some("db" | "bolt") => path.ends_with("raft.db") || is_wiped(),
-        _ => is_named_like_log(path) && is_wiped(),
+        Some("db" | "bolt") => path.ends_with("raft.db") || is_wiped(fs, file),
+        _ => is_named_like_log(path) && is_wiped(fs, file),
     }
+}
+
+fn is_wiped(fs: &dyn Fs, file: &OtherFile) -> bool {
+    file.size_bytes == 0 || matches!(has_bytes_at(fs, &file.path, 0, &WIPED_HEAD), Ok(true))
+}
+
+/// The log that `file` was, or was a part of, if nothing is left of it but a name that only logs have.
+fn wiped_log<'f>(fs: &dyn Fs, file: &'f OtherFile) -> Option<&'f Path> {
+    let path = file.path.as_path();
+    if path.ends_with(ANCHOR_FILE) {
+        return path.parent();
+    }
+    let is_named_so = path.extension().is_some_and(|it| it == "redb") || is_named_like_log(path);
+    (is_named_so && is_wiped(fs, file)).then_some(path)
 }
 
 /// What speaks against `log` being the one in use, if no known server says where that is.
@@ -90,17 +103,22 @@ pub(super) fn doubts(
         return Vec::new();
     }
     let (fs, shown) = (shared.as_ref(), log.path.display());
-    // A log beside its conversion has another ending, so only its remaining entries show what it was.
+    // A log beside its conversion has another ending, so its remaining entries must show what it was.
     let is_like_log = |path: &Path| {
         path.extension() == log.path.extension() || format_of_remains(shared, path).is_some()
     };
-    let may_be_log = |file: &&OtherFile| {
-        !has_word_for_copy(dir, &file.path) && was_database(fs, file) && is_like_log(&file.path)
-    };
-    let destroyed = others.iter().filter(may_be_log).map(|file| {
+    let destroyed = others.iter().filter_map(|file| {
+        if has_word_for_copy(dir, &file.path) {
+            return None;
+        }
+        let has_remains = was_database(fs, file) && is_like_log(&file.path);
+        let path = if has_remains { &file.path } else { wiped_log(fs, file)? };
         let found =
             format!("empty or unreadable, and it may have been the log rather than {shown}");
-        leftover(&file.path, file.size_bytes, &found)
+        // A server would start on an empty log, and forget its vote.
+        let is_at_servers_place = data_dir(Format::BoltDb, path).is_some();
+        let severity = if is_at_servers_place { Severity::Error } else { Severity::Warning };
+        Some(leftover(path, file.size_bytes, &found).as_severity(severity))
     });
     let replaced = original_of(&log.path).map(|original| {
         let found =
