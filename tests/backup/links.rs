@@ -1,10 +1,14 @@
 //! Symbolic links, sockets and pipes in a source.
 
 use std::fs;
+use std::os::unix::fs::symlink;
 use std::os::unix::net::UnixListener;
 
 use serde_json::Value;
 
+use crate::support::archives::unpack_file;
+use crate::support::case::Case;
+use crate::support::fixtures;
 use crate::support::scripts::Shell;
 
 fn report(shell: &Shell, code: i32, arguments: &str) -> Value {
@@ -82,6 +86,41 @@ fn a_dangling_link_and_a_loop_are_stored_with_a_note() {
     shell.run(0, "ln -s rotated d/dangling && ln -s loop d/loop");
     assert_eq!(named(&report(&shell, 0, "backup d b.tgz"), "info"), ["dangling", "loop"]);
     shell.run(0, "raftlog inspect b.tgz; raftlog restore b.tgz r && diff -r --no-dereference d r");
+}
+
+#[test]
+fn broken_links_among_the_files_of_a_log_stop_no_backup() {
+    for (fixture, node) in [
+        ("raft-engine/tikv", "tikv"),
+        ("dqlite/single", "single/n1"),
+        ("rocksdb/tikv-raftdb", "."),
+        ("d-engine/file-plain", "."),
+        ("dgraph/snapshot", "."),
+        ("raft-wal/wal-prefix", "."),
+    ] {
+        let temp = tempfile::tempdir().unwrap();
+        unpack_file(&fixtures().join(format!("{fixture}.tar.gz")), temp.path());
+        let case = Case { dir: temp.path().to_owned(), _temp: temp };
+        let before = case.json(&format!("verify {node}"));
+        let file = before["source"]["files"][0]["path"].as_str().unwrap();
+        let dir = case.dir.join(file).parent().unwrap().to_owned();
+        symlink("gone", dir.join("dangling")).unwrap();
+        symlink("loop", dir.join("loop")).unwrap();
+        let target = tempfile::tempdir().unwrap();
+        let report = case.json(&format!("backup {node} {}/b.tar.zst", target.path().display()));
+        assert!(matches!(report["exit_code"].as_u64(), Some(0 | 3)), "{fixture}: {report}");
+        assert!(target.path().join("b.tar.zst").is_file(), "{fixture}");
+    }
+}
+
+#[test]
+fn a_link_to_the_log_is_no_second_log_in_a_live_copy() {
+    let shell = Shell::new();
+    shell.run(0, "ln -s raft/raft.db d/latest.db && ln -s raft.db d/raft/own.db");
+    shell.run(0, "raftlog verify --strict --live d && raftlog backup --live d b.tgz");
+    shell.run(0, "raftlog verify --strict b.tgz && raftlog restore b.tgz r");
+    assert_eq!(target(&shell, "r/latest.db"), "raft/raft.db");
+    assert_eq!(target(&shell, "r/raft/own.db"), "raft.db");
 }
 
 #[test]

@@ -23,7 +23,7 @@ use crate::store::fastlog::FastLogStore;
 use crate::store::open::live::{FileCopy, Habits};
 use crate::vfs::os::Pause;
 use crate::vfs::view::{Shown, View};
-use crate::vfs::{Clock, Fs, Holder, Metadata, OpenMode, Writers, parent_of};
+use crate::vfs::{Clock, FileKind, Fs, Holder, Metadata, OpenMode, Writers, parent_of};
 
 /// How often the instant is tried between two listings, unless that takes longer than `BURST`.
 const TRIES: usize = 32;
@@ -330,6 +330,10 @@ impl<'c> Catcher<'c> {
             view.add_root(root).map_err(|error| IoError::new("resolve", root, error))?;
         }
         for (path, (role, found)) in &self.listing {
+            if let Some((link, target)) = self.link_to_copied_file(path) {
+                view.show_link(path, link, &target);
+                continue;
+            }
             let shown = match (role, self.copies.get(path)) {
                 (Role::Dir, _) => Shown::Dir(*found),
                 (Role::Other, _) => Shown::Below,
@@ -342,6 +346,22 @@ impl<'c> Catcher<'c> {
             view.show(path, shown);
         }
         Ok(Arc::new(view))
+    }
+
+    /// The metadata and the relative target of a followed link, if its file is also copied under its own
+    /// name. Shown as a file, a link to the log would be a second log.
+    fn link_to_copied_file(&self, path: &Path) -> Option<(Metadata, PathBuf)> {
+        self.copies.get(path)?;
+        let link = self.fs.symlink_metadata(path).ok().filter(|it| it.kind == FileKind::Link)?;
+        let root = self.lister.roots.first()?;
+        let dir = path.strip_prefix(root).ok()?.parent()?;
+        let real = self.fs.canonicalize(path).ok()?;
+        let file = real.strip_prefix(self.fs.canonicalize(root).ok()?).ok()?;
+        self.copies.get(&root.join(file))?;
+        let (up, common) = dir.ancestors().enumerate().find(|(_, it)| file.starts_with(it))?;
+        let mut target = PathBuf::from_iter(std::iter::repeat_n("..", up));
+        target.push(file.strip_prefix(common).ok()?);
+        Some((link, target))
     }
 }
 

@@ -58,6 +58,12 @@ fn number_in_name(path: &Path, suffixes: &[&str]) -> Option<u64> {
     (is_number && suffixes.contains(&suffix)).then(|| name.parse().ok()).flatten()
 }
 
+fn may_be_needed(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    number_in_name(path, &["log", "sst", "ldb", "blob"]).is_some()
+        || [CURRENT, MANIFEST, OPTIONS].iter().any(|own| name.starts_with(own))
+}
+
 impl Files {
     /// Lists `dir`, and also the log directory if it is separate.
     pub fn list(fs: &dyn Fs, dir: &Path) -> Result<Files, StoreError> {
@@ -69,7 +75,11 @@ impl Files {
             names => names.map_err(io_error("list", dir))?,
         };
         for path in names {
-            let found = fs.metadata(&path).map_err(io_error("access", &path))?;
+            let found = match fs.metadata(&path) {
+                // Such a broken link does not keep RocksDB from opening the database.
+                Err(_) if !may_be_needed(&path) && fs.read_link(&path).is_ok() => continue,
+                found => found.map_err(io_error("access", &path))?,
+            };
             if found.kind != FileKind::File {
                 continue;
             }

@@ -51,7 +51,8 @@ impl Directory {
         for path in fs.list(path).map_err(io_error("list", path))? {
             let is_own =
                 name_of(&path).is_some() || METADATA_FILES.iter().any(|it| path.ends_with(it));
-            match metadata(fs, &path)?.filter(|found| is_own && found.kind == FileKind::File) {
+            let found = if is_own { metadata(fs, &path)? } else { None };
+            match found.filter(|found| found.kind == FileKind::File) {
                 Some(found) => files.push(StoreFile { path, size_bytes: found.size_bytes }),
                 None => others.push(path),
             }

@@ -183,7 +183,12 @@ impl RaftEngineStore {
     pub(super) fn log_files(fs: &Arc<dyn Fs>, dir: &Path) -> Result<ListedFiles, StoreError> {
         let mut all_files = Vec::new();
         for path in fs.list(dir).map_err(io_error("list", dir))? {
-            let size_bytes = fs.metadata(&path).map_err(io_error("access", &path))?.size_bytes;
+            let is_own = path.file_name().and_then(|it| FileName::read(it.to_str()?)).is_some();
+            let size_bytes = match fs.metadata(&path) {
+                // raft-engine ignores other names, even those of broken links.
+                Err(_) if !is_own && fs.read_link(&path).is_ok() => continue,
+                found => found.map_err(io_error("access", &path))?.size_bytes,
+            };
             all_files.push(StoreFile { path, size_bytes });
         }
         let (named, faults) = select_valid(&all_files);
