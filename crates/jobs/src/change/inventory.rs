@@ -9,7 +9,7 @@ use crate::change::Error;
 use crate::change::files::{failed, files_below, moved};
 use crate::change::switch::marker;
 use crate::event::{Meter, Observer, Phase};
-use crate::model::bytes::first_nonzero;
+use crate::model::bytes::{first_nonzero, set_len};
 use crate::store::target::CHANGES_FOLDER;
 use crate::vfs::{Fs, OpenMode, read_exact_at};
 
@@ -65,7 +65,7 @@ pub(super) fn for_each_block(
         offset = start;
         while offset < stored.end.min(size) {
             let len = (size - offset).min(BLOCK_BYTES);
-            block.resize(len as usize, 0);
+            set_len(&mut block, len as usize);
             read_exact_at(file.as_ref(), offset, &mut block).map_err(failed("read", path))?;
             if first_nonzero(&block).is_some() {
                 visit(offset, &block)?;

@@ -10,7 +10,7 @@ use crate::compare::recover::Peers;
 use crate::copy::BatchWriter;
 use crate::decode::{CONFIGURATION_CODE, lone_configuration};
 use crate::event::{Meter, Observer, Phase};
-use crate::model::bytes::first_nonzero;
+use crate::model::bytes::{first_nonzero, set_len};
 use crate::model::{
     Entry, EntryKind, Findings, GroupId, IoError, LogState, Rule, Server, Suffrage,
 };
@@ -405,8 +405,8 @@ pub(super) fn copy_file(
     let (mut block, mut again) = (Vec::new(), Vec::new());
     for at in (0..size_bytes).step_by(BLOCK_BYTES) {
         let len = usize::try_from(size_bytes - at).unwrap_or(BLOCK_BYTES).min(BLOCK_BYTES);
-        block.resize(len, 0);
-        again.resize(len, 0);
+        set_len(&mut block, len);
+        set_len(&mut again, len);
         crate::vfs::read_exact_at(source.as_ref(), at, &mut block).map_err(unread)?;
         if first_nonzero(&block).is_some() {
             copy.write_at(at, &block).map_err(unwritten)?;

@@ -8,6 +8,7 @@ use crate::archive::BLOCK_BYTES;
 use crate::backup::in_place::Unpacked;
 use crate::backup::in_place::place::Place;
 use crate::event::{Meter, Observer, Phase};
+use crate::model::bytes::set_len;
 use crate::model::change::Action;
 use crate::model::{self, Finding, Findings, IoError, Rule};
 use crate::node::files::is_text_log;
@@ -143,8 +144,8 @@ impl Walk<'_> {
         let (mut one, mut other) = (Vec::new(), Vec::new());
         for offset in (0..size_bytes).step_by(BLOCK_BYTES) {
             let len = usize::try_from(size_bytes - offset).unwrap_or(BLOCK_BYTES).min(BLOCK_BYTES);
-            one.resize(len, 0);
-            other.resize(len, 0);
+            set_len(&mut one, len);
+            set_len(&mut other, len);
             read_exact_at(wanted.as_ref(), offset, &mut one).map_err(unread)?;
             if read_exact_at(found.as_ref(), offset, &mut other).is_err() || one != other {
                 return Ok(false);

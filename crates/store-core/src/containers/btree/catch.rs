@@ -9,6 +9,7 @@ use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 use std::io;
 
+use raftlog_model::bytes::set_len;
 use raftlog_vfs::{VfsFile, check_memory};
 
 /// A page that does not fit its parent is being written, unless it stays so this many times.
@@ -100,7 +101,7 @@ impl<'f> Reader<'f> {
         let Pair { source, copy } = self.files;
         for (file, page) in [(source, &mut self.in_source), (copy, &mut self.in_copy)] {
             check_memory(len)?;
-            page.resize(len, 0);
+            set_len(page, len);
             let read = file.read_at(offset, page)?;
             page.truncate(read);
         }
