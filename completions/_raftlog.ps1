@@ -914,8 +914,13 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
             [CompletionResult]::new('--with-layout', '--with-layout', [CompletionResultType]::ParameterName, 'For --part: LAYOUT')
             [CompletionResult]::new('--with-steps', '--with-steps', [CompletionResultType]::ParameterName, 'For --part: all steps of this run')
             [CompletionResult]::new('--with-backups', '--with-backups', [CompletionResultType]::ParameterName, 'For --part and --plan-for: BACKUPS')
+            [CompletionResult]::new('--progress', '--progress', [CompletionResultType]::ParameterName, 'How to show progress, on standard error')
             [CompletionResult]::new('--color', '--color', [CompletionResultType]::ParameterName, 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)')
             [CompletionResult]::new('--rolling', '--rolling', [CompletionResultType]::ParameterName, 'Switch one node at a time, followers first, without downtime (Consul, Nomad and Vault)')
+            [CompletionResult]::new('-q', '-q', [CompletionResultType]::ParameterName, 'Print nothing on success, except requested data or a plan')
+            [CompletionResult]::new('--quiet', '--quiet', [CompletionResultType]::ParameterName, 'Print nothing on success, except requested data or a plan')
+            [CompletionResult]::new('-v', '-v', [CompletionResultType]::ParameterName, 'Also print details, how the format was recognised, and how long the command took')
+            [CompletionResult]::new('--verbose', '--verbose', [CompletionResultType]::ParameterName, 'Also print details, how the format was recognised, and how long the command took')
             [CompletionResult]::new('-h', '-h', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
             [CompletionResult]::new('--help', '--help', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
             break

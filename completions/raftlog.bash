@@ -59,7 +59,7 @@ _raftlog_flags() {
         'revert') flags='--change --allow-loss --dry-run --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'discard') flags='--unfinished-snapshots --move-to --allow-loss --dry-run --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'export') flags='--prefix --key --namespace --overwrite --before --until --revision --base --escaped --live --pause --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
-        'runbook') flags='--nodes --render --rolling --placeholder --color -h --help' ;;
+        'runbook') flags='--nodes --render --rolling --placeholder -q --quiet --color -h --help' ;;
         'bench') flags='--workload --engine --value-size --durability --strategy --flush --jobs --job --ageing --rounds --seconds --log --go --dir --report --output --json --progress -q --quiet -v --verbose --color -h --help' ;;
         'formats') flags='--output --json -q --quiet -v --verbose --color -h --help' ;;
         'explain') flags='-q --quiet --color -h --help' ;;
@@ -256,7 +256,7 @@ _raftlog_flag() {
         restore:--color) kind=choice choices='auto always never' needed=1 ;;
         diff:--group) kind=text needed=1 ;;
         diff:--index) kind=text needed=1 ;;
-        diff:--ignore) kind=text needed=1 ;;
+        diff:--ignore) kind=list choices='term kind payload extensions appended-at snapshot state' needed=1 ;;
         diff:--pause) kind=text needed=1 ;;
         diff:--reading) kind=choice choices='meant loader' needed=1 ;;
         diff:--wal-dir) kind=directory needed=1 ;;
@@ -278,7 +278,7 @@ _raftlog_flag() {
         simulate:--seed) kind=text needed=1 ;;
         simulate:--profile) kind=list choices='strict-posix ext4-ordered xfs no-reorder kill drop' needed=1 ;;
         simulate:--torn) kind=choice choices='no sectors bytes' needed=1 ;;
-        simulate:--disk) kind=text needed=1 ;;
+        simulate:--disk) kind=choice choices='nvme ssd hdd measured' needed=1 ;;
         simulate:--steps) kind=text needed=1 ;;
         simulate:--points) kind=text needed=1 ;;
         simulate:--states | simulate:--images) kind=text needed=1 ;;
@@ -476,6 +476,7 @@ _raftlog_flag() {
         runbook:--with-layout) kind=text needed=1 ;;
         runbook:--with-steps) kind=text needed=1 ;;
         runbook:--with-backups) kind=path needed=1 ;;
+        runbook:--progress) kind=choice choices='auto plain never' needed=1 ;;
         runbook:--color) kind=choice choices='auto always never' needed=1 ;;
         bench:--workload) kind=list choices='A B C D E F G H I S' needed=1 ;;
         bench:--engine) kind=list choices='limit limit-joined limit-direct fastlog redb raft-engine fjall okaywal raft-log redb-shared redb-dedicated' needed=1 ;;
@@ -505,6 +506,7 @@ _raftlog_flag() {
         completions:--color) kind=choice choices='auto always never' needed=1 ;;
         man:--progress) kind=choice choices='auto plain never' needed=1 ;;
         man:--color) kind=choice choices='auto always never' needed=1 ;;
+        *:--data-dir | *:--out) kind=path needed=1 ;;
     esac
 }
 
@@ -541,7 +543,7 @@ _raftlog_argument() {
         discard:0) kind=path ;;
         export:0) kind=path ;;
         runbook:0) kind=choice choices='dkron-fastlog dkron-boltdb redb-to-fastlog consul-wal consul-boltdb nomad-wal nomad-boltdb vault-wal vault-boltdb' ;;
-        explain:0) kind=text ;;
+        explain:0) kind=choice choices='R101 R102 R103 R104 R105 R106 R107 R108 R109 R110 R111 R112 R113 R114 R115 R116 R117 R118 R119 R120 R121 R122 R123 R124 R125 R126 R127 R128 R129 R130 S01 S02 S03 S04 S05 S06 S07 S08 S09 S10 S11 S12 S13 S14 S15 S16 S17 S18 appended-at cancelled commit-index entry-kind extensions findings groups hole internal io locked mismatch not-found ok other-tables partial payloads refused snapshot-marker stable-keys stale-state-machine state-machine superseded-records term unknown-fields unsupported usage vote-candidate warnings' ;;
         schema:0) kind=choice choices='inspect verify migrate compact backup restore diff compare recover simulate repair formats bench summary rewind export apply revert discard ls get dump' ;;
         completions:0) kind=choice choices='bash elvish fish powershell zsh' ;;
         man:0) kind=directory ;;

@@ -886,8 +886,13 @@ set edit:completion:arg-completer[raftlog] = {|@words|
             cand --with-layout 'For --part: LAYOUT'
             cand --with-steps 'For --part: all steps of this run'
             cand --with-backups 'For --part and --plan-for: BACKUPS'
+            cand --progress 'How to show progress, on standard error'
             cand --color 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)'
             cand --rolling 'Switch one node at a time, followers first, without downtime (Consul, Nomad and Vault)'
+            cand -q 'Print nothing on success, except requested data or a plan'
+            cand --quiet 'Print nothing on success, except requested data or a plan'
+            cand -v 'Also print details, how the format was recognised, and how long the command took'
+            cand --verbose 'Also print details, how the format was recognised, and how long the command took'
             cand -h 'Print help (see more with ''--help'')'
             cand --help 'Print help (see more with ''--help'')'
         }

@@ -1491,7 +1491,13 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -s v -l verbose
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l group -d 'Only the group with this name' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l index -d 'Only these indexes: 100..200, 100-200, 42' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l ignore -d 'Ignore these fields: term, kind, payload, extensions, appended-at, snapshot, state, state:KEY' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l ignore -d 'Ignore these fields: term, kind, payload, extensions, appended-at, snapshot, state, state:KEY' -r -f -a "term\t''
+kind\t''
+payload\t''
+extensions\t''
+appended-at\t''
+snapshot\t''
+state\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
 loader\t''"
@@ -1589,7 +1595,10 @@ drop\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l torn -d 'How a crash may mix two versions of a page' -r -f -a "no\t''
 sectors\t''
 bytes\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l disk -d 'Speed of the simulated disk: nvme, ssd, hdd, WRITE_US,SYNC_US or measured' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l disk -d 'Speed of the simulated disk: nvme, ssd, hdd, WRITE_US,SYNC_US or measured' -r -f -a "nvme\t''
+ssd\t''
+hdd\t''
+measured\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l steps -d 'Number of workload steps' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l points -d 'How many crash points to test in each run, spread evenly: a number, or all [default: all, or 64 if only the table is printed]' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l states -d 'Test N disk states at each crash point' -r
@@ -2568,10 +2577,15 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l with-file-fo
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l with-layout -d 'For --part: LAYOUT' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l with-steps -d 'For --part: all steps of this run' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l with-backups -d 'For --part and --plan-for: BACKUPS' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l rolling -d 'Switch one node at a time, followers first, without downtime (Consul, Nomad and Vault)'
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l workload -d 'Workloads to measure in full [default: a two-minute sample of every workload]' -r -f -a "A\t''
 B\t''

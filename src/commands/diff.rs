@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use clap::builder::StringValueParser;
 
 use crate::compare::{self, Difference, Options};
 use crate::inspect::EntryQuery;
@@ -17,6 +18,7 @@ use crate::ui::report::output::tell;
 use crate::ui::report::{Exit, Sources, difference, words};
 use crate::ui::session::{Answer, Session};
 use crate::ui::shared_flags::{self, Shared};
+use crate::ui::suggested::Suggested;
 use crate::ui::{errors, extent, range};
 
 #[derive(Debug, Args)]
@@ -32,6 +34,7 @@ pub struct Diff {
     /// Ignore these fields: term, kind, payload, extensions, appended-at, snapshot, state,
     /// state:KEY
     #[arg(long, value_name = "FIELD", value_delimiter = ',')]
+    #[arg(value_parser = any_field(), hide_possible_values = true)]
     pub ignore: Vec<String>,
     #[command(flatten)]
     pub live: LiveArgs,
@@ -39,6 +42,13 @@ pub struct Diff {
     pub reading: ReadingArgs,
     #[command(flatten)]
     pub store: StoreArgs,
+}
+
+/// The job checks the names.
+fn any_field() -> Suggested<StringValueParser> {
+    let words =
+        || vec!["term", "kind", "payload", "extensions", "appended-at", "snapshot", "state"];
+    Suggested { parser: StringValueParser::new(), words }
 }
 
 pub fn run(session: &Session, arguments: &Diff) -> Result<Exit> {

@@ -13,9 +13,9 @@ use crate::ui::session::{Answer, Session, write_out};
 pub(super) fn print(session: &Session, line: &Line, failure: Box<Failure>) {
     let command = line.grammar.command;
     let is_document = line.has_value("output", "json");
-    let can_print_lines = matches!(command, "inspect" | "dump");
-    let is_asked =
-        line.has("json") || is_document || can_print_lines && line.has_value("output", "jsonl");
+    let is_lines = line.has_value("output", "jsonl");
+    let can_print_lines = matches!(command, "inspect" | "dump") || command == "ls" && is_lines;
+    let is_asked = line.has("json") || is_document || can_print_lines && is_lines;
     // A second document would only hide that the first is incomplete.
     if !is_asked || has_begun() {
         return;

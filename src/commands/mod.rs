@@ -142,7 +142,7 @@ enum Command {
     Explain {
         /// A finding's code (R114), an exit code by name or number (locked, 11), or a loss
         /// (appended-at) [default: list all topics]
-        #[arg(value_name = "CODE")]
+        #[arg(value_name = "CODE", value_parser = explain::any_topic(), hide_possible_values = true)]
         topic: Option<String>,
         #[command(flatten)]
         messages: MessageArgs,
@@ -198,16 +198,27 @@ fn run_with(mut typed: Vec<OsString>) -> Exit {
     let program = parser::choose(&mut typed);
     let mut line = Line::of(&program, &typed);
     let (mut to_parse, mut for_hints) = (typed.clone(), typed.clone());
-    if let Some(respelled) = line.as_ref().and_then(|line| spelling::respell(&program, line)) {
-        to_parse = respelled.line.words();
-        if respelled.is_for_hints {
-            for_hints.clone_from(&to_parse);
+    let mut misplaced_path = None;
+    match line.as_ref().map(|line| spelling::respell(&program, line)) {
+        Some(Ok(Some(respelled))) => {
+            to_parse = respelled.line.words();
+            if respelled.is_for_hints {
+                for_hints.clone_from(&to_parse);
+            }
+            line = Some(respelled.line);
         }
-        line = Some(respelled.line);
+        Some(Err(failure)) => misplaced_path = Some(failure),
+        Some(Ok(None)) | None => {}
     }
     let mut session = Session::new(for_hints, color_before_parsing(&typed));
     let failure = match parser::parse(program, &to_parse) {
-        Err(error) if error.use_stderr() => print_usage_error(&session, error, &typed),
+        Err(error) if error.use_stderr() => match misplaced_path {
+            Some(failure) if error.kind() == clap::error::ErrorKind::UnknownArgument => {
+                session.print_failure(&failure);
+                failure
+            }
+            _ => print_usage_error(&session, error, &typed),
+        },
         parsed => {
             let ended = match parsed {
                 Ok(parsed) => run_command(&mut session, parsed.command, line.as_ref()),

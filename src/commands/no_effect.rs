@@ -66,6 +66,7 @@ const RULES: &[Rule] = &[
     ("formats", "progress", When::Always, "this command shows no progress"),
     (REFERENCE, "progress verbose", When::Always, "this command has nothing more to show"),
     (READERS, "live pause lock-timeout", When::Archives, "no server uses an archive"),
+    ("verify", "sole-voter base", When::Archives, "an archive cannot be repaired"),
     (READERS, "reading", When::FormatIsNot(&[Format::RaftFastlog]), "no source is raft-fastlog"),
     (READERS, REDB, NOT_REDB, "no source is a redb log"),
 ];
@@ -169,7 +170,7 @@ enum Source {
 fn sources_of(fs: &Arc<dyn Fs>, line: &Line) -> Vec<Source> {
     let nodes = line.nodes();
     // With these flags, the command reads more, or reads a source as something else.
-    if nodes.is_empty() || ["from", "group-of", "base"].iter().any(|flag| line.has(flag)) {
+    if nodes.is_empty() || ["from", "group-of"].iter().any(|flag| line.has(flag)) {
         return vec![Source::Unknown];
     }
     let source = |path: &Path| {
@@ -186,5 +187,11 @@ fn sources_of(fs: &Arc<dyn Fs>, line: &Line) -> Vec<Source> {
             _ => Source::Unknown,
         }
     };
-    nodes.into_iter().map(source).collect()
+    let mut sources = Vec::from_iter(nodes.into_iter().map(source));
+    let skips_bases =
+        line.grammar.command == "verify" && sources.iter().all(|it| *it == Source::Archive);
+    if line.has("base") && !skips_bases {
+        sources.push(Source::Unknown);
+    }
+    sources
 }

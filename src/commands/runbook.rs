@@ -66,6 +66,8 @@ pub struct Runbook {
     pub moved_to: Option<PathBuf>,
     #[command(flatten)]
     pub settings: parts::Settings,
+    #[command(flatten)]
+    pub messages: MessageArgs,
 }
 
 pub fn run(session: &Session, arguments: &Runbook) -> Result<Exit> {

@@ -36,6 +36,7 @@ use crate::ui::report::simulation::{Answer, Setting};
 use crate::ui::report::{Exit, Source, document, simulation, words};
 use crate::ui::session::{Session, write_out};
 use crate::ui::step::Step;
+use crate::ui::suggested::Suggested;
 use crate::vfs::os::reader_has_left;
 use crate::vfs::sim::{Profile, Seed, Torn};
 
@@ -84,7 +85,8 @@ pub struct Simulate {
     ///
     /// WRITE_US,SYNC_US are the write and sync latencies in microseconds. `measured` runs every
     /// level on the disk that contains --dir, or the current directory if there is no --dir.
-    #[arg(long, value_name = "DISK", default_value = "nvme", value_parser = disk)]
+    #[arg(long, value_name = "DISK", default_value = "nvme", hide_possible_values = true)]
+    #[arg(value_parser = Suggested { parser: disk, words: || vec!["nvme", "ssd", "hdd", "measured"] })]
     #[arg(default_value_ifs = [
         ("process", IsPresent, "nvme"),
         ("replay", IsPresent, "nvme"),

@@ -10,6 +10,7 @@ use clap::Command;
 
 use crate::commands::line::{DATA_DIR, Flag, Line, OUT};
 use crate::ui::consent::Consent;
+use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::grammar::{Nodes, Target};
 
 /// A command line in the spelling that the parser knows.
@@ -20,10 +21,10 @@ pub(super) struct Respelled {
     pub is_for_hints: bool,
 }
 
-/// `None` if `typed` has no other spelling, or if the place of a path is not certain. The parser then
-/// reports what is wrong with the line as it was typed.
-pub(super) fn respell(program: &Command, typed: &Line) -> Option<Respelled> {
-    let command = program.find_subcommand(typed.grammar.command)?;
+/// `None` if `typed` has no other spelling. Fails if the place of a path is not certain, because the
+/// parser would call `--data-dir` and `--out` unknown.
+pub(super) fn respell(program: &Command, typed: &Line) -> Result<Option<Respelled>> {
+    let Some(command) = program.find_subcommand(typed.grammar.command) else { return Ok(None) };
     let mut line = typed.clone();
     let mut is_for_hints = false;
     let lacks_path = lacks_path(command, typed);
@@ -37,7 +38,7 @@ pub(super) fn respell(program: &Command, typed: &Line) -> Option<Respelled> {
             flag.words.truncate(1);
             (flag.value, is_for_hints) = (None, true);
         } else if is_spelling(flag, DATA_DIR) && typed.grammar.nodes == Nodes::All {
-            line.arguments.insert(flag.position, flag.value.clone()?);
+            line.arguments.insert(flag.position, path_of(flag)?);
         }
     }
     place_node(&mut line)?;
@@ -49,7 +50,28 @@ pub(super) fn respell(program: &Command, typed: &Line) -> Option<Respelled> {
     let takes_many =
         command.get_positionals().any(|it| matches!(it.get_action(), clap::ArgAction::Append));
     let fits = takes_many || line.arguments.len() <= command.get_positionals().count();
-    (is_changed && fits).then_some(Respelled { line, is_for_hints })
+    let has_placed_node = typed.has(DATA_DIR) && !line.has(DATA_DIR);
+    if !fits && has_placed_node && has_known_flags(&line) {
+        return Err(given_twice("node", DATA_DIR));
+    }
+    Ok((is_changed && fits).then_some(Respelled { line, is_for_hints }))
+}
+
+/// If not, an argument may be the value of a flag that does not exist.
+fn has_known_flags(line: &Line) -> bool {
+    line.flags.iter().all(|flag| flag.is_defined)
+}
+
+fn given_twice(what: &str, flag: &str) -> Box<Failure> {
+    Failure::new(Kind::Usage, format!("more than one path is given for the {what}"))
+        .hint(format!("give the {what} once, either as an argument or with --{flag}"))
+}
+
+fn path_of(flag: &Flag) -> Result<OsString> {
+    flag.value.clone().ok_or_else(|| {
+        Failure::new(Kind::Usage, format!("--{} needs a path", flag.name))
+            .hint("check for an unset shell variable")
+    })
 }
 
 fn is_spelling(flag: &Flag, name: &str) -> bool {
@@ -57,33 +79,46 @@ fn is_spelling(flag: &Flag, name: &str) -> bool {
 }
 
 /// Removes the flags called `name` that only stand for an argument, and returns their values.
-fn take_values(line: &mut Line, name: &str) -> Option<Vec<OsString>> {
-    line.flags.extract_if(.., |flag| is_spelling(flag, name)).map(|flag| flag.value).collect()
+fn take_paths(line: &mut Line, name: &str) -> Result<Vec<OsString>> {
+    line.flags.extract_if(.., |flag| is_spelling(flag, name)).map(|flag| path_of(&flag)).collect()
 }
 
-fn place_node(line: &mut Line) -> Option<()> {
-    let nodes = take_values(line, DATA_DIR)?;
+fn place_node(line: &mut Line) -> Result<()> {
+    if line.grammar.nodes == Nodes::None {
+        return Ok(());
+    }
+    let nodes = take_paths(line, DATA_DIR)?;
     match (line.grammar.nodes, nodes.as_slice()) {
         (_, []) | (Nodes::All, _) => {}
         (Nodes::First, [node]) => line.arguments.insert(0, node.clone()),
-        (Nodes::Second, [node]) if line.arguments.len() == 1 => line.arguments.push(node.clone()),
-        _ => return None,
+        (Nodes::Second, [_]) if line.arguments.is_empty() => return Err(lacks_source(DATA_DIR)),
+        (Nodes::Second, [node]) => line.arguments.push(node.clone()),
+        _ => return Err(given_twice("node", DATA_DIR)),
     }
-    Some(())
+    Ok(())
 }
 
-fn place_target(line: &mut Line) -> Option<()> {
-    let targets = take_values(line, OUT)?;
-    // Without a source before it, the target would be taken for the source.
+fn place_target(line: &mut Line) -> Result<()> {
+    if line.grammar.target != Target::Argument {
+        return Ok(());
+    }
+    let targets = take_paths(line, OUT)?;
     let source_count = usize::from(!line.has("group-of"));
-    match (line.grammar.target, targets.as_slice()) {
-        (_, []) => {}
-        (Target::Argument, [target]) if line.arguments.len() == source_count => {
+    match targets.as_slice() {
+        [] => {}
+        [_] if line.arguments.len() < source_count => return Err(lacks_source(OUT)),
+        [target] if line.arguments.len() == source_count || !has_known_flags(line) => {
             line.arguments.push(target.clone());
         }
-        _ => return None,
+        _ => return Err(given_twice("target", OUT)),
     }
-    Some(())
+    Ok(())
+}
+
+/// Without a source before it, the value of `flag` would be taken for the source.
+fn lacks_source(flag: &str) -> Box<Failure> {
+    Failure::new(Kind::Usage, format!("the source is missing: --{flag} names the target"))
+        .hint("give the source as the first argument")
 }
 
 /// Whether the last argument directly follows the value of a flag, and was probably meant as another
@@ -101,9 +136,7 @@ fn may_continue_list(typed: &Line) -> bool {
 
 /// Makes a second argument the value of `--out`. Returns whether there was one.
 fn name_target(line: &mut Line) -> bool {
-    // The word may also be the value of a flag that does not exist.
-    let is_free =
-        !line.has(OUT) && !line.has("in-place") && line.flags.iter().all(|it| it.is_defined);
+    let is_free = !line.has(OUT) && !line.has("in-place") && has_known_flags(line);
     if line.grammar.target != Target::Flag || !is_free || line.arguments.len() != 2 {
         return false;
     }

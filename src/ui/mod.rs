@@ -26,5 +26,6 @@ pub mod report;
 pub(crate) mod session;
 pub(crate) mod shared_flags;
 pub(crate) mod step;
+pub(crate) mod suggested;
 mod wal_dir;
 pub(crate) mod when;

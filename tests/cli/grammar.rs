@@ -168,6 +168,11 @@ fn every_command_with_json_reports_its_errors_in_json() {
     for line in ["diff - -", "export n1 --before 0", "dump n1 --from 9 --to 3", "backup n1"] {
         site.fails_in_json(line, USAGE, &site.schema(line.split(' ').next().unwrap()));
     }
+    for command in ["ls", "dump", "inspect --entries"] {
+        let out = site.expect(&format!("{command} missing --output jsonl"), NOT_FOUND).out;
+        let last: Value = serde_json::from_str(out.lines().last().unwrap()).unwrap();
+        assert_eq!(last["exit_code"], NOT_FOUND, "{command}");
+    }
     // Without the flag, a file that was to get the data stays empty.
     for line in ["summary missing", "export missing"] {
         assert_eq!(site.expect(line, 10).out, "");
@@ -195,6 +200,14 @@ fn a_shared_flag_has_one_help_text() {
         }
     }
     assert_eq!(first.len(), SHARED.split(' ').count() + 1);
+}
+
+#[test]
+fn every_command_accepts_quiet() {
+    for command in raftlog::cli::command().get_subcommands() {
+        let has_flag = command.get_arguments().any(|flag| flag.get_long() == Some("quiet"));
+        assert!(has_flag, "{}", command.get_name());
+    }
 }
 
 #[test]
@@ -242,6 +255,26 @@ fn a_target_is_an_argument_or_follows_out() {
         site.expect(&format!("discard n1 {flag} {}", &flag[2..]), OK);
         assert_eq!(names_in(&site.0.dir.join(&flag[2..])).len(), 1);
     }
+}
+
+#[test]
+fn a_path_in_the_wrong_place_is_not_called_an_unknown_flag() {
+    let site = Site::new();
+    for (line, cause) in [
+        ("inspect n1 --data-dir copy", "more than one path"),
+        ("discard --data-dir n1 --data-dir copy", "more than one path"),
+        ("restore b.tar t --data-dir u", "more than one path"),
+        ("migrate n1 t --out u --to fastlog", "more than one path"),
+        ("migrate --out t --to fastlog", "the source is missing"),
+        ("restore --data-dir t", "the source is missing"),
+        ("verify --data-dir", "needs a path"),
+        ("restore b.tar --out", "needs a path"),
+    ] {
+        let report: Value =
+            serde_json::from_str(&site.expect(&format!("{line} --json"), USAGE).out).unwrap();
+        assert!(report["error"]["message"].as_str().unwrap().contains(cause), "{line}: {report}");
+    }
+    assert_eq!(names_in(&site.0.dir), ["b.tar", "copy", "n1"]);
 }
 
 #[test]
@@ -295,6 +328,9 @@ fn a_flag_without_effect_gets_a_note_and_keeps_the_exit_code() {
         ("backup n1 new.tar --dry-run", "--compression 9"),
         ("restore b.tar new", "--lock-timeout 1s"),
         ("verify b.tar", "--live"),
+        ("verify b.tar", "--sole-voter"),
+        ("verify b.tar", "--base copy"),
+        ("runbook redb-to-fastlog", "--verbose"),
         ("verify n1", "--reading loader"),
         ("ls n1 --output csv", "--long"),
         ("discard n1", "--redb-codec raw --quiet"),

@@ -58,7 +58,7 @@ impl Topic {
         Topic::all().into_iter().filter(is_named).collect()
     }
 
-    fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Topic::Rule(code) => code.as_str(),
             Topic::Exit(exit) => exit.name(),

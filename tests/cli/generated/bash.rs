@@ -34,7 +34,9 @@ pub fn script(program: &Command) -> String {
             "_raftlog_flag",
             "kind='' choices='' needed=0 is_optional=''",
             "$1:$2",
-            arms(value_arms),
+            // These two stand for arguments, so no command has to define them.
+            [arms(value_arms), vec!["*:--data-dir | *:--out) kind=path needed=1".to_owned()]]
+                .concat(),
         ),
         function(
             "Describes the argument of the command $1 at position $2.",

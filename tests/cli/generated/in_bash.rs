@@ -126,6 +126,10 @@ fn assert_completes_lines(bash: &mut Bash) {
     for (typed, completed) in [
         ("veri\t", "verify "),
         ("--color nev\tmig\t", "--color never migrate "),
+        ("explain appended\t", "explain appended-at "),
+        ("verify --data-dir=fi\t", "verify --data-dir=file.redb "),
+        ("diff --ignore term,pay\t", "diff --ignore term,payload "),
+        ("simulate --disk me\t", "simulate --disk measured "),
         ("help migr\t", "help migrate "),
         ("verify fi\t", "verify file.redb "),
         ("fsck fi\t", "fsck file.redb "),
