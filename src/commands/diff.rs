@@ -35,6 +35,7 @@ pub struct Diff {
     /// state:KEY
     #[arg(long, value_name = "FIELD", value_delimiter = ',')]
     #[arg(value_parser = any_field(), hide_possible_values = true)]
+    #[arg(value_hint = clap::ValueHint::Other)]
     pub ignore: Vec<String>,
     #[command(flatten)]
     pub live: LiveArgs,

@@ -152,6 +152,10 @@ fn corrected(program: &Command, arguments: &[OsString]) -> Option<Vec<Step>> {
     Some(guess.notes.iter().map(Step::say).chain([Step::run(line + &redirect)]).collect())
 }
 
+fn has_fixed_values(flag: &Arg) -> bool {
+    !flag.get_possible_values().is_empty() && flag.get_value_hint() != clap::ValueHint::Other
+}
+
 struct Guess<'c> {
     command: &'c Command,
     paths: Vec<String>,
@@ -190,7 +194,7 @@ impl<'c> Guess<'c> {
             Some(value) if name == "lock-timeout" && value.parse::<u64>().is_ok() => {
                 Some(format!("{value}s"))
             }
-            Some(value) if !flag.get_possible_values().is_empty() => {
+            Some(value) if has_fixed_values(flag) => {
                 let Some(choice) = choice_of(flag, value) else {
                     return self.add_value(&typed, value);
                 };

@@ -143,6 +143,7 @@ enum Command {
         /// A finding's code (R114), an exit code by name or number (locked, 11), or a loss
         /// (appended-at) [default: list all topics]
         #[arg(value_name = "CODE", value_parser = explain::any_topic(), hide_possible_values = true)]
+        #[arg(value_hint = clap::ValueHint::Other)]
         topic: Option<String>,
         #[command(flatten)]
         messages: MessageArgs,

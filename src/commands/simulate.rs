@@ -86,6 +86,7 @@ pub struct Simulate {
     /// WRITE_US,SYNC_US are the write and sync latencies in microseconds. `measured` runs every
     /// level on the disk that contains --dir, or the current directory if there is no --dir.
     #[arg(long, value_name = "DISK", default_value = "nvme", hide_possible_values = true)]
+    #[arg(value_hint = clap::ValueHint::Other)]
     #[arg(value_parser = Suggested { parser: disk, words: || vec!["nvme", "ssd", "hdd", "measured"] })]
     #[arg(default_value_ifs = [
         ("process", IsPresent, "nvme"),

@@ -4,8 +4,8 @@ use std::ffi::OsStr;
 
 use clap::builder::{PossibleValue, TypedValueParser};
 
-/// Parses a value as `parser` does. The argument should hide its possible values, because the help
-/// would call them the only ones.
+/// Parses a value as `parser` does. The argument must hide its possible values, because the help would
+/// call them the only ones, and must have `ValueHint::Other`, which tells that to hints and man pages.
 #[derive(Clone, Copy)]
 pub struct Suggested<P> {
     pub parser: P,

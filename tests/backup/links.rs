@@ -124,6 +124,21 @@ fn a_link_to_the_log_is_no_second_log_in_a_live_copy() {
 }
 
 #[test]
+fn a_log_that_its_server_reaches_through_a_link_is_no_copy() {
+    for arrange in [
+        "mv raft real && ln -s real raft",
+        "mkdir store && mv raft/raft.db store && ln -s ../store/raft.db raft/raft.db",
+        "mv raft ../outside && ln -s ../outside raft && ln -s raft/raft.db latest.db",
+    ] {
+        let shell = Shell::new();
+        shell.run(0, &format!("cd d && {arrange}"));
+        shell.run(0, "raftlog verify --strict d && raftlog backup d b.tgz");
+        shell.run(0, "raftlog restore b.tgz r && raftlog verify --before-start r");
+        shell.run(0, "cmp d/raft/raft.db r/raft/raft.db");
+    }
+}
+
+#[test]
 fn only_a_broken_link_to_a_text_log_is_no_warning() {
     let shell = Shell::new();
     shell.run(0, "ln -s app-1.log d/app.log && raftlog backup d b.tgz");

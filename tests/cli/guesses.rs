@@ -82,6 +82,7 @@ fn a_guess_gets_a_whole_command_that_runs() {
         ("save n1 n1.tar.gz", "backup n1 n1.tar.gz"),
         ("snapshot restore n1.tar.gz --data-dir n2", "restore --help"),
         ("convert --target c --source n1 --to bolt", "migrate n1 c --to boltdb"),
+        ("diff n1 n1 --ignore state:x -json", "diff n1 n1 --ignore state:x --json"),
         ("tail n1", "dump n1 --last=10"),
         ("fix n1 d", "repair n1 --out d"),
     ] {

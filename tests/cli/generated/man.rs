@@ -61,7 +61,10 @@ pub fn pages() -> BTreeMap<String, String> {
 
 fn page(command: Command, see_also: &[String]) -> String {
     // A page has room for what `-h` and `--help` leave out.
-    let command = command.mut_args(|it| it.hide_short_help(false).hide_possible_values(false));
+    let command = command.mut_args(|argument| {
+        let are_only_suggested = argument.get_value_hint() == clap::ValueHint::Other;
+        argument.hide_short_help(false).hide_possible_values(are_only_suggested)
+    });
     let man = Man::new(command.clone()).date("2026-11-21").manual("raftlog").source("raftlog");
     let section = |render: fn(&Man, &mut dyn io::Write) -> io::Result<()>| {
         let mut roff = Vec::new();

@@ -182,13 +182,31 @@ fn zeros_from_the_last_leaf_into_the_branch_above_it_leave_the_end_open() {
 #[test]
 fn a_page_whose_count_is_too_low_loses_no_entry() {
     // The count is at offset 10 of the last leaf, and of the branch above all leaves.
-    for (page, count) in [(60, 1), (61, 43)] {
+    for (page, count, starts) in [(60, 1, "no"), (61, 43, "unknown")] {
         let case = Case::of("dkron-single");
         case.says("backup raft/raft.db b.tar", 0, &[]);
         case.edit("raft/raft.db", |bytes| bytes[page * 4096 + 10] = count);
-        case.says("verify --before-start .", 1, &[]);
+        let report = case.json("verify --before-start .");
+        assert_eq!(report["exit_code"], 1, "{report}");
+        assert_eq!(report["result"]["stores"][0]["start"]["answer"], starts, "{report}");
         let repaired = case.json("repair raft/raft.db --out repaired");
         assert_eq!(repaired["result"]["last_index"], 613, "{repaired}");
         case.says("diff repaired b.tar", 0, &[]);
     }
+}
+
+#[test]
+fn a_root_leaf_whose_count_is_zero_is_damage() {
+    let temp = tempfile::tempdir().unwrap();
+    let archive = crate::support::fixtures().join("etcd/etcd34-basic.tar.gz");
+    crate::support::archives::unpack_file(&archive, temp.path());
+    let case = Case { dir: temp.path().join("etcd34-basic"), _temp: temp };
+    case.says("verify .", 0, &[]);
+    case.edit("member/snap/db", |bytes| {
+        // The leaves of the bucket `key` are the only ones with more than 20 elements.
+        for page in bytes.chunks_mut(4096).filter(|page| page[8] == 2 && page[10] > 20) {
+            page[10] = 0;
+        }
+    });
+    case.says("verify .", 1, &["R119"]);
 }

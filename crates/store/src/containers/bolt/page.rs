@@ -117,7 +117,7 @@ pub fn used_bytes(header: &PageHeader, bytes: &[u8]) -> Option<usize> {
 }
 
 /// The range of the key and the length of the value of each element of a leaf. `first` is a prefix of
-/// the page. `None` if it lacks a part of the element array, or if the elements are not sound.
+/// the page. `None` if it lacks a part of the element array, or if the elements are not sound or have gaps.
 pub fn element_places(
     header: &PageHeader,
     first: &[u8],
@@ -127,7 +127,7 @@ pub fn element_places(
     let place = |n| {
         let raw = RawElement::of_leaf(first, n)?;
         let is_sound = (1..=KEY_BYTES_MAX).contains(&raw.key_bytes)
-            && raw.key_at >= end
+            && raw.key_at == end
             && raw.end() <= extent_bytes;
         end = raw.end();
         is_sound.then_some((raw.key_at..raw.key_at + raw.key_bytes, raw.value_bytes))
@@ -224,7 +224,7 @@ fn check_elements(
         }
         end = raw.end();
     }
-    if first_gap == Some(0)
+    if (first_gap == Some(0) || header.count == 0)
         && let Some(count) = uncounted_elements(header, bytes, end)
     {
         let (expected, found) = (count.to_string(), header.count.to_string());
@@ -239,8 +239,11 @@ fn check_elements(
 fn uncounted_elements(header: &PageHeader, bytes: &[u8], end: u64) -> Option<u64> {
     let array = RawElement::of(header, bytes, 0)?.key_at.checked_sub(HEADER_BYTES as u64)?;
     let next = RawElement::of(header, bytes, usize::from(header.count))?;
-    let is_continued = array.is_multiple_of(ELEMENT_BYTES as u64) && next.key_at == end;
-    is_continued.then_some(array / ELEMENT_BYTES as u64)
+    // bbolt writes zeros after the header of an empty leaf.
+    let is_continued = if header.count == 0 { next.key_bytes > 0 } else { next.key_at == end };
+    let count = array / ELEMENT_BYTES as u64;
+    let is_whole = array.is_multiple_of(ELEMENT_BYTES as u64) && count > u64::from(header.count);
+    (is_continued && is_whole).then_some(count)
 }
 
 impl Leaf {

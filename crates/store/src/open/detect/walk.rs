@@ -258,6 +258,9 @@ impl DirectoryContents {
         let mut links = VecDeque::from(std::mem::take(&mut self.unfollowed_links));
         while let Some(path) = links.pop_front() {
             let leads_to = fs.metadata(&path).and_then(|to| Ok((to, fs.canonicalize(&path)?)));
+            if let Ok((_, real_path)) = &leads_to {
+                self.prefer_path_of_server(fs, &path, real_path);
+            }
             match leads_to {
                 Ok((to, real_path)) if to.kind == FileKind::File => {
                     if !known.insert(real_path.clone()) {
@@ -296,6 +299,27 @@ impl DirectoryContents {
                     self.add_unreadable(path, error);
                 }
             }
+        }
+    }
+
+    /// Names each store at or below `real_path` by its path through `link`, if only that path is one at
+    /// which a server looks. Otherwise the log would pass for a copy of itself.
+    fn prefer_path_of_server(&mut self, fs: &dyn Fs, link: &Path, real_path: &Path) {
+        let through_link = |path: &Path| {
+            let real = fs.canonicalize(path).ok()?;
+            Some(PathBuf::from_iter(link.iter().chain(real.strip_prefix(real_path).ok()?)))
+        };
+        for store in self.candidates.iter_mut().filter(|store| store.data_dir().is_none()) {
+            let Some(path) = through_link(&store.path) else { continue };
+            if servers::data_dir(store.format, &path).is_none() {
+                continue;
+            }
+            for file in &mut store.files {
+                if let Ok(name) = file.path.strip_prefix(&store.path) {
+                    file.path = PathBuf::from_iter(path.iter().chain(name));
+                }
+            }
+            store.path = path;
         }
     }
 
