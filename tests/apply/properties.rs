@@ -62,6 +62,13 @@ fn follow(machine: &Machine, node: &str, flags: &str) -> Result<usize, String> {
         }
         let before = machine.contents(node);
         require!(!states.contains(&before) && states.len() <= CHANGES_MAX, "a circle at {first}");
+        // The operator chooses between finishing and reverting. Neither is a new change.
+        if first["name"] == "finish-change" && changes.is_empty() {
+            let (code, finished) = machine.outcome(&repair);
+            require!(code == 0, "the change was not finished: {}", finished["error"]);
+            require!(machine.contents(node) != before, "the node is as it was");
+            continue;
+        }
         if !is_change(first) {
             let (code, _) = machine.outcome(&format!("{repair} --allow-loss"));
             require!(machine.contents(node) == before, "the node was changed despite {first}");
