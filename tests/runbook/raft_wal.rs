@@ -146,11 +146,15 @@ fn switch_resumes_if_it_was_interrupted_between_its_two_renames() {
         fs::rename(dir.join(log), dir.join(kept)).expect("renamed");
         cluster.succeed(name, &["switch", "start", "health"]);
         let old = cluster.data("n2").join(".raftlog/1/old").join(cluster.log_dir).join(log);
+        // That script has put its FastLog where it belongs now, so the old log needs no second move.
+        let old = if name == "redb-to-fastlog" { dir.join(kept) } else { old };
         assert!(old.exists(), "{name}: the old log is kept");
     };
     let cluster = Cluster::redb();
     interrupt(&cluster, "redb-to-fastlog", ["raft.db", "raft.db.redb"]);
     cluster.assert_logs("fastlog", 474);
+    cluster.succeed("redb-to-fastlog", &["rollback"]);
+    cluster.assert_logs("redb", 474);
     let cluster = Cluster::consul();
     interrupt(&cluster, "consul-wal", ["raft.db", "raft.db.boltdb"]);
     cluster.assert_logs("raft-wal", 474);
