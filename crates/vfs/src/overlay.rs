@@ -77,7 +77,8 @@ impl State {
         let mut changed = path.ancestors().filter_map(|at| Some((at, self.changes.get(at)?)));
         let Some((at, change)) = changed.next() else { return Ok(Found::Below(path.to_owned())) };
         match change {
-            None if let Some(below) = self.substitutes.get(at) => {
+            None => {
+                let below = self.substitutes.get(at).ok_or(io::ErrorKind::NotFound)?;
                 let inside = path.strip_prefix(at).map_err(io::Error::other)?;
                 Ok(Found::Below(below.iter().chain(inside).collect()))
             }
@@ -87,7 +88,7 @@ impl State {
                 let inside = path.strip_prefix(at).map_err(io::Error::other)?;
                 Ok(Found::Below(below.join(inside)))
             }
-            None | Some(Node::Dir(_)) => Err(io::ErrorKind::NotFound.into()),
+            Some(Node::Dir(_)) => Err(io::ErrorKind::NotFound.into()),
         }
     }
 
