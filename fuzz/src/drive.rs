@@ -10,7 +10,7 @@ use raftlog::event::Unobserved;
 use raftlog::inspect::{self, EntryOptions, PayloadMode, RecordOptions};
 use raftlog::migrate::{self, LossName, RealTargets};
 use raftlog::model::{
-    Dialect, Entry, EntryKind, GroupId, IndexRange, LogIndex, NodeIds, Severity, SharedBytes,
+    Code, Dialect, Entry, EntryKind, GroupId, IndexRange, LogIndex, NodeIds, Severity, SharedBytes,
 };
 use raftlog::repair;
 use raftlog::store::codec::{self, ValueCodec};
@@ -297,7 +297,13 @@ fn check_repair(fs: &Arc<dyn Fs>, path: &Path, sound_entries: Option<u64>, unrea
     let Ok(verified) = verify::verify((&repaired).into(), &options, &mut Unobserved) else {
         return;
     };
-    let first_error = verified.findings.kept().find(|fault| fault.severity == Severity::Error);
+    // The new log is verified without the snapshots of its node, which may cover a hole.
+    let snapshots = damaged.snapshots.iter().flat_map(|all| all.list());
+    let after_snapshot = snapshots.filter_map(|snapshot| snapshot.index.next()).max();
+    let first_error = verified.findings.kept().find(|fault| {
+        let is_covered = fault.code == Code::HOLE && fault.index <= after_snapshot;
+        fault.severity == Severity::Error && !is_covered
+    });
     if let Some(fault) = first_error
         && is_complete
         && repair.broken_rules == 0
