@@ -66,12 +66,14 @@ impl RawElement {
     fn of_leaf(bytes: &[u8], n: usize) -> Option<RawElement> {
         let at = element_offset(n)?;
         // One read for all four fields, because this runs several times for each entry.
-        let fields = u128::from_le_bytes(*bytes.get(at..)?.first_chunk()?);
+        let [flags, distance, key_bytes, value_bytes, ..] = *bytes.get(at..)?.as_chunks().0 else {
+            return None;
+        };
         Some(RawElement {
-            flags: fields as u32,
-            key_at: at as u64 + u64::from((fields >> 32) as u32),
-            key_bytes: u64::from((fields >> 64) as u32),
-            value_bytes: u64::from((fields >> 96) as u32),
+            flags: u32::from_le_bytes(flags),
+            key_at: at as u64 + u64::from(u32::from_le_bytes(distance)),
+            key_bytes: u32::from_le_bytes(key_bytes).into(),
+            value_bytes: u32::from_le_bytes(value_bytes).into(),
         })
     }
 
