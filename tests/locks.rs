@@ -66,14 +66,15 @@ fn raftlog_does_not_advise_stopping_a_server_that_has_a_deleted_file_open() {
     let _open = fs::File::create(&deleted).expect("created");
     let verify = || result_of(&raftlog([Path::new("verify"), dir.path()])).2;
     let err = verify();
-    assert!(err.contains("or stop the server first"), "{err}");
+    let advice_to_stop = "or stop the server first";
+    assert!(err.contains(advice_to_stop), "{err}");
     fs::remove_file(&deleted).expect("removed");
     let err = verify();
     assert!(
         err.contains("do not terminate the process; pause it instead:\n      kill -STOP"),
         "{err}"
     );
-    assert!(!err.contains("or stop the server first"), "{err}");
+    assert!(!err.contains(advice_to_stop), "{err}");
 }
 
 #[test]

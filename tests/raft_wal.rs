@@ -15,7 +15,8 @@ use serde_json::json;
 
 use crate::support;
 use crate::support::codes::{
-    DAMAGE, DAMAGED_DATABASE, LEFTOVER, MISSING_FILES, SERVER_REFUSES, TORN_TAIL, WRONG_HARD_STATE,
+    DAMAGE, DAMAGED_DATABASE, LEFTOVER, MISSING_FILES, NO_SNAPSHOT, SERVER_REFUSES, TORN_TAIL,
+    UNKNOWN_MEMBERS, WRONG_HARD_STATE,
 };
 use crate::support::etcd::contents;
 use crate::support::raft_wal::{
@@ -441,7 +442,14 @@ fn an_empty_sealed_segment_is_not_reported_as_entries_1_to_0() {
     fs::write(&list, bytes).expect("written");
     let (out, _) = expect_exit(1, &["verify", "-v", text(&path)]);
     assert!(out.contains("is sealed without an entry"), "{out}");
-    assert!(!out.contains("entries 1 to 0"), "{out}");
+    assert!(out.contains("records 1 as its first index and 0 as its last\n"), "{out}");
+    // No further finding describes the empty range.
+    let severities = ["error ", "warning ", "info "];
+    let rests =
+        out.lines().filter_map(|line| severities.iter().find_map(|it| line.strip_prefix(it)));
+    let codes: Vec<&str> = rests.filter_map(|rest| rest.split_whitespace().next()).collect();
+    let expected = [WRONG_HARD_STATE, MISSING_FILES, MISSING_FILES, NO_SNAPSHOT, UNKNOWN_MEMBERS];
+    assert_eq!(codes, expected, "{out}");
 }
 
 #[test]

@@ -11,6 +11,9 @@ use crate::support::codes::NO_TERM;
 use crate::support::etcd_builder::{WalBuilder, change_members};
 use crate::support::{self, raftlog, result_of, run_json, strace, text};
 
+/// The refusal for nodes that can elect a leader. The first test requires it, and others deny it.
+pub const NO_RECOVERY_NEEDED: &str = "no recovery is needed";
+
 #[test]
 fn the_most_complete_node_is_kept_and_gets_its_peers_json() {
     let temp = tempfile::tempdir().expect("directory");
@@ -19,12 +22,14 @@ fn the_most_complete_node_is_kept_and_gets_its_peers_json() {
     // Two of three nodes can elect a leader, so no recovery is needed.
     let (code, out, err) = result_of(&raftlog(["recover", text(&n1), text(&n2)]));
     assert_eq!((code, out.as_str()), (12, ""), "{err}");
-    assert!(err.contains("no recovery is needed"), "{err}");
+    assert!(err.contains(NO_RECOVERY_NEEDED), "{err}");
 
     // A Dkron data directory does not prove the node's id, so `--member` is required. With a wrong
     // id, no leader could be elected.
     let (code, _, err) = result_of(&raftlog(["recover", text(&n2)]));
     assert!(code == 12 && err.contains("The members are n1, n2, n3"), "{err}");
+    let asks_for_id = "specify the node's member id";
+    assert!(err.contains(asks_for_id), "{err}");
     let (code, out, err) = result_of(&raftlog(["recover", text(&n2), "--member", "n2"]));
     assert_eq!(code, 0, "{out}{err}");
     assert!(out.contains("its log ends with entry 474 of term 4"), "{out}");
@@ -46,7 +51,7 @@ fn the_most_complete_node_is_kept_and_gets_its_peers_json() {
     assert_eq!(fs::read_to_string(&peers).expect("there"), report["result"]["peers"]["text"]);
     let (code, _, err) = result_of(&raftlog(["recover", text(&n3), "--member", "n9"]));
     assert!(code == 12 && err.contains("n9 is not a member; the members are n1, n2, n3"), "{err}");
-    assert!(!err.contains("specify the node's member id"), "{err}");
+    assert!(!err.contains(asks_for_id), "{err}");
 }
 
 /// A node that cannot be read may have the newest entries. The recovery would lose them, because
@@ -199,7 +204,7 @@ fn a_log_without_members_does_not_show_whether_its_cluster_can_start() {
     assert!(out.contains("no voter list was found"), "{out}");
     let (code, _, err) = result_of(&raftlog(["recover", text(&node)]));
     assert!(code == 12 && err.contains("records the voters"), "{code} {err}");
-    assert!(!err.contains("no recovery is needed"), "{err}");
+    assert!(!err.contains(NO_RECOVERY_NEEDED), "{err}");
 }
 
 #[test]

@@ -27,6 +27,9 @@ use crate::support::{
     advice, expect_exit, fixtures, migrate, raftlog, result_of, run_json, succeed, text,
 };
 
+/// What `verify` says if no file records the number of a column family.
+const GUESSED: &str = "guessed the numbers of these column families";
+
 /// The lines of a dump: one for the store, one for each group and one for each entry.
 fn dump(archive: &str) -> Vec<Value> {
     let packed = fixtures().join("rocksdb").join(format!("{archive}.dump.jsonl.gz"));
@@ -489,7 +492,7 @@ fn rows_stay_in_their_column_family_if_another_one_was_dropped_and_the_manifest_
     let [before, after] = [&before, &after].map(|report| &report["result"]["groups"][0]);
     assert_eq!(after["last_index"], before["last_index"], "{after:#}");
     assert_eq!(after["hard_state"], before["hard_state"], "{after:#}");
-    assert!(!verify_output(&path, 1).contains("guessed"));
+    assert!(!verify_output(&path, 1).contains(GUESSED));
 }
 
 #[test]
@@ -498,10 +501,7 @@ fn verify_reports_guessed_column_family_numbers() {
     let path = unpack(JRAFT, dir.path());
     fs::remove_file(path.join("MANIFEST-000005")).expect("removed");
     let report = verify_output(&path, 1);
-    assert!(
-        report.contains("guessed the numbers of these column families: Configuration"),
-        "{report}"
-    );
+    assert!(report.contains(&format!("{GUESSED}: Configuration")), "{report}");
 }
 
 /// One damaged block holds entries of four regions.
@@ -556,7 +556,7 @@ fn a_guessed_column_family_number_does_not_collide_with_another_family() {
         assert_eq!(after["last_index"], before["last_index"], "{guessed}: {after:#}");
         assert_eq!(after["hard_state"], before["hard_state"], "{guessed}: {after:#}");
         let report = verify_output(&path, 1);
-        let guessed = format!("guessed the numbers of these column families: {guessed}. If");
+        let guessed = format!("{GUESSED}: {guessed}. If");
         assert!(report.contains(&guessed), "{report}");
     }
 }

@@ -1,7 +1,7 @@
 //! The real binary is killed or interrupted in the middle of a change.
 
 use crate::apply::{Machine, commands};
-use crate::support::{problem_codes, run_printed};
+use crate::support::{problem_codes, raftlog_commands, run_printed};
 
 /// `command` with `fault` at the `nth` call of `calls`. Returns its exit code, or `None` without strace.
 fn run_with(
@@ -74,31 +74,28 @@ fn a_node_is_not_given_up_after_a_killed_recovery() {
     machine.run(3, "raftlog summary n2 > n2.summary");
     let finish = "raftlog repair n2 --in-place";
     let at_home = format!("raftlog repair {} --in-place", machine.path("n2").display());
-    for (code, command, finish) in [
-        (12, "recover n1 n2 --write", finish),
-        (12, "recover n1 n2", finish),
-        (1, "recover n2 --member n2 --write", finish),
-        (4, "compare n1 n2", finish),
-        (12, "recover n1 n2.summary", &at_home),
-        (4, "compare n1 n2.summary", &at_home),
+    let by_name = format!("{finish} --remedy finish-change");
+    // Each row: exit code, arguments, the commands that raftlog suggests, the lines that it prints.
+    // Advice to give the node up would add a command or a line.
+    for (code, command, suggested, lines) in [
+        (12, "recover n1 n2 --write", vec![finish, "raftlog recover n1 n2 --write"], 6),
+        (12, "recover n1 n2", vec![finish, "raftlog recover n1 n2"], 6),
+        (1, "recover n2 --member n2 --write", vec![by_name.as_str()], 5),
+        (4, "compare n1 n2", vec![finish, "raftlog compare n1 n2"], 10),
+        (12, "recover n1 n2.summary", vec![at_home.as_str(), "raftlog recover n1 n2.summary"], 7),
+        (4, "compare n1 n2.summary", vec![at_home.as_str(), "raftlog compare n1 n2.summary"], 11),
     ] {
         let said = machine.run(code, &format!("raftlog {command}"));
-        assert!(said.contains(finish), "{said}");
-        let wrong = [
-            "give up",
-            "treat the node as lost",
-            "give it up",
-            "abandon it",
-            "leave it out",
-            "omit it",
-            "lost for good",
-            "permanently lost",
-        ];
-        assert!(!wrong.iter().any(|it| said.contains(it)), "{said}");
+        assert!(said.contains("was interrupted"), "{said}");
+        assert_eq!(raftlog_commands(&said), suggested, "{said}");
+        assert_eq!(said.lines().count(), lines, "{said}");
     }
     machine.run(0, &format!("{finish} && test -e n2/raft/peers.json"));
 
     let said = machine.run(12, write);
-    assert!(said.contains("raftlog revert n2") && !said.contains("Remove the file"), "{said}");
+    // The error ends with the effect of the file, and does not advise removing it by hand.
+    assert!(said.contains("replaces it with a snapshot\n"), "{said}");
+    assert_eq!(raftlog_commands(&said), ["raftlog revert n2"], "{said}");
+    assert_eq!(said.lines().count(), 5, "{said}");
     machine.run(0, &format!("raftlog revert n2 && test ! -e n2/raft/peers.json && {write}"));
 }

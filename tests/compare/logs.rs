@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use raftlog::store::Format;
 use serde_json::{Value, json};
 
+use crate::recover::NO_RECOVERY_NEEDED;
 use crate::support;
 use crate::support::archives::unpack;
 use crate::support::etcd::{BASIC, INSTALLED, OVERWRITE};
@@ -18,6 +19,12 @@ use crate::support::{advice, raftlog, result_of, text};
 const VOTER: u8 = 0;
 const NONVOTER: u8 = 1;
 const THREE_VOTERS: [(&str, u8); 3] = [("n1", VOTER), ("n2", VOTER), ("n3", VOTER)];
+
+// Advice that only the text report has. One test requires each of these phrases, so that a
+// rewording cannot go unnoticed by the tests that deny it.
+const LEADER_SENDS: &str = "the leader will send";
+const MOVE_ASIDE: &str = "move the data directory aside";
+const RAFT_RESOLVES: &str = "Raft resolves this";
 
 /// Runs `compare` on `nodes`. Returns the exit code, the JSON report and the text report. The JSON
 /// is validated against its schema.
@@ -117,7 +124,7 @@ fn a_purged_log_agrees_with_a_complete_log_that_begins_at_0() {
     let (code, _, shown) = compare(&[&full, &purged, &empty]);
     assert_eq!(code, 0, "{shown}");
     assert!(
-        shown.contains("is missing entries 0 … 200; the leader will send the missing entries"),
+        shown.contains(&format!("is missing entries 0 … 200; {LEADER_SENDS} the missing entries")),
         "{shown}"
     );
 }
@@ -135,6 +142,7 @@ fn an_old_leaders_tail_is_a_conflict_that_raft_resolves() {
     assert_eq!((&conflict["kind"], &conflict["index"]), (&"diverged".into(), &16.into()));
     assert_eq!(report["result"]["majority_through"], 22);
     assert!(shown.contains("up to 15, then differs: 16 … 19 of term 2"), "{shown}");
+    assert!(shown.contains(RAFT_RESOLVES), "{shown}");
     assert!(
         shown.contains("will drop 16 … 19 when it rejoins: these entries were never on a majority"),
         "{shown}"
@@ -186,7 +194,7 @@ fn the_leader_is_not_expected_to_fill_a_gap_within_a_log() {
     let (code, report, shown) = compare(&[&n1, &n2, &n3]);
     assert_eq!((code, &report["result"]["nodes"][0]["last_index"]), (1, &474.into()), "{shown}");
     assert!(shown.contains(&format!("{} is missing ", text(&n1))), "{shown}");
-    assert!(!shown.contains("the leader will send"), "{shown}");
+    assert!(!shown.contains(LEADER_SENDS), "{shown}");
 }
 
 #[test]
@@ -392,8 +400,8 @@ fn two_histories_after_a_forced_recovery_are_not_resolved_by_raft() {
     assert_eq!(group["conflict"]["kind"], "forked", "{shown}");
     assert_eq!(json!([group["may_lead"], group["most_complete"]]), json!([[], []]), "{shown}");
     assert!(shown.contains("two histories at index 31"), "{shown}");
-    assert!(!shown.contains("move the data directory aside"), "{shown}");
-    assert!(!shown.contains("resolves this when"), "{shown}");
+    assert!(!shown.contains(MOVE_ASIDE), "{shown}");
+    assert!(!shown.contains(RAFT_RESOLVES), "{shown}");
 }
 
 #[test]
@@ -410,7 +418,7 @@ fn a_removed_member_does_not_vote_and_gets_no_entries() {
         shown.contains("is not a member (membership since index 25): it does not vote"),
         "{shown}"
     );
-    assert!(!shown.contains("the leader will send the missing entries"), "{shown}");
+    assert!(shown.contains(MOVE_ASIDE) && !shown.contains(LEADER_SENDS), "{shown}");
 }
 
 #[test]
@@ -566,7 +574,7 @@ fn a_tikv_store_is_matched_to_its_member_by_store_id() {
     assert_eq!(report["result"]["nodes"][0]["member"], "101");
     let (_, shown, _) = result_of(&raftlog(["compare", text(&store)]));
     assert!(shown.contains("only 1 of 3 voters was given"), "{shown}");
-    assert!(!shown.contains("move the data directory aside"), "{shown}");
+    assert!(!shown.contains(MOVE_ASIDE), "{shown}");
     // Without a log, nothing can be compared, but the store can be verified.
     let log = store.join("raft-engine/0000000000000001.raftlog");
     fs::remove_file(log).expect("removed");
@@ -682,7 +690,7 @@ fn a_peers_json_on_one_node_does_not_replace_a_healthy_majority() {
     let warning = format!("{}: it would start a separate cluster", text(&s1));
     assert!(shown.contains(&warning), "{shown}");
     assert!(shown.contains("Remove this file to keep the old cluster"), "{shown}");
-    assert!(!shown.contains("move the data directory aside"), "{shown}");
+    assert!(!shown.contains(MOVE_ASIDE), "{shown}");
     // `compare` gives the same advice for only two of the three nodes, because these two can elect
     // a leader once `peers.json` is removed.
     let (code, report, shown) = compare(&[&s1, &s2]);
@@ -764,7 +772,7 @@ fn entries_that_only_a_learner_has_are_reported() {
     // If no node can lead, no leader can send entries.
     let (_, _, shown) = compare(&[&dir("a"), &dir("d")]);
     assert!(shown.contains("may have committed them: back the node up"), "{shown}");
-    assert!(!shown.contains("the leader will send"), "{shown}");
+    assert!(!shown.contains(LEADER_SENDS), "{shown}");
 }
 
 #[test]
@@ -814,7 +822,7 @@ fn an_older_copy_of_a_node_does_not_count_as_a_second_voter() {
         assert_eq!((code, verdict(&report)), (3, json!([3, 1, []])), "{shown}");
         assert_eq!(left_out(&report).len(), left_out_count, "{shown}");
         let (code, out, err) = result_of(&raftlog(["recover", text(&dir("n1")), text(&dir(copy))]));
-        assert!(code == 12 && !err.contains("no recovery is needed"), "{out}{err}");
+        assert!(code == 12 && !err.contains(NO_RECOVERY_NEEDED), "{out}{err}");
         let (code, report, shown) = compare(&[&dir("n1"), &dir(copy), &dir("n2"), &dir("n3")]);
         let may_lead = json!([dir("n1"), dir("n2")]);
         assert_eq!((code, verdict(&report)), (3, json!([3, 3, may_lead])), "{shown}");
@@ -846,7 +854,7 @@ fn compare_does_not_advise_moving_data_away_if_a_directory_holds_two_logs() {
         let (_, _, shown) = compare(nodes);
         assert!(shown.contains("is not a member"), "{shown}");
         assert!(shown.contains("Keep both logs until you know which"), "{shown}");
-        assert!(!shown.contains("away"), "{shown}");
+        assert!(!shown.contains(MOVE_ASIDE), "{shown}");
     }
     // `recover` refuses a log that the server might not be using.
     let (code, out, err) = result_of(&raftlog(["recover", text(&wal)]));

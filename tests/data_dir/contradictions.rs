@@ -14,6 +14,9 @@ use crate::support::codes::{DAMAGE, GAP_AFTER_SNAPSHOT};
 use crate::support::etcd;
 use crate::support::{migrate, raftlog, result_of, run_json, text};
 
+/// The warning that Vault cannot start while raftlog has its log locked.
+const LOCK_WARNING: &str = "Vault exits after 1 second";
+
 /// Backs up a directory. Returns the exit code, and the codes of the errors that the archive
 /// records.
 fn back_up(dir: &Path, archive: &Path) -> (i32, Vec<String>) {
@@ -110,7 +113,7 @@ fn raftlog_warns_if_it_may_lock_a_vault_log_for_a_long_time() {
     let dir = temp.path().join("vault");
     let warnings = |command: &[&str]| {
         let (_, _, err) = result_of(&raftlog([command, &[text(&dir)]].concat()));
-        err.matches("Vault exits after 1 second").count()
+        err.matches(LOCK_WARNING).count()
     };
     assert_eq!(warnings(&["verify"]), 0);
     assert_eq!(warnings(&["inspect"]), 0);
@@ -132,13 +135,13 @@ fn following_a_large_vault_log_prints_no_lock_warning() {
     raftlog(["migrate", text(&log), text(&wal), "--to", "raft-wal", "--accept", "R106"]);
     fs::remove_file(&log).expect("removed");
     // One preallocated segment does not make a log large.
-    assert!(!result_of(&raftlog(["verify", text(&dir)])).2.contains("Vault exits"));
+    assert!(!result_of(&raftlog(["verify", text(&dir)])).2.contains(LOCK_WARNING));
     let is_segment = |name: &String| name.ends_with(".wal");
     let segment = crate::support::names_in(&wal).into_iter().find(is_segment).expect("a segment");
     let segment = fs::OpenOptions::new().write(true).open(wal.join(segment)).expect("opened");
     segment.set_len(257 << 20).expect("a large file");
     let (_, _, err) = result_of(&raftlog(["verify", text(&dir)]));
-    assert!(err.contains("Vault exits"), "{err}");
+    assert!(err.contains(LOCK_WARNING), "{err}");
     let mut follower = Command::new(env!("CARGO_BIN_EXE_raftlog"))
         .args(["inspect", text(&dir), "--entries", "--follow", "--index", "1.."])
         .stdout(Stdio::piped())
@@ -149,7 +152,7 @@ fn following_a_large_vault_log_prints_no_lock_warning() {
     follower.kill().expect("killed");
     let output = follower.wait_with_output().expect("it ends");
     let err = String::from_utf8_lossy(&output.stderr);
-    assert!(printed.is_ok() && !err.contains("Vault exits"), "{err}");
+    assert!(printed.is_ok() && !err.contains(LOCK_WARNING), "{err}");
 }
 
 #[test]

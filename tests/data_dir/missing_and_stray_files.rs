@@ -14,6 +14,7 @@ use raftlog::store::{OpenOptions, StoreError};
 use raftlog::vfs::Fs;
 use raftlog::vfs::os::{OsClock, OsFs};
 
+use super::NO_SNAPSHOT_LOADS;
 use crate::support::archives::unpack;
 use crate::support::codes::{
     DAMAGED_DATABASE, DAMAGED_SNAPSHOT, GAP_AFTER_SNAPSHOT, LEFTOVER, MISSING_FILES, NO_SNAPSHOT,
@@ -22,7 +23,7 @@ use crate::support::codes::{
 use crate::support::stores::write_bolt_log;
 use crate::support::{
     advice, copy_tree, dumps, etcd, findings, pairs, paste, paste_change, quick_or_ci, raftlog,
-    result_of, run_json, text,
+    raftlog_commands, result_of, run_json, text,
 };
 
 /// Unpacks a fixture into a temporary directory. Returns the directory, which must live as long as
@@ -355,7 +356,10 @@ fn the_advice_for_a_compressed_log_is_to_unpack_it() {
     assert!(code == 1 && shown.contains("the log is compressed"), "{shown}");
     assert_eq!(advice::options(&dir), ["rearrange"]);
     let (_, _, err) = result_of(&raftlog(["inspect", text(&dir)]));
-    assert!(!err.contains("restore a backup"), "{err}");
+    // `inspect` gives the same advice and no other, such as to restore a backup.
+    let unpacks = format!("raftlog repair {} --in-place --remedy rearrange", text(&dir));
+    assert_eq!(raftlog_commands(&err), [unpacks], "{err}");
+    assert_eq!(err.lines().count(), 5, "{err}");
     assert_eq!((paste_change(&dir, &shown), run_json(&["revert", text(&dir)]).0), (0, 0));
     // Now give the compressed file the log's own name.
     fs::rename(&packed, &log).expect("renamed");
@@ -637,10 +641,11 @@ fn peers_json_is_checked_with_the_rules_of_its_server() {
         (code, findings),
         (3, pairs(&[(UNKNOWN_MEMBERS, "warning"), (UNKNOWN_MEMBERS, "warning")]))
     );
-    assert!(shown.contains("deletes peers.json without reading it"), "{shown}");
+    let warning = "deletes peers.json without reading it";
+    assert!(shown.contains(warning), "{shown}");
     fs::write(consul.join("raft/peers.info"), "any").expect("written");
     let (_, _, shown) = verify(&consul);
-    assert!(!shown.contains("deletes peers.json without reading it"), "{shown}");
+    assert!(!shown.contains(warning), "{shown}");
     let (_other_temp, nomad) = unpacked("compacted-server", "nomad");
     let nomad_peers = nomad.join("server/raft/peers.json");
     for (dir, peers, content, words) in [
@@ -664,7 +669,7 @@ fn a_server_does_not_start_if_its_only_snapshot_is_broken() {
     let (code, findings, shown) = verify(&dir);
     assert_eq!((code, findings), (1, pairs(&[(DAMAGED_SNAPSHOT, "error")])));
     for words in [
-        "failed to load any existing snapshots",
+        NO_SNAPSHOT_LOADS,
         "contains every entry from index 1",
         "move the damaged snapshots out of",
     ] {

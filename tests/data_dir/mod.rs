@@ -4,3 +4,6 @@ mod contradictions;
 mod layouts;
 mod missing_and_stray_files;
 mod snapshots;
+
+/// The error of hashicorp/raft if all snapshots are damaged. One test requires it, another denies it.
+const NO_SNAPSHOT_LOADS: &str = "failed to load any existing snapshots";

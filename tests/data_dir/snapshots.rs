@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
+use super::NO_SNAPSHOT_LOADS;
 use crate::support::archives::unpack;
 use crate::support::codes::{
     DAMAGED_SNAPSHOT, FALLING_TERM, GAP_AFTER_SNAPSHOT, HOLE, LEFTOVER, TERM_MISMATCH,
@@ -195,7 +196,7 @@ fn damaged_etcd_snapshots_do_not_get_the_advice_for_hashicorp_raft() {
         (1, pairs(&[(DAMAGED_SNAPSHOT, "error"); 3])),
         "{report}"
     );
-    assert!(!report.to_string().contains("existing snapshots"), "{report}");
+    assert!(!report.to_string().contains(NO_SNAPSHOT_LOADS), "{report}");
 }
 
 /// OpenBao keeps all its data in the database `vault.db`, which raftlog treats as its snapshot. If

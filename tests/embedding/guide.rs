@@ -77,7 +77,11 @@ fn an_entry_whose_leader_is_unknown_is_refused_by_the_dry_run_too() {
             [&["migrate", "log.redb.fastlog", "log.redb", "--to", "redb"], dry_run].concat();
         let (code, _, errors) = raftlog_in(dir.path(), &command);
         assert_eq!(code, 12, "{errors}");
-        assert!(errors.contains("entry 182") && !errors.contains("backup"), "{errors}");
+        assert!(errors.contains("entry 182"), "{errors}");
+        // The only advice is to keep the log. No backup is needed.
+        let hints: Vec<_> = errors.lines().filter_map(|line| line.strip_prefix("hint: ")).collect();
+        let keep = "the log is intact, and the application can continue to use it on FastLog";
+        assert_eq!(hints, [keep], "{errors}");
     }
     assert_eq!(names_in(dir.path()), ["log.redb.fastlog"]);
 }

@@ -86,7 +86,10 @@ fn with_a_complete_log_but_no_key_value_store_the_snap_files_have_to_be_moved_aw
     let (code, shown, _) = result_of(&raftlog(["repair", text(&root), "--out", text(&out)]));
     assert_eq!(code, 1, "{shown}");
     assert!(shown.contains("all entries from 1 on: move the .snap files out of"), "{shown}");
-    assert!(shown.contains("  the .snap files stay in") && !shown.contains("store db"), "{shown}");
+    // The missing key-value store is not among the files that were left out.
+    let left_out = shown.lines().filter_map(|line| line.strip_prefix("  left out "));
+    let files: Vec<_> = left_out.filter_map(|rest| rest.trim().split(" stay in ").next()).collect();
+    assert_eq!(files, ["the .snap files"], "{shown}");
     remove_files(&snap, "");
     let (code, report) = run_json(&["verify", text(&root)]);
     assert_eq!((code, problems(&report)), (0, vec![]), "{report:#}");

@@ -188,9 +188,14 @@ fn more_than_a_thousand_renamed_segments_are_all_counted() {
     };
     let err = error_for(|number| format!("{number:016x}-{number:016x}.WAL"));
     assert_eq!(err.matches(" -> ").count(), 1_001, "{err}");
+    let advice_to_rename = "rename each to the name after its arrow";
+    assert!(err.contains(advice_to_rename), "{err}");
     // With the old names lost, raftlog can derive new names for only a limited number of segments.
     // Names derived from only some of the segments would be wrong, so it suggests none.
     let err = error_for(|number| format!("part{number}"));
     assert!(err.contains("1001 segments") && !err.contains(" -> "), "{err}");
-    assert!(!["oldest", "arrow", "with mv"].iter().any(|words| err.contains(words)), "{err}");
+    assert!(!err.contains(advice_to_rename), "{err}");
+    // The error, the count, two hints for finding the old names, and the help topic.
+    assert!(err.contains("look up their original names"), "{err}");
+    assert_eq!(err.lines().count(), 5, "{err}");
 }

@@ -84,9 +84,9 @@ fn snapshots_and_the_key_value_store_are_described_correctly() {
     bytes[middle] ^= 1;
     fs::write(&newest, bytes).expect("written");
     let (_, out, _) = result_of(&raftlog(["inspect", text(&data)]));
-    let name = newest.file_name().expect("a name").to_str().expect("UTF-8");
     assert!(out.contains("DAMAGED") && out.contains(DAMAGED_SNAPSHOT), "{out}");
-    assert!(!out.contains(&format!("   {name}\n")), "{out}");
+    let rows = out.lines().filter_map(|line| line.strip_prefix("snapshot "));
+    assert_eq!(Vec::from_iter(rows.map(str::trim)), ["5433 of term 3"], "no file name: {out}");
     // If the key-value store is truncated, the message must not claim that no server opens the
     // store. Nor may the message suggest `repair`, because that command copies only the log.
     let db = fs::read(snap.join("db")).expect("read");

@@ -52,10 +52,11 @@ fn every_command_reads_copies_and_a_base_in_parts() {
     let entries = stdout_of(0, &["inspect", log, "--entries", "--grep", "quiet"]);
     assert_eq!(entries.matches("command").count(), 3, "{entries}");
     let records = stdout_of(0, &["inspect", log, "--records"]);
-    assert!(records.contains("copy") && records.contains("base part"), "{records}");
+    let base_part = "base part";
+    assert!(records.contains("copy") && records.contains(base_part), "{records}");
     stdout_of(0, &["migrate", log, copy, "--to", "fastlog"]);
     stdout_of(0, &["diff", log, copy]);
-    assert!(!stdout_of(0, &["inspect", copy, "--records"]).contains("base part"));
+    assert!(!stdout_of(0, &["inspect", copy, "--records"]).contains(base_part));
     stdout_of(0, &["backup", log, archive]);
     stdout_of(0, &["restore", archive, restored]);
     stdout_of(0, &["diff", log, restored]);

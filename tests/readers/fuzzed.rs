@@ -73,9 +73,7 @@ fn a_lost_table_list_does_not_pass_for_an_empty_log() {
     let temp = tempfile::tempdir().unwrap();
     archives::unpack("no-tables", temp.path());
     let [log, out] = ["no-tables.redb", "out"].map(|name| temp.path().join(name));
-    assert!(
-        !printed_by(1, &["repair", text(&log), "--out", text(&out)])
-            .contains("the log is complete")
-    );
+    let report = json(1, &["repair", text(&log), "--out", text(&out), "--json"]);
+    assert!(report["result"].is_null() && report["error"]["kind"] == "damaged", "{report:#}");
     assert!(!out.exists());
 }

@@ -9,6 +9,9 @@ use crate::support::etcd::varint_of;
 use crate::support::redb_builder::{Rows, openraft_json, openraft_vote, write_redb};
 use crate::support::{expect_exit, migrate, run_json, stdout_of, succeed, text};
 
+/// What raftlog says about a log that two encodings fit.
+const UNDECIDED: &str = "too short to distinguish";
+
 /// How an encoding writes a number.
 type Number = fn(u64) -> Vec<u8>;
 
@@ -84,7 +87,7 @@ fn bincode_2_is_found_whatever_the_tables_are_called() {
             let path = write(dir.path(), tables, commands(bincode2, &[1], indexes.clone()), VOTE);
             let found = evidence(&path);
             assert!(found.contains("encoded in openraft-bincode2 "), "{indexes:?}: {found}");
-            assert!(!found.contains("too short to distinguish"), "{indexes:?}: {found}");
+            assert!(!found.contains(UNDECIDED), "{indexes:?}: {found}");
         }
     }
     for (codec, leader, vote) in [
@@ -107,17 +110,19 @@ fn a_young_log_is_decided_by_its_membership_or_reported_as_undecided() {
         rows[5].1 = [&[3, 1, 6, 2, 1, 1], &*id, &[1], &id, b"\x04h1:1"].concat();
         let path = write(dir.path(), ZLAYER, rows, VOTE);
         let found = evidence(&path);
-        assert!(found.contains(codec) && !found.contains("too short to distinguish"), "{found}");
+        assert!(found.contains(codec) && !found.contains(UNDECIDED), "{found}");
         assert!(succeed(&["inspect", text(&path)]).contains("300 h1:1 voter"));
     }
     let young = write(dir.path(), ZLAYER, commands(bincode2, &[1], 1..=100), VOTE);
     let flag = "--redb-codec openraft-bincode2";
-    assert!(evidence(&young).contains(flag));
+    let found = evidence(&young);
+    assert!(found.contains(UNDECIDED) && found.contains(flag), "{found}");
     let target = dir.path().join("fastlog");
     let command = ["migrate", text(&young), text(&target), "--to", "fastlog", "--dry-run"];
-    assert!(stdout_of(0, &command).contains(flag));
+    let plan = stdout_of(0, &command);
+    assert!(plan.contains(UNDECIDED) && plan.contains(flag), "{plan}");
     let told = [&command[..], &["--redb-codec", "openraft-bincode2"]].concat();
-    assert!(!stdout_of(0, &told).contains("too short to distinguish"));
+    assert!(!stdout_of(0, &told).contains(UNDECIDED));
 }
 
 #[test]

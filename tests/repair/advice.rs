@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::json;
 
+use super::MOVE_ASIDE;
 use crate::support::codes::{DAMAGED_DATABASE, SERVER_REFUSES};
 use crate::support::{
     advice, apply_command, archives, dumps, etcd, printed_by, quick_or_ci, raft_engine,
@@ -37,8 +38,7 @@ fn the_only_voter_is_not_told_to_empty_its_directory() {
     assert!(output.contains("This node is the sole voter"), "{output}");
     // In a larger cluster, the advice would be to move the data directory away.
     assert!(
-        output.contains("Do not empty its directory")
-            && !output.contains("move the data directory aside"),
+        output.contains("Do not empty its directory") && !output.contains(MOVE_ASIDE),
         "{output}"
     );
 }

@@ -17,3 +17,6 @@ mod redb_lost_tables;
 mod single_bytes;
 mod sole_voter;
 mod zeroed_sectors;
+
+/// The advice for a node that can rejoin its cluster. One test requires it, another denies it.
+const MOVE_ASIDE: &str = "move the data directory aside";

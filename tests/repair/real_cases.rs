@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use raftlog::model::{Entry, LogIndex, Term};
 use serde_json::{Value, json};
 
+use super::MOVE_ASIDE;
 use crate::support::codes::{DAMAGE, GAP_AFTER_SNAPSHOT};
 use crate::support::stores::{write_bolt_entries, write_snapshot};
 use crate::support::{
@@ -244,7 +245,7 @@ fn a_node_with_a_hole_and_no_snapshot_is_told_to_join_again() {
     fs::remove_file(case.out()).expect("removed");
     let again = raftlog(["repair", text(&case.path()), "--out", text(&case.out()), "--dry-run"]);
     let (_, out, _) = result_of(&again);
-    assert!(out.contains("move the data directory aside and let the node rejoin"), "{out}");
+    assert!(out.contains(&format!("{MOVE_ASIDE} and let the node rejoin")), "{out}");
 }
 
 #[test]

@@ -8,6 +8,9 @@ use super::{Cluster, Create, Failing, ON_RAFT_WAL};
 use crate::support;
 use crate::support::ci_or_deep;
 
+/// How a script announces a rollback after a failure. One test requires it, another denies it.
+const ROLLING_BACK: &str = "rolling back";
+
 /// Runs the script repeatedly, each time with a different failing command. After each failure, a
 /// second run must succeed, and a rollback must restore everything.
 ///
@@ -165,7 +168,7 @@ fn the_on_failure_variable_can_make_the_script_roll_back_after_a_failure() {
     let variables = [&variables[..], &[("ON_FAILURE", "rollback")]].concat();
     let (code, _, err) = cluster.run("dkron-fastlog", &[], &variables);
     assert_eq!(code, 1, "{err}");
-    assert!(err.contains("rolling back, because ON_FAILURE=rollback"), "{err}");
+    assert!(err.contains(&format!("{ROLLING_BACK}, because ON_FAILURE=rollback")), "{err}");
     cluster.assert_as_before("the failed start");
 }
 
@@ -200,7 +203,11 @@ fn an_interrupted_script_reports_running_servers_and_how_to_resume() {
     let script = cluster.temp.path().join("dkron-fastlog.sh");
     assert!(err.contains(&format!("to resume: sh '{}' freeze\n", script.display())), "{err}");
     // Nothing happens after the signal, not even a rollback.
-    assert!(!err.contains("n3: stopping") && !err.contains("rolling back"), "{err}");
+    let stopped: Vec<&str> =
+        err.lines().filter_map(|line| line.strip_suffix(": stopping")).collect();
+    assert_eq!(stopped, ["n1", "n2"], "{err}");
+    assert!(!err.contains(ROLLING_BACK), "{err}");
+    assert!(!cluster.data("n1").join("up").exists(), "n1 was started again: {err}");
     cluster.succeed("dkron-fastlog", &["rollback"]);
     cluster.assert_as_before("the signal");
 }

@@ -285,8 +285,12 @@ fn plan_says_that_openbao_cannot_open_its_raft_wal() {
     let (code, _, err) = cluster.run("vault-wal", &["plan"], &[]);
     assert_eq!(code, 15, "{err}");
     assert!(err.contains("do not start the server until you convert its log"), "{err}");
-    assert!(err.contains("Do not start it: ") && err.contains("no server would open"), "{err}");
-    assert!(!err.contains("It would open") && !err.contains("leave the log unchanged"), "{err}");
+    assert_eq!(err.lines().filter(|line| line.starts_with("hint: ")).count(), 1, "{err}");
+    // Each node is described once, and none as ready to start.
+    let states = err.lines().filter_map(|line| line.split_once(" is not running. "));
+    let is_warning = |state: &str| state.starts_with("Do not start it: no server would open");
+    let warned: Vec<_> = states.map(|(node, state)| (node.trim(), is_warning(state))).collect();
+    assert_eq!(warned, NODES.map(|node| (node, true)), "{err}");
     let (_, shown, _) = result_of(&raftlog(["verify", text(&cluster.data(NODES[0]))]));
     assert!(
         shown.contains("a raft-wal log, used by no server: OpenBao opens only raft.db"),
