@@ -37,6 +37,24 @@ fn every_store_and_its_copy_match_the_d_engine_dump() {
 }
 
 #[test]
+fn a_term_without_a_vote_is_converted_to_redb() {
+    let term = 3u64.to_le_bytes();
+    let no_vote = [&term[..], &[0]].concat();
+    let earlier_vote = [&term[..], &[1], &7u32.to_le_bytes(), &2u64.to_le_bytes(), &[1]].concat();
+    for saved in [no_vote, earlier_vote] {
+        let dir = tempfile::tempdir().expect("directory");
+        let path = unpacked("d-engine", "file-plain", dir.path());
+        fs::write(path.join("meta/hard_state.bin"), saved).expect("written");
+        let target = dir.path().join("log.redb");
+        let (code, report) =
+            run_json(&["migrate", text(&path), text(&target), "--to", "redb", "--allow-loss"]);
+        assert_eq!(code, 0, "{report}");
+        let (_, report) = run_json(&["inspect", text(&target), "--state"]);
+        assert_eq!(report["result"]["groups"][0]["hard_state"]["term"], 3, "{report}");
+    }
+}
+
+#[test]
 fn a_missing_hard_state_is_reported() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked("d-engine", "file-plain", dir.path());

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::api::{StoreError, Unread};
-use crate::codec::ValueCodec;
+use crate::codec::{ValueCodec, d_engine};
 use crate::formats::redb::described::field::Value;
 use crate::formats::redb::described::find::gather::{
     RECORD_TABLE_ROWS, SMALL_TABLE_ROWS, Small, empty_purge_tables, gather,
@@ -16,7 +16,7 @@ use crate::formats::redb::schema::AssignedTables;
 use crate::formats::redb::stable::StateRecord;
 use crate::formats::redb::tables::Table;
 use crate::formats::redb::words::{Topic, Words, is_exact, topic};
-use raftlog_model::{LogState, StableValue};
+use raftlog_model::{LogState, StableValue, Term};
 
 /// A vote is among this many bytes of its record.
 const RECORD_BYTES_MAX: usize = 256;
@@ -228,7 +228,9 @@ pub fn unread_by(
         // Beside a term that was read, another one is that of a group which the user has left out.
         let is_named = row.is_named_for_vote()
             && !(has_term && row.topic == Some(Topic::Term) && !is_own(row));
-        lacks_vote && !row.is_blank() && (is_named || is_unknown)
+        let is_copy =
+            codec == ValueCodec::RaftLog && is_own(row) && is_converted_state(row, states);
+        lacks_vote && !row.is_blank() && !is_copy && (is_named || is_unknown)
     };
     let may_hold_mark = |row: &Small<'_>| {
         let is_unnamed_state =
@@ -265,6 +267,15 @@ pub fn unread_by(
             && (unread().any(|row| row.purge_mark() == Some(false))
                 || empty_purge_tables(tables).any(|table| !own.contains(&*table.name))),
     })
+}
+
+/// Whether `row` is d-engine's record of the term that was read, without a vote in it. A conversion keeps
+/// that record beside `CurrentTerm`.
+fn is_converted_state(row: &Small<'_>, states: &[LogState]) -> bool {
+    let Some(saved) = d_engine::SavedState::read(&row.value) else { return false };
+    row.key.ends_with(b"hard_state")
+        && saved.vote_in(saved.term) == 0
+        && states.iter().any(|state| state.hard.term == Some(Term(saved.term)))
 }
 
 /// The keys that are named for a vote and have a later term than the one that `codec` reads, as after a
