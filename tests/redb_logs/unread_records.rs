@@ -34,7 +34,7 @@ fn standard_bincode() -> Rows {
 }
 
 fn assert_no_damage(said: &str) {
-    for word in ["DAMAGED", "raftlog repair", "lost", "away"] {
+    for word in ["DAMAGED", "raftlog repair", "lost", "aside"] {
         assert!(!said.contains(word), "{word}: {said}");
     }
 }
