@@ -123,18 +123,76 @@ fn a_link_to_the_log_is_no_second_log_in_a_live_copy() {
     assert_eq!(target(&shell, "r/raft/own.db"), "raft.db");
 }
 
+/// Runs `check` on the node `d`, with its log in each format, after `arrange` has run in that directory.
+fn with_linked_log(arrange: &str, check: impl Fn(&Shell)) {
+    for format in ["boltdb", "redb", "fastlog"] {
+        let shell = Shell::new();
+        if format != "boltdb" {
+            let log = fixtures().join("openraft/raft.redb");
+            shell.run(0, &format!("raftlog migrate {} new --to {format}", log.display()));
+            shell.run(0, "rm -r d && mkdir -p d/raft && mv new d/raft/raft.db");
+        }
+        shell.run(0, &format!("cd d && {arrange}"));
+        check(&shell);
+    }
+}
+
+const LINKS_INSIDE: [&str; 2] = [
+    "mv raft real && ln -s real raft",
+    "mkdir -p disk/1 && mv raft disk/1 && ln -s \"$PWD/disk/1/raft\" raft",
+];
+
 #[test]
 fn a_log_that_its_server_reaches_through_a_link_is_no_copy() {
-    for arrange in [
-        "mv raft real && ln -s real raft",
-        "mkdir store && mv raft/raft.db store && ln -s ../store/raft.db raft/raft.db",
-        "mv raft ../outside && ln -s ../outside raft && ln -s raft/raft.db latest.db",
-    ] {
-        let shell = Shell::new();
-        shell.run(0, &format!("cd d && {arrange}"));
-        shell.run(0, "raftlog verify --strict d && raftlog backup d b.tgz");
-        shell.run(0, "raftlog restore b.tgz r && raftlog verify --before-start r");
-        shell.run(0, "cmp d/raft/raft.db r/raft/raft.db");
+    let outside = "mv raft ../outside && ln -s ../outside raft && ln -s raft/raft.db latest.db";
+    for arrange in LINKS_INSIDE.into_iter().chain([outside]) {
+        with_linked_log(arrange, |shell| {
+            for (flag, name) in [("", "stopped"), ("--live", "live")] {
+                shell.run(0, &format!("raftlog verify --strict {flag} d"));
+                shell.run(0, &format!("raftlog backup {flag} d {name}.tar"));
+                shell.run(0, &format!("raftlog restore {name}.tar {name}"));
+                shell.run(0, &format!("raftlog verify --strict {name} && diff -r d {name}"));
+            }
+        });
+    }
+}
+
+#[test]
+fn a_log_file_behind_a_link_is_stored_once() {
+    let shell = Shell::new();
+    shell.run(0, "mkdir d/store && mv d/raft/raft.db d/store && ln -s ../store/raft.db d/raft/");
+    for (flag, name) in [("", "stopped"), ("--live", "live")] {
+        shell.run(0, &format!("raftlog verify --strict {flag} d"));
+        let backup = report(&shell, 0, &format!("backup {flag} d {name}.tar"));
+        assert_eq!(named(&backup, "info"), ["raft.db"]);
+        shell.run(0, &format!("raftlog restore {name}.tar {name}"));
+        shell.run(0, &format!("raftlog verify --strict {name} && diff -r d {name}"));
+        assert_eq!(target(&shell, &format!("{name}/store/raft.db")), "../raft/raft.db");
+    }
+}
+
+#[test]
+fn a_restore_in_place_keeps_the_link_to_the_log() {
+    for arrange in LINKS_INSIDE {
+        with_linked_log(arrange, |shell| {
+            shell.run(0, "raftlog backup d b.tar && cp -aL d whole && rm -r d/raft/raft.db");
+            shell.run(0, "raftlog restore b.tar d --in-place --allow-loss");
+            shell.run(0, "raftlog verify --strict d && diff -r -x .raftlog whole d");
+            assert!(shell.path("d/raft").is_symlink());
+        });
+    }
+}
+
+#[test]
+fn a_restore_in_place_names_the_broken_link_to_the_log() {
+    for remedy in ["mkdir d/real", "rm d/raft"] {
+        with_linked_log(LINKS_INSIDE[0], |shell| {
+            shell.run(0, "raftlog backup d b.tar && cp -aL d whole && rm -r d/real");
+            let restore = "raftlog restore b.tar d --in-place --allow-loss";
+            shell.says(12, restore, "d/raft: this symbolic link");
+            shell.run(0, &format!("{remedy} && {restore}"));
+            shell.run(0, "raftlog verify --strict d && diff -r -x .raftlog whole d");
+        });
     }
 }
 

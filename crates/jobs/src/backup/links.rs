@@ -12,6 +12,7 @@ use data_encoding::HEXLOWER;
 
 use crate::backup::manifest::{LinkLine, NAMES_MAX};
 use crate::backup::own_paths::OwnPaths;
+use crate::live::relative_target;
 use crate::model::FaultKind;
 use crate::store::target::{CHANGES_FOLDER, INSIDE};
 use crate::vfs::{Fs, Owner, parent_of};
@@ -119,7 +120,7 @@ pub(super) fn target_inside(
     spellings.into_iter().flatten().find_map(|spelling| {
         let inside = spelling.strip_prefix(&top).ok()?;
         let is_plain = inside.components().all(|step| step != Component::ParentDir);
-        Some(relative(dir, inside)).filter(|target| is_plain && can_be_stored(below, target))
+        Some(relative_target(dir, inside)).filter(|target| is_plain && can_be_stored(below, target))
     })
 }
 
@@ -130,12 +131,4 @@ fn climbs_as_listed(fs: &dyn Fs, root: &Path, dir: &Path, climbs: usize) -> bool
     let mut actual = root.join(dir);
     actual.extend(std::iter::repeat_n(Component::ParentDir, climbs));
     climbs == 0 || fs.canonicalize(&actual).ok() == fs.canonicalize(&root.join(listed)).ok()
-}
-
-/// The way from the directory `from` to `to`. Both are relative to the same directory.
-fn relative(from: &Path, to: &Path) -> PathBuf {
-    let shared = from.iter().zip(to).take_while(|(one, other)| one == other).count();
-    let climbs = from.components().skip(shared).map(|_| Component::ParentDir);
-    let way: PathBuf = climbs.chain(to.components().skip(shared)).collect();
-    if way.as_os_str().is_empty() { PathBuf::from(".") } else { way }
 }

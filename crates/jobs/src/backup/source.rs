@@ -32,7 +32,7 @@ pub(super) struct LockedSource {
     pub list: FileList,
     /// The links that are packed, and the special files that are not.
     pub special: SpecialFiles,
-    /// The paths that are packed as links, although the file system shows what they lead to.
+    /// The paths that are packed as links, although the file system shows a file or directory there.
     kept_as_links: BTreeSet<PathBuf>,
     /// What is not packed, or not as it is: special files, and state outside the source.
     pub findings: Findings,
@@ -238,9 +238,12 @@ impl LockedSource {
             self.kept_as_links = on_disk.followed_in_vain(&self.list);
             self.list.keep_as_links(&self.kept_as_links);
         }
+        let reversed = on_disk.packed_through_links(&self.list);
+        self.kept_as_links.extend(reversed.keys().cloned());
+        self.list.keep_as_links(&self.kept_as_links);
         let mut paths = self.list.others.clone();
         paths.extend(unlisted.iter().map(|below| self.root.join(below)));
-        self.special = on_disk.special_files(paths, &self.list);
+        self.special = on_disk.special_files(paths, &reversed, &self.list);
         self.findings.merge(std::mem::take(&mut self.special.findings));
     }
 

@@ -3,8 +3,11 @@
 //!
 //! A link that stays inside the source is stored. A socket, a pipe or a device holds no data, so a note
 //! says that it is left out. Any other link may lead to data, so a warning says that.
+//!
+//! The links to the log and the server's state are followed instead, so an archive has those files where
+//! the server opens them. If such a link stays inside the source, the archive has it the other way round.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
 
 use crate::archive::member_place;
@@ -14,10 +17,11 @@ use crate::backup::links::{Link, reached_below, target_inside};
 use crate::backup::manifest::{Manifest, NotPacked};
 use crate::backup::names::member_name;
 use crate::backup::state::{belongs_to_server, is_needed_by_server};
+use crate::live::relative_target;
 use crate::model::{Finding, Findings, Order, Rule, Severity};
 use crate::store::servers::with_known_state;
 use crate::store::{Recognised, place_of};
-use crate::vfs::{FileKind, Fs};
+use crate::vfs::{FileKind, Fs, Metadata, parent_of};
 
 /// What a backup stores and records of its special files.
 #[derive(Debug, Default)]
@@ -56,8 +60,36 @@ impl OnDisk<'_> {
         listed.map(|file| &file.path).filter(is_stored_link).cloned().collect()
     }
 
-    /// Sorts out the special files at `paths`. `list` has what else is packed.
-    pub fn special_files(self, paths: BTreeSet<PathBuf>, list: &FileList) -> SpecialFiles {
+    /// The paths of `list` to which a followed link leads, each with that link. If they were packed too, a
+    /// restored node would have a second log.
+    pub fn packed_through_links(self, list: &FileList) -> BTreeMap<PathBuf, PathBuf> {
+        let mut reached = BTreeMap::new();
+        let Ok(top) = self.fs.canonicalize(self.root) else { return reached };
+        let listed = || list.directories.iter().chain(&list.files).map(|file| &file.path);
+        let followed: Vec<&PathBuf> =
+            listed().filter(|path| self.fs.read_link(path).is_ok()).collect();
+        for link in &followed {
+            let Ok(real) = self.fs.canonicalize(link) else { continue };
+            let Ok(below) = real.strip_prefix(&top) else { continue };
+            let own = self.root.join(below);
+            let must_stay = self.log.starts_with(&own)
+                || belongs_to_server(&own, self.log, self.root)
+                || followed.iter().any(|link| link.starts_with(&own));
+            if !must_stay && listed().any(|path| *path == own) {
+                reached.insert(own, (*link).clone());
+            }
+        }
+        reached
+    }
+
+    /// Sorts out the special files at `paths`. `list` has what else is packed, and `reversed` is the result
+    /// of [`OnDisk::packed_through_links`].
+    pub fn special_files(
+        self,
+        paths: BTreeSet<PathBuf>,
+        reversed: &BTreeMap<PathBuf, PathBuf>,
+        list: &FileList,
+    ) -> SpecialFiles {
         let mut special = SpecialFiles::default();
         let directories: HashSet<&Path> = list.directories.iter().map(|it| &*it.path).collect();
         let files = list.files.iter().map(|it| &*it.path);
@@ -70,6 +102,18 @@ impl OnDisk<'_> {
             let Some(found) = self.fs.symlink_metadata(path).ok().filter(|_| is_in_archive) else {
                 continue;
             };
+            if let Some(link) = reversed.get(path) {
+                let target = relative_target(parent_of(path), link);
+                special.note(
+                    path,
+                    format!(
+                        "this path is stored as a symbolic link to {target:?}, because the server \
+                         opens it under that name"
+                    ),
+                );
+                special.store(self, below, target, &found);
+                continue;
+            }
             if found.kind == FileKind::Other {
                 special.leave_out(path, below, NotPacked::OTHER);
                 continue;
@@ -103,14 +147,7 @@ impl OnDisk<'_> {
                     format!("this symbolic link is stored with the relative target {target:?}"),
                 );
             }
-            let member = member_name(self.fs, self.root, below);
-            special.renamed.extend(member.own_path.map(|own| (member.name.clone(), own)));
-            special.links.push(Link {
-                name: member.name,
-                below: below.to_owned(),
-                target,
-                owner: found.owner,
-            });
+            special.store(self, below, target, &found);
         }
         special.links.order_by(|one, other| compare_names(&one.name, &other.name));
         for path in &list.placeholders {
@@ -135,6 +172,17 @@ impl OnDisk<'_> {
 }
 
 impl SpecialFiles {
+    fn store(&mut self, source: OnDisk<'_>, below: &Path, target: PathBuf, found: &Metadata) {
+        let member = member_name(source.fs, source.root, below);
+        self.renamed.extend(member.own_path.map(|own| (member.name.clone(), own)));
+        self.links.push(Link {
+            name: member.name,
+            below: below.to_owned(),
+            target,
+            owner: found.owner,
+        });
+    }
+
     fn note(&mut self, path: &Path, found: String) {
         let note = Finding::note(Rule::STRAY_FILES, found).at(place_of(path));
         self.findings.push(note.as_severity(Severity::Info));

@@ -248,6 +248,11 @@ impl<'n> Plan<'n> {
             && (is_link || is_mount_point || self.holds_what_must_stay(path, &spot.real)?);
         let holds_gate =
             self.gates.iter().any(|gate| parent_of(&gate.spot.real).starts_with(&spot.real));
+        if old == Some(FileKind::Link) && new_dir.is_some() && holds_gate {
+            let why = "this symbolic link leads to a directory that does not exist. Mount its disk, \
+                create that directory, or remove the link";
+            return Err(Error::Unfit(path.to_owned(), why));
+        }
         let is_entered = match (old, &new) {
             (Some(FileKind::Dir), None) => must_stay || holds_gate,
             (Some(FileKind::Dir), Some(_)) => new_dir.is_some(),

@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use crate::event::{Event, Meter, Observer, Phase};
 use crate::live::descriptors::{GONE, Reopened, SharedScratch, kept_open_max};
+use crate::live::links::Links;
 use crate::live::listing::{Lister, Listing, Role};
 use crate::live::{Error, Options};
 use crate::model::{IoError, Order};
@@ -23,7 +24,7 @@ use crate::store::fastlog::FastLogStore;
 use crate::store::open::live::{FileCopy, Habits};
 use crate::vfs::os::Pause;
 use crate::vfs::view::{Shown, View};
-use crate::vfs::{Clock, FileKind, Fs, Holder, Metadata, OpenMode, Writers, parent_of};
+use crate::vfs::{Clock, Fs, Holder, Metadata, OpenMode, Writers, parent_of};
 
 /// How often the instant is tried between two listings, unless that takes longer than `BURST`.
 const TRIES: usize = 32;
@@ -329,11 +330,13 @@ impl<'c> Catcher<'c> {
         for root in self.lister.roots.iter().filter(|root| self.listing.contains_key(*root)) {
             view.add_root(root).map_err(|error| IoError::new("resolve", root, error))?;
         }
-        for (path, (role, found)) in &self.listing {
-            if let Some((link, target)) = self.link_to_copied_file(path) {
-                view.show_link(path, link, &target);
-                continue;
-            }
+        let root = self.lister.roots.first();
+        let links = root.map(|root| Links::below(self.fs.as_ref(), root, &self.listing));
+        let links = links.unwrap_or_default();
+        let mut listed: Vec<_> = self.listing.iter().collect();
+        // If a file was listed under two paths and copied under one, the copy is shown.
+        listed.order_by_key(|(path, (role, _))| (*role != Role::Other, *path));
+        for (path, (role, found)) in listed {
             let shown = match (role, self.copies.get(path)) {
                 (Role::Dir, _) => Shown::Dir(*found),
                 (Role::Other, _) => Shown::Below,
@@ -343,25 +346,12 @@ impl<'c> Catcher<'c> {
                     Shown::File(Metadata { size_bytes, ..*found }, Arc::clone(copy), 0)
                 }
             };
-            view.show(path, shown);
+            view.show(&links.path_in_copy(path), shown);
+        }
+        for link in &links.shown {
+            view.show_link(&link.path, link.metadata, &link.target);
         }
         Ok(Arc::new(view))
-    }
-
-    /// The metadata and the relative target of a followed link, if its file is also copied under its own
-    /// name. Shown as a file, a link to the log would be a second log.
-    fn link_to_copied_file(&self, path: &Path) -> Option<(Metadata, PathBuf)> {
-        self.copies.get(path)?;
-        let link = self.fs.symlink_metadata(path).ok().filter(|it| it.kind == FileKind::Link)?;
-        let root = self.lister.roots.first()?;
-        let dir = path.strip_prefix(root).ok()?.parent()?;
-        let real = self.fs.canonicalize(path).ok()?;
-        let file = real.strip_prefix(self.fs.canonicalize(root).ok()?).ok()?;
-        self.copies.get(&root.join(file))?;
-        let (up, common) = dir.ancestors().enumerate().find(|(_, it)| file.starts_with(it))?;
-        let mut target = PathBuf::from_iter(std::iter::repeat_n("..", up));
-        target.push(file.strip_prefix(common).ok()?);
-        Some((link, target))
     }
 }
 

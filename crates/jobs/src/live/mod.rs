@@ -27,7 +27,10 @@
 
 mod descriptors;
 mod instant;
+mod links;
 mod listing;
+
+pub(crate) use links::relative_target;
 
 use std::collections::BTreeSet;
 use std::io;

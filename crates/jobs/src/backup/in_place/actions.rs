@@ -14,7 +14,7 @@ use crate::model::{self, Finding, Findings, IoError, Rule};
 use crate::node::files::is_text_log;
 use crate::store::StoreError;
 use crate::store::target::{CHANGES_FOLDER, LOST_AND_FOUND, Ownership, wal_placeholder};
-use crate::vfs::{FileKind, Fs, OpenMode, read_exact_at};
+use crate::vfs::{FileKind, Fs, OpenMode, parent_of, read_exact_at};
 
 #[derive(Default)]
 pub(super) struct Actions {
@@ -80,7 +80,7 @@ impl Walk<'_> {
         }
         if let Ok(target) = self.backup.read_link(new) {
             // The link itself is replaced, and never what it leads to.
-            if !fs.read_link(at).is_ok_and(|own| own == target) {
+            if !has_link(fs, at, &target) {
                 self.actions.replaces_state |= is_state && fs.symlink_metadata(at).is_ok();
                 self.actions.list.push(Action::Install { new: new.to_owned(), at: at.to_owned() });
             }
@@ -189,6 +189,16 @@ impl Walk<'_> {
         self.actions.list.extend(closed.map(hand_over));
         Ok(())
     }
+}
+
+/// Whether the node has a link at `at` with this `target`, or the same link the other way round. A backup
+/// reverses a link that leads from the path of the log to another path of the node.
+fn has_link(fs: &dyn Fs, at: &Path, target: &Path) -> bool {
+    if let Ok(own) = fs.read_link(at) {
+        return own == target;
+    }
+    let reached = fs.canonicalize(&parent_of(at).join(target));
+    fs.canonicalize(at).is_ok_and(|real| reached.is_ok_and(|it| it == real))
 }
 
 /// The names in `dir`, without those of raftlog and of the file system. Empty if `dir` is missing.
