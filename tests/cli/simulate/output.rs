@@ -210,3 +210,45 @@ fn a_closed_output_pipe_does_not_hide_a_broken_guarantee() {
     let output = command.args(arguments.split_whitespace()).stdout(writer).output().expect("runs");
     assert_eq!(output.status.code(), Some(1), "{output:?}");
 }
+
+#[test]
+fn the_tables_of_the_report_fit_a_window_of_1200_pixels() {
+    /// Puts the number of tables, and the elements that are wider than their box, into the title.
+    const MEASURE: &str = "<script>
+        const isCut = box => box.scrollWidth > box.clientWidth;
+        const cut = [...document.querySelectorAll('html, .scroll')].filter(isCut);
+        document.title = JSON.stringify({
+            width: innerWidth,
+            tables: document.querySelectorAll('.scroll table').length,
+            cut: cut.map(box => box.innerText.slice(0, 60)),
+        });
+        </script>";
+    if support::skip_if_quick() {
+        return;
+    }
+    if Command::new("chromium").arg("--version").output().is_err() {
+        return skipped_tests::skip("Chromium is not installed");
+    }
+    let temp = tempfile::tempdir().expect("a directory");
+    let (page, log) = (temp.path().join("a.html"), support::fixtures().join("dkron/raft.redb"));
+    let (code, _, stderr) = run(&format!("{SMALL} {} --report {}", log.display(), page.display()));
+    assert_eq!(code, 0, "{stderr}");
+    let html = std::fs::read_to_string(&page).expect("the report");
+    std::fs::write(&page, html + MEASURE).expect("written");
+
+    let mut browser = Command::new("chromium");
+    browser.args(["--headless", "--disable-gpu", "--disable-quic", "--no-first-run"]);
+    browser.args(["--disable-background-networking", "--disable-component-update"]);
+    browser.args(["--disable-sync", "--window-size=1200,800", "--dump-dom"]);
+    browser.arg(format!("--user-data-dir={}", temp.path().join("profile").display()));
+    // Chromium refuses to start its sandbox as root.
+    if rustix::process::geteuid().is_root() {
+        browser.arg("--no-sandbox");
+    }
+    let (_, shown, stderr) = support::result_of(&browser.arg(&page).output().expect("it runs"));
+    let title = shown.split("<title>").nth(1).and_then(|rest| rest.split("</title>").next());
+    let measured: Value = serde_json::from_str(title.expect(&stderr)).expect("the script has run");
+    assert_eq!(measured["width"], 1200, "{measured}");
+    assert!(measured["tables"].as_u64() > Some(1), "{measured}");
+    assert_eq!(measured["cut"], serde_json::json!([]), "{measured}");
+}
