@@ -175,7 +175,7 @@ pub struct Journal {
     /// same if a server only opens the log.
     #[serde(default)]
     pub position: Option<String>,
-    /// The watched files that the change has left alone.
+    /// The watched files and symbolic links that the change has left alone.
     #[serde(default)]
     pub untouched: Option<Vec<JournalPath>>,
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use crate::change::files::{failed, files_below};
+use crate::change::files::{failed, files_below, links_below};
 use crate::change::inventory::{Inventory, Progress};
 use crate::change::plan::{Content, Plan};
 use crate::change::resume::{foreign_path, other_unfinished};
@@ -105,8 +105,12 @@ impl Lease<'_> {
             .map(|file| file.size_bytes)
             .fold(0, u64::saturating_add);
         let replaced: BTreeSet<&Path> = plan.items.iter().map(|item| &*item.spot.real).collect();
-        let untouched =
-            before.0.keys().filter(|file| !file.ancestors().any(|it| replaced.contains(it)));
+        let links = links_below(fs, watched_paths())?;
+        let untouched = before
+            .0
+            .keys()
+            .chain(&links)
+            .filter(|file| !file.ancestors().any(|it| replaced.contains(it)));
         let mut journal = Journal {
             version: VERSION,
             command: origin.command.clone(),

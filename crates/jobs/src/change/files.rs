@@ -63,12 +63,28 @@ pub(super) fn files_below<'p>(
     fs: &dyn Fs,
     tops: impl IntoIterator<Item = &'p Path>,
 ) -> Result<Vec<PathBuf>, Error> {
-    let mut files = BTreeSet::new();
+    paths_below(fs, &mut tops.into_iter(), FileKind::File)
+}
+
+/// The symbolic links at or below these paths, sorted.
+pub(super) fn links_below<'p>(
+    fs: &dyn Fs,
+    tops: impl IntoIterator<Item = &'p Path>,
+) -> Result<Vec<PathBuf>, Error> {
+    paths_below(fs, &mut tops.into_iter(), FileKind::Link)
+}
+
+fn paths_below(
+    fs: &dyn Fs,
+    tops: &mut dyn Iterator<Item = &Path>,
+    wanted: FileKind,
+) -> Result<Vec<PathBuf>, Error> {
+    let mut paths = BTreeSet::new();
     for top in tops {
         let found = tree(fs, top)?.into_iter();
-        files.extend(found.filter(|(_, kind)| *kind == FileKind::File).map(|(path, _)| path));
+        paths.extend(found.filter(|(_, kind)| *kind == wanted).map(|(path, _)| path));
     }
-    Ok(files.into_iter().collect())
+    Ok(paths.into_iter().collect())
 }
 
 /// The path of `path` after its ancestor `from`, or `path` itself, has moved to `to`.

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use crate::change::discard::kept_at;
-use crate::change::files::{children, exists, files_below, kind_of};
+use crate::change::files::{children, exists, files_below, kind_of, links_below};
 use crate::change::{Change, Error, Goal, Lineage, Log, Node, REVERT, switch};
 use crate::model::change::Action;
 use crate::store::journal::{Recorded, Status};
@@ -117,7 +117,7 @@ impl Node {
         change.journal.watched.iter().map(|it| it.0.clone()).filter(is_changed).collect()
     }
 
-    /// The files that the node had both before and after `change`.
+    /// The files and links that the node had both before and after `change`.
     fn untouched_by(&self, change: &Recorded) -> Result<BTreeSet<PathBuf>, Error> {
         let (fs, journal) = (self.fs.as_ref(), &change.journal);
         if let Some(untouched) = &journal.untouched {
@@ -138,6 +138,9 @@ impl Node {
                     untouched.insert(file);
                 }
             }
+            // No server creates a link, so one that the change has not installed is the operator's.
+            let links = links_below(fs, [part.as_path()])?.into_iter();
+            untouched.extend(links.filter(|link| !link.ancestors().any(|it| changed.contains(it))));
         }
         Ok(untouched)
     }
