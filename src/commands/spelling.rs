@@ -175,9 +175,10 @@ fn is_path(word: &OsStr, line: &Line, lacks_path: bool) -> bool {
     }
     let has = |byte| word.as_bytes().contains(&byte);
     let is_in_directory = Path::new(word).parent().is_some_and(Path::is_dir);
-    let is_misspelt = word.to_str().is_some_and(|it| it.split('/').any(Consent::is_like_name));
+    let is_misspelt =
+        word.to_str().is_some_and(|it| it.split(['/', '.']).any(Consent::is_like_name));
     if is_misspelt && !is_in_directory {
         return false;
     }
-    has(b'/') || (lacks_path && !has(b','))
+    has(b'/') || ((lacks_path || has(b'.')) && !has(b','))
 }
