@@ -10,7 +10,7 @@ use crate::backup::manifest::NAMES_MAX;
 use crate::backup::names::{MemberName, member_name};
 use crate::backup::state::belongs_to_server;
 use crate::backup::{Error, io_error, own_paths};
-use crate::model::IoError;
+use crate::model::{IoError, Order};
 use crate::store::target::{CHANGES_FOLDER, wal_placeholder};
 use crate::vfs::{FileKind, Fs, Metadata, parent_of};
 
@@ -172,7 +172,7 @@ impl FileList {
     /// Sorts directories and files by name, and fails if there are too many.
     fn sort(&mut self, root: &Path) -> Result<(), Error> {
         for list in [&mut self.directories, &mut self.files] {
-            list.sort_by(|a, b| compare_names(&a.name, &b.name));
+            list.order_by(|a, b| compare_names(&a.name, &b.name));
         }
         let names = self.directories.len() + self.files.len();
         if names <= NAMES_MAX {

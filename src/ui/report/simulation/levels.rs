@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::fastlog::policy::QUEUE_ENTRIES;
-use crate::model::Durability;
+use crate::model::{Durability, Order as _};
 use crate::simulate::oracle::{AckStage, MayLose, SYNC_INTERVAL, promise_of};
 use crate::simulate::{DiskShape, LogSample, Mode, ModeResult, Order, Simulated, WorstCrash};
 use crate::store::Format;
@@ -255,7 +255,7 @@ pub(super) fn levels(result: &Simulated, observed: &[Observed], setting: &Settin
     let modes = result.modes.iter().filter(|mode| mode.profile == first.profile);
     let mut modes: Vec<_> =
         modes.filter(|mode| setting.each_mode || mode.flush == first.flush).collect();
-    modes.sort_by_key(|mode| (mode.flush.threshold, mode.flush.interval_ms, mode.strategy));
+    modes.order_by_key(|mode| (mode.flush.threshold, mode.flush.interval_ms, mode.strategy));
     let levels = modes.into_iter().map(|mode| Level::of(mode, result, setting));
     levels.map(|level| Level { worst_crash: worst_of(observed, &level), ..level }).collect()
 }
