@@ -159,16 +159,56 @@ fn a_log_that_its_server_reaches_through_a_link_is_no_copy() {
 
 #[test]
 fn a_log_file_behind_a_link_is_stored_once() {
-    let shell = Shell::new();
-    shell.run(0, "mkdir d/store && mv d/raft/raft.db d/store && ln -s ../store/raft.db d/raft/");
-    for (flag, name) in [("", "stopped"), ("--live", "live")] {
-        shell.run(0, &format!("raftlog verify --strict {flag} d"));
-        let backup = report(&shell, 0, &format!("backup {flag} d {name}.tar"));
-        assert_eq!(named(&backup, "info"), ["raft.db"]);
-        shell.run(0, &format!("raftlog restore {name}.tar {name}"));
-        shell.run(0, &format!("raftlog verify --strict {name} && diff -r d {name}"));
-        assert_eq!(target(&shell, &format!("{name}/store/raft.db")), "../raft/raft.db");
+    for (arrange, second_name, to_log) in [
+        (
+            "mkdir store && mv raft/raft.db store && ln -s ../store/raft.db raft/",
+            "store/raft.db",
+            "../raft/raft.db",
+        ),
+        (
+            "mv raft real && ln -s real raft && cd raft && mv raft.db bolt && ln -s bolt raft.db",
+            "raft/bolt",
+            "raft.db",
+        ),
+    ] {
+        let shell = Shell::new();
+        shell.run(0, &format!("cd d && {arrange}"));
+        for (flag, name) in [("", "stopped"), ("--live", "live")] {
+            shell.run(0, &format!("raftlog verify --strict {flag} d"));
+            shell.run(0, &format!("raftlog backup {flag} d {name}.tar"));
+            shell.run(0, &format!("raftlog restore {name}.tar {name}"));
+            shell.run(0, &format!("raftlog verify --strict {name} && diff -r d {name}"));
+            assert_eq!(target(&shell, &format!("{name}/{second_name}")), to_log);
+        }
+        shell.run(0, ": > d/raft/raft.db && raftlog restore live.tar d --in-place --allow-loss");
+        shell.run(0, "test -L d/raft/raft.db && diff -r -x .raftlog d live");
     }
+}
+
+#[test]
+fn a_linked_store_of_etcd_survives_a_restore_in_place_and_its_revert() {
+    for target in ["db.real", "../../../disk/db"] {
+        let shell = Shell::new();
+        unpack_file(&fixtures().join("etcd/etcd34-snap.tar.gz"), shell.0.path());
+        shell.run(0, "mv etcd34-snap e && mkdir disk");
+        shell.run(0, &format!("cd e/member/snap && mv db {target} && ln -s {target} db"));
+        shell.run(0, "raftlog backup e b.tar");
+        // Zeros at the end stand for what etcd writes, first before the restore and then after it.
+        let runs = "truncate -s +4096 e/member/snap/db";
+        shell.run(0, &format!("{runs} && touch e/member/snap/later.tmp && cp -aL e before"));
+        shell.run(0, "raftlog restore b.tar e --in-place --allow-loss");
+        shell.run(0, &format!("{runs} && {runs} && raftlog revert e --allow-loss"));
+        shell.run(0, "test -L e/member/snap/db && diff -r -x .raftlog before e");
+    }
+}
+
+#[test]
+fn the_old_files_behind_a_link_to_the_snapshots_are_no_snapshot() {
+    let shell = Shell::new();
+    shell.run(0, "mkdir -p disk/lost+found && rm -rf d/raft/snapshots");
+    shell.run(0, "ln -s ../../disk d/raft/snapshots && raftlog backup d b.tar");
+    shell.run(0, "mkdir disk/9-999-1.tmp && raftlog restore b.tar d --in-place --allow-loss");
+    shell.run(0, "test -d disk/.raftlog && raftlog verify --strict d");
 }
 
 #[test]
@@ -199,7 +239,7 @@ fn a_restore_in_place_names_the_broken_link_to_the_log() {
 #[test]
 fn only_a_broken_link_to_a_text_log_is_no_warning() {
     let shell = Shell::new();
-    shell.run(0, "ln -s app-1.log d/app.log && raftlog backup d b.tgz");
+    shell.run(0, "ln -s app-1.log d/app && ln -s rotated d/latest.log && raftlog backup d b.tgz");
     shell.run(0, "raftlog verify --strict d b.tgz");
     shell.run(3, "rm -rf d/raft/snapshots && ln -s gone d/raft/snapshots && raftlog verify d");
 }

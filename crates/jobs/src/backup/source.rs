@@ -407,7 +407,9 @@ fn check_complete(fs: &dyn Fs, list: &FileList, description: &Recognised) -> Res
     for file in &description.files {
         let link = fs.symlink_metadata(&file.path).map_err(io_error("access", &file.path))?;
         let metadata = fs.metadata(&file.path).map_err(io_error("access", &file.path))?;
-        let is_left_out = !packed.contains(&metadata.identity) || links.contains(&link.identity);
+        // A link in the place of the log itself is followed, even if it is also listed under another path.
+        let is_unfollowed = file.path != description.store && links.contains(&link.identity);
+        let is_left_out = !packed.contains(&metadata.identity) || is_unfollowed;
         if metadata.kind == FileKind::File && is_left_out {
             return Err(Error::Store(StoreError::Refused {
                 path: file.path.clone(),

@@ -63,20 +63,24 @@ impl OnDisk<'_> {
     /// The paths of `list` to which a followed link leads, each with that link. If they were packed too, a
     /// restored node would have a second log.
     pub fn packed_through_links(self, list: &FileList) -> BTreeMap<PathBuf, PathBuf> {
+        let listed = || list.directories.iter().chain(&list.files).map(|file| &*file.path);
+        let with_real_path =
+            |path: &Path| Some((path.to_owned(), self.fs.canonicalize(path).ok()?));
+        let links = listed().filter(|path| self.fs.read_link(path).is_ok());
+        let followed: Vec<(PathBuf, PathBuf)> = links.filter_map(with_real_path).collect();
+        let root = with_real_path(self.root);
         let mut reached = BTreeMap::new();
-        let Ok(top) = self.fs.canonicalize(self.root) else { return reached };
-        let listed = || list.directories.iter().chain(&list.files).map(|file| &file.path);
-        let followed: Vec<&PathBuf> =
-            listed().filter(|path| self.fs.read_link(path).is_ok()).collect();
-        for link in &followed {
-            let Ok(real) = self.fs.canonicalize(link) else { continue };
-            let Ok(below) = real.strip_prefix(&top) else { continue };
-            let own = self.root.join(below);
-            let must_stay = self.log.starts_with(&own)
-                || belongs_to_server(&own, self.log, self.root)
-                || followed.iter().any(|link| link.starts_with(&own));
-            if !must_stay && listed().any(|path| *path == own) {
-                reached.insert(own, (*link).clone());
+        for (link, real) in &followed {
+            // What a link leads to may itself be listed behind another link.
+            for (top, real_top) in root.iter().chain(&followed) {
+                let Ok(below) = real.strip_prefix(real_top) else { continue };
+                let own = PathBuf::from_iter(top.iter().chain(below));
+                let must_stay = self.log.starts_with(&own)
+                    || belongs_to_server(&own, self.log, self.root)
+                    || followed.iter().any(|(link, _)| link.starts_with(&own));
+                if !must_stay && listed().any(|path| path == own) {
+                    reached.insert(own, link.clone());
+                }
             }
         }
         reached

@@ -10,10 +10,10 @@ use crate::backup::in_place::place::Place;
 use crate::event::{Meter, Observer, Phase};
 use crate::model::bytes::set_len;
 use crate::model::change::Action;
-use crate::model::{self, Finding, Findings, IoError, Rule};
+use crate::model::{Finding, Findings, IoError, Rule, Severity};
 use crate::node::files::is_text_log;
-use crate::store::StoreError;
 use crate::store::target::{CHANGES_FOLDER, LOST_AND_FOUND, Ownership, wal_placeholder};
+use crate::store::{StoreError, place_of};
 use crate::vfs::{FileKind, Fs, OpenMode, parent_of, read_exact_at};
 
 #[derive(Default)]
@@ -33,6 +33,8 @@ struct Walk<'w> {
     observer: &'w mut dyn Observer,
     meter: Meter,
     compared_bytes: u64,
+    /// The real paths of the files that were reached through a link in their own place.
+    linked_files: BTreeSet<PathBuf>,
     actions: Actions,
 }
 
@@ -46,8 +48,18 @@ impl Actions {
         let meter = Meter::start(Phase::Comparing, None, None, observer)
             .map_err(|_| StoreError::Stopped)?;
         let (backup, actions) = (unpacked.fs.as_ref(), Actions::default());
-        let mut walk = Walk { fs, backup, place, observer, meter, compared_bytes: 0, actions };
+        let mut walk = Walk {
+            fs,
+            backup,
+            place,
+            observer,
+            meter,
+            compared_bytes: 0,
+            linked_files: BTreeSet::new(),
+            actions,
+        };
         walk.restore(unpacked.path, &place.root, false)?;
+        walk.skip_targets_of_links();
         // The backup of a log or of a folder must not be mixed with later state from outside it.
         let mut outside: BTreeSet<PathBuf> = place.state.iter().cloned().collect();
         for dir in &place.state_dirs {
@@ -94,13 +106,19 @@ impl Walk<'_> {
         if is_link && !is_broken_state && !is_in_state && !place.is_followed(at) {
             let found =
                 "this is now a symbolic link, so the backup's file or directory is not restored";
-            let link = model::Place { file: at.into(), offset_bytes: 0, len_bytes: 0 };
-            self.actions.findings.push(Finding::note(Rule::STRAY_FILES, found).at(link));
+            self.actions.findings.push(Finding::note(Rule::STRAY_FILES, found).at(place_of(at)));
             return Ok(());
         }
         let kind =
             self.backup.metadata(new).map_err(|error| IoError::new("access", new, error))?.kind;
         let old = fs.metadata(at).ok();
+        if is_link && old.is_none() {
+            let found = "this symbolic link leads to nothing, so the backup's files take its place";
+            let note = Finding::note(Rule::STRAY_FILES, found).at(place_of(at));
+            self.actions.findings.push(note.as_severity(Severity::Info));
+        } else if is_link && kind == FileKind::File {
+            self.linked_files.extend(fs.canonicalize(at));
+        }
         if kind == FileKind::Dir && old.as_ref().is_some_and(|it| it.kind == FileKind::Dir) {
             let wanted = names_in(self.backup, new)?;
             for name in &wanted {
@@ -121,6 +139,16 @@ impl Walk<'_> {
             self.actions.list.push(Action::Install { new: new.to_owned(), at: at.to_owned() });
         }
         Ok(())
+    }
+
+    /// With `db -> db.real`, the backup has one file under both names. The server opens `db`.
+    fn skip_targets_of_links(&mut self) {
+        let Walk { fs, linked_files, actions, .. } = self;
+        actions.list.retain(|action| {
+            let Action::Install { at, .. } = action else { return true };
+            let is_target = fs.canonicalize(at).is_ok_and(|real| linked_files.contains(&real));
+            !is_target || fs.read_link(at).is_ok()
+        });
     }
 
     fn set_aside(&mut self, path: PathBuf) {

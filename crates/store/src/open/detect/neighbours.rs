@@ -34,16 +34,16 @@ pub(super) fn link_fault(
         return leftover(link, 0, explanation).as_severity(Severity::Error);
     }
     let fault = leftover(link, 0, explanation);
-    if fs.read_link(link).is_ok_and(|target| is_rotated_log(&target)) {
+    if is_transient(link) || fs.read_link(link).is_ok_and(|target| is_transient(&target)) {
         return fault.as_severity(Severity::Info);
     }
     fault
 }
 
-/// Whether the missing `target` of a link is a text log that was rotated away. Any other broken link
-/// may lead to a disk that is not mounted, or have a name that the server needs.
-fn is_rotated_log(target: &Path) -> bool {
-    target.extension().is_some_and(|ending| ending == "log")
+/// Whether `path` is named like a text log, a socket or a pid file, which come and go. Any other broken
+/// link may lead to a disk that is not mounted, or have a name that the server needs.
+fn is_transient(path: &Path) -> bool {
+    path.extension().is_some_and(|ending| ending == "log" || ending == "sock" || ending == "pid")
 }
 
 /// The fault for a log that no server opens.

@@ -13,7 +13,7 @@ use crate::servers::content::is_leftover;
 use crate::servers::content::{Content, content};
 use crate::target::{CHANGES_FOLDER, wal_placeholder};
 use raftlog_model::Order;
-use raftlog_vfs::{FileKind, Fs, Metadata};
+use raftlog_vfs::{FileKind, Fs, Metadata, parent_of};
 
 /// Maximum directory depth of the search.
 const DEPTH_MAX: usize = 5;
@@ -254,12 +254,16 @@ impl DirectoryContents {
         if !self.unfollowed_links.is_empty() {
             known.extend(real_paths(&self.candidates));
         }
+        let first_links = self.unfollowed_links.clone();
         // A link may lead to a directory with more links.
         let mut links = VecDeque::from(std::mem::take(&mut self.unfollowed_links));
         while let Some(path) = links.pop_front() {
             let leads_to = fs.metadata(&path).and_then(|to| Ok((to, fs.canonicalize(&path)?)));
-            if let Ok((_, real_path)) = &leads_to {
+            if let Ok((to, real_path)) = &leads_to {
                 self.prefer_path_of_server(fs, &path, real_path);
+                if to.kind == FileKind::Dir && may_lead_to_log(fs, &path) {
+                    self.prefer_paths_behind(fs, &path, real_path, &first_links);
+                }
             }
             match leads_to {
                 Ok((to, real_path)) if to.kind == FileKind::File => {
@@ -320,6 +324,26 @@ impl DirectoryContents {
                 }
             }
             store.path = path;
+        }
+    }
+
+    /// As [`DirectoryContents::prefer_path_of_server`], for those `links` that are in the directory
+    /// `real_dir`. A server reaches them through `dir_link`.
+    fn prefer_paths_behind(
+        &mut self,
+        fs: &dyn Fs,
+        dir_link: &Path,
+        real_dir: &Path,
+        links: &[PathBuf],
+    ) {
+        for link in links {
+            if let Ok(parent) = fs.canonicalize(parent_of(link))
+                && let Ok(below) = parent.strip_prefix(real_dir)
+                && let Ok(real_path) = fs.canonicalize(link)
+            {
+                let names = dir_link.iter().chain(below).chain(link.file_name());
+                self.prefer_path_of_server(fs, &PathBuf::from_iter(names), &real_path);
+            }
         }
     }
 

@@ -48,6 +48,7 @@ use crate::servers::Recognised;
 use crate::servers::content::{Content, content};
 use crate::servers::snapshots::peers::Recovery;
 use crate::servers::snapshots::state::{CheckResult, StateDescription};
+use crate::target::{CHANGES_FOLDER, LOST_AND_FOUND};
 pub use meta::{Meta, read as read_meta};
 #[doc(hidden)]
 pub use origin::mixed_up_path;
@@ -566,7 +567,9 @@ impl Snapshots {
         let names = fs.list(&self.dir).map_err(io_error("list", &self.dir))?;
         for path in names {
             let metadata = fs.symlink_metadata(&path).map_err(io_error("access", &path))?;
-            if metadata.kind != FileKind::Dir {
+            // The snapshots may be behind a link, or on a disk of their own.
+            let is_not_of_server = path.ends_with(CHANGES_FOLDER) || path.ends_with(LOST_AND_FOUND);
+            if metadata.kind != FileKind::Dir || is_not_of_server {
                 continue;
             }
             let name = path.file_name().map(|name| name.to_string_lossy().into_owned());
