@@ -175,10 +175,18 @@ fn is_path(word: &OsStr, line: &Line, lacks_path: bool) -> bool {
     }
     let has = |byte| word.as_bytes().contains(&byte);
     let is_in_directory = Path::new(word).parent().is_some_and(Path::is_dir);
-    let is_misspelt =
-        word.to_str().is_some_and(|it| it.split(['/', '.']).any(Consent::is_like_name));
+    let is_misspelt = word.to_str().is_some_and(|it| it.split('/').any(Consent::is_like_name));
     if is_misspelt && !is_in_directory {
         return false;
     }
-    has(b'/') || ((lacks_path || has(b'.')) && !has(b','))
+    // With `--in-place`, a word that is wrongly taken for a path would cost the node its data.
+    let may_be_target = word.to_str().is_some_and(is_file_name) && !line.has("in-place");
+    has(b'/') || ((lacks_path || may_be_target) && !has(b','))
+}
+
+/// Whether `word` has an ending, as `new.db` has, and is no list with dots in place of commas.
+fn is_file_name(word: &str) -> bool {
+    let is_ending = |ending: &str| ending.starts_with(|first: char| first.is_ascii_alphabetic());
+    word.rsplit_once('.').is_some_and(|(_, ending)| is_ending(ending))
+        && !word.split('.').all(Consent::is_like_name)
 }

@@ -306,6 +306,8 @@ fn allow_loss_has_one_grammar_and_takes_no_path() {
     site.expect("migrate n1 --to raft-fastlog --allow-loss new", OK);
     site.expect("repair n1 --dry-run --allow-loss new.db", OK);
     site.expect("repair n1 --dry-run --allow-loss entries.vote", USAGE);
+    site.expect("repair n1 --dry-run --allow-loss 41..50", USAGE);
+    site.expect("migrate n1 --to raft-fastlog --in-place --allow-loss appended.at", USAGE);
     site.expect("restore --in-place --dry-run --allow-loss - n1", OK);
     site.expect("revert --allow-loss n1", 10);
 }
