@@ -71,7 +71,8 @@ pub(super) fn missing_log_fault(fs: &Arc<dyn Fs>, log: &Path) -> Finding {
     };
     // Anything else in its place would keep the server from beginning a new log.
     let in_place = fs.symlink_metadata(log).ok().map(|found| (found.kind, found.size_bytes));
-    let is_free = matches!(in_place, None | Some((FileKind::File, 0)));
+    let is_free = matches!(in_place, None | Some((FileKind::File, 0)))
+        && !is_behind_broken_link(fs.as_ref(), log);
     let alone = |survivor| format!(" {survivor}, where this node is the sole voter");
     match (newest.filter(|it| it.servers.len() == 1 && server.is_some()), survivor) {
         (Some(newest), Some(survivor)) if matches!(in_place, Some((FileKind::File, 1..))) => {
@@ -93,10 +94,14 @@ pub(super) fn missing_log_fault(fs: &Arc<dyn Fs>, log: &Path) -> Finding {
     }
 }
 
+/// Whether `log` or a directory above it is a link to nothing. No server can create its log there.
+fn is_behind_broken_link(fs: &dyn Fs, log: &Path) -> bool {
+    log.ancestors().any(|path| fs.symlink_metadata(path).is_ok() && fs.metadata(path).is_err())
+}
+
 /// Describes what is at the path `log`, where a log was expected.
 fn in_place_of_log(fs: &dyn Fs, log: &Path) -> Finding {
     let folder = parent_of(log);
-    let is_broken = |path: &Path| fs.symlink_metadata(path).is_ok() && fs.metadata(path).is_err();
     let own_disk = Some("; if the log is on a separate disk");
     let (reason, disk) = match fs.metadata(log).map(|found| (found.kind, found.size_bytes)) {
         Ok((FileKind::Dir, _)) if fs.list(log).is_ok_and(|names| !names.is_empty()) => {
@@ -112,7 +117,7 @@ fn in_place_of_log(fs: &dyn Fs, log: &Path) -> Finding {
              leaves such a file",
             None,
         ),
-        Err(_) if is_broken(log) || is_broken(folder) => {
+        Err(_) if is_behind_broken_link(fs, log) => {
             ("a broken link", Some("; if the disk with the log is not mounted"))
         }
         Err(_) if fs.list(folder).is_ok_and(|names| !names.is_empty()) => {

@@ -14,6 +14,7 @@ mod moved;
 mod neighbours;
 mod procedures;
 mod redb_files;
+mod second_names;
 mod walk;
 
 use std::io;

@@ -7,13 +7,14 @@ use std::path::{Path, PathBuf};
 use crate::api::{Format, StoreError, StoreFile, io_error};
 use crate::formats::driver_of;
 use crate::formats::{fastlog, raft_engine};
+use crate::open::detect::second_names::links_to_stores;
 use crate::open::reads;
 use crate::servers;
 use crate::servers::content::is_leftover;
 use crate::servers::content::{Content, content};
 use crate::target::{CHANGES_FOLDER, wal_placeholder};
 use raftlog_model::Order;
-use raftlog_vfs::{FileKind, Fs, Metadata, parent_of};
+use raftlog_vfs::{FileKind, Fs, Metadata};
 
 /// Maximum directory depth of the search.
 const DEPTH_MAX: usize = 5;
@@ -250,20 +251,18 @@ impl DirectoryContents {
         let real_paths = |candidates: &[Candidate]| -> Vec<PathBuf> {
             candidates.iter().filter_map(|one| fs.canonicalize(&one.path).ok()).collect()
         };
-        let mut known: BTreeSet<PathBuf> = BTreeSet::new();
-        if !self.unfollowed_links.is_empty() {
-            known.extend(real_paths(&self.candidates));
+        if self.unfollowed_links.is_empty() {
+            return;
         }
-        let first_links = self.unfollowed_links.clone();
+        let mut known: BTreeSet<PathBuf> = BTreeSet::new();
+        known.extend(real_paths(&self.candidates));
+        let to_stores = links_to_stores(fs, &self.unfollowed_links, &known);
         // A link may lead to a directory with more links.
         let mut links = VecDeque::from(std::mem::take(&mut self.unfollowed_links));
         while let Some(path) = links.pop_front() {
             let leads_to = fs.metadata(&path).and_then(|to| Ok((to, fs.canonicalize(&path)?)));
-            if let Ok((to, real_path)) = &leads_to {
-                self.prefer_path_of_server(fs, &path, real_path);
-                if to.kind == FileKind::Dir && may_lead_to_log(fs, &path) {
-                    self.prefer_paths_behind(fs, &path, real_path, &first_links);
-                }
+            if let Ok((_, real_path)) = &leads_to {
+                self.prefer_paths_through(fs, &path, real_path, &to_stores);
             }
             match leads_to {
                 Ok((to, real_path)) if to.kind == FileKind::File => {
@@ -304,47 +303,7 @@ impl DirectoryContents {
                 }
             }
         }
-    }
-
-    /// Names each store at or below `real_path` by its path through `link`, if only that path is one at
-    /// which a server looks. Otherwise the log would pass for a copy of itself.
-    fn prefer_path_of_server(&mut self, fs: &dyn Fs, link: &Path, real_path: &Path) {
-        let through_link = |path: &Path| {
-            let real = fs.canonicalize(path).ok()?;
-            Some(PathBuf::from_iter(link.iter().chain(real.strip_prefix(real_path).ok()?)))
-        };
-        for store in self.candidates.iter_mut().filter(|store| store.data_dir().is_none()) {
-            let Some(path) = through_link(&store.path) else { continue };
-            if servers::data_dir(store.format, &path).is_none() {
-                continue;
-            }
-            for file in &mut store.files {
-                if let Ok(name) = file.path.strip_prefix(&store.path) {
-                    file.path = PathBuf::from_iter(path.iter().chain(name));
-                }
-            }
-            store.path = path;
-        }
-    }
-
-    /// As [`DirectoryContents::prefer_path_of_server`], for those `links` that are in the directory
-    /// `real_dir`. A server reaches them through `dir_link`.
-    fn prefer_paths_behind(
-        &mut self,
-        fs: &dyn Fs,
-        dir_link: &Path,
-        real_dir: &Path,
-        links: &[PathBuf],
-    ) {
-        for link in links {
-            if let Ok(parent) = fs.canonicalize(parent_of(link))
-                && let Ok(below) = parent.strip_prefix(real_dir)
-                && let Ok(real_path) = fs.canonicalize(link)
-            {
-                let names = dir_link.iter().chain(below).chain(link.file_name());
-                self.prefer_path_of_server(fs, &PathBuf::from_iter(names), &real_path);
-            }
-        }
+        self.forget_second_names(fs);
     }
 
     fn add_file(&mut self, path: PathBuf, size_bytes: u64, found: Content) {
