@@ -503,11 +503,14 @@ fn files_outside(session: &Session, source: &Path, node: &Recognised) -> Option<
     let folder = Path::new(dir.file_name()?);
     let state = backup::state_beside(fs, &node.store).into_iter().map(|name| folder.join(name));
     let names = undo.carried.iter().chain(undo.keyrings).map(PathBuf::from).chain(state);
-    // A link can put the log's folder elsewhere, and the backup follows it.
+    // A link can put the log's folder or the one above it elsewhere, and the backup follows it.
     let has_folder = parent_of(&node.store).starts_with(&node.path);
     let is_outside = |name: &PathBuf| {
         let file = dir.with_file_name(name);
-        let is_packed = file.starts_with(&source) || has_folder && file.starts_with(&dir);
+        let in_node = parent_of(&node.store).with_file_name(name);
+        let is_packed = file.starts_with(&source)
+            || (has_folder && file.starts_with(&dir))
+            || (in_node.starts_with(&node.path) && fs.metadata(&in_node).is_ok());
         !is_packed && fs.metadata(&file).is_ok()
     };
     Some(names.filter(is_outside).map(|name| name.display().to_string()).collect())

@@ -186,6 +186,66 @@ fn a_log_file_behind_a_link_is_stored_once() {
 }
 
 #[test]
+fn the_log_of_a_server_may_be_in_an_unrelated_folder() {
+    for (name, noted) in [("raft", ["pipe", "raft"]), ("other", ["other", "pipe"])] {
+        let shell = Shell::new();
+        shell.run(0, &format!("cd n && mkdir disk && mv server/raft disk/{name}"));
+        shell.run(0, &format!("ln -s ../disk/{name} n/server/raft && mkfifo n/server/raft/pipe"));
+        for (flag, copy) in [("", "stopped"), ("--live", "live")] {
+            shell.run(0, &format!("raftlog verify --strict {flag} n"));
+            let backup = report(&shell, 0, &format!("backup {flag} n {copy}.tar"));
+            assert_eq!(named(&backup, "info"), noted);
+            shell.run(0, &format!("raftlog restore {copy}.tar {copy}"));
+            shell.run(0, &format!("raftlog verify --strict {copy} && diff -r -x pipe n {copy}"));
+        }
+    }
+}
+
+#[test]
+fn a_linked_folder_above_the_log_is_a_part_of_the_source() {
+    let shell = Shell::new();
+    shell.run(0, "mkdir disk && mv n/server disk && ln -s ../disk/server n/server");
+    shell.run(0, "test -f n/server/node-id && mkdir disk/server/backups");
+    assert_eq!(shell.run(0, "raftlog backup -q n b.tar"), "");
+    for flag in ["", "--live"] {
+        shell.run(12, &format!("raftlog backup {flag} n disk/server/backups/b.tar"));
+    }
+    assert_eq!(crate::support::names_in(&shell.path("disk/server/backups")), [""; 0]);
+}
+
+#[test]
+fn a_node_whose_disk_is_not_mounted_will_not_start_but_can_be_backed_up() {
+    let shell = Shell::new();
+    unpack_file(
+        &fixtures().join("boltdb/cases/vault-only-voter-log-deleted.tar.gz"),
+        shell.0.path(),
+    );
+    shell.run(0, "mv n1 v && rm -r v/raft && ln -s ../unmounted/raft v/raft");
+    let verified = report(&shell, 1, "verify --before-start v");
+    assert_eq!(verified["result"]["stores"][0]["start"]["answer"], "no", "{verified}");
+    assert_eq!(named(&report(&shell, 3, "backup v b.tar"), "warning"), ["raft"]);
+    shell.run(0, "tar xf b.tar && cmp v/vault.db data/vault.db");
+}
+
+#[test]
+fn a_restore_in_place_keeps_the_file_behind_a_later_link() {
+    let shell = Shell::new();
+    unpack_file(&fixtures().join("etcd/etcd34-snap.tar.gz"), shell.0.path());
+    shell.run(0, "mv etcd34-snap e && raftlog backup e b.tar && cp e/member/snap/db whole");
+    shell.run(0, "cd e/member/snap && mv db db.real && ln -s db.real db && touch later.tmp");
+    shell.run(0, "raftlog restore b.tar e --in-place --allow-loss && cmp whole e/member/snap/db");
+}
+
+#[test]
+fn a_restore_in_place_says_that_it_replaces_a_broken_link() {
+    let shell = Shell::new();
+    shell.run(0, "raftlog backup d b.tar && ln -sf ../../unmounted/raft.db d/raft/raft.db");
+    let restored = report(&shell, 0, "restore b.tar d --in-place --allow-loss");
+    assert_eq!(named(&restored, "info"), ["raft.db"]);
+    shell.run(0, "raftlog verify --strict d");
+}
+
+#[test]
 fn a_linked_store_of_etcd_survives_a_restore_in_place_and_its_revert() {
     for target in ["db.real", "../../../disk/db"] {
         let shell = Shell::new();
@@ -237,9 +297,10 @@ fn a_restore_in_place_names_the_broken_link_to_the_log() {
 }
 
 #[test]
-fn only_a_broken_link_to_a_text_log_is_no_warning() {
+fn only_a_broken_link_to_a_transient_file_is_no_warning() {
     let shell = Shell::new();
-    shell.run(0, "ln -s app-1.log d/app && ln -s rotated d/latest.log && raftlog backup d b.tgz");
+    shell.run(0, "ln -s app-1.log d/app && ln -s rotated d/latest.log");
+    shell.run(0, "ln -s gone d/api.sock && ln -s gone d/agent.pid && raftlog backup d b.tgz");
     shell.run(0, "raftlog verify --strict d b.tgz");
     shell.run(3, "rm -rf d/raft/snapshots && ln -s gone d/raft/snapshots && raftlog verify d");
 }

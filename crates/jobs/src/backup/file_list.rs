@@ -77,7 +77,11 @@ impl FileList {
                 }
                 let is_link = metadata.kind == FileKind::Link;
                 if is_link && log.starts_with(&path) {
-                    metadata = fs.metadata(&path).map_err(io_error("follow", &path))?;
+                    metadata = match fs.metadata(&path) {
+                        // The other files may be all that is left of the node.
+                        Err(error) if error.kind() == io::ErrorKind::NotFound => metadata,
+                        found => found.map_err(io_error("follow", &path))?,
+                    };
                 } else if is_link && belongs_to_server(&path, log, root) && !leads_back(fs, &path) {
                     // A link to nothing is reported as one that is not packed.
                     metadata = fs.metadata(&path).unwrap_or(metadata);

@@ -338,6 +338,13 @@ fn prepare(
         Error::Store(error) => Stop::Source(OpenError::in_store(fs.as_ref(), &description, error)),
         error => Stop::Backup(error),
     })?;
+    if let Some(target) = &target {
+        // The source includes the directories to which the backup follows a link.
+        let directories = source.list.directories.iter().map(|dir| &dir.path);
+        for linked in directories.filter(|dir| real.read_link(dir).is_ok()) {
+            target.refuse_overlap(linked).map_err(Error::from)?;
+        }
+    }
     source.add_special_files(real.as_ref(), &special, selection.live.is_some());
     source.findings.merge(findings);
     source.excluded = selection.excluded_state(real, (path, &log))?;

@@ -10,7 +10,7 @@ use glob::{MatchOptions, Pattern};
 
 use crate::archive::check_name;
 use crate::backup::manifest::{DATA_NAME, NAMES_MAX};
-use crate::backup::state::{hidden_state, vote_files};
+use crate::backup::state::{hidden_state, linked_state, vote_files};
 use crate::backup::{Error, io_error};
 use crate::event::{Event, Observer, Phase};
 use crate::live;
@@ -179,6 +179,7 @@ impl Selection {
             fs: fs.as_ref(),
             root: path,
             tasks: tasks.unwrap_or_default(),
+            state: linked_state(fs.as_ref(), path, log),
             scratch,
             quiet_before: now.map(|now| now.saturating_sub(QUIET)),
             view,
@@ -196,6 +197,8 @@ struct Copier<'c> {
     fs: &'c dyn Fs,
     root: &'c Path,
     tasks: &'c [&'c str],
+    /// A link may put these into an unrelated folder. They are not copied.
+    state: Vec<PathBuf>,
     scratch: Option<(&'c PathBuf, Arc<dyn VfsFile>)>,
     /// `None` if every file is copied.
     quiet_before: Option<Duration>,
@@ -280,6 +283,9 @@ impl Copier<'_> {
         waiting: &mut Vec<PathBuf>,
         progress: &mut dyn FnMut(u64) -> io::Result<()>,
     ) -> io::Result<Option<Shown>> {
+        if self.state.iter().any(|it| it == path) {
+            return Ok(Some(Shown::Below));
+        }
         let found = self.fs.symlink_metadata(path)?;
         let is_top = path.parent().is_some_and(|dir| dir.components().eq(self.root.components()));
         match found.kind {

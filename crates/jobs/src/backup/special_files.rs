@@ -68,11 +68,13 @@ impl OnDisk<'_> {
             |path: &Path| Some((path.to_owned(), self.fs.canonicalize(path).ok()?));
         let links = listed().filter(|path| self.fs.read_link(path).is_ok());
         let followed: Vec<(PathBuf, PathBuf)> = links.filter_map(with_real_path).collect();
-        let root = with_real_path(self.root);
+        let mut tops = Vec::from_iter(with_real_path(self.root));
+        let is_dir = |path: &Path| self.fs.metadata(path).is_ok_and(|it| it.kind == FileKind::Dir);
+        tops.extend(followed.iter().filter(|(link, _)| is_dir(link)).cloned());
         let mut reached = BTreeMap::new();
         for (link, real) in &followed {
             // What a link leads to may itself be listed behind another link.
-            for (top, real_top) in root.iter().chain(&followed) {
+            for (top, real_top) in &tops {
                 let Ok(below) = real.strip_prefix(real_top) else { continue };
                 let own = PathBuf::from_iter(top.iter().chain(below));
                 let must_stay = self.log.starts_with(&own)
@@ -165,7 +167,8 @@ impl OnDisk<'_> {
     fn stored_target(self, below: &Path, written: &Path) -> Option<PathBuf> {
         let path = self.root.join(below);
         // The backup follows the links to the server's state. If that has failed, the state is missing.
-        let lacks_state = belongs_to_server(&path, self.log, self.root)
+        let lacks_state = self.log.starts_with(&path)
+            || belongs_to_server(&path, self.log, self.root)
             || (is_needed_by_server(&self.description.path.join(below), self.description)
                 && self.fs.metadata(&path).is_err());
         if lacks_state || written.as_os_str().is_empty() {

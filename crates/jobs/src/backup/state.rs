@@ -156,6 +156,27 @@ pub(super) fn vote_files(fs: &dyn Fs, root: &Path, log: &[PathBuf]) -> Vec<PathB
     places.filter(|place| VOTE.iter().any(|name| place.ends_with(name))).collect()
 }
 
+/// The paths below `root` to which links lead that stand for a log with these files, for a directory above
+/// it, or for the server's files beside it.
+pub(super) fn linked_state(fs: &dyn Fs, root: &Path, log: &[PathBuf]) -> Vec<PathBuf> {
+    let Ok(real_root) = fs.canonicalize(root) else { return Vec::new() };
+    let above = log.iter().flat_map(|file| file.ancestors().skip(1));
+    let dirs: BTreeSet<&Path> = above.filter(|dir| dir.starts_with(root)).collect();
+    let mut places = Vec::new();
+    for path in dirs.into_iter().flat_map(|dir| fs.list(dir).unwrap_or_default()) {
+        let is_needed =
+            |file: &PathBuf| file.starts_with(&path) || belongs_to_server(&path, file, root);
+        if fs.read_link(&path).is_ok()
+            && log.iter().any(is_needed)
+            && let Ok(real) = fs.canonicalize(&path)
+            && let Ok(below) = real.strip_prefix(&real_root)
+        {
+            places.push(root.join(below));
+        }
+    }
+    places
+}
+
 fn holds_data(fs: &dyn Fs, path: &Path) -> bool {
     fs.metadata(path).is_ok_and(|found| match found.kind {
         FileKind::Dir => fs.list(path).is_ok_and(|names| !names.is_empty()),

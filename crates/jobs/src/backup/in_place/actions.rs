@@ -141,13 +141,24 @@ impl Walk<'_> {
         Ok(())
     }
 
-    /// With `db -> db.real`, the backup has one file under both names. The server opens `db`.
+    /// With `db -> db.real`, the node has one file under both names. It gets the contents of the backup's
+    /// `db`, because the server opens that.
     fn skip_targets_of_links(&mut self) {
-        let Walk { fs, linked_files, actions, .. } = self;
-        actions.list.retain(|action| {
-            let Action::Install { at, .. } = action else { return true };
-            let is_target = fs.canonicalize(at).is_ok_and(|real| linked_files.contains(&real));
-            !is_target || fs.read_link(at).is_ok()
+        let Walk { fs, linked_files, actions: Actions { list, findings, .. }, .. } = self;
+        let is_target = |path: &Path| {
+            fs.read_link(path).is_err()
+                && fs.canonicalize(path).is_ok_and(|real| linked_files.contains(&real))
+        };
+        list.retain(|action| match action {
+            Action::SetAside(path) => !is_target(path),
+            Action::Install { at, .. } if is_target(at) => {
+                let found = "a symbolic link of the server leads to this file, so it gets the contents \
+                    that the backup has under the name of that link";
+                let note = Finding::note(Rule::STRAY_FILES, found).at(place_of(at));
+                findings.push(note.as_severity(Severity::Info));
+                false
+            }
+            _ => true,
         });
     }
 
