@@ -496,6 +496,19 @@ fn rows_stay_in_their_column_family_if_another_one_was_dropped_and_the_manifest_
 }
 
 #[test]
+fn a_damaged_last_record_does_not_pass_for_one_of_an_older_log() {
+    const TYPE_OF_LAST_RECORD: usize = 5793;
+    let dir = tempfile::tempdir().expect("directory");
+    let path = unpack(JRAFT, dir.path());
+    let mut log = fs::read(path.join("000004.log")).expect("read");
+    // Type 1 is a whole record, and type 5 is one in a recycled log.
+    assert_eq!(std::mem::replace(&mut log[TYPE_OF_LAST_RECORD], 5), 1);
+    fs::write(path.join("000004.log"), log).expect("written");
+    let (code, report) = run_json(&["verify", text(&path)]);
+    assert!(matches!(code, 1 | 3), "{report:#}");
+}
+
+#[test]
 fn verify_reports_guessed_column_family_numbers() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = unpack(JRAFT, dir.path());

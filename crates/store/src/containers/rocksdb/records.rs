@@ -256,9 +256,10 @@ impl<'s> Records<'s> {
             let Some(found) = u32_at(bytes, 7) else { return short("header of a record", header) };
             // The header has only the low 32 bits of the log number.
             is_older = u64::from(found) != number & u64::from(u32::MAX);
-            // A piece with another log number belongs to an older log. For the first piece of the
-            // file, this is only believed if its checksum is correct, which is verified below.
-            if is_older && !is_first {
+            // A piece with another log number belongs to an older log. Unless the file is known to
+            // be recycled, this is only believed if its checksum is correct, which is verified
+            // below: one wrong bit turns an ordinary type into that of a recycled log.
+            if is_older && was_recycled {
                 return Ok(Piece::FromOlderLog);
             }
         }
