@@ -223,7 +223,9 @@ fn a_node_whose_disk_is_not_mounted_will_not_start_but_can_be_backed_up() {
     shell.run(0, "mv n1 v && rm -r v/raft && ln -s ../unmounted/raft v/raft");
     let verified = report(&shell, 1, "verify --before-start v");
     assert_eq!(verified["result"]["stores"][0]["start"]["answer"], "no", "{verified}");
-    assert_eq!(named(&report(&shell, 3, "backup v b.tar"), "warning"), ["raft"]);
+    let backup = report(&shell, 3, "backup v b.tar");
+    assert_eq!(named(&backup, "warning"), ["raft"]);
+    assert!(!backup["next"].to_string().contains("--exclude"), "{backup}");
     shell.run(0, "tar xf b.tar && cmp v/vault.db data/vault.db");
 }
 

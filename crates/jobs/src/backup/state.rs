@@ -33,7 +33,8 @@ pub fn is_needed_by_server(path: &Path, node: &Recognised) -> bool {
     let carried = carried.map(|name| parent_of(&node.store).with_file_name(name));
     let always = node.server().map_or(&[][..], |it| it.files.always_needed);
     let always = always.iter().filter_map(|name| Some(node.data_dir.as_ref()?.join(name)));
-    belongs_to_server(path, &node.store, &node.path)
+    node.store.starts_with(path)
+        || belongs_to_server(path, &node.store, &node.path)
         || carried.chain(always).any(|own| own.starts_with(path) || path.starts_with(own))
 }
 
