@@ -113,7 +113,10 @@ fn boltdb_files_survive_a_conversion_to_raft_wal_and_back() {
         bolt::DUMPED.iter().enumerate().filter(|(_, one)| is_tested(one.fixture))
     {
         let path = bolt::file(bundled, dir.path());
-        let target = migrate(&path, dir.path().join(format!("{number}.wal")), "raft-wal", &[]);
+        // OpenBao cannot open raft-wal, so its log is converted only on request.
+        let flags: &[&str] =
+            if bundled.fixture.starts_with("openbao") { &["--alone"] } else { &[] };
+        let target = migrate(&path, dir.path().join(format!("{number}.wal")), "raft-wal", flags);
         expect_exit(0, &["verify", text(&target)]);
         expect_exit(0, &["diff", text(&path), text(&target)]);
         let back = migrate(&target, dir.path().join(format!("{number}.db")), "boltdb", &[]);

@@ -104,6 +104,11 @@ fn a_full_disk_or_an_error_at_any_call_harms_nothing() {
 /// Leaves out each statement of the executor that makes a sync, and requires that a check then fails.
 #[test]
 fn every_sync_is_needed() {
+    if env!("RAFTLOG_OPT_LEVEL") != "0" {
+        return skipped_tests::skip(
+            "the backtraces of an optimised build do not show each statement",
+        );
+    }
     let (mut statements, mut needed) = (BTreeSet::new(), BTreeSet::new());
     for case in CASES.iter().filter(|case| WITH_EVERY_SYNC.contains(&&*case.name)) {
         let mut trial = Trial::new(case, sampling());

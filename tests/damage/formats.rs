@@ -69,6 +69,11 @@ const REDB: FormatRules = FormatRules {
     },
     // The page type and count, and the end offsets of the first values.
     integer_fields: &[(0, 1), (2, 2), (4, 4), (8, 4)],
+    // Reported damage to the state can hide the encoding. The rows are then shown undecoded.
+    may_invent: |Case { subject, after, .. }| {
+        let mut states = after.states.values().zip(subject.sound.states.values());
+        after.has_new_problem(&subject.sound) && states.any(|(now, old)| now.schema != old.schema)
+    },
     ..WITH_CHECKSUMS
 };
 

@@ -41,11 +41,9 @@ fn raft_fastlog_breaks_its_promises_after_power_cuts() {
     let [level_1, level_0, level_minus_1] =
         [0, 1, 2].map(|at: usize| modes[at]["lost"]["max"].as_u64().expect("a count"));
     // raft-fastlog rewrites its file without a sync. This can lose previously synced data, so even
-    // durability level 1 has losses. Lower durability levels lose more. Only a `deep` test run
-    // tries enough disk images to hit the worst loss of level 0, so other test runs compare level 1
-    // with level -1 instead.
-    let lower_level = ci_or_deep(level_minus_1, level_0);
-    assert!(0 < level_1 && level_1 <= lower_level && level_0 <= level_minus_1, "{modes:#?}");
+    // durability level 1 has losses. The worst loss of levels 1 and 0 comes from that rewrite, so
+    // their order depends on the images that are drawn. Level -1 loses most.
+    assert!(0 < level_1 && 0 < level_0 && level_1.max(level_0) <= level_minus_1, "{modes:#?}");
     for (at, mode) in modes.iter().enumerate() {
         assert!(count(at, "violations") <= count(at, "images_distinct"), "{mode:#}");
         for key in ["refused", "resurrected", "recovered_ok"] {
