@@ -10,7 +10,6 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
-use rustix::fs::{FlockOperation, flock};
 use serde_json::json;
 
 use crate::support;
@@ -19,6 +18,7 @@ use crate::support::codes::{
     UNKNOWN_MEMBERS, WRONG_HARD_STATE,
 };
 use crate::support::etcd::contents;
+use crate::support::lock::ServerLock;
 use crate::support::raft_wal::{
     DUMPED, TWO_SEGMENTS, bundled_by_name, dumped, inspected, shortened_copy, unpacked,
 };
@@ -139,9 +139,7 @@ fn a_log_with_a_hole_is_refused_if_no_snapshot_covers_the_hole() {
 fn the_directory_of_a_running_server_is_not_touched() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked(&TWO_SEGMENTS, dir.path());
-    let meta = fs::File::options().read(true).write(true).open(path.join("wal-meta.db"));
-    let meta = meta.expect("open");
-    flock(&meta, FlockOperation::NonBlockingLockExclusive).expect("locked");
+    let meta = ServerLock::on(path.join("wal-meta.db"));
     let target = dir.path().join("target");
     for arguments in [
         vec!["inspect", text(&path)],

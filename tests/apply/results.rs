@@ -3,6 +3,7 @@
 use std::fs::File;
 
 use crate::apply::{Machine, commands};
+use crate::support::lock::ServerLock;
 use crate::support::names_in;
 
 const REPAIR: &str = "raftlog repair node --out new";
@@ -58,15 +59,17 @@ fn nothing_is_changed_while_a_process_has_the_log_open() {
     let machine = Machine::with_damaged_dkron();
     let apply = machine.prepare(0, REPAIR);
     let open = || File::options().write(true).open(machine.path(LOG)).unwrap();
-    // A server that waits for the lock has the file open too.
-    for is_locked in [true, false] {
-        let log = open();
-        if is_locked {
-            log.lock().unwrap();
-        }
+    let refuses = || {
         machine.changes_nothing(11, &apply, "node");
         machine.changes_nothing(11, "raftlog repair node --in-place", "node");
-    }
+    };
+    let server = ServerLock::on(machine.path(LOG));
+    refuses();
+    drop(server);
+    // A server that waits for the lock has the file open too.
+    let waiting = open();
+    refuses();
+    drop(waiting);
     machine.run(0, &format!("{apply} --lock-timeout 10s"));
     let _server = open();
     machine.changes_nothing(11, "raftlog revert node", "node");

@@ -7,6 +7,7 @@ use std::process::{Command, Stdio};
 use serde_json::Value;
 
 use crate::support::case::Case;
+use crate::support::lock::ServerLock;
 use crate::support::schema::assert_fits;
 use crate::support::{copy_tree, names_in, result_of};
 
@@ -112,10 +113,8 @@ impl Site {
         serde_json::from_str(&self.expect(&format!("schema {command}"), OK).out).unwrap()
     }
 
-    fn lock_node(&self) -> File {
-        let log = File::open(self.0.dir.join("n1/raft/raft.db")).unwrap();
-        log.lock().unwrap();
-        log
+    fn lock_node(&self) -> ServerLock {
+        ServerLock::on(self.0.dir.join("n1/raft/raft.db"))
     }
 }
 
@@ -374,11 +373,7 @@ fn running_nodes_and_piped_backups_are_compared() {
     let mut shell = Command::new("bash");
     shell.args(["-c", script, env!("CARGO_BIN_EXE_raftlog")]).current_dir(&case.dir);
     let piped: Value = serde_json::from_slice(&shell.output().unwrap().stdout).unwrap();
-    let lock = |node| {
-        let log = File::open(case.dir.join(node).join("raft/raft.db")).unwrap();
-        log.lock().unwrap();
-        log
-    };
+    let lock = |node| ServerLock::on(case.dir.join(node).join("raft/raft.db"));
     let _servers = ["n1", "n2", "n3"].map(lock);
     let live = case.json("compare n1 n2 n3 --live");
     assert_eq!(live["result"]["live"], true);

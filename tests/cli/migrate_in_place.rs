@@ -7,6 +7,7 @@ use raftlog::store::redb::placeholder;
 
 use crate::support::archives::unpack;
 use crate::support::etcd::contents;
+use crate::support::lock::ServerLock;
 use crate::support::{
     self, expect_exit, names_in, raftlog_commands, run_as_printed, succeed, text,
 };
@@ -62,8 +63,7 @@ fn a_running_server_a_loss_or_a_taken_place_changes_nothing() {
     let command = [&command[..], &["--allow-loss", "appended-at"]].concat();
     expect_exit(12, &[&command[..], &[text(&taken)]].concat());
     expect_exit(12, &[&command[..], &[text(&taken), "--dry-run"]].concat());
-    let server = fs::File::options().write(true).open(&log).expect("log");
-    rustix::fs::flock(&server, rustix::fs::FlockOperation::LockExclusive).expect("locked");
+    let server = ServerLock::on(&log);
     expect_exit(11, &command);
     drop(server);
     assert!(contents(&dir) == before && !dir.join(".raftlog").exists());

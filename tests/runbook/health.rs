@@ -6,6 +6,7 @@ use std::net::TcpListener;
 use std::process::Command;
 
 use super::{Cluster, Create, NODES};
+use crate::support::lock::ServerLock;
 
 #[test]
 fn without_an_api_a_server_is_healthy_if_it_locks_its_log() {
@@ -17,12 +18,7 @@ fn without_an_api_a_server_is_healthy_if_it_locks_its_log() {
     let (code, _, err) = run(&["health"]);
     assert_eq!(code, 1, "{err}");
     assert!(err.contains("n1 is not healthy after 1 s"), "{err}");
-    let locked = NODES.map(|node| {
-        let options = fs::File::options().read(true).write(true).open(cluster.log(node));
-        let file = options.expect("log");
-        rustix::fs::flock(&file, rustix::fs::FlockOperation::LockExclusive).expect("locked");
-        file
-    });
+    let locked = NODES.map(|node| ServerLock::on(cluster.log(node)));
     let (code, _, err) = run(&["health"]);
     assert_eq!(code, 0, "{err}");
     // `freeze` refuses a running node.
@@ -122,8 +118,7 @@ fn the_script_says_what_to_do_if_dkron_lists_no_jobs() {
         cluster.run("dkron-fastlog", &[step], &[&variables[..], &[("HEALTH", health)]].concat())
     };
     // The lock makes n1 appear to be running, so `plan` checks its health.
-    let log = fs::File::options().write(true).open(cluster.log("n1")).expect("log");
-    rustix::fs::flock(&log, rustix::fs::FlockOperation::LockExclusive).expect("locked");
+    let _server = ServerLock::on(cluster.log("n1"));
     let advice = "If the cluster has no jobs, set HEALTH";
     let (code, _, err) = run("plan", &address, "false");
     assert!(code == 1 && !err.contains(advice), "{err}");
@@ -155,8 +150,7 @@ fn plan_checks_settings_and_running_servers() {
     let (code, _, err) = plan(&[("START", "if")]);
     assert_eq!(code, 2, "{err}");
     // With a running server, `plan` also checks HEALTH.
-    let log = fs::File::options().write(true).open(cluster.log("n2")).expect("log");
-    rustix::fs::flock(&log, rustix::fs::FlockOperation::LockExclusive).expect("locked");
+    let _server = ServerLock::on(cluster.log("n2"));
     let (code, _, err) = plan(&[("START_OLD", "true"), ("HEALTH", "true")]);
     assert_eq!(code, 0, "{err}");
     let before = cluster.files();

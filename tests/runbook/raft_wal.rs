@@ -7,6 +7,7 @@ use raftlog::model::{Entry, LogIndex, Term};
 use super::{Cluster, Create, NODES, ON_RAFT_WAL, STEPS, write_snapshot};
 use crate::support;
 use crate::support::archives::unpack;
+use crate::support::lock::ServerLock;
 use crate::support::{ci_or_deep, migrate, raftlog, result_of, succeed, text};
 
 #[test]
@@ -185,9 +186,7 @@ fn switch_asks_which_log_to_keep_if_a_server_was_started_between_its_two_renames
         support::stores::write_bolt_log(&empty, &[]);
         migrate(&empty, dir.join("wal"), "raft-wal", &[]);
         let all_remaining = "freeze compare switch start health";
-        let server = fs::File::options().write(true).open(dir.join("wal/wal-meta.db"));
-        let server = server.expect("a file of the log");
-        rustix::fs::flock(&server, rustix::fs::FlockOperation::LockExclusive).expect("locked");
+        let server = ServerLock::on(dir.join("wal/wal-meta.db"));
         let (code, _, err) = cluster.run("consul-wal", &remaining, &[]);
         assert_eq!(code, 11, "the server still runs: {err}");
         assert!(err.contains(&format!(" {all_remaining}\n")), "{err}");

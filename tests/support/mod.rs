@@ -32,6 +32,7 @@ pub mod etcd_builder;
 pub mod etcd_records;
 pub mod following;
 pub mod go;
+pub mod lock;
 pub mod raft_engine;
 pub mod raft_fastlog;
 pub mod raft_wal;

@@ -4,6 +4,7 @@ use std::fs;
 use std::process::Command;
 
 use crate::support::case::Case;
+use crate::support::lock::ServerLock;
 use crate::support::{copy_tree, paste_change, raftlog_commands};
 
 /// The rows that a command takes in a terminal of 80 columns. `None` if there is no terminal to try.
@@ -206,12 +207,11 @@ fn a_snapshot_that_was_compressed_afterwards_must_be_unpacked() {
 #[test]
 fn no_recovery_is_offered_while_a_node_is_running() {
     let case = Case::of("dkron-3node");
-    let log = fs::File::open(case.dir.join("n1/raft/raft.db")).unwrap();
-    log.lock().unwrap();
+    let server = ServerLock::on(case.dir.join("n1/raft/raft.db"));
     let steps = case.json("compare n1 n2")["next"].take();
     let commands = steps.as_array().unwrap().iter().filter_map(|step| step["command"].as_str());
     assert!(commands.eq(["raftlog compare n1 n2 --live", "raftlog verify n2"]), "{steps}");
-    drop(log);
+    drop(server);
     // Without the lock, a single node is offered a recovery that works as printed.
     let steps = case.json("compare n2")["next"].take();
     assert_eq!(steps[1]["command"], "raftlog recover n2 --member ID");
