@@ -103,11 +103,20 @@ fn segments(dir: &Path) -> Vec<PathBuf> {
     paths
 }
 
-/// Damages the log, more often in records that matter than in garbage. Returns what it has done.
-fn damage(dir: &Path, random: &mut Rng) -> String {
-    let mut places = Vec::new();
+struct Damage {
+    description: String,
+    /// Whether an intact frame follows, whose checksum can prove the bytes of a base.
+    is_enclosed: bool,
+}
+
+/// Damages the log, more often in records that matter than in garbage.
+fn damage(dir: &Path, random: &mut Rng) -> Damage {
+    let (mut places, mut last_entries) = (Vec::new(), None);
     let view = LogView::open(Arc::new(OsFs), dir).expect("opens");
     let listed = view.records(&mut |record| {
+        if record.kind == "entries" {
+            last_entries = Some(record.place.clone());
+        }
         if record.kind != "anchor slot" && record.group != Some(GroupId::named(GROUPS[0])) {
             let weight = if matches!(record.kind, "copy" | "gaps") { 6 } else { 1 };
             places.extend(std::iter::repeat_n(record.place, weight));
@@ -131,7 +140,11 @@ fn damage(dir: &Path, random: &mut Rng) -> String {
         _ => None,
     };
     removed.iter().for_each(|path| fs::remove_file(path).expect("removed"));
-    format!("damage of kind {kind} at {place:?}")
+    let last = last_entries.expect("entries");
+    let is_rest_gone = matches!(kind, 1 | 4);
+    let is_enclosed = last.file > place.file
+        || (last.file == place.file && !is_rest_gone && last.offset_bytes > at as u64 + 1024);
+    Damage { description: format!("damage of kind {kind} at {place:?}"), is_enclosed }
 }
 
 fn check_group(truth: &Contents, found: &Contents, report: &Value) -> Result<(), String> {
@@ -187,7 +200,7 @@ fn repair_reports_all_that_damage_has_cost_a_log_with_gaps() {
         for number in 0..10 {
             let [copy, out] = ["copy", "out"].map(|it| dir.path().join(format!("{it}-{number}")));
             copy_tree(&sound, &copy);
-            let case = format!("seed {seed}, {}", damage(&copy, &mut random));
+            let case = format!("seed {seed}, {}", damage(&copy, &mut random).description);
             let (code, report) = run_json(&["repair", text(&copy), "--out", text(&out)]);
             assert!([0, 3, 4].contains(&code), "{case}: {report:#}");
             let found = contents(&out);
@@ -218,17 +231,19 @@ fn a_base_settles_what_damage_has_left_in_doubt() {
         for (number, base) in [&sound, &converted].repeat(4).into_iter().enumerate() {
             let [copy, out] = ["copy", "out"].map(|it| dir.path().join(format!("{it}-{number}")));
             copy_tree(&sound, &copy);
-            let case = format!("seed {seed}, {}", damage(&copy, &mut random));
+            let Damage { description, is_enclosed } = damage(&copy, &mut random);
+            let case = format!("seed {seed}, {description}");
             let (code, report) =
                 run_json(&["repair", text(&copy), "--out", text(&out), "--base", text(base)]);
             let (found, result) = (contents(&out), &report["result"]);
             assert!(code == 4 || found == truth, "{case}: {result}");
             for group in result["groups"].as_array().expect("groups") {
                 let name = group["group"].as_str().unwrap_or_default();
-                // Only a copy of the same files gives back a lost name.
-                if *base == converted && name.starts_with("lost-") {
+                // Only bytes that the log's own checksums prove give back a lost name.
+                if (*base == converted || !is_enclosed) && name.starts_with("lost-") {
                     continue;
                 }
+                assert!(truth.contains_key(name), "{case}: {result}");
                 assert_eq!(
                     check_group(&truth[name], &found[name], group),
                     Ok(()),
@@ -243,6 +258,31 @@ fn a_base_settles_what_damage_has_left_in_doubt() {
                     "{case}: {result}"
                 );
             }
+        }
+    }
+}
+
+#[test]
+fn a_copy_of_the_same_files_gives_back_missing_segments_that_others_follow() {
+    for seed in 0..quick_or_ci(1, ci_or_deep(3, 40)) {
+        let (dir, mut random) = (tempfile::tempdir().expect("a directory"), Rng::with_seed(seed));
+        let sound = dir.path().join("log");
+        write_log_with_gaps(&sound, &mut random);
+        let truth = contents(&sound);
+        let mut in_use = segments(&sound);
+        // The log creates its next segments in advance, and fills them with zeros.
+        in_use.retain(|it| fs::read(it).expect("read")[..8] != [0; 8]);
+        in_use.pop();
+        for (number, missing) in in_use.windows(1).chain(in_use.windows(2)).enumerate() {
+            let [copy, out] = ["copy", "out"].map(|it| dir.path().join(format!("{it}-{number}")));
+            copy_tree(&sound, &copy);
+            for segment in missing {
+                fs::remove_file(copy.join(segment.file_name().expect("a name"))).expect("removed");
+            }
+            let (code, report) =
+                run_json(&["repair", text(&copy), "--out", text(&out), "--base", text(&sound)]);
+            let case = format!("seed {seed}, without {missing:?}: {}", report["result"]);
+            assert!(code == 0 && contents(&out) == truth, "{case}");
         }
     }
 }

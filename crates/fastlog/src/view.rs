@@ -330,6 +330,12 @@ impl LogView {
         self.removed.next_gap(number)
     }
 
+    /// The first segment from `number` on that no purge has removed.
+    #[doc(hidden)]
+    pub fn next_kept(&self, number: SegmentNo) -> SegmentNo {
+        self.removed.next_kept(number)
+    }
+
     /// Whether damage begins at `offset` of the segment in `file`.
     pub(super) fn has_damage_at(&self, file: &Path, offset: u64) -> bool {
         let mut places = self

@@ -21,6 +21,9 @@ use crate::vfs::{Fs, OpenMode, read_exact_at};
 /// The replacements are kept in memory. With more damage, only entries are taken from the bases.
 const RESTORED_BYTES_MAX: u64 = 16 << 20;
 const BLOCK_BYTES: u64 = 4096;
+/// The first round may bring back a FastLog's list of removed segments, and only that list shows which
+/// other segments are missing.
+const ROUNDS: usize = 2;
 
 /// A log as it was before the damage.
 pub(super) struct Restored {
@@ -38,26 +41,36 @@ impl Restored {
         bases: &Bases,
         observer: &mut dyn Observer,
     ) -> Result<Option<Restored>, Error> {
-        let (mut damage, format) = (job.salvage.enclosed_damage(), job.salvage.format());
+        let format = job.salvage.format();
         let options = OpenOptions { format: Some(format), ..OpenOptions::default() };
         for (at, base) in bases.opened().filter(|(_, it)| it.source().format() == format) {
             let fs: Arc<dyn Fs> = Arc::new(Overlay::new(Arc::clone(job.fs)));
-            let Ok(bytes @ 1..) = replace(fs.as_ref(), &mut damage, base) else { continue };
-            let opened =
-                watching(observer, |it| DamagedStore::open(&fs, job.clock, path, &options, it));
-            let store = match opened {
-                Err(error) if matches!(error.other(), Some(StoreError::Stopped)) => {
-                    return Err(Error::Cancelled);
+            let mut damage = job.salvage.enclosed_damage();
+            let (mut replaced, mut restored_bytes) = (Vec::new(), 0);
+            for _ in 0..ROUNDS {
+                let Ok(bytes @ 1..) = replace(fs.as_ref(), &mut damage, base) else { break };
+                restored_bytes += bytes;
+                replaced.append(&mut damage);
+                let opened =
+                    watching(observer, |it| DamagedStore::open(&fs, job.clock, path, &options, it));
+                let store = match opened {
+                    Err(error) if matches!(error.other(), Some(StoreError::Stopped)) => {
+                        return Err(Error::Cancelled);
+                    }
+                    Err(_) => break,
+                    Ok(store) => store,
+                };
+                if !is_intact(store.salvage.as_ref(), job.salvage) {
+                    damage = store.salvage.enclosed_damage();
+                    continue;
                 }
-                Ok(store) if is_intact(store.salvage.as_ref(), job.salvage) => store,
-                _ => continue,
-            };
-            let mut uses = bases.uses();
-            if let Some(used) = uses.get_mut(at) {
-                (used.restored_bytes, used.unused) = (bytes, None);
-                list_entries(store.salvage.as_ref(), &damage, used, observer)?;
+                let mut uses = bases.uses();
+                if let Some(used) = uses.get_mut(at) {
+                    (used.restored_bytes, used.unused) = (restored_bytes, None);
+                    list_entries(store.salvage.as_ref(), &replaced, used, observer)?;
+                }
+                return Ok(Some(Restored { fs, store, uses }));
             }
-            return Ok(Some(Restored { fs, store, uses }));
         }
         Ok(None)
     }
@@ -72,7 +85,11 @@ fn replace(overlay: &dyn Fs, damage: &mut [Place], base: &OpenBase) -> io::Resul
     let (mut changed_bytes, mut held_bytes) = (0, 0);
     for place in damage {
         let name = place.file.file_name().unwrap_or_default();
-        let from = base.fs.open(&base.store.join(name), OpenMode::Read)?;
+        let from = match base.fs.open(&base.store.join(name), OpenMode::Read) {
+            // Damage to the list of removed segments makes a purged segment seem to be missing.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+            opened => opened?,
+        };
         let to = overlay.open(&place.file, OpenMode::ReadWrite);
         let to = to.or_else(|_| overlay.open(&place.file, OpenMode::CreateNew))?;
         // Damage that reaches the end of a file may have truncated it.

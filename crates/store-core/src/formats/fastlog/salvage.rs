@@ -211,19 +211,16 @@ fn absent_segments(store: &FastLogStore, dir: &Path) -> Vec<Place> {
     let Some(anchor) = store.view.anchor() else { return Vec::new() };
     let names = store.files().iter().filter_map(|file| file.path.file_name()?.to_str());
     let present = BTreeSet::from_iter(names.filter_map(SegmentNo::from_file_name));
-    let (mut absent, mut next) = (Vec::new(), anchor.oldest);
-    for number in present.range(anchor.oldest..) {
-        let removed = store.view.next_removed(SegmentNo(next.0.saturating_sub(1)));
-        let end = removed.map_or(*number, |first| first.min(*number));
-        absent.extend((next.0..end.0).take(ABSENT_MAX - absent.len()));
-        next = SegmentNo(number.0.saturating_add(1));
-    }
-    let whole_file = |number| Place {
-        file: dir.join(SegmentNo(number).file_name()).into(),
+    let Some(last) = present.last().copied() else { return Vec::new() };
+    let next_kept =
+        |number: &SegmentNo| Some(store.view.next_kept(SegmentNo(number.0.checked_add(1)?)));
+    let needed = std::iter::successors(Some(anchor.oldest), next_kept).take_while(|it| *it < last);
+    let whole_file = |number: SegmentNo| Place {
+        file: dir.join(number.file_name()).into(),
         offset_bytes: 0,
         len_bytes: 0,
     };
-    absent.into_iter().map(whole_file).collect()
+    needed.filter(|number| !present.contains(number)).take(ABSENT_MAX).map(whole_file).collect()
 }
 
 /// The damaged frames in log order, excluding a torn write at the end.
