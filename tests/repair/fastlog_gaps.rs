@@ -7,9 +7,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use fastrand::Rng;
+use raftlog::fastlog::format::FRAME_HEADER_BYTES;
 use raftlog::fastlog::policy::Durability;
 use raftlog::fastlog::{AppliedAndSynced, Batch, FastLog, LogView, Options, Stepping};
-use raftlog::model::{Entry, GroupId, HardState, IndexRange, LogIndex, StableValue, Term};
+use raftlog::model::{Entry, GroupId, HardState, IndexRange, LogIndex, Place, StableValue, Term};
 use raftlog::vfs::os::OsFs;
 use serde_json::Value;
 
@@ -76,11 +77,15 @@ fn step(log: &FastLog, name: &str, random: &mut Rng) {
     log.write(batch).expect("written");
 }
 
-/// Writes a closed log that has gaps.
-fn write_log_with_gaps(dir: &Path, random: &mut Rng) {
+fn open(dir: &Path) -> FastLog {
     let (level, stepping) = (Some(Durability::Low), Stepping::Caller);
     let options = Options { level, stepping, segment_bytes: Some(32 << 10), ..Options::default() };
-    let log = FastLog::on_disk(dir, &options).expect("created");
+    FastLog::on_disk(dir, &options).expect("opened")
+}
+
+/// Writes a closed log that has gaps.
+fn write_log_with_gaps(dir: &Path, random: &mut Rng) {
+    let log = open(dir);
     let has_gaps = || {
         let numbers =
             segments(dir).into_iter().map(|it| text(&it)[text(dir).len() + 1..][..8].parse());
@@ -103,6 +108,11 @@ fn segments(dir: &Path) -> Vec<PathBuf> {
     paths
 }
 
+/// The log creates its next segments in advance, and fills them with zeros.
+fn is_in_use(segment: &Path) -> bool {
+    fs::read(segment).expect("read")[..8] != [0; 8]
+}
+
 struct Damage {
     description: String,
     /// Whether an intact frame follows, whose checksum can prove the bytes of a base.
@@ -111,12 +121,16 @@ struct Damage {
 
 /// Damages the log, more often in records that matter than in garbage.
 fn damage(dir: &Path, random: &mut Rng) -> Damage {
-    let (mut places, mut last_entries) = (Vec::new(), None);
+    let (mut places, mut last_record) = (Vec::new(), None::<Place>);
+    let mut last_frame = None;
     let view = LogView::open(Arc::new(OsFs), dir).expect("opens");
     let listed = view.records(&mut |record| {
-        if record.kind == "entries" {
-            last_entries = Some(record.place.clone());
+        // The records of a frame adjoin, and a header separates them from those of the frame before.
+        let adjoins = |it: &Place| it.offset_bytes + it.len_bytes == record.place.offset_bytes;
+        if !last_record.as_ref().is_some_and(adjoins) {
+            last_frame = Some(record.place.clone());
         }
+        last_record = Some(record.place.clone());
         if record.kind != "anchor slot" && record.group != Some(GroupId::named(GROUPS[0])) {
             let weight = if matches!(record.kind, "copy" | "gaps") { 6 } else { 1 };
             places.extend(std::iter::repeat_n(record.place, weight));
@@ -140,10 +154,14 @@ fn damage(dir: &Path, random: &mut Rng) -> Damage {
         _ => None,
     };
     removed.iter().for_each(|path| fs::remove_file(path).expect("removed"));
-    let last = last_entries.expect("entries");
-    let is_rest_gone = matches!(kind, 1 | 4);
-    let is_enclosed = last.file > place.file
-        || (last.file == place.file && !is_rest_gone && last.offset_bytes > at as u64 + 1024);
+    let last = last_frame.expect("a frame");
+    let damage_end = match kind {
+        1 | 4 => usize::MAX,
+        2 | 3 => (at + 1).next_multiple_of(512),
+        _ => at + 4,
+    };
+    let last_begin = last.offset_bytes as usize - FRAME_HEADER_BYTES;
+    let is_enclosed = (&place.file, damage_end) <= (&last.file, last_begin);
     Damage { description: format!("damage of kind {kind} at {place:?}"), is_enclosed }
 }
 
@@ -270,8 +288,7 @@ fn a_copy_of_the_same_files_gives_back_missing_segments_that_others_follow() {
         write_log_with_gaps(&sound, &mut random);
         let truth = contents(&sound);
         let mut in_use = segments(&sound);
-        // The log creates its next segments in advance, and fills them with zeros.
-        in_use.retain(|it| fs::read(it).expect("read")[..8] != [0; 8]);
+        in_use.retain(|it| is_in_use(it));
         in_use.pop();
         for (number, missing) in in_use.windows(1).chain(in_use.windows(2)).enumerate() {
             let [copy, out] = ["copy", "out"].map(|it| dir.path().join(format!("{it}-{number}")));
@@ -285,6 +302,27 @@ fn a_copy_of_the_same_files_gives_back_missing_segments_that_others_follow() {
             assert!(code == 0 && contents(&out) == truth, "{case}");
         }
     }
+}
+
+#[test]
+fn a_copy_that_has_gone_its_own_way_gives_no_bytes() {
+    let (dir, mut random) = (tempfile::tempdir().expect("a directory"), Rng::with_seed(1));
+    let [node, base] = ["node", "base"].map(|it| dir.path().join(it));
+    write_log_with_gaps(&node, &mut random);
+    copy_tree(&node, &base);
+    let shared = segments(&node).into_iter().rfind(|it| is_in_use(it)).expect("a segment");
+    for log in [&node, &base] {
+        let log = open(log);
+        (0..100).for_each(|_| step(&log, GROUPS[0], &mut random));
+        log.close().expect("closed");
+    }
+    let own = segments(&node).into_iter().find(|it| *it > shared).expect("a later segment");
+    fs::remove_file(own).expect("removed");
+    let out = dir.path().join("out");
+    let (code, report) =
+        run_json(&["repair", text(&node), "--out", text(&out), "--base", text(&base)]);
+    assert_ne!(code, 0, "{report:#}");
+    assert_eq!(report["result"]["bases"][0]["restored_bytes"], 0, "{report:#}");
 }
 
 #[test]

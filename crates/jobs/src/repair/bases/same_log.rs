@@ -46,9 +46,12 @@ impl Restored {
         for (at, base) in bases.opened().filter(|(_, it)| it.source().format() == format) {
             let fs: Arc<dyn Fs> = Arc::new(Overlay::new(Arc::clone(job.fs)));
             let mut damage = job.salvage.enclosed_damage();
-            let (mut replaced, mut restored_bytes) = (Vec::new(), 0);
+            let (mut replaced, mut restored_bytes, mut held_bytes) = (Vec::new(), 0, 0);
             for _ in 0..ROUNDS {
-                let Ok(bytes @ 1..) = replace(fs.as_ref(), &mut damage, base) else { break };
+                let Ok(bytes @ 1..) = replace(fs.as_ref(), &mut damage, base, &mut held_bytes)
+                else {
+                    break;
+                };
                 restored_bytes += bytes;
                 replaced.append(&mut damage);
                 let opened =
@@ -61,7 +64,9 @@ impl Restored {
                     Ok(store) => store,
                 };
                 if !is_intact(store.salvage.as_ref(), job.salvage) {
+                    // Other damage may be an intact frame of the node that refutes the base.
                     damage = store.salvage.enclosed_damage();
+                    damage.retain(|place| fs.metadata(&place.file).is_err());
                     continue;
                 }
                 let mut uses = bases.uses();
@@ -81,8 +86,14 @@ fn end_of(place: &Place) -> u64 {
 }
 
 /// Copies the bytes at the places of the `damage` from `base` into `overlay`. Returns how many have changed.
-fn replace(overlay: &dyn Fs, damage: &mut [Place], base: &OpenBase) -> io::Result<u64> {
-    let (mut changed_bytes, mut held_bytes) = (0, 0);
+/// `held_bytes` counts the memory that the overlay takes.
+fn replace(
+    overlay: &dyn Fs,
+    damage: &mut [Place],
+    base: &OpenBase,
+    held_bytes: &mut u64,
+) -> io::Result<u64> {
+    let mut changed_bytes = 0;
     for place in damage {
         let name = place.file.file_name().unwrap_or_default();
         let from = match base.fs.open(&base.store.join(name), OpenMode::Read) {
@@ -110,9 +121,9 @@ fn replace(overlay: &dyn Fs, damage: &mut [Place], base: &OpenBase) -> io::Resul
                 to.write_at(offset, &new)?;
                 changed_bytes +=
                     new.iter().zip(&old).filter(|(new, old)| new != old).count() as u64;
-                held_bytes += BLOCK_BYTES;
+                *held_bytes += BLOCK_BYTES;
             }
-            if held_bytes > RESTORED_BYTES_MAX {
+            if *held_bytes > RESTORED_BYTES_MAX {
                 return Err(io::ErrorKind::OutOfMemory.into());
             }
             offset += len;
