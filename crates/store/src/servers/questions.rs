@@ -8,6 +8,7 @@ use crate::servers::beside::read;
 use crate::servers::content::is_leftover;
 use crate::servers::snapshots::{META, Snapshots, read_meta, vault};
 use crate::servers::{Commands, Facts, Log, Owner, Recognised, Site};
+use crate::target::wal_placeholder;
 use raftlog_model::remedy::{Obstacle, ProcedureStep, Remedy};
 use raftlog_model::{Finding, Findings, IndexRange, LogId, LogIndex, LogState, Rule, Server, Term};
 use raftlog_vfs::Fs;
@@ -181,10 +182,20 @@ impl Checkup<'_> {
     /// seen on the real server, or cite its source; everything else is [`Effect::Unknown`].
     pub fn outlook(&self, effect: impl Fn(Case<'_>) -> Effect) -> Outlook {
         let effect = |case: &Case<'_>| {
-            self.description.effect_of_format(case.finding).unwrap_or_else(|| effect(*case))
+            let own =
+                self.description.effect_of_format(case.finding).unwrap_or_else(|| effect(*case));
+            // A server that would create a missing file may fail to do that through a link.
+            if self.is_broken_link(case.finding) { own.max(Effect::Unknown) } else { own }
         };
         let effects = self.cases.iter().map(effect).collect();
         Outlook { effects, unprovable: None, unread: None }
+    }
+
+    fn is_broken_link(&self, finding: &Finding) -> bool {
+        let (Some(fs), Some(path)) = (self.fs, finding.file()) else { return false };
+        fs.read_link(path).is_ok()
+            && fs.metadata(path).is_err()
+            && !wal_placeholder::is_at(fs, path)
     }
 }
 

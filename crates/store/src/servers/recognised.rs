@@ -8,6 +8,7 @@ use crate::io::shell::unused_name;
 use crate::journal::{self, Status};
 use crate::servers::procedures::{revert_conversion, save_copy};
 use crate::servers::questions::{Effect, Need, Observation, Problem};
+use crate::servers::snapshots::created_dir;
 use crate::servers::{Commands, Log, Owner, Site, all, data_dir, has_usual_name};
 use raftlog_model::remedy::{FileChange, Remedy};
 use raftlog_model::{Finding, Rule, Server, Severity};
@@ -276,9 +277,16 @@ impl Recognised {
         is_conversion.then(|| revert_conversion(&self.path))
     }
 
-    /// The effect of `finding` on the start, if it is that of [`Recognised::unopened_log`].
+    /// The effect of `finding` on the start, if it is that of [`Recognised::unopened_log`], or says that
+    /// something else has the place of the snapshots.
     pub(super) fn effect_of_format(&self, finding: &Finding) -> Option<Effect> {
         let ownership = self.ownership.as_ref()?;
+        let is_about_snapshots = finding.code == Rule::STRAY_FILES
+            && created_dir(self.format, &self.store)
+                .is_some_and(|dir| finding.file() == Some(&dir));
+        if is_about_snapshots && finding.is_error() {
+            return Some(Effect::Refuses);
+        }
         let is_about_log = finding.code == Rule::STRAY_FILES && finding.file() == Some(&self.store);
         if !is_about_log || !finding.is_error() || ownership.server.reads(self.format)? {
             return None;

@@ -65,7 +65,7 @@ pub use saved::{EtcdctlBackup, read_etcdctl_backup};
 #[doc(hidden)]
 pub use saved::{SavedStore, check_etcdctl_backup};
 pub use segments::segment_paths;
-pub(crate) use start::snap_dir;
+pub(crate) use start::{SNAP_DIR, snap_dir};
 #[doc(hidden)]
 pub use usage::{KeyValueFile, Measured, StoredRevision};
 pub(crate) use values::{Alarm, Change, alarms, revision_of};

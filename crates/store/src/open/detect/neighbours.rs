@@ -12,7 +12,9 @@ use crate::open::reads;
 use crate::servers::content::content;
 use crate::servers::content::{is_leftover, replaced_log};
 use crate::servers::questions::Observation;
+use crate::servers::snapshots::created_dir;
 use crate::servers::{self, Owner, Site, UNKNOWN_PROGRAM, path_with_data_dir};
+use raftlog_model::remedy::Precaution;
 use raftlog_model::{Finding, Severity};
 use raftlog_vfs::{FileKind, Fs, parent_of};
 
@@ -33,11 +35,33 @@ pub(super) fn link_fault(
         let explanation = "a broken link named like a group's file; the file is missing";
         return leftover(link, 0, explanation).as_severity(Severity::Error);
     }
+    if is_needed_for_snapshots(fs, store, link) {
+        return leftover(link, 0, "a broken link in place of the snapshots")
+            .as_severity(Severity::Error)
+            .with_precaution(Precaution::Mount("; if the disk with the snapshots is not mounted"));
+    }
     let fault = leftover(link, 0, explanation);
     if is_transient(link) || fs.read_link(link).is_ok_and(|target| is_transient(&target)) {
         return fault.as_severity(Severity::Info);
     }
     fault
+}
+
+/// Whether the server of `log` does not start without a directory at `path`. A server with a state file
+/// uses that directory only to receive a snapshot.
+fn is_needed_for_snapshots(fs: &dyn Fs, log: &Candidate, path: &Path) -> bool {
+    let is_usual = |server: Owner| {
+        server.files.state_file.is_none() && server.files.snapshot_folders.is_empty()
+    };
+    created_dir(log.format, &log.path).is_some_and(|dir| dir == path)
+        && server_of(fs, log).is_none_or(is_usual)
+}
+
+/// The server that the files around `log` show.
+fn server_of(fs: &dyn Fs, log: &Candidate) -> Option<Owner> {
+    let (format, store) = (log.format, &path_with_data_dir(fs, log.format, &log.path));
+    let root = &servers::data_dir(format, store)?;
+    Site { fs, root, store, format }.ownership().map(|it| it.server)
 }
 
 /// Whether `path` is named like a text log, a socket or a pid file, which come and go. Any other broken
@@ -153,14 +177,12 @@ fn store_at(fs: &dyn Fs, path: &Path) -> Result<Option<Candidate>, StoreError> {
 /// A phrase that describes when a server opens this log, given that a log in another format exists
 /// next to it.
 pub(super) fn describe_when_opened(fs: &dyn Fs, log: &Candidate) -> &'static str {
-    let (format, store) = (log.format, &path_with_data_dir(fs, log.format, &log.path));
-    let root = servers::data_dir(format, store);
-    let ownership = root.as_deref().and_then(|root| Site { fs, root, store, format }.ownership());
+    let format = log.format;
     // The servers on hashicorp/raft share their formats, so a format does not tell them apart.
     let is_own = |it: &Owner| {
         it.store(format).is_some() && it.files.peers.is_none() && !it.log.with_two_logs.is_empty()
     };
-    let server = ownership.map(|it| it.server).or_else(|| servers::all().find(is_own));
+    let server = server_of(fs, log).or_else(|| servers::all().find(is_own));
     server.unwrap_or(UNKNOWN_PROGRAM).opens_beside_other(format)
 }
 

@@ -41,7 +41,7 @@ use std::sync::Arc;
 use crate::api::leftover;
 use crate::api::{Format, Level, StoreError, io_error};
 pub use crate::compat::snapshots::*;
-use crate::formats::etcd_wal::{reads_snap_files, snap_dir};
+use crate::formats::etcd_wal::{SNAP_DIR, reads_snap_files, snap_dir};
 use crate::io::files::bytes_at;
 use crate::io::window::Source;
 use crate::servers::Recognised;
@@ -715,6 +715,15 @@ fn with_facts(finding: &Finding, facts: FaultKind) -> Finding {
 #[doc(hidden)]
 pub fn is_hashicorp_format(format: Format) -> bool {
     matches!(format, Format::BoltDb | Format::RaftFastlog | Format::RaftWal)
+}
+
+/// The directory for snapshots that hashicorp/raft or etcd creates beside the log `store` when it starts.
+/// Both give up if a broken link has that name.
+pub(crate) fn created_dir(format: Format, store: &Path) -> Option<PathBuf> {
+    if format == Format::EtcdWal {
+        return store.ends_with("wal").then(|| store.with_file_name(SNAP_DIR));
+    }
+    is_hashicorp_format(format).then(|| store.with_file_name(DIR))
 }
 
 fn is_directory(fs: &dyn Fs, path: &Path) -> Result<bool, StoreError> {
