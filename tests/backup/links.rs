@@ -304,7 +304,66 @@ fn only_a_broken_link_to_a_transient_file_is_no_warning() {
     shell.run(0, "ln -s app-1.log d/app && ln -s rotated d/latest.log");
     shell.run(0, "ln -s gone d/api.sock && ln -s gone d/agent.pid && raftlog backup d b.tgz");
     shell.run(0, "raftlog verify --strict d b.tgz");
-    shell.run(3, "rm -rf d/raft/snapshots && ln -s gone d/raft/snapshots && raftlog verify d");
+    shell.run(3, "ln -s gone d/raft/other && raftlog verify d");
+}
+
+#[test]
+fn a_server_does_not_start_with_a_broken_link_in_place_of_its_snapshots() {
+    let shell = Shell::new();
+    unpack_file(&fixtures().join("etcd/etcd34-snap.tar.gz"), shell.0.path());
+    for (node, folder) in
+        [("d", "raft/snapshots"), ("n", "server/raft/snapshots"), ("etcd34-snap", "member/snap")]
+    {
+        let link = format!("{node}/{folder}");
+        shell.run(0, &format!("mkdir -p {link} disk && mv {link} disk/{node}"));
+        shell.run(0, &format!("ln -s \"$PWD/mounted/{node}\" {link}"));
+        let verify = format!("verify --before-start {node}");
+        let verified = report(&shell, 1, &verify);
+        assert_eq!(verified["result"]["stores"][0]["start"]["starts"], "no", "{verified}");
+        assert_eq!(named(&verified, "error"), [folder.rsplit('/').next().unwrap()]);
+        shell.says(1, &format!("raftlog {verify}"), "mount it");
+        shell.run(0, &format!("mv disk mounted && raftlog {verify} && rm -r mounted"));
+    }
+}
+
+#[test]
+fn no_start_is_promised_if_the_store_of_etcd_is_a_broken_link() {
+    let shell = Shell::new();
+    crate::support::archives::unpack("one-entry", shell.0.path());
+    // This log has every entry, so etcd would rebuild a store that is merely missing.
+    shell.run(0, "mv one-entry/etcd/data e && ln -sf /unmounted/db e/member/snap/db");
+    let verified = report(&shell, 3, "verify e");
+    assert_eq!(verified["result"]["stores"][0]["start"]["answer"], "unknown", "{verified}");
+}
+
+#[test]
+fn a_restore_in_place_leaves_other_programs_files_behind_a_link_alone() {
+    for (node, folder) in [("d", "raft"), ("n", "server")] {
+        let shell = Shell::new();
+        shell.run(0, &format!("mv {node}/{folder} disk && ln -s ../disk {node}/{folder}"));
+        shell.run(0, "mkdir disk/app && echo old | tee disk/app/orders disk/app/same > d/own");
+        shell.run(0, &format!("cp d/own n/ && raftlog backup {node} b.tar && cp -a disk before"));
+        let log = shell.run(0, "find disk -name raft.db");
+        let log = log.trim_end();
+        shell.run(0, &format!("echo new | tee disk/app/orders > {node}/own"));
+        shell.run(0, &format!("truncate -s +4096 {log}"));
+        let restored = report(&shell, 3, &format!("restore b.tar {node} --in-place"));
+        assert_eq!(named(&restored, "warning"), ["orders"]);
+        shell.run(
+            0,
+            &format!("raftlog discard {node} && diff -r -x .raftlog -x orders before disk"),
+        );
+        assert_eq!(shell.run(0, &format!("cat disk/app/orders {node}/own")), "new\nold\n");
+    }
+}
+
+#[test]
+fn a_restore_in_place_keeps_an_absolute_link_that_has_not_changed() {
+    let shell = Shell::new();
+    shell.run(0, "mkdir d/conf && ln -s \"$PWD/d/conf\" d/etc && raftlog backup d b.tar");
+    let before = target(&shell, "d/etc");
+    shell.run(0, "raftlog restore b.tar d --in-place");
+    assert_eq!(target(&shell, "d/etc"), before);
 }
 
 #[test]

@@ -208,8 +208,8 @@ fn line(below: &Path, kind: &str) -> NotPacked {
 
 /// The finding about a path of this [`NotPacked::kind`]. `None` for a placeholder, which is restored.
 fn left_out(kind: &str) -> Option<Finding> {
-    const LINK: &str =
-        "this symbolic link is not in the archive, because it leads to nothing that was backed up";
+    const LINK: &str = "this symbolic link is not in the archive, because its target is outside the \
+        source, excluded or missing";
     let (found, severity) = match kind {
         NotPacked::PLACEHOLDER => return None,
         NotPacked::LINK => (LINK, Severity::Warning),

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use crate::model::{FaultKind, Finding, IndexRange, LogIndex, Place, Remedy, Rule};
 use crate::node::files::{OTHERS, VOTE, state_names};
 use crate::store::redb::other_tables::{Whereabouts, whereabouts};
-use crate::store::{OpenStore, Recognised};
+use crate::store::{OpenStore, Owner, Recognised};
 use crate::vfs::{FileKind, Fs, parent_of};
 
 const CANNOT_RESTORE: &str = "the node cannot be restored from this archive";
@@ -28,14 +28,19 @@ pub(super) fn belongs_to_server(path: &Path, log: &Path, top: &Path) -> bool {
 /// Whether `path` is, holds or lies in something that the server of `node` is known to need: its Raft
 /// state, its id or its keys.
 pub fn is_needed_by_server(path: &Path, node: &Recognised) -> bool {
-    let undo = node.server().and_then(|it| it.operation.undo);
-    let carried = undo.into_iter().flat_map(|it| it.carried.iter().chain(it.keyrings));
-    let carried = carried.map(|name| parent_of(&node.store).with_file_name(name));
-    let always = node.server().map_or(&[][..], |it| it.files.always_needed);
-    let always = always.iter().filter_map(|name| Some(node.data_dir.as_ref()?.join(name)));
+    let others = node.server().map(|it| needed_files(it, &node.store, node.data_dir.as_deref()));
     node.store.starts_with(path)
         || belongs_to_server(path, &node.store, &node.path)
-        || carried.chain(always).any(|own| own.starts_with(path) || path.starts_with(own))
+        || others.iter().flatten().any(|own| own.starts_with(path) || path.starts_with(own))
+}
+
+/// The ids, keys and other files that `server` needs besides the Raft state of its `log`.
+pub(super) fn needed_files(server: Owner, log: &Path, data_dir: Option<&Path>) -> Vec<PathBuf> {
+    let undo = server.operation.undo.into_iter();
+    let carried = undo.flat_map(|it| it.carried.iter().chain(it.keyrings));
+    let carried = carried.map(|name| parent_of(log).with_file_name(name));
+    let always = server.files.always_needed.iter().filter_map(|name| Some(data_dir?.join(name)));
+    carried.chain(always).collect()
 }
 
 /// The snapshots and state beside the log `store`, whether the log needs them or not.

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use crate::archive::BLOCK_BYTES;
 use crate::backup::in_place::Unpacked;
 use crate::backup::in_place::place::Place;
+use crate::backup::links::target_inside;
 use crate::event::{Meter, Observer, Phase};
 use crate::model::bytes::set_len;
 use crate::model::change::Action;
@@ -92,9 +93,8 @@ impl Walk<'_> {
         }
         if let Ok(target) = self.backup.read_link(new) {
             // The link itself is replaced, and never what it leads to.
-            if !has_link(fs, at, &target) {
-                self.actions.replaces_state |= is_state && fs.symlink_metadata(at).is_ok();
-                self.actions.list.push(Action::Install { new: new.to_owned(), at: at.to_owned() });
+            if !has_link(fs, &place.root, at, &target) {
+                self.install(new, at, is_state, fs.symlink_metadata(at).is_ok());
             }
             return Ok(());
         }
@@ -135,10 +135,20 @@ impl Walk<'_> {
             || old.as_ref().is_none_or(|it| it.kind != kind)
             || !self.is_same(new, at)?
         {
-            self.actions.replaces_state |= is_state && old.is_some();
-            self.actions.list.push(Action::Install { new: new.to_owned(), at: at.to_owned() });
+            self.install(new, at, is_state, old.is_some());
         }
         Ok(())
+    }
+
+    fn install(&mut self, new: &Path, at: &Path, is_state: bool, is_taken: bool) {
+        if is_taken && !is_state && self.place.is_of_other_program(self.fs, at) {
+            let found = "this file differs from the backup, but is not restored: it lies outside the \
+                node, behind a symbolic link, and may belong to another program";
+            self.actions.findings.push(Finding::note(Rule::STRAY_FILES, found).at(place_of(at)));
+            return;
+        }
+        self.actions.replaces_state |= is_state && is_taken;
+        self.actions.list.push(Action::Install { new: new.to_owned(), at: at.to_owned() });
     }
 
     /// With `db -> db.real`, the node has one file under both names. It gets the contents of the backup's
@@ -230,11 +240,13 @@ impl Walk<'_> {
     }
 }
 
-/// Whether the node has a link at `at` with this `target`, or the same link the other way round. A backup
-/// reverses a link that leads from the path of the log to another path of the node.
-fn has_link(fs: &dyn Fs, at: &Path, target: &Path) -> bool {
+/// Whether the node has a link at `at` that a backup of `root` stores with this `target`, or the same link
+/// the other way round. A backup reverses a link that leads from the path of the log to another path of
+/// the node.
+fn has_link(fs: &dyn Fs, root: &Path, at: &Path, target: &Path) -> bool {
     if let Ok(own) = fs.read_link(at) {
-        return own == target;
+        let stored = || target_inside(fs, root, at.strip_prefix(root).ok()?, &own);
+        return own == target || stored().is_some_and(|it| it == target);
     }
     let reached = fs.canonicalize(&parent_of(at).join(target));
     fs.canonicalize(at).is_ok_and(|real| reached.is_ok_and(|it| it == real))
