@@ -9,6 +9,7 @@ use crate::backup::{
     self, BackupOptions, BackupResult, Compression, DatedName, Destination, Exclusion, Request,
     Selection, Stop, is_named_as_tar, is_needed_by_server,
 };
+use crate::commands::no_effect;
 use crate::model::remedy::Remedy;
 use crate::model::{Findings, Rule, Severity};
 use crate::node::NodeState;
@@ -20,6 +21,7 @@ use crate::ui::destination::{archive_for, archives_in, is_new_archive, refuse_fa
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{TargetArgs, *};
+use crate::ui::location;
 use crate::ui::opening::{is_stream, source_at, source_of};
 use crate::ui::quote::{exclude_flag, quoted_path};
 use crate::ui::remedy;
@@ -146,6 +148,10 @@ pub fn run(session: &Session, flags: &Backup) -> Result<Exit> {
             true => plan_backup(session, arguments, answer)?,
             false => make_backup(session, arguments, answer)?,
         };
+        for pattern in flags.exclude.iter().filter_map(Exclusion::unused) {
+            let flag = format!("--exclude {}", words::path(Path::new(pattern)));
+            no_effect::print_note(session, &flag, "it leaves out nothing");
+        }
         let source = source_of(&description);
         session.print_evidence(&source);
         answer.sources = Sources::One(source);
@@ -300,6 +306,8 @@ fn selection(session: &Session, arguments: &Resolved<'_>) -> Selection {
     selection.scratch = Some(scratch);
     // Whoever fixes the date wants the same archive on every machine.
     selection.host = std::env::var_os("SOURCE_DATE_EPOCH").is_none().then(host_name);
+    let wal_dir = location::wal_dir_of(&arguments.path);
+    selection.wal_dir = wal_dir.and_then(|dir| std::path::absolute(dir).ok());
     selection
 }
 

@@ -138,6 +138,13 @@ pub(super) fn print_notes(session: &Session, line: &Line) {
     }
     notes.dedup();
     for (flag, why) in notes {
+        print_note(session, &flag, why);
+    }
+}
+
+/// Says that `flag` has no effect, unless `--quiet` is given.
+pub(super) fn print_note(session: &Session, flag: &str, why: &str) {
+    if !session.flags.messages.quiet {
         tell(&session.err.folded(&format!("note: {flag} has no effect: {why}\n")));
     }
 }

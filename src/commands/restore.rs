@@ -122,6 +122,14 @@ fn restore_archive(
     }
     answer.text = archive::restoration_text(&name, &done, session.out);
     let Restoration { restored, provenance, .. } = done;
+    let wal_flag = provenance.wal_dir.as_deref().map(wal_dir_flag);
+    if wal_flag.is_some() {
+        answer.text.push_str(&format!(
+            "note  the original node runs with --wal-dir, but {} has the log inside: start etcd on \
+             it without that flag\n",
+            words::path(dest)
+        ));
+    }
     answer.backup = Some(provenance);
     answer.is_plan = dry_run;
     let is_strict = false;
@@ -150,7 +158,8 @@ fn restore_archive(
     if !dry_run && !verdict.is_damaged() && verdict.lack().is_none() && nested.is_none() {
         let say = "to replace the files of the original node, NODE, with this backup, stop its \
                    server and run";
-        answer.next.steps([Step::both(say, command_in_place(path, "NODE"))]);
+        let command = [command_in_place(path, "NODE")].into_iter().chain(wal_flag);
+        answer.next.steps([Step::both(say, Vec::from_iter(command).join(" "))]);
     }
     answer.result = Some(restored.result);
     answer.findings = restored.findings;
@@ -161,6 +170,10 @@ fn restore_archive(
 fn is_node(session: &Session, dir: &Path) -> bool {
     let node = session.node(dir).ok().filter(|_| session.fs.list(dir).is_ok());
     node.is_some_and(|it| it.description().is_some() || !it.changes().is_empty())
+}
+
+fn wal_dir_flag(dir: &str) -> String {
+    format!("--wal-dir {}", quoted_path(Path::new(dir)))
 }
 
 /// `node` is quoted already.

@@ -208,6 +208,25 @@ fn the_log_goes_into_the_wal_dir_also_after_a_wipe() {
 }
 
 #[test]
+fn a_backup_that_was_made_with_a_wal_dir_asks_for_it() {
+    let site = Site::of("etcd");
+    site.run(0, "mv data/member/wal fast && raftlog backup data b.tar --wal-dir fast");
+    for wipe in ["", "rm -rf data fast; mkdir data fast"] {
+        site.run(0, wipe);
+        site.refuses("b.tar", "data", "--allow-loss");
+    }
+    let printed = site.run(REFUSED, "raftlog restore b.tar data --in-place --allow-loss");
+    let mut commands =
+        printed.lines().map(str::trim).filter(|it| it.starts_with("raftlog restore"));
+    site.run(0, commands.next().unwrap());
+    site.run(0, "raftlog verify data --wal-dir fast && test ! -e data/member/wal");
+    let restored = site.run(0, commands.next().unwrap());
+    assert!(restored.contains("NODE --in-place --wal-dir /"), "{restored}");
+    // This node has its log inside.
+    site.restore("b.tar data.restored");
+}
+
+#[test]
 fn the_backup_of_another_node_is_refused() {
     let site = Site::of("consul");
     site.refuses("../nomad/old.tar.zst", "data", "--allow-loss");

@@ -329,6 +329,7 @@ fn a_flag_without_effect_gets_a_note_and_keeps_the_exit_code() {
         ("repair n1 --in-place", "--yes"),
         ("repair n1 --in-place", "--allow-loss appended-at"),
         ("backup n1 new.tar --dry-run", "--compression 9"),
+        ("backup n1 new", "--exclude aloc"),
         ("restore b.tar new", "--lock-timeout 1s"),
         ("verify b.tar", "--live"),
         ("verify b.tar", "--sole-voter"),
@@ -344,7 +345,12 @@ fn a_flag_without_effect_gets_a_note_and_keeps_the_exit_code() {
         let wanted = usize::from(!flag.ends_with("--quiet"));
         assert_eq!(notes(site.expect(&format!("{line} {flag}"), OK)), wanted, "{line} {flag}");
     }
-    for line in ["verify n1 --live", "backup n1 new --compression 1", "ls n1 --long"] {
+    for line in [
+        "verify n1 --live",
+        "backup n1 new --compression 1",
+        "backup n1 new --exclude snapshots",
+        "ls n1 --long",
+    ] {
         assert_eq!(site.expect(line, OK).err, "", "{line}");
     }
 }

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::Restore;
+use super::{Restore, wal_dir_flag};
 use crate::backup::in_place::{Error, Replacement, Unpacked};
 use crate::backup::{self, Restoration, RestoreOptions, RestoreResult};
 use crate::change::{Changed, Effect};
@@ -83,6 +83,9 @@ fn replace(
         false => unpack(session, &arguments.archive, &in_place.scratch()?)?,
     };
     answer.backup = Some(done.provenance.clone());
+    if let Some(wal_dir) = &done.provenance.wal_dir {
+        require_place_of_log(session, arguments, wal_dir)?;
+    }
     let restored = &mut done.restored;
     let unpacked = Unpacked { fs: &fs, path: &path, manifest: &restored.manifest };
     let planned = unpacked.replace(
@@ -116,6 +119,26 @@ fn replace(
     answer.text += &findings::text(&restored.findings, session.out);
     (answer.result, answer.findings) = (Some(restored.result), restored.findings);
     Ok(())
+}
+
+/// Refuses to put a log that was in `wal_dir` into a node that has no directory for it, because etcd
+/// would not look there. With `--wal-dir`, `session` shows such a directory.
+fn require_place_of_log(session: &Session, arguments: &Restore, wal_dir: &str) -> Result<()> {
+    let (fs, node) = (session.fs.as_ref(), &arguments.dest);
+    if usual_place_of_log(fs, node).is_some_and(|dir| fs.list(&dir).is_ok()) {
+        return Ok(());
+    }
+    let message = format!(
+        "{}: the backup was made with --wal-dir, and this directory has no log of its own; nothing \
+         was changed",
+        words::path(node)
+    );
+    let again = session.context(node).rerun_with(&wal_dir_flag(wal_dir));
+    let new = unused_name(fs, &beside(node), ".restored");
+    Err(Failure::new(Kind::Refused, message).hints([
+        Step::both("if etcd still runs with the same --wal-dir", again),
+        Step::both("for a data directory with the log inside", plain_restore(arguments, &new)),
+    ]))
 }
 
 /// The result of checking an archive, and where its files can be read.

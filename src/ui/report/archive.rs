@@ -38,7 +38,8 @@ pub(crate) fn origin_words(provenance: &Provenance) -> String {
     let member = member_words(provenance.member.as_deref(), provenance.member_by_name_only);
     let host = provenance.host.as_deref().unwrap_or("not recorded");
     let path = provenance.path.as_ref().map_or(String::new(), |path| format!(", path {path}"));
-    words::escaped_except_backslashes(&format!("{member}, host {host}{path}"))
+    let log = provenance.wal_dir.as_ref().map_or(String::new(), |dir| format!(", log in {dir}"));
+    words::escaped_except_backslashes(&format!("{member}, host {host}{path}{log}"))
 }
 
 /// The member that a backup is from, not yet escaped.

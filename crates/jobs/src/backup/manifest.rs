@@ -99,6 +99,9 @@ pub(super) struct Additions {
     /// Whether `member` was only guessed from the name of a directory.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub member_by_name_only: bool,
+    /// See [`Provenance::wal_dir`](crate::backup::Provenance::wal_dir).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wal_dir: Option<String>,
     /// The symbolic links that are stored as links, sorted like the files.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub links: Vec<LinkLine>,

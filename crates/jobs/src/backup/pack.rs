@@ -184,6 +184,7 @@ impl Request {
             original_paths,
             member: provenance.member.clone().filter(|_| !is_in_layout),
             member_by_name_only: provenance.member_by_name_only,
+            wal_dir: provenance.wal_dir.clone(),
             links: special.links.iter().map(Link::line).collect(),
         };
         Ok((manifest, additions))
@@ -203,6 +204,7 @@ impl Request {
         };
         let origin = |host| Origin { host, path: absolute.display().to_string() };
         let mut provenance = Provenance::at(self.selection.host.clone().map(origin));
+        provenance.wal_dir = self.selection.wal_dir.as_ref().map(|dir| dir.display().to_string());
         let description = &source.description;
         provenance.member = description.ownership.as_ref().and_then(|layout| layout.node.clone());
         let is_of_node = description.ownership.is_some() || description.data_dir.is_some();

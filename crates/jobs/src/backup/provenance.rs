@@ -24,6 +24,9 @@ pub struct Provenance {
     pub host: Option<String>,
     /// The absolute path of the source on that machine; null if the archive does not record it.
     pub path: Option<String>,
+    /// The directory that etcd's `--wal-dir` named. Missing if the archive records none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub wal_dir: Option<String>,
 }
 
 impl Provenance {
@@ -32,6 +35,7 @@ impl Provenance {
         Provenance {
             member: in_layout.or_else(|| additions.member.clone()),
             member_by_name_only: additions.member_by_name_only,
+            wal_dir: additions.wal_dir.clone(),
             ..Provenance::at(additions.origin.clone())
         }
     }

@@ -4,6 +4,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use glob::{MatchOptions, Pattern};
@@ -38,19 +39,27 @@ pub struct Selection {
     pub live: Option<live::Options>,
     /// The name of this machine. If it is set, the manifest records it with the source's path.
     pub host: Option<String>,
+    /// Where the log really is, if the file system only shows it inside the source. The manifest
+    /// records it.
+    #[doc(hidden)]
+    pub wal_dir: Option<PathBuf>,
 }
 
 /// A shell pattern. Without a slash it matches a name at any depth, and otherwise a path from the top
 /// of the source.
 #[derive(Clone, Debug)]
-pub struct Exclusion(Pattern);
+pub struct Exclusion {
+    pattern: Pattern,
+    /// Shared with its clones.
+    has_matched: Arc<AtomicBool>,
+}
 
 impl std::str::FromStr for Exclusion {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Exclusion, String> {
         Pattern::new(text.trim_end_matches('/'))
-            .map(Exclusion)
+            .map(|pattern| Exclusion { pattern, has_matched: Arc::default() })
             .map_err(|error| error.msg.to_owned())
     }
 }
@@ -65,11 +74,20 @@ impl Exclusion {
     /// one of its `spellings`.
     fn matches(&self, below: &Path, spellings: &[PathBuf]) -> bool {
         let options = MatchOptions { require_literal_separator: true, ..MatchOptions::new() };
-        let matches = |path: &Path| self.0.matches_with(&path.to_string_lossy(), options);
-        match self.0.as_str().contains('/') {
-            true => spellings.iter().any(|source| matches(&source.join(below))),
-            false => below.file_name().is_some_and(|name| matches(name.as_ref())),
-        }
+        let matches = |path: &Path| self.pattern.matches_with(&path.to_string_lossy(), options);
+        let is_match = if self.pattern.as_str().contains('/') {
+            spellings.iter().any(|source| matches(&source.join(below)))
+        } else {
+            below.file_name().is_some_and(|name| matches(name.as_ref()))
+        };
+        self.has_matched.fetch_or(is_match, Ordering::Relaxed);
+        is_match
+    }
+
+    /// The pattern, unless a backup has left out something because of it.
+    #[doc(hidden)]
+    pub fn unused(&self) -> Option<&str> {
+        (!self.has_matched.load(Ordering::Relaxed)).then(|| self.pattern.as_str())
     }
 }
 
@@ -87,7 +105,7 @@ pub(super) struct Selected {
 
 impl Selection {
     pub(super) fn patterns(&self) -> Vec<String> {
-        self.exclude.iter().map(|one| one.0.as_str().to_owned()).collect()
+        self.exclude.iter().map(|one| one.pattern.as_str().to_owned()).collect()
     }
 
     fn without_excluded(&self, fs: &Arc<dyn Fs>, path: &Path) -> Result<Arc<dyn Fs>, Error> {
