@@ -10,6 +10,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use crate::support;
+use crate::support::scripts::Shell;
 use crate::support::{result_of, strace};
 
 const RAFTLOG: &str = env!("CARGO_BIN_EXE_raftlog");
@@ -156,6 +157,25 @@ fn owner_and_mode_of_files_and_directories_are_synced() {
     let Some(calls) = strace::calls(dir.path(), &arguments) else { return };
     // In strace's output, the arguments of a chmod call end with the path and the mode.
     let are_synced = [("/new.partial", "0770"), ("/anchor.fastlog", "0660")]
+        .map(|(path, mode)| strace::is_synced_after(&calls, &format!("{path}>, {mode}"), path));
+    assert_eq!(are_synced, [true, true], "{calls:#?}");
+}
+
+/// The simulated disk never loses a change of owner, so the crash tests of a change cannot check this.
+#[test]
+fn a_change_syncs_the_files_and_directories_that_it_gives_to_the_server() {
+    if !is_root() {
+        return;
+    }
+    let shell = Shell::new();
+    let (uid, gid) = SERVER;
+    shell.run(
+        0,
+        &format!("chown -R {uid}:{gid} n && cd n/server/raft && chown 0:0 raft.db snapshots"),
+    );
+    shell.run(0, "cd n/server/raft && chmod 600 raft.db && chmod 700 snapshots");
+    let Some(calls) = strace::calls(shell.0.path(), &["repair", "n", "--in-place"]) else { return };
+    let are_synced = [("/raft/raft.db", "0600"), ("/raft/snapshots", "0700")]
         .map(|(path, mode)| strace::is_synced_after(&calls, &format!("{path}>, {mode}"), path));
     assert_eq!(are_synced, [true, true], "{calls:#?}");
 }
