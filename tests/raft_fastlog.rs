@@ -489,10 +489,7 @@ fn a_file_that_a_process_has_open_for_writing_is_refused() {
     expect_exit(11, &["migrate", text(&path), text(&target), "--to", "boltdb"]);
     assert!(!target.exists());
     drop(server);
-    // A child that another test is starting may still have a copy of the descriptor.
-    crate::support::wait_until("the file is closed", || {
-        crate::support::raftlog(["inspect", text(&path)]).status.success()
-    });
+    succeed(&["inspect", text(&path)]);
     let report = json(0, &["verify", "--json", text(&path)]);
     assert!(
         findings(&report, UNCHECKABLE).iter().any(|(_, message)| message.contains("no lock")),

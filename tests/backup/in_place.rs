@@ -3,11 +3,10 @@
 use std::fs;
 use std::os::unix::fs::{MetadataExt, symlink};
 use std::path::PathBuf;
-use std::process::Command;
 
 use serde_json::Value;
 
-use crate::support::{archives, result_of};
+use crate::support::{self, archives, result_of};
 
 const REFUSED: i32 = 12;
 
@@ -35,7 +34,7 @@ impl Site {
     #[track_caller]
     fn run(&self, code: i32, script: &str) -> String {
         let script = format!("raftlog() {{ \"$0\" \"$@\"; }}; {script}");
-        let mut shell = Command::new("sh");
+        let mut shell = support::shell("sh");
         shell.args(["-ec", &script, env!("CARGO_BIN_EXE_raftlog")]).current_dir(&self.dir);
         let (found, out, err) = result_of(&shell.output().unwrap());
         assert_eq!(found, code, "{script}: {out}{err}");

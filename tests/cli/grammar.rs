@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use serde_json::Value;
 
 use crate::support::case::Case;
-use crate::support::lock::ServerLock;
+use crate::support::lock::{ServerLock, wait_for_starting_children};
 use crate::support::schema::assert_fits;
 use crate::support::{copy_tree, names_in, result_of};
 
@@ -83,6 +83,7 @@ impl Site {
         let mut command = Command::new(env!("CARGO_BIN_EXE_raftlog"));
         let backup = File::open(self.0.dir.join("b.tar")).unwrap();
         command.args(line.split(' ')).current_dir(&self.0.dir).stdin(Stdio::from(backup));
+        wait_for_starting_children();
         let (code, out, err) = result_of(&command.output().unwrap());
         if self.0.dir.join("new").exists() {
             self.0.remove("new");

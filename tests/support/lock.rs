@@ -1,41 +1,42 @@
-//! Stands in for a running server, by holding the lock on its log.
+//! Controls whether raftlog finds a log in use.
+//!
+//! Between fork and exec, a child has a copy of every descriptor of this process. So a file that one test
+//! has closed stays open, and locked, in a child that another test is starting.
 
-use std::fs::{self, File};
-use std::path::{Path, PathBuf};
+use std::fs::File;
+use std::io::{PipeReader, PipeWriter, Read};
+use std::path::Path;
+use std::sync::{Mutex, PoisonError};
 
-use super::wait_until;
+/// A pipe that every child inherits, and closes at exec.
+static INHERITED: Mutex<Option<(PipeReader, PipeWriter)>> = Mutex::new(None);
 
-/// Keeps a file locked and open for writing until it is dropped.
-pub struct ServerLock {
-    file: Option<File>,
-    path: PathBuf,
+/// Waits until no child has a copy of a descriptor that this process has closed.
+pub fn wait_for_starting_children() {
+    let mut inherited = INHERITED.lock().unwrap_or_else(PoisonError::into_inner);
+    let earlier = inherited.replace(std::io::pipe().expect("a pipe"));
+    if let Some((mut reader, writer)) = earlier {
+        drop(writer);
+        reader.read_to_end(&mut Vec::new()).expect("the end of the pipe");
+    }
 }
+
+/// Stands in for a running server: keeps a file locked and open for writing until it is dropped.
+pub struct ServerLock(Option<File>);
 
 impl ServerLock {
     pub fn on(path: impl AsRef<Path>) -> ServerLock {
-        let path = path.as_ref().canonicalize().expect("the log exists");
-        let file = File::options().read(true).write(true).open(&path).expect("the log opens");
+        // If this is the first call, it creates the pipe.
+        wait_for_starting_children();
+        let file = File::options().read(true).write(true).open(path).expect("the log opens");
         file.lock().expect("locked");
-        ServerLock { file: Some(file), path }
+        ServerLock(Some(file))
     }
 }
 
 impl Drop for ServerLock {
     fn drop(&mut self) {
-        // A child that another test is starting has a copy of the descriptor until it calls exec.
-        // Closing ours would leave the lock to that copy, and raftlog also notices open files.
-        if let Some(file) = self.file.take() {
-            file.unlock().expect("unlocked");
-        }
-        if !std::thread::panicking() {
-            wait_until("no process has the log open", || !is_open_anywhere(&self.path));
-        }
+        self.0 = None;
+        wait_for_starting_children();
     }
-}
-
-fn is_open_anywhere(path: &Path) -> bool {
-    let entries_of = |dir: &Path| fs::read_dir(dir).into_iter().flatten().flatten();
-    entries_of(Path::new("/proc"))
-        .flat_map(|process| entries_of(&process.path().join("fd")))
-        .any(|descriptor| fs::read_link(descriptor.path()).is_ok_and(|target| target == path))
 }

@@ -121,6 +121,7 @@ pub fn text(path: &Path) -> &str {
 
 /// A shell that may get its own `PATH`. With a bare name, `Command` would then fork this large process.
 pub fn shell(name: &str) -> Command {
+    lock::wait_for_starting_children();
     let dirs = std::env::var_os("PATH").expect("PATH");
     let found = std::env::split_paths(&dirs).map(|dir| dir.join(name)).find(|it| it.is_file());
     Command::new(found.expect("the shell"))
@@ -191,11 +192,6 @@ pub fn expected_dump(archive: &str, name: &str) -> Option<Vec<serde_json::Value>
     Some(text.lines().map(|line| serde_json::from_str(line).expect("JSON line")).collect())
 }
 
-/// Lets [`run`] start only one raftlog at a time. Between fork and exec, a child has a copy of
-/// every descriptor of this process. So a file stays open in the child even after a test has closed
-/// it. If that test started raftlog at this moment, raftlog would report the file as in use.
-static STARTING: Mutex<()> = Mutex::new(());
-
 /// Runs the real binary with `arguments`, without a terminal.
 pub fn raftlog<I, S>(arguments: I) -> Output
 where
@@ -213,10 +209,8 @@ pub fn raftlog_in(dir: &Path, arguments: &[&str]) -> (i32, String, String) {
 fn run(command: &mut Command) -> Output {
     command.env("COLUMNS", "120").env_remove("RUST_BACKTRACE");
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    let starting = STARTING.lock().unwrap_or_else(|poisoned| poisoned.into_inner());
-    let child = command.spawn();
-    drop(starting);
-    child.and_then(Child::wait_with_output).expect("the binary runs")
+    lock::wait_for_starting_children();
+    command.spawn().and_then(Child::wait_with_output).expect("the binary runs")
 }
 
 /// The sorted names of the files and directories in `dir`.
@@ -442,7 +436,7 @@ pub fn command_after<'p>(printed: &'p str, words: &str) -> &'p str {
 /// Runs a printed command in `dir`, as an operator does who pastes it into a shell.
 pub fn paste(dir: &Path, command: &str) -> Output {
     let script = format!("raftlog() {{ '{}' \"$@\"; }}; {command}", env!("CARGO_BIN_EXE_raftlog"));
-    Command::new("sh").args(["-c", &script]).current_dir(dir).output().expect("a shell")
+    shell("sh").args(["-c", &script]).current_dir(dir).output().expect("a shell")
 }
 
 /// Pastes the first printed command that changes a node in place. Returns its exit code.
