@@ -179,3 +179,18 @@ fn a_change_syncs_the_files_and_directories_that_it_gives_to_the_server() {
         .map(|(path, mode)| strace::is_synced_after(&calls, &format!("{path}>, {mode}"), path));
     assert_eq!(are_synced, [true, true], "{calls:#?}");
 }
+
+#[test]
+fn a_rewind_syncs_the_files_and_directories_that_it_gives_to_the_server() {
+    if !is_root() {
+        return;
+    }
+    let shell = Shell::new();
+    let (uid, gid) = SERVER;
+    shell.run(0, &format!("chown -R {uid}:{gid} d"));
+    let arguments = ["rewind", "d", "--before", "141", "--out", "new"];
+    let Some(calls) = strace::calls(shell.0.path(), &arguments) else { return };
+    let are_synced = [("/raft/raft.db", "0600"), ("/raft", "0700")]
+        .map(|(path, mode)| strace::is_synced_after(&calls, &format!("{path}>, {mode}"), path));
+    assert_eq!(are_synced, [true, true], "{calls:#?}");
+}

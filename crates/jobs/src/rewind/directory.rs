@@ -333,11 +333,20 @@ pub(super) fn hand_over(
     let own = fs.metadata(top).map_err(|error| IoError::new("access", top, error))?;
     for (path, found) in walk(fs, top)?.into_iter().chain([(top.to_owned(), own)]) {
         let mode = if found.kind == FileKind::Dir { 0o700 } else { 0o600 };
+        if found.mode == mode && owner.is_none_or(|owner| owner == found.owner) {
+            continue;
+        }
         if owner.is_none_or(|owner| fs.hand_over(&path, owner, mode).is_err()) {
             missing = missing.or(owner.filter(|owner| *owner != found.owner));
             fs.set_attributes(&path, mode, found.modified_unix_ns)
                 .map_err(|error| IoError::new("set the mode of", &path, error))?;
         }
+        let synced = match found.kind {
+            FileKind::Dir => fs.sync_dir(&path),
+            FileKind::File => fs.open(&path, OpenMode::Read).and_then(|file| file.sync()),
+            FileKind::Link | FileKind::Other => Ok(()),
+        };
+        synced.map_err(|error| IoError::new("sync", &path, error))?;
     }
     Ok(missing)
 }
