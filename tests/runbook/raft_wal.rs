@@ -24,8 +24,8 @@ fn logs_are_converted_to_raft_wal_and_rolled_back() {
         assert_eq!(before[0].is_some(), server == "vault");
         cluster.succeed(&name, &[]);
         cluster.assert_logs("raft-wal", last);
-        // `compare` warns that the Vault nodes may be copies of one node.
-        let code = if server == "vault" { 3 } else { 0 };
+        // `compare` warns that the nodes of Nomad and Vault may be copies of one node, which they are.
+        let code = if server == "consul" { 0 } else { 3 };
         let compared = cluster.compare();
         assert_eq!(compared.0, code, "{server}: {compared:?}");
         for (node, log) in NODES.iter().zip(&cluster.logs) {
