@@ -42,6 +42,7 @@ mod rocksdb;
 mod runbook;
 mod support;
 mod swarm;
+mod syncs;
 mod tidy;
 mod verify;
 mod vfs_locks;

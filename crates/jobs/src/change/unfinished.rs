@@ -76,6 +76,7 @@ impl Node {
                 path = doomed;
             }
             remove_tree(fs, &path)?;
+            // This sync is not needed for safety: no server reads an unfinished snapshot that comes back.
             fs.sync_dir(parent_of(&path)).map_err(failed("remove", &path))?;
         }
         Ok(discarded)

@@ -301,7 +301,8 @@ impl Written {
         // A failure may come before or after a rename, and another file may have taken a name.
         let has_name = |path: &Path, own| identity(path).is_some_and(|found| Some(found) == own);
         if published.is_err() && !has_name(target.path(), own_log) && has_name(&path, own_file) {
-            // The first error is the one to report.
+            // The first error is the one to report. The sync is not needed for safety, because a power
+            // cut between the two renames leaves this file without the log too.
             let _result = fs.remove(&path).and_then(|()| fs.sync_dir(parent_of(&path)));
         }
         published

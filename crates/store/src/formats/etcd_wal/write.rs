@@ -114,6 +114,7 @@ impl<'f> WalWriter<'f> {
     /// When a file cannot be written.
     pub fn finish(mut self) -> Result<(), StoreError> {
         self.end_segment(SEGMENT_BYTES)?;
+        // This sync is not needed for safety: a repair and a rewind sync the directories of their targets.
         self.fs.sync_dir(&self.dir).map_err(io_error("sync", &self.dir))
     }
 
