@@ -147,6 +147,17 @@ fn a_user_who_cannot_set_the_owner_is_shown_the_chown_command() {
     assert_eq!(json["chown"], "chown -R 12345:54321 new");
 }
 
+/// Runs raftlog in `dir`. It must set each path to its mode, and then sync that path.
+#[track_caller]
+fn assert_modes_are_synced(dir: &Path, arguments: &[&str], modes: [(&str, &str); 2]) {
+    let Some(calls) = strace::calls(dir, arguments) else { return };
+    for (path, mode) in modes {
+        // In strace's output, the arguments of a chmod call end with the path and the mode.
+        let is_synced = strace::is_synced_after(&calls, &format!("{path}>, {mode}"), path);
+        assert!(is_synced, "{path}: {calls:#?}");
+    }
+}
+
 /// Without the syncs, a power cut could leave a log that its server has no permission to open.
 #[test]
 fn owner_and_mode_of_files_and_directories_are_synced() {
@@ -154,11 +165,11 @@ fn owner_and_mode_of_files_and_directories_are_synced() {
     let source = dir.path().join("node/raft/raft.db");
     fs::set_permissions(source, fs::Permissions::from_mode(0o660)).unwrap();
     let arguments = ["migrate", "node/raft/raft.db", "new", "--to", "fastlog"];
-    let Some(calls) = strace::calls(dir.path(), &arguments) else { return };
-    // In strace's output, the arguments of a chmod call end with the path and the mode.
-    let are_synced = [("/new.partial", "0770"), ("/anchor.fastlog", "0660")]
-        .map(|(path, mode)| strace::is_synced_after(&calls, &format!("{path}>, {mode}"), path));
-    assert_eq!(are_synced, [true, true], "{calls:#?}");
+    assert_modes_are_synced(
+        dir.path(),
+        &arguments,
+        [("/new.partial", "0770"), ("/anchor.fastlog", "0660")],
+    );
 }
 
 /// The simulated disk never loses a change of owner, so the crash tests of a change cannot check this.
@@ -174,10 +185,11 @@ fn a_change_syncs_the_files_and_directories_that_it_gives_to_the_server() {
         &format!("chown -R {uid}:{gid} n && cd n/server/raft && chown 0:0 raft.db snapshots"),
     );
     shell.run(0, "cd n/server/raft && chmod 600 raft.db && chmod 700 snapshots");
-    let Some(calls) = strace::calls(shell.0.path(), &["repair", "n", "--in-place"]) else { return };
-    let are_synced = [("/raft/raft.db", "0600"), ("/raft/snapshots", "0700")]
-        .map(|(path, mode)| strace::is_synced_after(&calls, &format!("{path}>, {mode}"), path));
-    assert_eq!(are_synced, [true, true], "{calls:#?}");
+    assert_modes_are_synced(
+        shell.0.path(),
+        &["repair", "n", "--in-place"],
+        [("/raft/raft.db", "0600"), ("/raft/snapshots", "0700")],
+    );
 }
 
 #[test]
@@ -189,8 +201,9 @@ fn a_rewind_syncs_the_files_and_directories_that_it_gives_to_the_server() {
     let (uid, gid) = SERVER;
     shell.run(0, &format!("chown -R {uid}:{gid} d"));
     let arguments = ["rewind", "d", "--before", "141", "--out", "new"];
-    let Some(calls) = strace::calls(shell.0.path(), &arguments) else { return };
-    let are_synced = [("/raft/raft.db", "0600"), ("/raft", "0700")]
-        .map(|(path, mode)| strace::is_synced_after(&calls, &format!("{path}>, {mode}"), path));
-    assert_eq!(are_synced, [true, true], "{calls:#?}");
+    assert_modes_are_synced(
+        shell.0.path(),
+        &arguments,
+        [("/raft/raft.db", "0600"), ("/raft", "0700")],
+    );
 }
