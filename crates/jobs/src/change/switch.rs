@@ -11,7 +11,7 @@ use crate::change::files::{Unsynced, duplicate, exists, failed, files_below, kin
 use crate::change::inventory::{FileDigest, Progress, digest_of_file};
 use crate::event::{Observer, Unobserved};
 use crate::store::journal::{Handover, Journal, Swap};
-use crate::store::target::{placeholder, remove_tree};
+use crate::store::target::{placeholder, remove_tree, sync_attributes};
 use crate::store::{unused_name, with_suffix};
 use crate::vfs::{FileKind, Fs, OpenMode, Owner, have_same_bytes, parent_of};
 
@@ -266,12 +266,7 @@ fn hand_over(
     if (found.owner, found.mode) != (owner, access.mode) {
         fs.hand_over(path, owner, access.mode).map_err(failed("change the owner of", path))?;
     }
-    // A real file system may lose a change of owner, though the simulated one does not.
-    let synced = match found.kind {
-        FileKind::Dir => fs.sync_dir(path),
-        _ => fs.open(path, OpenMode::Read).and_then(|file| file.sync()),
-    };
-    synced.map_err(failed("sync", path))
+    sync_attributes(fs, path, found.kind).map_err(failed("sync", path))
 }
 
 /// Shows progress, but ignores Ctrl-C: finishing takes no longer than going back.

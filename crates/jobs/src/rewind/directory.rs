@@ -21,7 +21,7 @@ use crate::rewind::{Error, Plan, Refusal, own_layout, saved};
 use crate::store::open::create_sink;
 use crate::store::servers::questions::PeersJson;
 use crate::store::servers::undo::NewNode;
-use crate::store::target::Target;
+use crate::store::target::{Target, sync_attributes};
 use crate::store::{Level, OpenOptions, OpenStore, SinkOptions, unwatched};
 use crate::vfs::{Clock, FileKind, Fs, OpenMode, Owner, parent_of};
 
@@ -341,12 +341,8 @@ pub(super) fn hand_over(
             fs.set_attributes(&path, mode, found.modified_unix_ns)
                 .map_err(|error| IoError::new("set the mode of", &path, error))?;
         }
-        let synced = match found.kind {
-            FileKind::Dir => fs.sync_dir(&path),
-            FileKind::File => fs.open(&path, OpenMode::Read).and_then(|file| file.sync()),
-            FileKind::Link | FileKind::Other => Ok(()),
-        };
-        synced.map_err(|error| IoError::new("sync", &path, error))?;
+        sync_attributes(fs, &path, found.kind)
+            .map_err(|error| IoError::new("sync", &path, error))?;
     }
     Ok(missing)
 }

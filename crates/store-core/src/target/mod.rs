@@ -28,7 +28,7 @@ use raftlog_vfs::{
 #[doc(hidden)]
 pub use name::partial_of;
 #[doc(hidden)]
-pub use ownership::{Ownership, missing_owner};
+pub use ownership::{Ownership, missing_owner, sync_attributes};
 #[doc(hidden)]
 pub use sink::LogSink;
 #[doc(hidden)]

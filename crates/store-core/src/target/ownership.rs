@@ -103,11 +103,21 @@ fn set_owner_and_mode(
     // If nothing can be set, the file stays private, as it was created.
     let _was_set =
         attempts.into_iter().any(|(owner, mode)| fs.hand_over(path, owner, mode).is_ok());
-    let synced = match found.kind {
+    sync_attributes(fs, path, found.kind).map_err(io_error("sync", path))
+}
+
+/// Makes a new owner or mode of `path` durable. A real file system may lose it otherwise, though the
+/// simulated one does not.
+///
+/// # Errors
+/// When `path` cannot be opened or synced.
+#[doc(hidden)]
+pub fn sync_attributes(fs: &dyn Fs, path: &Path, kind: FileKind) -> std::io::Result<()> {
+    match kind {
         FileKind::Dir => fs.sync_dir(path),
-        _ => fs.open(path, OpenMode::Read).and_then(|file| file.sync()),
-    };
-    synced.map_err(io_error("sync", path))
+        FileKind::File => fs.open(path, OpenMode::Read).and_then(|file| file.sync()),
+        FileKind::Link | FileKind::Other => Ok(()),
+    }
 }
 
 /// The owner that `target` must have before it can replace `source`. Root must still set this
