@@ -194,7 +194,7 @@ _raftlog_flag() {
         migrate:--lock-timeout) kind=text needed=1 ;;
         migrate:--output | migrate:--format) kind=choice choices='text json' needed=1 ;;
         migrate:--progress) kind=choice choices='auto plain never' needed=1 ;;
-        migrate:--allow-loss) kind=list choices='entries vote identity all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
+        migrate:--allow-loss) kind=list choices='entries vote identity other-files all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
         migrate:--other-tables-to) kind=path needed=1 ;;
         migrate:--other-tables-from) kind=path needed=1 ;;
         migrate:--to-redb-schema) kind=choice choices='raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw' needed=1 ;;
@@ -215,7 +215,7 @@ _raftlog_flag() {
         compact:--lock-timeout) kind=text needed=1 ;;
         compact:--output | compact:--format) kind=choice choices='text json' needed=1 ;;
         compact:--progress) kind=choice choices='auto plain never' needed=1 ;;
-        compact:--allow-loss) kind=list choices='entries vote identity all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
+        compact:--allow-loss) kind=list choices='entries vote identity other-files all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
         compact:--redb-layout) kind=path needed=1 ;;
         compact:--redb-schema) kind=choice choices='raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw' needed=1 ;;
         compact:--redb-logs-table) kind=text needed=1 ;;
@@ -241,7 +241,7 @@ _raftlog_flag() {
         backup:--redb-group-pattern) kind=text needed=1 ;;
         backup:--redb-file-pattern) kind=text needed=1 ;;
         backup:--color) kind=choice choices='auto always never' needed=1 ;;
-        restore:--allow-loss) kind=list choices='entries vote identity all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
+        restore:--allow-loss) kind=list choices='entries vote identity other-files all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
         restore:--wal-dir) kind=directory needed=1 ;;
         restore:--lock-timeout) kind=text needed=1 ;;
         restore:--output | restore:--format) kind=choice choices='text json' needed=1 ;;
@@ -342,7 +342,7 @@ _raftlog_flag() {
         recover:--lock-timeout) kind=text needed=1 ;;
         recover:--output | recover:--format) kind=choice choices='text json' needed=1 ;;
         recover:--progress) kind=choice choices='auto plain never' needed=1 ;;
-        recover:--allow-loss) kind=list choices='entries vote identity all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
+        recover:--allow-loss) kind=list choices='entries vote identity other-files all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
         recover:--redb-layout) kind=path needed=1 ;;
         recover:--redb-schema) kind=choice choices='raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw' needed=1 ;;
         recover:--redb-logs-table) kind=text needed=1 ;;
@@ -355,7 +355,7 @@ _raftlog_flag() {
         repair:--base) kind=path needed=1 ;;
         repair:--remedy) kind=text needed=1 ;;
         repair:--member) kind=text needed=1 ;;
-        repair:--allow-loss) kind=list choices='entries vote identity all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
+        repair:--allow-loss) kind=list choices='entries vote identity other-files all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
         repair:--from) kind=choice choices='redb fastlog boltdb raft-fastlog raft-wal etcd-wal raft-engine rocksdb dgraph d-engine pebble badger lmdb dqlite' needed=1 ;;
         repair:--pause) kind=text needed=1 ;;
         repair:--wal-dir) kind=directory needed=1 ;;
@@ -374,7 +374,7 @@ _raftlog_flag() {
         rewind:--until) kind=text needed=1 ;;
         rewind:--skip) kind=text needed=1 ;;
         rewind:--out) kind=path needed=1 ;;
-        rewind:--allow-loss) kind=list choices='entries vote identity all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
+        rewind:--allow-loss) kind=list choices='entries vote identity other-files all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
         rewind:--base) kind=path needed=1 ;;
         rewind:--member) kind=text needed=1 ;;
         rewind:--pause) kind=text needed=1 ;;
@@ -395,7 +395,7 @@ _raftlog_flag() {
         apply:--also) kind=path needed=2 ;;
         apply:--set-aside) kind=path needed=1 ;;
         apply:--keep-in) kind=directory needed=1 ;;
-        apply:--allow-loss) kind=list choices='entries vote identity all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
+        apply:--allow-loss) kind=list choices='entries vote identity other-files all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
         apply:--wal-dir) kind=directory needed=1 ;;
         apply:--lock-timeout) kind=text needed=1 ;;
         apply:--output | apply:--format) kind=choice choices='text json' needed=1 ;;
@@ -409,7 +409,7 @@ _raftlog_flag() {
         apply:--redb-file-pattern) kind=text needed=1 ;;
         apply:--color) kind=choice choices='auto always never' needed=1 ;;
         revert:--change) kind=text needed=1 ;;
-        revert:--allow-loss) kind=list choices='entries vote identity all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
+        revert:--allow-loss) kind=list choices='entries vote identity other-files all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
         revert:--wal-dir) kind=directory needed=1 ;;
         revert:--lock-timeout) kind=text needed=1 ;;
         revert:--output | revert:--format) kind=choice choices='text json' needed=1 ;;
@@ -423,7 +423,7 @@ _raftlog_flag() {
         revert:--redb-file-pattern) kind=text needed=1 ;;
         revert:--color) kind=choice choices='auto always never' needed=1 ;;
         discard:--move-to | discard:--to | discard:--out) kind=directory needed=1 ;;
-        discard:--allow-loss) kind=list choices='entries vote identity all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
+        discard:--allow-loss) kind=list choices='entries vote identity other-files all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
         discard:--wal-dir) kind=directory needed=1 ;;
         discard:--lock-timeout) kind=text needed=1 ;;
         discard:--output | discard:--format) kind=choice choices='text json' needed=1 ;;

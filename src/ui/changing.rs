@@ -434,6 +434,11 @@ fn for_consent(
         let verify = context.on_path("verify");
         failure.hints.push(Step::both("a repair may keep more data; to see how", verify));
     }
+    if change.losses.other_files {
+        let say = "if those files are another program's, restore into a new directory instead, \
+                   without --in-place";
+        failure.hints.push(Step::say(say));
+    }
     if let Some(format) = converts_back {
         let convert = format!("{} --to {format} --in-place", context.on_path("migrate"));
         failure

@@ -12,7 +12,7 @@ pub struct LossArgs {
     ///
     /// A conversion has further names, such as appended-at: a refusal prints them, and `raftlog
     /// explain` describes them. Files of another member or cluster also need the value identity,
-    /// which all does not include.
+    /// and files that may be another program's need other-files. all includes neither.
     #[arg(long, value_name = "LOSS", value_delimiter = ',', num_args = 0..=1)]
     #[arg(default_missing_value = "all", hide_possible_values = true, value_parser = parser())]
     allow_loss: Vec<Consent>,
@@ -24,6 +24,7 @@ pub enum Consent {
     Entries,
     Vote,
     Identity,
+    OtherFiles,
     All,
     /// Something that the target of a conversion cannot hold.
     Conversion(LossName),
@@ -31,7 +32,8 @@ pub enum Consent {
 
 impl Consent {
     fn values() -> impl Iterator<Item = Consent> {
-        let general = [Consent::Entries, Consent::Vote, Consent::Identity, Consent::All];
+        let general =
+            [Consent::Entries, Consent::Vote, Consent::Identity, Consent::OtherFiles, Consent::All];
         general.into_iter().chain(LossName::ALL.iter().copied().map(Consent::Conversion))
     }
 
@@ -40,6 +42,7 @@ impl Consent {
             Consent::Entries => "entries",
             Consent::Vote => "vote",
             Consent::Identity => "identity",
+            Consent::OtherFiles => "other-files",
             Consent::All => "all",
             Consent::Conversion(loss) => loss.as_str(),
         }
@@ -64,6 +67,7 @@ impl Consent {
             Consent::Entries => Losses::ENTRIES,
             Consent::Vote => Losses::VOTE,
             Consent::Identity => Losses::IDENTITY,
+            Consent::OtherFiles => Losses::OTHER_FILES,
             Consent::All => Losses::ALL,
             Consent::Conversion(_) => Losses::NONE,
         }
@@ -73,7 +77,7 @@ impl Consent {
         match self {
             Consent::Entries => matches!(loss, LossName::Hole | LossName::Payloads),
             Consent::Vote => matches!(loss, LossName::Term | LossName::VoteCandidate),
-            Consent::Identity => false,
+            Consent::Identity | Consent::OtherFiles => false,
             Consent::All => true,
             Consent::Conversion(named) => named == loss,
         }

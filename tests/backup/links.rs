@@ -11,12 +11,12 @@ use crate::support::case::Case;
 use crate::support::fixtures;
 use crate::support::scripts::Shell;
 
-fn report(shell: &Shell, code: i32, arguments: &str) -> Value {
+pub(super) fn report(shell: &Shell, code: i32, arguments: &str) -> Value {
     shell.run(code, &format!("raftlog {arguments} --json 2>/dev/null")).parse().unwrap()
 }
 
 /// The last name of the file of each R117 with this severity, sorted.
-fn named(report: &Value, severity: &str) -> Vec<String> {
+pub(super) fn named(report: &Value, severity: &str) -> Vec<String> {
     let findings = report["findings"].as_array().unwrap().iter();
     let chosen = findings.filter(|it| it["code"] == "R117" && it["severity"] == severity);
     let files = chosen.map(|it| it["place"]["file"].as_str().unwrap());
@@ -334,27 +334,6 @@ fn no_start_is_promised_if_the_store_of_etcd_is_a_broken_link() {
     shell.run(0, "mv one-entry/etcd/data e && ln -sf /unmounted/db e/member/snap/db");
     let verified = report(&shell, 3, "verify e");
     assert_eq!(verified["result"]["stores"][0]["start"]["answer"], "unknown", "{verified}");
-}
-
-#[test]
-fn a_restore_in_place_leaves_other_programs_files_behind_a_link_alone() {
-    for (node, folder) in [("d", "raft"), ("n", "server")] {
-        let shell = Shell::new();
-        shell.run(0, &format!("mv {node}/{folder} disk && ln -s ../disk {node}/{folder}"));
-        shell.run(0, "mkdir disk/app && echo old | tee disk/app/orders disk/app/same > d/own");
-        shell.run(0, &format!("cp d/own n/ && raftlog backup {node} b.tar && cp -a disk before"));
-        let log = shell.run(0, "find disk -name raft.db");
-        let log = log.trim_end();
-        shell.run(0, &format!("echo new | tee disk/app/orders > {node}/own"));
-        shell.run(0, &format!("truncate -s +4096 {log}"));
-        let restored = report(&shell, 3, &format!("restore b.tar {node} --in-place"));
-        assert_eq!(named(&restored, "warning"), ["orders"]);
-        shell.run(
-            0,
-            &format!("raftlog discard {node} && diff -r -x .raftlog -x orders before disk"),
-        );
-        assert_eq!(shell.run(0, &format!("cat disk/app/orders {node}/own")), "new\nold\n");
-    }
 }
 
 #[test]

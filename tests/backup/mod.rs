@@ -11,6 +11,7 @@ mod malformed_archives;
 mod names_and_pipes;
 mod nightly;
 mod provenance;
+mod shared_disk;
 mod stored;
 mod usage_errors;
 mod waiting;

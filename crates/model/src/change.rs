@@ -77,19 +77,24 @@ pub struct Losses {
     pub vote: bool,
     /// The node's identity: the new files are those of another member or cluster.
     pub identity: bool,
+    /// Files outside the node, behind a symbolic link, that may belong to another program.
+    pub other_files: bool,
 }
 
 impl Losses {
     /// Nothing is lost.
-    pub const NONE: Losses = Losses { entries: false, vote: false, identity: false };
+    pub const NONE: Losses =
+        Losses { entries: false, vote: false, identity: false, other_files: false };
     /// Only entries are lost.
     pub const ENTRIES: Losses = Losses { entries: true, ..Losses::NONE };
     /// Only the term or the vote is lost.
     pub const VOTE: Losses = Losses { vote: true, ..Losses::NONE };
-    /// Entries and vote are lost. This does not include the identity, which must be allowed by name.
-    pub const ALL: Losses = Losses { entries: true, vote: true, identity: false };
+    /// Entries and vote are lost. The other losses must be allowed by name.
+    pub const ALL: Losses = Losses { entries: true, vote: true, ..Losses::NONE };
     /// Only the identity is lost.
     pub const IDENTITY: Losses = Losses { identity: true, ..Losses::NONE };
+    /// Only files that may belong to another program are lost.
+    pub const OTHER_FILES: Losses = Losses { other_files: true, ..Losses::NONE };
 
     /// The losses of two changes together.
     pub fn and(self, other: Losses) -> Losses {
@@ -97,6 +102,7 @@ impl Losses {
             entries: self.entries || other.entries,
             vote: self.vote || other.vote,
             identity: self.identity || other.identity,
+            other_files: self.other_files || other.other_files,
         }
     }
 
@@ -106,12 +112,18 @@ impl Losses {
             entries: self.entries && !allowed.entries,
             vote: self.vote && !allowed.vote,
             identity: self.identity && !allowed.identity,
+            other_files: self.other_files && !allowed.other_files,
         }
     }
 
     /// Their names on the command line and in JSON.
     pub fn names(self) -> Vec<&'static str> {
-        let all = [(self.entries, "entries"), (self.vote, "vote"), (self.identity, "identity")];
+        let all = [
+            (self.entries, "entries"),
+            (self.vote, "vote"),
+            (self.identity, "identity"),
+            (self.other_files, "other-files"),
+        ];
         all.into_iter().filter_map(|(is_lost, name)| is_lost.then_some(name)).collect()
     }
 }

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::{Restore, wal_dir_flag};
-use crate::backup::in_place::{Error, Replacement, Unpacked};
+use crate::backup::in_place::{Error, Replacement, Unpacked, require_place_of_log};
 use crate::backup::{self, Restoration, RestoreOptions, RestoreResult};
 use crate::change::{Changed, Effect};
 use crate::commands::backup::failure_of;
@@ -83,9 +83,8 @@ fn replace(
         false => unpack(session, &arguments.archive, &in_place.scratch()?)?,
     };
     answer.backup = Some(done.provenance.clone());
-    if let Some(wal_dir) = &done.provenance.wal_dir {
-        require_place_of_log(session, arguments, wal_dir)?;
-    }
+    require_place_of_log(session.fs.as_ref(), node, &done.provenance)
+        .map_err(|error| failure(session, arguments, error))?;
     let restored = &mut done.restored;
     let unpacked = Unpacked { fs: &fs, path: &path, manifest: &restored.manifest };
     let planned = unpacked.replace(
@@ -119,26 +118,6 @@ fn replace(
     answer.text += &findings::text(&restored.findings, session.out);
     (answer.result, answer.findings) = (Some(restored.result), restored.findings);
     Ok(())
-}
-
-/// Refuses to put a log that was in `wal_dir` into a node that has no directory for it, because etcd
-/// would not look there. With `--wal-dir`, `session` shows such a directory.
-fn require_place_of_log(session: &Session, arguments: &Restore, wal_dir: &str) -> Result<()> {
-    let (fs, node) = (session.fs.as_ref(), &arguments.dest);
-    if usual_place_of_log(fs, node).is_some_and(|dir| fs.list(&dir).is_ok()) {
-        return Ok(());
-    }
-    let message = format!(
-        "{}: the backup was made with --wal-dir, and this directory has no log of its own; nothing \
-         was changed",
-        words::path(node)
-    );
-    let again = session.context(node).rerun_with(&wal_dir_flag(wal_dir));
-    let new = unused_name(fs, &beside(node), ".restored");
-    Err(Failure::new(Kind::Refused, message).hints([
-        Step::both("if etcd still runs with the same --wal-dir", again),
-        Step::both("for a data directory with the log inside", plain_restore(arguments, &new)),
-    ]))
 }
 
 /// The result of checking an archive, and where its files can be read.
@@ -184,14 +163,22 @@ fn plain_restore(arguments: &Restore, dir: &Path) -> String {
 
 fn failure(session: &Session, arguments: &Restore, error: Error) -> Box<Failure> {
     let message = format!("{}: {error}; nothing was changed", words::path(&arguments.dest));
+    let new = unused_name(session.fs.as_ref(), &beside(&arguments.dest), ".restored");
     let first = match error {
+        Error::NeedsWalDir(wal_dir) => {
+            let again = session.context(&arguments.dest).rerun_with(&wal_dir_flag(&wal_dir));
+            let plain = plain_restore(arguments, &new);
+            return Failure::new(Kind::Refused, message).hints([
+                Step::both("if etcd still runs with the same --wal-dir", again),
+                Step::both("for a data directory with the log inside", plain),
+            ]);
+        }
         Error::Store(error) => return errors::for_store(error, &session.context(&arguments.dest)),
         Error::Incomplete(_) => "restore a backup of the whole data directory",
         Error::Foreign(_) => "restore a backup of this node",
         Error::Misfit(_) => "specify the directory that was backed up",
         _ => "restore an earlier backup",
     };
-    let new = unused_name(session.fs.as_ref(), &beside(&arguments.dest), ".restored");
     let elsewhere = Step::both(
         "to unpack this backup into a new directory instead",
         plain_restore(arguments, &new),

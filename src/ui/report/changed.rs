@@ -1,6 +1,6 @@
 //! What a command has done to a node, as text.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 
@@ -120,5 +120,18 @@ pub fn lost_words(forgone: &Forgone) -> Vec<String> {
         "possibly any of its writes (raftlog cannot confirm that they are in the other files)"
     };
     let unread = forgone.is_uncertain.then(|| unread.to_owned());
-    entries.chain(more).chain(earlier).chain(term).chain(state).chain(unread).collect()
+    let of_node = entries.chain(more).chain(earlier).chain(term).chain(state).chain(unread);
+    of_node.chain(other_files_words(&forgone.other_files)).collect()
+}
+
+fn other_files_words(files: &[PathBuf]) -> Option<String> {
+    const FILES_SHOWN: usize = 5;
+    let mut shown = Vec::from_iter(files.iter().take(FILES_SHOWN).map(|file| words::path(file)));
+    if files.len() > FILES_SHOWN {
+        shown.push(format!("{} more", files.len() - FILES_SHOWN));
+    }
+    let shown = shown.join(", ");
+    (!files.is_empty()).then(|| {
+        format!("files behind a symbolic link that may belong to another program ({shown})")
+    })
 }

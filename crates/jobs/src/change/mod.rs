@@ -71,6 +71,8 @@ pub struct Change {
     pub goal: Goal,
     /// See [`Journal::position`](crate::store::journal::Journal::position).
     pub(crate) position: Option<String>,
+    /// The paths to which [`Losses::other_files`] refers.
+    pub(crate) other_files: Vec<PathBuf>,
 }
 
 /// Where the new files of a change come from. That decides how they are compared with the node.

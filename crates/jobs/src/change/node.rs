@@ -160,6 +160,17 @@ impl Node {
         self.parts.iter().map(|part| resolved(self.fs.as_ref(), part)).collect()
     }
 
+    /// Whether `path` is the log or the snapshots of the node, or a directory above them.
+    pub(crate) fn leads_to_part(&self, path: &Path) -> bool {
+        let real = resolved(self.fs.as_ref(), path);
+        let is_way_to = |part: &PathBuf| {
+            let above = part.ancestors().map(|it| resolved(self.fs.as_ref(), it));
+            above.take_while(|it| *it != self.home).any(|it| it == real)
+                || real == resolved(self.fs.as_ref(), part)
+        };
+        self.parts.iter().any(is_way_to)
+    }
+
     /// Resolves `path`. A link in its last component is followed only if `follows_link`.
     pub(super) fn locate(&self, path: &Path, follows_link: bool) -> Spot {
         let fs = self.fs.as_ref();

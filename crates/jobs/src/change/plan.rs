@@ -228,7 +228,7 @@ impl<'n> Plan<'n> {
     fn replace(&mut self, path: &Path, new: Option<Content>) -> Result<(), Error> {
         let fs = self.node.fs.as_ref();
         // Any other link may lead to files that are not the node's, so only the link itself is removed.
-        let is_nodes = new.is_some() || self.leads_to_part(path);
+        let is_nodes = new.is_some() || self.node.leads_to_part(path);
         let follows_link = is_nodes && !matches!(new, Some(Content::Link(_)));
         let spot = self.node.locate(path, follows_link);
         let old = kind_of(fs, &spot.real)?;
@@ -307,17 +307,6 @@ impl<'n> Plan<'n> {
         Ok(Content::Copy(fs.canonicalize(source).map_err(failed("access", source))?))
     }
 
-    /// Whether `path` is the log or the snapshots of the node, or a directory above them.
-    fn leads_to_part(&self, path: &Path) -> bool {
-        let real = resolved(self.node.fs.as_ref(), path);
-        let is_way_to = |part: &PathBuf| {
-            let above = part.ancestors().map(|it| resolved(self.node.fs.as_ref(), it));
-            above.take_while(|it| *it != self.node.home).any(|it| it == real)
-                || real == resolved(self.node.fs.as_ref(), part)
-        };
-        self.node.parts.iter().any(is_way_to)
-    }
-
     /// Whether a rename of the directory `path` would take a mount point, the link to a part of the node,
     /// or the files of earlier changes along.
     fn holds_what_must_stay(&self, path: &Path, real: &Path) -> Result<bool, Error> {
@@ -332,7 +321,7 @@ impl<'n> Plan<'n> {
                         || fs.is_mount_point(&inside).map_err(failed("access", path))?
                 }
                 FileKind::Link => {
-                    self.leads_to_part(&inside) && !wal_placeholder::is_at(fs, &inside)
+                    self.node.leads_to_part(&inside) && !wal_placeholder::is_at(fs, &inside)
                 }
                 FileKind::File | FileKind::Other => false,
             };

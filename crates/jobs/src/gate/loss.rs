@@ -34,6 +34,8 @@ pub struct Forgone {
     pub is_node_damaged: bool,
     /// What shows that the new files are those of another member or cluster, as a clause.
     pub stranger: Option<String>,
+    /// The files outside the node that are replaced or removed, and may belong to another program.
+    pub other_files: Vec<PathBuf>,
 }
 
 impl Forgone {

@@ -164,6 +164,7 @@ impl Gate<'_> {
         {
             self.refuse_hopeless_conversion(node, log.format, observer)?;
         }
+        judged.forgone.other_files.clone_from(&change.other_files);
         judged.change.losses = change.losses.and(judged.forgone.losses());
         let Change { conditions, losses, .. } = &mut judged.change;
         procedures::end_with_step_of(server, *losses, conditions);

@@ -8,6 +8,7 @@ use crate::archive::BLOCK_BYTES;
 use crate::backup::in_place::Unpacked;
 use crate::backup::in_place::place::Place;
 use crate::backup::links::target_inside;
+use crate::change::Node;
 use crate::event::{Meter, Observer, Phase};
 use crate::model::bytes::set_len;
 use crate::model::change::Action;
@@ -25,6 +26,8 @@ pub(super) struct Actions {
     /// Set if the node has no file that shows which user its server is.
     pub ownership: Option<Ownership>,
     pub findings: Findings,
+    /// The files outside the node that are replaced or set aside, and may be another program's.
+    pub other_files: Vec<PathBuf>,
 }
 
 struct Walk<'w> {
@@ -41,7 +44,7 @@ struct Walk<'w> {
 
 impl Actions {
     pub fn of(
-        fs: &dyn Fs,
+        (fs, node): (&dyn Fs, &Node),
         place: &Place,
         unpacked: &Unpacked<'_>,
         observer: &mut dyn Observer,
@@ -71,6 +74,10 @@ impl Actions {
             is_apart && place.is_state(path) && fs.symlink_metadata(path).is_ok()
         });
         outside.into_iter().for_each(|path| walk.set_aside(path));
+        if place.own_files.is_complete {
+            walk.skip_files_of_other_programs();
+        }
+        walk.list_other_files(node)?;
         walk.use_recorded_owner()?;
         walk.meter.finish(walk.observer).map_err(|_| StoreError::Stopped)?;
         Ok(walk.actions)
@@ -141,12 +148,6 @@ impl Walk<'_> {
     }
 
     fn install(&mut self, new: &Path, at: &Path, is_state: bool, is_taken: bool) {
-        if is_taken && !is_state && self.place.is_of_other_program(self.fs, at) {
-            let found = "this file differs from the backup, but is not restored: it lies outside the \
-                node, behind a symbolic link, and may belong to another program";
-            self.actions.findings.push(Finding::note(Rule::STRAY_FILES, found).at(place_of(at)));
-            return;
-        }
         self.actions.replaces_state |= is_state && is_taken;
         self.actions.list.push(Action::Install { new: new.to_owned(), at: at.to_owned() });
     }
@@ -170,6 +171,44 @@ impl Walk<'_> {
             }
             _ => true,
         });
+    }
+
+    fn skip_files_of_other_programs(&mut self) {
+        let Walk { fs, place, actions: Actions { list, findings, .. }, .. } = self;
+        let is_other = |path: &Path| place.own_files.lacks(*fs, path);
+        // A missing file is restored, unless it would appear among those of another program.
+        let is_free =
+            |path: &Path| fs.symlink_metadata(path).is_err() && !is_other(parent_of(path));
+        list.retain(|action| match action {
+            Action::SetAside(path) => !is_other(path),
+            Action::Install { at, .. } if is_other(at) && !is_free(at) => {
+                let found = "this file differs from the backup, but is not restored: it lies outside \
+                    the node, behind a symbolic link, and may belong to another program";
+                findings.push(Finding::note(Rule::STRAY_FILES, found).at(place_of(at)));
+                false
+            }
+            _ => true,
+        });
+    }
+
+    fn list_other_files(&mut self, node: &Node) -> Result<(), StoreError> {
+        let (fs, own_files) = (self.fs, &self.place.own_files);
+        for action in &self.actions.list {
+            let (path, follows_link) = match action {
+                Action::Install { new, at } => (at, self.backup.read_link(new).is_err()),
+                Action::SetAside(path) => (path, node.leads_to_part(path)),
+                _ => continue,
+            };
+            let found = if follows_link { fs.metadata(path) } else { fs.symlink_metadata(path) };
+            let Ok(found) = found else { continue };
+            if own_files.lacks(fs, path) {
+                self.actions.other_files.push(path.clone());
+            } else if found.kind == FileKind::Dir {
+                let inside = names_in(fs, path)?.into_iter().map(|name| path.join(name));
+                self.actions.other_files.extend(inside.filter(|it| own_files.lacks(fs, it)));
+            }
+        }
+        Ok(())
     }
 
     fn set_aside(&mut self, path: PathBuf) {

@@ -1,21 +1,23 @@
 //! Plans the change that replaces the files of a node with those of its backup.
 //!
-//! `place` decides where the files of the backup belong, and `actions` lists what differs there. The gate
-//! then finds out what the node would lose.
+//! `place` decides where the files of the backup belong, and `actions` lists what differs there, as far as
+//! `own_files` lets it. The gate then finds out what the node would lose.
 
 mod actions;
+mod own_files;
 mod place;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::backup::Manifest;
 use crate::backup::manifest::NAMES_MAX;
 use crate::backup::state::belongs_to_server;
+use crate::backup::{Manifest, Provenance};
 use crate::change::{Change, Lineage, Log, Node};
 use crate::event::Observer;
 use crate::model::{Findings, IoError};
 use crate::node::logs::NodeLogs;
+use crate::store::servers::usual_place_of_log;
 use crate::store::target::wal_placeholder;
 use crate::store::{Level, OpenOptions, Owner, StoreError};
 use crate::vfs::{Clock, FileKind, Fs, parent_of};
@@ -57,6 +59,9 @@ pub enum Error {
     /// The files of the backup have no place in the node.
     #[error("the backup does not match this directory: {0}")]
     Misfit(String),
+    /// The backup was made with this `--wal-dir`, and the node has no directory for a log.
+    #[error("the backup was made with --wal-dir, and this directory has no log of its own")]
+    NeedsWalDir(String),
     /// A file cannot be read, or the observer has stopped the work.
     #[error(transparent)]
     Store(#[from] StoreError),
@@ -87,9 +92,11 @@ impl Unpacked<'_> {
         refuse_other_server(&own, server)?;
         let place = Place::of((fs.as_ref(), node, path), &own, (self, server, backup))?;
         self.refuse_links_to_state(&place)?;
-        let actions = Actions::of(fs.as_ref(), &place, self, observer)?;
+        let actions = Actions::of((fs.as_ref(), node), &place, self, observer)?;
         let mut change = Change::of(actions.list);
         change.ownership = actions.ownership;
+        change.losses.other_files = !actions.other_files.is_empty();
+        change.other_files = actions.other_files;
         change.new_log = Some(Log::new(place.log, backup.format()));
         change.lineage = Lineage::Backup {
             member: self.manifest.layout.as_ref().and_then(|it| it.node.clone()),
@@ -129,6 +136,19 @@ impl Unpacked<'_> {
             true => Err(Error::Unsound("the store was damaged when it was backed up".to_owned())),
             false => Ok(()),
         }
+    }
+}
+
+/// Checks that etcd would look for its log where a restore puts it. If etcd runs with `--wal-dir`, `fs`
+/// must show that directory inside `node`.
+///
+/// # Errors
+/// `NeedsWalDir`.
+pub fn require_place_of_log(fs: &dyn Fs, node: &Path, backup: &Provenance) -> Result<(), Error> {
+    let has_place = || usual_place_of_log(fs, node).is_some_and(|dir| fs.list(&dir).is_ok());
+    match &backup.wal_dir {
+        Some(wal_dir) if !has_place() => Err(Error::NeedsWalDir(wal_dir.clone())),
+        _ => Ok(()),
     }
 }
 

@@ -3,8 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use crate::backup::Part;
+use crate::backup::in_place::own_files::OwnFiles;
 use crate::backup::in_place::{Error, Unpacked, absolute};
-use crate::backup::state::{belongs_to_server, needed_files};
+use crate::backup::state::belongs_to_server;
 use crate::change::Node;
 use crate::node::files::{VOTE, log_folder, state_names};
 use crate::node::logs::{NodeLogs, ReadLog};
@@ -33,8 +34,7 @@ pub(super) struct Place {
     /// The files of the node's log before the change.
     log_files: Vec<PathBuf>,
     snapshot_folders: &'static [&'static str],
-    /// What the server keeps besides its Raft state. `None` if raftlog does not know that.
-    other_files: Option<Vec<PathBuf>>,
+    pub own_files: OwnFiles,
 }
 
 impl Place {
@@ -123,13 +123,14 @@ impl Place {
         let state_dirs = log.ancestors().skip(1).take(depth).filter(|dir| dir.starts_with(&top));
         let state_dirs = state_dirs.map(Path::to_owned).collect();
         let snapshot_folders = server.map_or(&[][..], |it| it.files.snapshot_folders);
-        let log_files =
+        let log_files: Vec<PathBuf> =
             found.iter().flat_map(|it| &it.files).map(|it| absolute(fs, &it.path)).collect();
-        let other_files = server.filter(|_| folder.is_some()).map(|server| {
-            let written = server.files.written_at_start.iter();
-            let written = written.map(|name| parent_of(&log).with_file_name(name));
-            written.chain(needed_files(server, &log, Some(&data_dir))).collect()
-        });
+        let in_node = |file: &Path| Some(root.join(file.strip_prefix(unpacked.path).ok()?));
+        let backup_files = backup.opened.description.files.iter();
+        let backup_files = backup_files.filter_map(|it| in_node(&it.path));
+        let all_log_files = log_files.iter().cloned().chain(backup_files).collect();
+        let mut own_files = OwnFiles::new(fs, &top, state.clone(), all_log_files);
+        own_files.add_those_of(server, &log, &data_dir);
         Ok(Place {
             top,
             root,
@@ -139,19 +140,8 @@ impl Place {
             state_dirs,
             log_files,
             snapshot_folders,
-            other_files,
+            own_files,
         })
-    }
-
-    /// Whether `path`, which is not Raft state, is none of the server's files either, and lies outside
-    /// the node. A link to the root of a disk also leads to whatever other programs keep there.
-    pub fn is_of_other_program(&self, fs: &dyn Fs, path: &Path) -> bool {
-        let Some(other_files) = &self.other_files else { return false };
-        if self.is_followed(path) || other_files.iter().any(|own| path.starts_with(own)) {
-            return false;
-        }
-        let real = fs.canonicalize(parent_of(path)).ok().zip(fs.canonicalize(&self.top).ok());
-        real.is_some_and(|(dir, top)| !dir.starts_with(top))
     }
 
     /// Whether the server itself follows a link at `path`, to a log or state on another disk. The files
