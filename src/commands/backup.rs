@@ -138,7 +138,9 @@ pub fn run(session: &Session, flags: &Backup) -> Result<Exit> {
     session.run("backup", |answer| {
         answer.sources = Sources::One(source_at(path));
         refuse_mistaken_paths(session, path, dest)?;
-        if let Some(dated) = dated.as_mut().filter(|_| !flags.target_args.dry_run) {
+        if !flags.target_args.dry_run
+            && let Some(dated) = dated.as_mut()
+        {
             dated.reserve();
         }
         let archive = dated.as_ref().map_or_else(|| dest.clone(), DatedName::path);

@@ -324,7 +324,9 @@ impl<'o> Options<'o> {
         let is_conditional = fix.needs.contains(&Need::SoleVoter);
         let mut conditions =
             Vec::from_iter(is_conditional.then(|| "this is a single-node cluster".to_owned()));
-        if let Some(needed) = rescue.backup_reaches.filter(|_| fix.needs.contains(&Need::Base)) {
+        if fix.needs.contains(&Need::Base)
+            && let Some(needed) = rescue.backup_reaches
+        {
             let reach = if needed.0 > 0 {
                 format!(" that extends to entry {needed}")
             } else {

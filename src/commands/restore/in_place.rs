@@ -39,9 +39,10 @@ pub(super) fn restore(
     let Some(folder) = missing_folder(session, node) else {
         return replace(&session.clone().for_nodes(&[node])?, arguments, answer);
     };
-    let with_folder = match dry_run {
-        true => session.with_fs(Arc::new(Overlay::new(Arc::clone(&session.fs)))),
-        false => session.clone(),
+    let with_folder = if dry_run {
+        session.with_fs(Arc::new(Overlay::new(Arc::clone(&session.fs))))
+    } else {
+        session.clone()
     };
     let fs = Arc::clone(&with_folder.fs);
     fs.create_dir(&folder).map_err(session.io_failure("create", &folder))?;
@@ -78,9 +79,10 @@ fn replace(
     let Some(mut in_place) = session.in_place("restore", node, dry_run, answer)? else {
         return Ok(());
     };
-    let (mut done, fs, path) = match dry_run {
-        true => mount(session, &arguments.archive)?,
-        false => unpack(session, &arguments.archive, &in_place.scratch()?)?,
+    let (mut done, fs, path) = if dry_run {
+        mount(session, &arguments.archive)?
+    } else {
+        unpack(session, &arguments.archive, &in_place.scratch()?)?
     };
     answer.backup = Some(done.provenance.clone());
     require_place_of_log(session.fs.as_ref(), node, &done.provenance)
@@ -125,16 +127,17 @@ type Files = (Restoration, Arc<dyn Fs>, PathBuf);
 
 /// Verifies `archive`, and writes its files into the new directory `scratch`.
 fn unpack(session: &Session, archive: &Path, scratch: &Path) -> Result<Files> {
-    let source = match is_piped(archive) {
-        true => backup::Source::Stream(session.open_pipe(archive)?),
-        false => backup::Source::File(archive.to_owned()),
+    let source = if is_piped(archive) {
+        backup::Source::Stream(session.open_pipe(archive)?)
+    } else {
+        backup::Source::File(archive.to_owned())
     };
     let options = RestoreOptions { dry_run: false, replace_partial: false };
     let done =
         backup::restore_described(&session.fs, source, scratch, options, &mut session.watch());
     let done = done.map_err(|error| failure_of(session, error, archive, scratch))?;
-    let only_file =
-        session.fs.list(scratch).ok().filter(|_| done.restored.manifest.directories.is_empty());
+    let is_one_file = done.restored.manifest.directories.is_empty();
+    let only_file = if is_one_file { session.fs.list(scratch).ok() } else { None };
     let path = only_file.and_then(|mut files| files.pop()).unwrap_or(scratch.to_owned());
     Ok((done, Arc::clone(&session.fs), path))
 }

@@ -200,10 +200,13 @@ impl Unpacker {
             if !are_extents_valid(&extents, member.size_bytes, stored) {
                 return Err(self.position.extents_fault().into());
             }
-            let link_target =
-                extension.link_target.or_else(|| header.link_name_bytes().map(Into::into));
+            let link_target = if kind == b'2' {
+                extension.link_target.or_else(|| header.link_name_bytes().map(Into::into))
+            } else {
+                None
+            };
             let mut content = Content {
-                link_target: link_target.filter(|_| kind == b'2').unwrap_or_default(),
+                link_target: link_target.unwrap_or_default(),
                 inflater: &mut self.inflater,
                 position: &self.position,
                 extents: extents.into(),

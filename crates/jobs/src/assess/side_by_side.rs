@@ -151,7 +151,7 @@ fn was_converted_in_place(fs: &dyn Fs, log: &Path) -> bool {
 
 fn stray_path(finding: &Finding) -> Option<&Path> {
     let is_stray = finding.code == Rule::STRAY_FILES && finding.severity == Severity::Warning;
-    finding.file().filter(|_| is_stray)
+    if is_stray { finding.file() } else { None }
 }
 
 /// Whether the files around `log` are those of a server, which decides what log it opens.

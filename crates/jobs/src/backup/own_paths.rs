@@ -78,7 +78,9 @@ impl OwnPaths {
         let mut taken = HashSet::new();
         let files = manifest.files.iter().map(|line| line.path.as_str());
         // The backup of a single file has no directory for a link.
-        if let Some(link) = links.first().filter(|_| manifest.directories.is_empty()) {
+        if manifest.directories.is_empty()
+            && let Some(link) = links.first()
+        {
             return Err(fault(link));
         }
         for member in directories.chain(files).chain(links.iter().copied()) {

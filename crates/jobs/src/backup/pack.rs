@@ -147,7 +147,7 @@ impl Request {
         let resolved = fs.canonicalize(path).map_err(io_error("resolve", path))?;
         let has_holes = files.iter().any(|file| file.extents.is_some());
         // `restore --in-place` relies on this id, so it must not be a guess.
-        let proven = provenance.member.clone().filter(|_| !provenance.member_by_name_only);
+        let proven = if provenance.member_by_name_only { None } else { provenance.member.clone() };
         let layout = description
             .ownership
             .as_ref()
@@ -182,7 +182,7 @@ impl Request {
             live: self.selection.live.is_some(),
             excluded: self.selection.patterns(),
             original_paths,
-            member: provenance.member.clone().filter(|_| !is_in_layout),
+            member: if is_in_layout { None } else { provenance.member.clone() },
             member_by_name_only: provenance.member_by_name_only,
             wal_dir: provenance.wal_dir.clone(),
             links: special.links.iter().map(Link::line).collect(),

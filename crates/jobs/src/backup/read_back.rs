@@ -55,7 +55,8 @@ pub(super) fn read_back(
     let mut files = draft.manifest.files.iter().zip(&draft.fingerprints);
     let has_same_contents = read.manifest.as_ref() == Some(&draft.manifest)
         && files.all(|(line, first)| read.fingerprints.get(&line.path) == Some(first));
-    Ok(end.filter(|_| has_same_contents).ok_or_else(|| {
+    let end = if has_same_contents { end } else { None };
+    Ok(end.ok_or_else(|| {
         let found = "the archive on the disk differs from what raftlog wrote".to_owned();
         let place = Place { file: path.into(), offset_bytes: 0, len_bytes: archive_bytes };
         findings.add(Fault::new(Code::DAMAGE, FaultKind::Note { found }).at(place));

@@ -104,10 +104,11 @@ impl OnDisk<'_> {
         for path in &paths {
             let below = path.strip_prefix(self.root).unwrap_or(path);
             let is_in_archive = path.parent().is_some_and(|dir| directories.contains(dir));
-            // A running program may have removed it since it was listed.
-            let Some(found) = self.fs.symlink_metadata(path).ok().filter(|_| is_in_archive) else {
+            if !is_in_archive {
                 continue;
-            };
+            }
+            // A running program may have removed it since it was listed.
+            let Ok(found) = self.fs.symlink_metadata(path) else { continue };
             if let Some(link) = reversed.get(path) {
                 let target = relative_target(parent_of(path), link);
                 special.note(

@@ -74,14 +74,12 @@ impl Cluster {
         };
         let old_members_stay =
             || nodes.iter().any(lacks_file) && old.can_go_on_without_peers_json();
-        match membership_of_peers_file(&nodes)
-            .filter(|_| group.name().is_none() && !old_members_stay())
-        {
-            Some(members) => {
+        match membership_of_peers_file(&nodes) {
+            Some(members) if group.name().is_none() && !old_members_stay() => {
                 let new = Cluster::with_members(&nodes, group, Some(members));
                 Cluster { is_replaced: true, ..new }
             }
-            None => old,
+            _ => old,
         }
     }
 

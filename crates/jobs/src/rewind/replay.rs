@@ -201,7 +201,7 @@ impl<'r> Replay<'r> {
             let damaged = parts.iter().find(|part| suspect.iter().any(|it| it.contains(**part)));
             // The name of a key may be the damaged part. Zeros that leave a whole request sound are in a value.
             let is_changed = parts.len() > 1 || changed.iter().any(|it| it.contains(index));
-            if let Some(entry) = damaged.filter(|_| is_changed) {
+            if is_changed && let Some(entry) = damaged {
                 keys.doubt_all(Doubt { entry: *entry, cause: Cause::Damaged });
             }
             if resumed_gap < keys.last_gap() {

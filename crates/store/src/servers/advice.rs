@@ -96,7 +96,8 @@ impl<'a> Advisor<'a> {
             Some(group) => {
                 self.logs.get(self.logs.binary_search_by(|it| it.group.cmp(group)).ok()?)
             }
-            None => self.logs.first().filter(|_| self.logs.len() == 1),
+            None if self.logs.len() == 1 => self.logs.first(),
+            None => None,
         }
     }
 

@@ -123,12 +123,10 @@ impl<'n> Lane<'n> {
 
     /// Whether the log proves that its own entry at `index` is committed.
     pub(super) fn has_committed(&self, index: LogIndex) -> bool {
-        match self.covered_through >= Some(index) {
-            true => self.continues_snapshot,
-            false => {
-                !self.has_lost_records && self.log.and_then(Log::committed_index) >= Some(index)
-            }
+        if self.covered_through >= Some(index) {
+            return self.continues_snapshot;
         }
+        !self.has_lost_records && self.log.and_then(Log::committed_index) >= Some(index)
     }
 
     /// Records that the log agrees through `index`, unless an earlier entry differs or is unproven.

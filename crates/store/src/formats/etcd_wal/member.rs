@@ -175,7 +175,8 @@ impl MemberFiles {
                 faults.extend(member.harm_from_past(&start)?);
             }
             let is_explained = faults.iter().any(Finding::is_error) || !member.is_log_whole();
-            if let Some(snap) = snap.filter(|_| member.is_log_whole())
+            if member.is_log_whole()
+                && let Some(snap) = snap
                 && let Some(beyond) = snapshots_beyond_log(fs, snap, log, member.last_index())?
             {
                 // The other remedies assume that the log has every write.
@@ -266,7 +267,7 @@ pub fn cut_segment(torn: &Finding) -> Finding {
 #[doc(hidden)]
 pub fn snapshot_beyond_log(finding: &Finding) -> Option<LogIndex> {
     let is_of_snapshot = finding.file()?.extension()? == "snap";
-    finding.index.filter(|_| is_of_snapshot && finding.code == Rule::STATE_MISMATCH)
+    if is_of_snapshot && finding.code == Rule::STATE_MISMATCH { finding.index } else { None }
 }
 
 /// Whether [`cut_segment`] made this finding. No other torn record needs a repair.
