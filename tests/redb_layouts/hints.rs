@@ -61,7 +61,11 @@ pub fn follow(dir: &Path, start: &str) -> Trail {
 pub fn try_follow(dir: &Path, start: &str) -> Result<Trail, Trail> {
     let (mut trail, mut command) = (Trail::default(), start.to_owned());
     loop {
-        let (code, err) = trail.run(dir, &command, &[0, 3, 12]);
+        let (code, err) = trail.run(dir, &command, &[0, 1, 3, 12]);
+        if code == 1 {
+            assert!(err.contains("a wrong layout causes such errors"), "exit code 1\n{trail}");
+            return Err(trail);
+        }
         if code != 12 {
             return Ok(trail);
         }

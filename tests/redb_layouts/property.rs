@@ -262,3 +262,9 @@ fn without_a_layout_file_raftlog_is_right_or_asks() {
         println!("{outcome:?}: {count} of {}", outcomes.len());
     }
 }
+
+#[test]
+fn a_guess_that_breaks_a_rule_of_raft_is_sent_back_for_a_correction() {
+    // raftlog takes a byte of the leader's id for the term, which then exceeds the current term.
+    assert_eq!(follow_hints(&Written::new(85)), Outcome::AskedForACorrection);
+}

@@ -39,6 +39,10 @@ pub(super) fn add_hints(
         Kind::Refused if request.to == Format::Redb && has_layout(opened, request) => {
             failure.hints.extend(steps("add or correct the field, if the error is in the layout"));
         }
+        Kind::Damaged if LogLayout::file_in(&request.redb).is_some() => {
+            let check = steps("check the fields, because a wrong layout causes such errors too");
+            failure.hints.splice(..0, check);
+        }
         _ => {}
     }
 }
