@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use crate::rewind::undecodable_entries::Node;
 use crate::support::case::Case;
 use crate::support::etcd::frames;
+use crate::support::scripts::Shell;
 
 const SEGMENT: &str = "data/member/wal/0000000000000000-0000000000000000.wal";
 
@@ -70,6 +71,23 @@ fn a_zeroed_sector_in_a_raft_fastlog_is_found() {
         json!([result["zeroed_entries"], is_whole]),
         json!([[node.find(b"big000.").0], false])
     );
+}
+
+#[test]
+fn zeros_from_a_sector_boundary_to_the_end_of_a_raft_fastlog_are_found() {
+    let repair_with = |zeros_from: usize, zeros: usize, code: i32| {
+        let shell = Shell::new();
+        shell.write_log(&[b"first", b""]);
+        let head_bytes = std::fs::read(shell.path("f.db")).unwrap().len();
+        shell.write_log(&[b"first", &[vec![7; zeros_from - head_bytes], vec![0; zeros]].concat()]);
+        let report = shell.run(code, "raftlog repair f.db --out new --dry-run --json 2>/dev/null");
+        report.parse::<Value>().unwrap()["result"]["zeroed_entries"].take()
+    };
+    for zeros in [30, 400, 700] {
+        assert_eq!(repair_with(1_024, zeros, 4), json!([2]));
+        repair_with(1_100, zeros, 0);
+    }
+    repair_with(1_024, 8, 0);
 }
 
 /// A member whose store has not yet got its last writes, as after a kill.

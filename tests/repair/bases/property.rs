@@ -12,6 +12,7 @@ use serde_json::Value;
 
 use super::history::{LOOK_ALIKE, Member, three_members};
 use super::{Log, files, read, repair, writers, zero_block_of};
+use crate::support::codes::TORN_TAIL;
 use crate::support::{ci_or_deep, quick_or_ci, used_len};
 
 struct Cluster {
@@ -57,15 +58,29 @@ impl Cluster {
         if hard.vote.and_then(|it| it.candidate).is_some_and(|it| !own_votes.contains(&it)) {
             return Err(format!("the vote is not the node's own: {result}"));
         }
-        if result["state"] == "newest" && code != 3 && hard.term.map(|it| it.0) != Some(member.term)
+        // Damage to the last write looks like a torn one, and is reported as that.
+        let dropped = result["dropped"].as_array().unwrap();
+        let is_torn =
+            dropped.iter().any(|it| it["reason"].as_str().unwrap().starts_with(TORN_TAIL));
+        let term = hard.term.map(|it| it.0);
+        if result["state"] == "newest"
+            && code != 3
+            && !(code == 4 && is_torn)
+            && term != Some(member.term)
         {
             return Err(format!("the term is {:?}: {result}", hard.term));
         }
-        self.check_entries(member, &log, &result).map_err(|why| format!("{why}: {result}"))?;
+        self.check_entries(member, (&log, term), &result)
+            .map_err(|why| format!("{why}: {result}"))?;
         Ok((log, result))
     }
 
-    fn check_entries(&self, member: &Member, log: &Log, result: &Value) -> Result<(), String> {
+    fn check_entries(
+        &self,
+        member: &Member,
+        (log, term): (&Log, Option<u64>),
+        result: &Value,
+    ) -> Result<(), String> {
         let is_in = |ranges: &Value, index: u64| {
             let mut ranges = ranges.as_array().unwrap().iter();
             ranges.any(|it| (it["first"].as_u64()..=it["last"].as_u64()).contains(&Some(index)))
@@ -78,17 +93,25 @@ impl Cluster {
         for (index, entry) in log.iter().filter(|(index, it)| member.log.get(index) != Some(it)) {
             let is_taken = bases.iter().any(|base| is_in(&base["taken"], *index));
             let is_committed = self.members[0].log.get(index) == Some(entry);
-            if is_taken && !(is_committed && is_open) {
+            // A node that has lost its newest term may get what the leader of the term before has sent.
+            let is_of_last_known_term = term == Some(entry.0) && entry.0 < member.term;
+            if is_taken && !(is_open && (is_committed || is_of_last_known_term)) {
                 return Err(format!("a wrong entry {index} was taken"));
             }
-            outdated += 1;
+            // Without checksums, a few zeros at the end of the file pass for a part of the payload.
+            let zeros = entry.1.iter().rev().take_while(|byte| **byte == 0).count();
+            let is_last = log.keys().next_back() == Some(index);
+            let is_zeroed =
+                self.format == Format::RaftFastlog && is_last && (1..24).contains(&zeros);
+            outdated += u64::from(!is_zeroed);
         }
         if !is_open && Some(outdated) > result["unchecked"].as_u64() {
             return Err(format!("{outdated} entries are outdated"));
         }
+        let may_be_cut = is_open || result["ends_on_sector_boundary"] == true;
         let is_reported = |index: &u64| {
             is_in(&result["holes"], *index)
-                || (is_open && Some(index) > log.keys().next_back())
+                || (may_be_cut && Some(index) > log.keys().next_back())
                 || (result["open_begin"] == true && Some(index) < log.keys().next())
         };
         match member.log.keys().find(|it| !log.contains_key(it) && !is_reported(it)) {

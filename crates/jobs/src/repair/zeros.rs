@@ -8,6 +8,8 @@ use crate::vfs::{Fs, OpenMode, read_exact_at};
 /// Intact data may have so many zeros of its own on each side of a zeroed sector. A longer run of
 /// zeros that an application has stored almost never ends that close to two sector boundaries.
 const OWN_ZEROS_MAX: u64 = 8;
+/// The last sector of a file may be short, and fewer zeros there may be the last fields of a payload.
+const ZEROS_AT_END_MIN: usize = 24;
 
 pub(super) fn has_checksums(format: Format) -> bool {
     !matches!(format, Format::BoltDb | Format::RaftFastlog)
@@ -19,14 +21,27 @@ pub(super) fn has_zeroed_sector(
     format: Format,
     Located { entry, place, .. }: &Located,
 ) -> Result<bool, IoError> {
-    let is_candidate = !has_checksums(format) && has_long_zeros(entry.payload_bytes());
-    let Some(place) = place.as_ref().filter(|_| is_candidate) else { return Ok(false) };
+    let Some(place) = place else { return Ok(false) };
+    if has_checksums(format) || !may_have_zeroed_sector(entry.payload_bytes()) {
+        return Ok(false);
+    }
     // Only the stored bytes show where the sectors begin.
+    let unread = |error| IoError::new("read", &*place.file, error);
+    let file = fs.open(&place.file, OpenMode::Read).map_err(unread)?;
     let mut stored = vec![0; usize::try_from(place.len_bytes).unwrap_or_default()];
-    fs.open(&place.file, OpenMode::Read)
-        .and_then(|file| read_exact_at(file.as_ref(), place.offset_bytes, &mut stored))
-        .map_err(|error| IoError::new("read", &*place.file, error))?;
+    read_exact_at(file.as_ref(), place.offset_bytes, &mut stored).map_err(unread)?;
+    let size_bytes = file.size().map_err(unread)?;
+    let ends_file = place.offset_bytes.saturating_add(place.len_bytes) == size_bytes;
+    if ends_file && stored.ends_with(&[0; ZEROS_AT_END_MIN]) {
+        let rest_of_sector = size_bytes.next_multiple_of(SECTOR_BYTES) - size_bytes;
+        stored.extend((0..rest_of_sector).map(|_| 0));
+    }
     Ok(has_aligned_zeros(&stored, place.offset_bytes))
+}
+
+/// A quick test that is true for every `payload` in which [`has_zeroed_sector`] can find one.
+fn may_have_zeroed_sector(payload: &[u8]) -> bool {
+    has_long_zeros(payload) || payload.ends_with(&[0; ZEROS_AT_END_MIN])
 }
 
 /// A quick test that is true for every run of zeros as long as a sector.
