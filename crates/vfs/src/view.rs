@@ -116,7 +116,7 @@ impl View {
             append_components(&mut next, target.components().chain(rest.components()));
             key = next;
         }
-        Err(io::Error::other("too many levels of symbolic links"))
+        Err(rustix::io::Errno::LOOP.into())
     }
 
     /// The key and the target of the link that is shown at `path`.

@@ -341,8 +341,10 @@ fn expected_log_path(fs: &dyn Fs, dir: &Path, names: &[PathBuf]) -> Option<PathB
 /// Whether a link to a directory may lead to a log.
 fn may_lead_to_log(fs: &dyn Fs, link: &Path) -> bool {
     let is_one_of = |names: &[&str]| names.iter().any(|name| link.ends_with(name));
-    is_one_of(&LOG_DIRECTORIES)
-        || is_one_of(&STORE_DIRECTORIES) && matches!(directory_store(fs, link), Ok(Some(_)))
+    // A conversion in place writes `NAME.fastlog`.
+    let is_named_fastlog = link.as_os_str().as_encoded_bytes().ends_with(b"fastlog");
+    let may_be_store = is_one_of(&STORE_DIRECTORIES) || is_named_fastlog;
+    is_one_of(&LOG_DIRECTORIES) || may_be_store && matches!(directory_store(fs, link), Ok(Some(_)))
 }
 
 fn is_broken_link(error: &io::Error) -> bool {
