@@ -421,8 +421,10 @@ fn for_consent(
             format!("{node}: the {files} does not belong to this node: {why}; nothing was changed");
         let say = "only if this node is to become that member, and no other server runs as that \
                    member, give up the node's own identity and data";
+        let other_files = changed::other_files_words(&forgone.other_files);
         return Failure::new(Kind::Refused, message)
             .hint(format!("use a {files} of this node"))
+            .hints(other_files.map(|lost| Step::say(format!("the {deed} also loses {lost}"))))
             .hints([Step { say: Some(say.to_owned()), ..accept }]);
     }
     let lost = changed::lost_words(forgone).join(", and ");

@@ -86,6 +86,10 @@ fn a_dangling_link_and_a_loop_are_stored_with_a_note() {
     shell.run(0, "ln -s rotated d/dangling && ln -s loop d/loop");
     assert_eq!(named(&report(&shell, 0, "backup d b.tgz"), "info"), ["dangling", "loop"]);
     shell.run(0, "raftlog inspect b.tgz; raftlog restore b.tgz r && diff -r --no-dereference d r");
+
+    let log = fixtures().join("dkron/raft.redb");
+    shell.run(0, &format!("mkdir a && cp {} a && ln -s loop a/loop", log.display()));
+    shell.run(3, "raftlog backup a a.tgz && raftlog inspect a.tgz");
 }
 
 #[test]
@@ -269,7 +273,10 @@ fn the_old_files_behind_a_link_to_the_snapshots_are_no_snapshot() {
     let shell = Shell::new();
     shell.run(0, "mkdir -p disk/lost+found && rm -rf d/raft/snapshots");
     shell.run(0, "ln -s ../../disk d/raft/snapshots && raftlog backup d b.tar");
-    shell.run(0, "mkdir disk/9-999-1.tmp && raftlog restore b.tar d --in-place --allow-loss");
+    shell.run(
+        0,
+        "mkdir disk/9-999-1700000000000.tmp && raftlog restore b.tar d --in-place --allow-loss",
+    );
     shell.run(0, "test -d disk/.raftlog && raftlog verify --strict d");
 }
 

@@ -1,12 +1,12 @@
 //! `restore --in-place` on a node with a link to a disk that other programs use too.
 
 use super::links::{named, report};
-use crate::support::archives::unpack_file;
+use crate::support::archives::{unpack, unpack_file};
 use crate::support::scripts::Shell;
 use crate::support::{command_after, fixtures};
 
 /// The folders of other programs. Most have a name that some server uses for its state.
-const FOLDERS: &str = "app db snap meta p tablets wal.archive 2026-01-01";
+const FOLDERS: &str = "app db snap meta p tablets 2026-01-01";
 
 /// Moves `path` to `disk`, and leaves a link.
 fn link_to_disk(shell: &Shell, path: &str) {
@@ -17,7 +17,8 @@ fn link_to_disk(shell: &Shell, path: &str) {
 fn back_up_and_let_others_write(shell: &Shell, node: &str, folders: &str) {
     let each = |script: &str| format!("for it in {folders}; do (cd disk && {script}); done");
     shell.run(0, &each("mkdir $it && echo old | tee $it/orders $it/same $it/sent"));
-    shell.run(0, &format!("raftlog backup {node} b.tar"));
+    shell
+        .run(0, &format!("touch disk/app.lock && raftlog backup {node} b.tar && rm disk/app.lock"));
     shell.run(0, &each("echo new | tee $it/orders $it/added && rm $it/sent"));
     shell.run(0, "cp -a disk expected");
 }
@@ -48,31 +49,81 @@ fn a_known_server_gets_its_own_files_back_and_other_programs_keep_theirs() {
         let shell = Shell::new();
         link_to_disk(&shell, link);
         shell.run(0, &format!("echo old > {node}/own"));
-        back_up_and_let_others_write(&shell, node, &format!("{FOLDERS} wal"));
+        back_up_and_let_others_write(&shell, node, FOLDERS);
         shell.run(0, &format!("echo new > {node}/own && truncate -s +4096 disk/{log}"));
         let restored = report(&shell, 3, &format!("restore b.tar {node} --in-place"));
-        assert_eq!(named(&restored, "warning"), ["orders", "sent"], "{link}");
+        assert_eq!(named(&restored, "warning"), ["app.lock", "orders", "sent"], "{link}");
         shell.run(0, &format!("raftlog discard {node} && diff -r -x .raftlog expected disk"));
         assert_eq!(shell.run(0, &format!("cat {node}/own")), "old\n");
     }
 }
 
-#[test]
-fn other_programs_keep_their_files_among_the_segments_and_the_snapshots() {
-    let shell = with_etcd();
-    link_to_disk(&shell, "e/member/wal");
-    back_up_and_let_others_write(&shell, "e", "app db");
-    shell.run(0, "truncate -s +8 $(ls disk/*.wal | tail -1) && touch disk/1.tmp");
-    report(&shell, 3, "restore b.tar e --in-place --allow-loss");
+/// Runs a restore that must be refused for exactly these `names`, in their order, and changes nothing.
+fn refused_for(shell: &Shell, restore: &str, names: &str) -> String {
+    let refusal = shell.run(12, &format!("raftlog restore {restore} --in-place --allow-loss"));
+    let (_, list) = refusal.split_once("may have made (in ").expect(&refusal);
+    let paths = list.split_once(')').unwrap().0.split(", ");
+    let listed = Vec::from_iter(paths.map(|path| path.rsplit('/').next().unwrap()));
+    assert_eq!(listed.join(" "), names);
     shell.run(0, "diff -r -x .raftlog expected disk");
+    refusal
+}
 
+#[test]
+fn other_files_among_the_segments_and_the_snapshots_need_their_own_consent() {
+    let folders =
+        "1700000000000.jpg 2026-01-16.tmp 20260101120000 5d41402abc4b2a76b9719d911017c592";
+    for link in ["e/member/wal", "e/member/snap", "d/raft/snapshots"] {
+        let shell = with_etcd();
+        shell.run(0, &format!("mkdir -p {link}"));
+        link_to_disk(&shell, link);
+        shell.run(0, "echo old > disk/notes");
+        back_up_and_let_others_write(&shell, &link[..1], folders);
+        shell.run(0, "echo new | tee {disk,expected}/{notes,payroll.csv}");
+        let names = format!("{folders} app.lock notes payroll.csv");
+        refused_for(&shell, &format!("b.tar {}", &link[..1]), &names);
+    }
+}
+
+#[test]
+fn other_files_in_the_wal_dir_are_not_replaced_without_consent() {
+    let shell = with_etcd();
+    shell.run(0, "mv e/member/wal disk && echo old > disk/notes");
+    shell.run(0, "raftlog backup e b.tar --wal-dir disk && echo new > disk/notes");
+    shell.run(0, "cp -a disk expected");
+    let refusal = refused_for(&shell, "b.tar e --wal-dir disk", "notes");
+    assert!(refusal.contains("/disk/notes"), "{refusal}");
+}
+
+#[test]
+fn the_backup_of_another_member_is_refused_with_the_other_files_that_it_would_change() {
     let shell = Shell::new();
-    shell.run(0, "mkdir -p d/raft/snapshots");
+    unpack("dkron-3node", shell.0.path());
+    shell.run(0, "mkdir -p d/raft/snapshots && raftlog backup dkron-3node/n1 b.tar");
     link_to_disk(&shell, "d/raft/snapshots");
-    back_up_and_let_others_write(&shell, "d", "app db");
-    shell.run(0, "mkdir disk/9-900-1700000000000.tmp");
-    report(&shell, 3, "restore b.tar d --in-place --allow-loss");
-    shell.run(0, "diff -r -x .raftlog expected disk");
+    shell.run(0, "touch disk/payroll.csv && cp -a disk expected");
+    let refusal = refused_for(&shell, "b.tar d", "payroll.csv");
+    assert!(refusal.contains("does not belong to this node"), "{refusal}");
+}
+
+#[test]
+fn a_known_server_on_its_own_disk_gets_every_file_back() {
+    for link in ["e/member", "e/member/snap", "e/member/wal", "n/server", "n/server/raft", "d/raft"]
+    {
+        let (shell, node) = (with_etcd(), &link[..1]);
+        shell.run(0, "mkdir -p n/server/raft/snapshots");
+        link_to_disk(&shell, link);
+        shell.run(0, &format!("raftlog backup {node} b.tar && cp -a disk expected"));
+        let later = "e/member/wal/1.tmp e/member/snap/0000000000000009-0000000000000900.snap \
+            e/member/snap/0000000000000900.snap.db n/server/raft/snapshots/9-900-1700000000000";
+        let restore = format!(
+            "raftlog restore b.tar {node} --in-place --allow-loss && diff -r -x .raftlog expected disk"
+        );
+        shell.run(0, &format!("touch {later} && find disk -type f | xargs truncate -s +512"));
+        shell.run(0, &restore);
+        shell.run(0, &format!("raftlog discard {node} --allow-loss && rm -r disk/*"));
+        shell.run(0, &restore);
+    }
 }
 
 #[test]
@@ -81,7 +132,7 @@ fn a_shared_directory_is_not_set_aside_as_a_whole_without_consent() {
     shell.run(0, "rm -rf n/server/raft/snapshots && raftlog backup n b.tar");
     shell.run(0, "mkdir -p disk/app && echo new > disk/app/orders");
     shell.run(0, "ln -s \"$PWD/disk\" n/server/raft/snapshots");
-    shell.says(12, "raftlog restore b.tar n --in-place --allow-loss", "snapshots/app");
+    shell.says(12, "raftlog restore b.tar n --in-place --allow-loss", "disk/app");
     shell.run(0, "grep new disk/app/orders");
 }
 
@@ -91,10 +142,8 @@ fn unknown_files_of_an_unknown_application_need_their_own_consent() {
         let shell = with_unknown(format);
         link_to_disk(&shell, link);
         back_up_and_let_others_write(&shell, "u", "app db");
-        let refusal = shell.run(12, "raftlog restore b.tar u --in-place --allow-loss");
-        assert!(refusal.contains("app/") && refusal.contains("db/"), "{refusal}");
-        shell.run(12, "raftlog restore b.tar u --in-place --allow-loss --dry-run");
-        shell.run(0, "diff -r -x .raftlog expected disk");
+        let refusal = refused_for(&shell, "b.tar u", "app app.lock db");
+        refused_for(&shell, "b.tar u --dry-run", "app app.lock db");
 
         let restored = shell.run(0, command_after(&refusal, "to accept that loss"));
         assert!(restored.contains("another program"), "{restored}");
@@ -118,4 +167,51 @@ fn a_disk_with_only_a_log_and_its_snapshots_needs_no_such_consent() {
         shell.run(0, "raftlog restore b.tar u --in-place --allow-loss");
         shell.run(0, "diff -r -x .raftlog expected disk");
     }
+}
+
+#[test]
+fn a_link_with_the_name_of_a_fastlog_is_followed() {
+    let shell = with_unknown("fastlog");
+    shell.run(0, "mv u/raft/log u/raft/log.fastlog");
+    link_to_disk(&shell, "u/raft/log.fastlog");
+    shell.run(0, "raftlog verify u && raftlog backup u b.tar && raftlog restore b.tar r");
+    shell.run(0, "diff -r disk r/raft/log.fastlog");
+}
+
+#[test]
+fn what_another_program_has_deleted_does_not_come_back() {
+    let shell = Shell::new();
+    link_to_disk(&shell, "d/raft");
+    shell.run(0, "mkdir disk/queue && touch disk/queue/job && raftlog backup d b.tar");
+    shell.run(0, "rm -r disk/queue");
+    assert_eq!(named(&report(&shell, 3, "restore b.tar d --in-place"), "warning"), ["queue"]);
+    assert!(!shell.path("disk/queue").exists());
+}
+
+#[test]
+fn a_link_with_a_name_of_another_servers_state_is_not_written_through() {
+    let shell = Shell::new();
+    shell.run(0, "mkdir disk && echo old | tee disk/db disk/meta");
+    shell.run(0, "ln -s ../disk/db d/db && ln -s ../../disk/meta d/raft/meta");
+    shell.run(0, "raftlog backup d b.tar && echo new | tee disk/db disk/meta");
+    assert_eq!(named(&report(&shell, 3, "restore b.tar d --in-place"), "warning"), ["db", "meta"]);
+    assert_eq!(shell.run(0, "cat disk/db disk/meta"), "new\nnew\n");
+}
+
+#[test]
+fn a_further_log_behind_a_link_may_be_another_programs() {
+    let shell = with_unknown("redb");
+    shell.run(0, "mv u/raft/log u/raft/raft.redb");
+    link_to_disk(&shell, "u/raft");
+    shell.run(0, "raftlog backup u b.tar && cp disk/raft.redb disk/other.redb");
+    shell.run(0, "cp -a disk expected");
+    refused_for(&shell, "b.tar u", "other.redb");
+}
+
+#[test]
+fn etcd_has_no_files_of_hashicorp_raft() {
+    let shell = with_etcd();
+    link_to_disk(&shell, "e/member");
+    shell.run(0, "raftlog backup e b.tar && touch disk/peers.json && cp -a disk expected");
+    refused_for(&shell, "b.tar e", "peers.json");
 }

@@ -124,14 +124,11 @@ pub fn lost_words(forgone: &Forgone) -> Vec<String> {
     of_node.chain(other_files_words(&forgone.other_files)).collect()
 }
 
-fn other_files_words(files: &[PathBuf]) -> Option<String> {
-    const FILES_SHOWN: usize = 5;
-    let mut shown = Vec::from_iter(files.iter().take(FILES_SHOWN).map(|file| words::path(file)));
-    if files.len() > FILES_SHOWN {
-        shown.push(format!("{} more", files.len() - FILES_SHOWN));
+/// Names every path, because the operator must know what the consent covers.
+pub fn other_files_words(paths: &[PathBuf]) -> Option<String> {
+    if paths.is_empty() {
+        return None;
     }
-    let shown = shown.join(", ");
-    (!files.is_empty()).then(|| {
-        format!("files behind a symbolic link that may belong to another program ({shown})")
-    })
+    let paths = Vec::from_iter(paths.iter().map(|path| words::path(path))).join(", ");
+    Some(format!("changes behind a symbolic link that another program may have made (in {paths})"))
 }

@@ -71,7 +71,7 @@ pub struct Change {
     pub goal: Goal,
     /// See [`Journal::position`](crate::store::journal::Journal::position).
     pub(crate) position: Option<String>,
-    /// The paths to which [`Losses::other_files`] refers.
+    /// The paths outside the node that it changes, and that may belong to another program.
     pub(crate) other_files: Vec<PathBuf>,
 }
 
@@ -167,7 +167,7 @@ pub struct Changed {
     pub paths: Vec<String>,
     /// The directories and files that hold the old contents.
     pub kept: Vec<String>,
-    /// What the node has given up: any of `entries`, `vote` and `identity`.
+    /// What the node has given up: any of `entries`, `vote`, `identity` and `other-files`.
     pub loses: Vec<&'static str>,
     /// What the operator must observe when starting the server.
     pub conditions: Vec<String>,

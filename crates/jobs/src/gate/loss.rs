@@ -34,7 +34,7 @@ pub struct Forgone {
     pub is_node_damaged: bool,
     /// What shows that the new files are those of another member or cluster, as a clause.
     pub stranger: Option<String>,
-    /// The files outside the node that are replaced or removed, and may belong to another program.
+    /// The paths outside the node that are changed, and may belong to another program.
     pub other_files: Vec<PathBuf>,
 }
 
@@ -42,6 +42,7 @@ impl Forgone {
     pub(super) fn losses(&self) -> Losses {
         let mut losses = Losses::NONE;
         losses.identity = self.stranger.is_some();
+        losses.other_files = !self.other_files.is_empty();
         losses.entries = self.is_uncertain || self.state || !self.entries.is_empty();
         losses.vote = self.is_uncertain || self.term.is_some();
         losses

@@ -32,6 +32,16 @@ pub(crate) fn log_folder(server: Owner) -> Option<&'static Path> {
     of_log.filter(|it| server.is_known && it.file_name().is_some()).or_else(usual)
 }
 
+/// The folder beside the log in which `server` keeps its snapshots, if its log has a [`log_folder`].
+pub(crate) fn snapshot_folder(server: Owner) -> Option<&'static str> {
+    log_folder(server)?;
+    if server.uses_raft_folder() {
+        return Some("snapshots");
+    }
+    let (folder, _) = server.files.checked_with_log.first()?.split_once('/')?;
+    Some(folder)
+}
+
 /// The names in the directory `root` that certainly hold no Raft state: a program's text log, and
 /// whatever a known server keeps beside that state.
 pub(crate) fn unrelated(fs: &dyn Fs, root: &Path) -> Vec<PathBuf> {

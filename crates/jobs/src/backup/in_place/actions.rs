@@ -26,8 +26,8 @@ pub(super) struct Actions {
     /// Set if the node has no file that shows which user its server is.
     pub ownership: Option<Ownership>,
     pub findings: Findings,
-    /// The files outside the node that are replaced or set aside, and may be another program's.
-    pub other_files: Vec<PathBuf>,
+    /// The topmost paths outside the node that are changed, and may be another program's.
+    pub other_files: BTreeSet<PathBuf>,
 }
 
 struct Walk<'w> {
@@ -74,9 +74,6 @@ impl Actions {
             is_apart && place.is_state(path) && fs.symlink_metadata(path).is_ok()
         });
         outside.into_iter().for_each(|path| walk.set_aside(path));
-        if place.own_files.is_complete {
-            walk.skip_files_of_other_programs();
-        }
         walk.list_other_files(node)?;
         walk.use_recorded_owner()?;
         walk.meter.finish(walk.observer).map_err(|_| StoreError::Stopped)?;
@@ -148,6 +145,13 @@ impl Walk<'_> {
     }
 
     fn install(&mut self, new: &Path, at: &Path, is_state: bool, is_taken: bool) {
+        let follows_link = self.backup.read_link(new).is_err();
+        if !is_state && self.place.own_files.is_complete && self.may_be_foreign(at, follows_link) {
+            let found = "this path differs from the backup, but is not restored: it lies outside the \
+                node, behind a symbolic link, and may belong to another program";
+            self.actions.findings.push(Finding::note(Rule::STRAY_FILES, found).at(place_of(at)));
+            return;
+        }
         self.actions.replaces_state |= is_state && is_taken;
         self.actions.list.push(Action::Install { new: new.to_owned(), at: at.to_owned() });
     }
@@ -173,26 +177,18 @@ impl Walk<'_> {
         });
     }
 
-    fn skip_files_of_other_programs(&mut self) {
-        let Walk { fs, place, actions: Actions { list, findings, .. }, .. } = self;
-        let is_other = |path: &Path| place.own_files.lacks(*fs, path);
-        // A missing file is restored, unless it would appear among those of another program.
-        let is_free =
-            |path: &Path| fs.symlink_metadata(path).is_err() && !is_other(parent_of(path));
-        list.retain(|action| match action {
-            Action::SetAside(path) => !is_other(path),
-            Action::Install { at, .. } if is_other(at) && !is_free(at) => {
-                let found = "this file differs from the backup, but is not restored: it lies outside \
-                    the node, behind a symbolic link, and may belong to another program";
-                findings.push(Finding::note(Rule::STRAY_FILES, found).at(place_of(at)));
-                false
-            }
-            _ => true,
-        });
+    /// Whether a change at `path` may concern another program, which may also have deleted it on purpose.
+    fn may_be_foreign(&self, path: &Path, follows_link: bool) -> bool {
+        let Place { own_files, log, .. } = self.place;
+        // With a link among the files of the log, the operator has moved one of the server's files.
+        let checks_target = follows_link && !path.starts_with(log);
+        own_files.lacks(self.fs, path) || (checks_target && own_files.lacks_target(self.fs, path))
     }
 
     fn list_other_files(&mut self, node: &Node) -> Result<(), StoreError> {
-        let (fs, own_files) = (self.fs, &self.place.own_files);
+        let fs = self.fs;
+        let lacks = |path: &&Path| self.place.own_files.lacks(fs, path);
+        let mut other_files = BTreeSet::new();
         for action in &self.actions.list {
             let (path, follows_link) = match action {
                 Action::Install { new, at } => (at, self.backup.read_link(new).is_err()),
@@ -200,14 +196,20 @@ impl Walk<'_> {
                 _ => continue,
             };
             let found = if follows_link { fs.metadata(path) } else { fs.symlink_metadata(path) };
-            let Ok(found) = found else { continue };
-            if own_files.lacks(fs, path) {
-                self.actions.other_files.push(path.clone());
-            } else if found.kind == FileKind::Dir {
+            if self.may_be_foreign(path, follows_link) {
+                let topmost = path.ancestors().skip(1).take_while(lacks).last();
+                other_files.insert(topmost.unwrap_or(path).to_owned());
+            } else if found.is_ok_and(|it| it.kind == FileKind::Dir) {
                 let inside = names_in(fs, path)?.into_iter().map(|name| path.join(name));
-                self.actions.other_files.extend(inside.filter(|it| own_files.lacks(fs, it)));
+                other_files.extend(inside.filter(|it| lacks(&it.as_path())));
             }
         }
+        // The folder of `--wal-dir` is only shown inside the node.
+        let real = |path: PathBuf| match (fs.canonicalize(parent_of(&path)), path.file_name()) {
+            (Ok(dir), Some(name)) => dir.join(name),
+            _ => path,
+        };
+        self.actions.other_files = other_files.into_iter().map(real).collect();
         Ok(())
     }
 

@@ -95,8 +95,7 @@ impl Unpacked<'_> {
         let actions = Actions::of((fs.as_ref(), node), &place, self, observer)?;
         let mut change = Change::of(actions.list);
         change.ownership = actions.ownership;
-        change.losses.other_files = !actions.other_files.is_empty();
-        change.other_files = actions.other_files;
+        change.other_files = Vec::from_iter(actions.other_files);
         change.new_log = Some(Log::new(place.log, backup.format()));
         change.lineage = Lineage::Backup {
             member: self.manifest.layout.as_ref().and_then(|it| it.node.clone()),

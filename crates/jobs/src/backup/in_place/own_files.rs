@@ -6,8 +6,8 @@
 use std::path::{Path, PathBuf};
 
 use crate::backup::state::needed_files;
-use crate::fastlog::format::{ANCHOR_FILE, RESERVE_FILE, SEGMENT_SUFFIX};
-use crate::node::files::{SNAPSHOT_NAMES, log_folder};
+use crate::fastlog::format::{ANCHOR_FILE, RESERVE_FILE};
+use crate::node::files::snapshot_folder;
 use crate::store::Owner;
 use crate::vfs::{Fs, parent_of};
 
@@ -22,43 +22,50 @@ pub(super) struct OwnFiles {
     files: Vec<PathBuf>,
     /// The logs and the snapshots. A link may have put such a directory on a shared disk too.
     state: Vec<PathBuf>,
-    /// Whether the server is known to have no other files.
+    /// Whether the server is known to have no further files, except among its Raft state.
     pub is_complete: bool,
 }
 
 impl OwnFiles {
-    /// For the node in `top`, with these paths of Raft `state`, and these files in its logs.
+    /// For the node in `top`, with these paths of Raft `state`, and these files that its logs consist of.
     pub fn new(fs: &dyn Fs, top: &Path, state: Vec<PathBuf>, log_files: Vec<PathBuf>) -> OwnFiles {
-        OwnFiles {
-            real_top: fs.canonicalize(top).ok(),
-            files: log_files,
-            state,
-            is_complete: false,
-        }
+        let real_top = fs.canonicalize(top).ok();
+        OwnFiles { real_top, files: log_files, state, is_complete: false }
     }
 
     /// Adds what `server` keeps in `data_dir` besides its `log`.
     pub fn add_those_of(&mut self, server: Option<Owner>, log: &Path, data_dir: &Path) {
-        let snapshot_folders: &[&str] = match server.filter(|it| log_folder(*it).is_some()) {
-            Some(server) if server.uses_raft_folder() => &["snapshots"],
-            Some(_) => &["snap"],
-            None => &SNAPSHOT_NAMES,
-        };
-        self.state.extend(snapshot_folders.iter().map(|name| log.with_file_name(name)));
-        self.files.extend(BESIDE_LOG.map(|name| log.with_file_name(name)));
+        let beside_log = |name: &&str| log.with_file_name(name);
+        let folder = server.and_then(snapshot_folder);
+        self.is_complete = folder.is_some();
+        // An unknown application may use hashicorp/raft.
+        self.state.push(beside_log(&folder.unwrap_or("snapshots")));
+        if server.is_none_or(|it| it.files.peers.is_some()) {
+            self.files.extend(BESIDE_LOG.iter().map(beside_log));
+        }
         let Some(server) = server else { return };
-        self.is_complete = log_folder(server).is_some();
+        self.state.extend(server.files.snapshot_folders.iter().map(beside_log));
         self.files.extend(needed_files(server, log, Some(data_dir)));
         let written = server.files.written_at_start.iter();
         self.files.extend(written.map(|name| parent_of(log).with_file_name(name)));
+        if self.is_complete {
+            self.files.extend(server.files.checked_with_log.iter().map(beside_log));
+        }
     }
 
     /// Whether `path` lies outside the node, and is not known to belong to it.
     pub fn lacks(&self, fs: &dyn Fs, path: &Path) -> bool {
-        let real_dir = fs.canonicalize(parent_of(path)).ok();
-        let is_outside =
-            real_dir.zip(self.real_top.as_ref()).is_some_and(|(dir, top)| !dir.starts_with(top));
-        is_outside && !self.has(path)
+        self.is_outside(fs, parent_of(path)) && !self.has(path)
+    }
+
+    /// The same for what a link at `path` leads to.
+    pub fn lacks_target(&self, fs: &dyn Fs, path: &Path) -> bool {
+        self.is_outside(fs, path) && !self.has(path)
+    }
+
+    fn is_outside(&self, fs: &dyn Fs, path: &Path) -> bool {
+        let Ok(real) = fs.canonicalize(path) else { return false };
+        !self.real_top.as_ref().is_some_and(|top| real.starts_with(top))
     }
 
     fn has(&self, path: &Path) -> bool {
@@ -73,15 +80,25 @@ impl OwnFiles {
     }
 }
 
-/// Whether a segment, a snapshot or a FastLog's file has such a `name`. A damaged log cannot list its files,
-/// and no log lists those that it has only prepared.
+/// Whether `name` is that of a snapshot or of a file in a log. A damaged log cannot list its files, and no
+/// log lists those that it has only prepared. A name that is missing here only needs consent.
 fn is_name_of_state(name: &str) -> bool {
-    /// The time in the name of a snapshot, `2-8193-1700000000000`, has that many. A date has fewer.
-    const DIGITS_MIN: usize = 13;
-    let (stem, _) = name.split_once('.').unwrap_or((name, ""));
-    let is_numbered = stem.starts_with(|first: char| first.is_ascii_digit())
-        && stem.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-');
-    let is_long = stem.split('-').any(|number| number.len() >= DIGITS_MIN);
-    let has_known_suffix = name.ends_with(SEGMENT_SUFFIX) || name.ends_with(".tmp");
-    (is_numbered && (is_long || has_known_suffix)) || [ANCHOR_FILE, RESERVE_FILE].contains(&name)
+    let is_decimal = |word: &str| word.parse::<u64>().is_ok();
+    let is_hex_u64 = |word: &str| word.len() == 16 && u64::from_str_radix(word, 16).is_ok();
+    match Vec::from_iter(name.split(['-', '.'])).as_slice() {
+        // A segment of etcd or raft-wal, or a snapshot of etcd.
+        [first, second, "wal" | "snap", ..] => {
+            is_hex_u64(second) && (is_hex_u64(first) || is_decimal(first))
+        }
+        [index, "snap", "db"] => is_hex_u64(index),
+        // What etcd leaves of an interrupted defragmentation.
+        ["db", "tmp", number] => is_decimal(number),
+        // A snapshot of hashicorp/raft. The milliseconds tell it from a date.
+        [term, index, unix_ms] | [term, index, unix_ms, "tmp"] => {
+            is_decimal(term) && is_decimal(index) && is_decimal(unix_ms) && unix_ms.len() == 13
+        }
+        // A segment of FastLog.
+        [number, "seg"] => is_decimal(number),
+        _ => ["0.tmp", "1.tmp", ANCHOR_FILE, RESERVE_FILE].contains(&name),
+    }
 }

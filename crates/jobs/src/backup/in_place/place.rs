@@ -7,7 +7,7 @@ use crate::backup::in_place::own_files::OwnFiles;
 use crate::backup::in_place::{Error, Unpacked, absolute};
 use crate::backup::state::belongs_to_server;
 use crate::change::Node;
-use crate::node::files::{VOTE, log_folder, state_names};
+use crate::node::files::{VOTE, log_folder, snapshot_folder, state_names};
 use crate::node::logs::{NodeLogs, ReadLog};
 use crate::store::target::INSIDE;
 use crate::store::{Owner, Recognised};
@@ -34,6 +34,8 @@ pub(super) struct Place {
     /// The files of the node's log before the change.
     log_files: Vec<PathBuf>,
     snapshot_folders: &'static [&'static str],
+    /// The names that show Raft state in `state_dirs`, apart from those of a log.
+    state_names: Vec<&'static str>,
     pub own_files: OwnFiles,
 }
 
@@ -107,12 +109,12 @@ impl Place {
             },
         };
         let log: PathBuf = root.iter().chain(inside).collect();
-        let own_logs = if own.is_some() { all.paths.as_slice() } else { &[] };
-        let own_logs = own_logs
+        let all_logs = if own.is_some() { all.paths.as_slice() } else { &[] };
+        let all_logs = all_logs
             .iter()
             .chain(found.iter().flat_map(|it| it.other_logs.iter().chain([&it.store])));
-        let mut state: Vec<PathBuf> =
-            own_logs.map(|it| absolute(fs, it)).chain([log.clone()]).collect();
+        let mut state: Vec<PathBuf> = found.iter().map(|it| absolute(fs, &it.store)).collect();
+        state.extend(own_log.into_iter().chain([log.clone()]));
         state
             .extend(server.and_then(|it| it.files.state_file).map(|file| data_dir.join(file.name)));
         state.extend(server.and_then(|it| it.stable_file(backup.format(), &log)));
@@ -123,13 +125,20 @@ impl Place {
         let state_dirs = log.ancestors().skip(1).take(depth).filter(|dir| dir.starts_with(&top));
         let state_dirs = state_dirs.map(Path::to_owned).collect();
         let snapshot_folders = server.map_or(&[][..], |it| it.files.snapshot_folders);
-        let log_files: Vec<PathBuf> =
+        let state_names = match server.and_then(snapshot_folder) {
+            Some(own) => vec![own],
+            None => [&state_names(), &VOTE[..], snapshot_folders].concat(),
+        };
+        let log_files =
             found.iter().flat_map(|it| &it.files).map(|it| absolute(fs, &it.path)).collect();
         let in_node = |file: &Path| Some(root.join(file.strip_prefix(unpacked.path).ok()?));
-        let backup_files = backup.opened.description.files.iter();
-        let backup_files = backup_files.filter_map(|it| in_node(&it.path));
-        let all_log_files = log_files.iter().cloned().chain(backup_files).collect();
+        // The description of a directory also lists the files that its reader ignores.
+        let of_backup = backup.opened.store.files().iter().filter_map(|it| in_node(&it.path));
+        let of_node = own.iter().flat_map(|log| log.opened.store.files());
+        let all_log_files = of_node.map(|it| absolute(fs, &it.path)).chain(of_backup).collect();
         let mut own_files = OwnFiles::new(fs, &top, state.clone(), all_log_files);
+        // A further log must not stay, but behind a link it may be another program's.
+        state.extend(all_logs.map(|it| absolute(fs, it)));
         own_files.add_those_of(server, &log, &data_dir);
         Ok(Place {
             top,
@@ -140,6 +149,7 @@ impl Place {
             state_dirs,
             log_files,
             snapshot_folders,
+            state_names,
             own_files,
         })
     }
@@ -162,9 +172,7 @@ impl Place {
             file.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
         };
         let has_state_name = || {
-            let names = state_names();
-            let mut names =
-                names.iter().chain(&VOTE).chain(self.snapshot_folders).chain(&["peers.json"]);
+            let mut names = self.state_names.iter().chain(&["peers.json"]);
             names.any(|name| path.ends_with(name)) || is_log(LOG_FILE) || is_log(LOG_DIR)
         };
         self.state.iter().any(|it| it == path)
