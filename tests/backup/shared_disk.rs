@@ -215,3 +215,32 @@ fn etcd_has_no_files_of_hashicorp_raft() {
     shell.run(0, "raftlog backup e b.tar && touch disk/peers.json && cp -a disk expected");
     refused_for(&shell, "b.tar e", "peers.json");
 }
+
+#[test]
+fn a_wiped_disk_gets_every_file_of_an_unknown_application_without_consent() {
+    let shell = with_unknown("redb");
+    link_to_disk(&shell, "u/raft");
+    shell.run(0, "echo state > disk/machine && raftlog backup u b.tar && cp -a disk expected");
+    shell.run(0, "rm -r disk/* && mkdir {disk,expected}/lost+found");
+    shell.run(0, "raftlog restore b.tar u --in-place --allow-loss");
+    shell.run(0, "diff -r -x .raftlog expected disk");
+}
+
+#[test]
+fn the_whole_node_is_checked_before_its_wiped_disk_is_restored() {
+    let shell = Shell::new();
+    link_to_disk(&shell, "n/server");
+    shell.run(0, "raftlog backup n whole.tar && raftlog backup n/server/raft part.tar");
+    shell.says(12, "rm -r disk/* && raftlog restore part.tar n --in-place", "node-id");
+    shell.says(0, "raftlog restore whole.tar n --in-place", "Nomad will start");
+}
+
+#[test]
+fn a_missing_wal_dir_is_created_by_the_printed_step() {
+    let shell = with_etcd();
+    shell.run(0, "mkdir disk && mv e/member/wal disk && raftlog backup e b.tar --wal-dir disk/wal");
+    let restore = "raftlog restore b.tar e --wal-dir disk/wal --in-place --allow-loss";
+    let refusal = shell.run(10, &format!("mv disk/wal expected && {restore}"));
+    let step = refusal.lines().find(|line| line.contains("mkdir ")).expect(&refusal);
+    shell.run(0, &format!("{step} && {restore} && diff -r -x .raftlog expected disk/wal"));
+}

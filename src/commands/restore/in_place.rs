@@ -35,6 +35,14 @@ pub(super) fn restore(
         let create = Step::both("to create it from the backup", plain_restore(arguments, node));
         return Err(Failure::new(Kind::NotFound, message).hints([create]));
     }
+    if let Some(dir) =
+        session.flags.wal_dir.iter().find(|it| session.fs.symlink_metadata(it).is_err())
+    {
+        let message = format!("{}: the directory of --wal-dir does not exist", words::path(dir));
+        let say = "if its disk is mounted and was wiped, create it, and run this command again";
+        let create = Step::both(say, format!("mkdir -m 700 {}", quoted_path(dir)));
+        return Err(Failure::new(Kind::NotFound, message).hints([create]));
+    }
     // The log of --wal-dir is shown inside a folder of the node, which a wiped directory lacks.
     let Some(folder) = missing_folder(session, node) else {
         return replace(&session.clone().for_nodes(&[node])?, arguments, answer);

@@ -120,8 +120,11 @@ impl Node {
     /// will start, and a log that the operator has `named` may have moved to `new_log`.
     pub fn subject(&self, fs: &dyn Fs, named: &Path, new_log: Option<&Path>) -> PathBuf {
         let data_dir = self.description().and_then(|found| found.data_dir.as_deref());
-        let is_in_named_dir =
-            |log: &Path| fs.list(named).is_ok() && resolved(fs, log).starts_with(self.home());
+        // A link on the way may lead to another disk.
+        let is_in_named_dir = |log: &Path| {
+            let mut way = log.ancestors().map(|it| resolved(fs, it));
+            fs.list(named).is_ok() && way.any(|it| it.starts_with(self.home()))
+        };
         let new_log = new_log.filter(|log| !is_in_named_dir(log));
         let mut paths = [data_dir, new_log, Some(named)].into_iter().flatten();
         paths.find(|it| fs.metadata(it).is_ok()).unwrap_or(self.home()).to_owned()

@@ -180,6 +180,11 @@ impl Walk<'_> {
     /// Whether a change at `path` may concern another program, which may also have deleted it on purpose.
     fn may_be_foreign(&self, path: &Path, follows_link: bool) -> bool {
         let Place { own_files, log, .. } = self.place;
+        let dir = parent_of(path);
+        // Nobody else uses a disk that is new or wiped.
+        if !own_files.lacks(self.fs, dir) && names_in(self.fs, dir).is_ok_and(|it| it.is_empty()) {
+            return false;
+        }
         // With a link among the files of the log, the operator has moved one of the server's files.
         let checks_target = follows_link && !path.starts_with(log);
         own_files.lacks(self.fs, path) || (checks_target && own_files.lacks_target(self.fs, path))

@@ -9,6 +9,7 @@ use crate::backup::state::needed_files;
 use crate::fastlog::format::{ANCHOR_FILE, RESERVE_FILE};
 use crate::node::files::snapshot_folder;
 use crate::store::Owner;
+use crate::store::raft_wal::META_FILE;
 use crate::vfs::{Fs, parent_of};
 
 /// The files that hashicorp/raft and its servers keep in the folder of the log.
@@ -99,6 +100,6 @@ fn is_name_of_state(name: &str) -> bool {
         }
         // A segment of FastLog.
         [number, "seg"] => is_decimal(number),
-        _ => ["0.tmp", "1.tmp", ANCHOR_FILE, RESERVE_FILE].contains(&name),
+        _ => ["0.tmp", "1.tmp", ANCHOR_FILE, RESERVE_FILE, META_FILE].contains(&name),
     }
 }
