@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 
 use fastrand::Rng;
 
-use super::Log;
+use super::Entries;
 
 /// A cluster that begins with the same commands as cluster 1, as young clusters often do.
 pub const LOOK_ALIKE: u64 = 9;
@@ -23,7 +23,7 @@ pub struct Member {
     /// Nothing but the payloads tells two clusters apart.
     pub cluster: u64,
     pub writes: Vec<Write>,
-    pub log: Log,
+    pub log: Entries,
     pub term: u64,
     pub commit: u64,
 }

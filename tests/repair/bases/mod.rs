@@ -24,9 +24,9 @@ use crate::support::case::Case;
 use crate::support::{run_json, text};
 
 /// The term and the payload at each index.
-type Log = BTreeMap<u64, (u64, Vec<u8>)>;
+type Entries = BTreeMap<u64, (u64, Vec<u8>)>;
 
-fn read_groups(path: &Path) -> BTreeMap<GroupId, (Log, HardState)> {
+fn read_groups(path: &Path) -> BTreeMap<GroupId, (Entries, HardState)> {
     let fs: Arc<dyn Fs> = Arc::new(OsFs);
     let store = OpenStore::open(&fs, &OsClock, path, &OpenOptions::default(), &mut unwatched)
         .unwrap()
@@ -41,7 +41,7 @@ fn read_groups(path: &Path) -> BTreeMap<GroupId, (Log, HardState)> {
     store.groups().unwrap().into_iter().map(read).collect()
 }
 
-fn read(path: &Path) -> (Log, HardState) {
+fn read(path: &Path) -> (Entries, HardState) {
     read_groups(path).pop_first().unwrap_or_default().1
 }
 

@@ -7,7 +7,7 @@ use raftlog::store::Format;
 use serde_json::{Value, json};
 
 use super::history::{Member, payload};
-use super::{Log, read, read_groups, repair, writers, zero_block_of};
+use super::{Entries, read, read_groups, repair, writers, zero_block_of};
 use crate::support::{copy_tree, migrate, run_json, text};
 
 fn member(id: u64) -> Member {
@@ -15,7 +15,7 @@ fn member(id: u64) -> Member {
 }
 
 /// Destroys the block with the entry `lost` of `node`, and repairs it from the `bases`.
-fn repaired(format: Format, node: &Member, lost: u64, bases: &[&Member]) -> (Log, Value) {
+fn repaired(format: Format, node: &Member, lost: u64, bases: &[&Member]) -> (Entries, Value) {
     let dir = tempfile::tempdir().unwrap();
     let written = |(number, member): (usize, &&Member)| {
         let path = dir.path().join(number.to_string());

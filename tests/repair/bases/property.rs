@@ -11,7 +11,7 @@ use raftlog::store::open::can_salvage;
 use serde_json::Value;
 
 use super::history::{LOOK_ALIKE, Member, three_members};
-use super::{Log, files, read, repair, writers, zero_block_of};
+use super::{Entries, files, read, repair, writers, zero_block_of};
 use crate::support::codes::TORN_TAIL;
 use crate::support::{ci_or_deep, quick_or_ci, used_len};
 
@@ -38,7 +38,7 @@ impl Cluster {
     }
 
     /// Repairs `member`, and checks that nothing wrong is hidden. Returns the new log and the report.
-    fn repair(&self, member: &Member) -> Result<(Log, Value), String> {
+    fn repair(&self, member: &Member) -> Result<(Entries, Value), String> {
         let own = member.id.to_string();
         let others = ["foreign", "3", "2", "1"].into_iter().filter(|it| *it != own);
         let (bases, out) =
@@ -48,7 +48,7 @@ impl Cluster {
         if !out.exists() {
             // Nothing can be saved, or the damage hides the format.
             return if [1, 10].contains(&code) {
-                Ok((Log::new(), result))
+                Ok((Entries::new(), result))
             } else {
                 Err(result.to_string())
             };
@@ -78,7 +78,7 @@ impl Cluster {
     fn check_entries(
         &self,
         member: &Member,
-        (log, term): (&Log, Option<u64>),
+        (log, term): (&Entries, Option<u64>),
         result: &Value,
     ) -> Result<(), String> {
         let is_in = |ranges: &Value, index: u64| {
