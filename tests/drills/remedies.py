@@ -198,12 +198,14 @@ class Operator:
             self.prepare_recovery(command, result)
         else:
             # A refusal that names the server's own way promises no more than what the log has.
-            self.lost.append((self.ask("inspect", self.path)["result"]["groups"][0]["last_index"] + 1, math.inf))
+            log = self.ask("inspect", self.path)["result"]["groups"][0]
+            kept = log["applied"] if "the entries that the store has not applied" in refusal else log["last_index"]
+            self.lost.append((kept + 1, math.inf))
             self.note_lost(report.get("remedy", {}).get("lost", []))
         told = " ".join(result["steps"]) if result else refusal
         if from_store := re.search(r"etcd[uc]tl snapshot restore .*? --data-dir NEW", told):
-            tool = "etcdctl" if self.cluster.release == "3.4" else "etcdutl"
-            self.cluster.start_from_store(1, from_store[0].replace("etcdutl", tool) if result else from_store[0])
+            tool = "etcdctl" if self.cluster.release == "3.4" and "(etcd 3.4: etcdctl)" in told else "etcdutl"
+            self.cluster.start_from_store(1, from_store[0].replace("etcdutl", tool))
         elif result or "docker swarm init --force-new-cluster" in refusal:
             self.cluster.start_as_survivor(1)
         else:

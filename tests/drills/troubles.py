@@ -125,6 +125,10 @@ def go_together(scene: Scene, first: Trouble, second: Trouble) -> bool:
     # Only a whole log shows a changed value.
     if kinds & {"no-quorum", "lagging", "expelled", "changed"} or kinds == {"older"} and scene.is_alone:
         return False
+    # Without etcd's store, nothing shows that an untrimmed log is older.
+    is_traceless = scene.is_alone and not scene.shape.is_trimmed and scene.shape.server.startswith("etcd")
+    if is_traceless and "older" in kinds and kinds & {"deleted", "emptied"}:
+        return False
     if first.file and second.file:
         return not (first.file.startswith(second.file) or second.file.startswith(first.file))
     return first != second

@@ -101,7 +101,7 @@ static FACTS: Facts = Facts {
             "it is a learner, and etcd panics with \"removed all voters\" if a learner starts \
              with --force-new-cluster. Create a new cluster from its store instead, which loses \
              the entries that the store has not applied, and any keys of the v2 API: etcdutl \
-             snapshot restore member/snap/db --skip-hash-check --data-dir NEW",
+             snapshot restore member/snap/db --skip-hash-check --data-dir NEW (etcd 3.4: etcdctl)",
         ),
         after_going_back: Some(AFTER_GOING_BACK),
         snapshot_command: Some("etcdctl snapshot save backup.snap"),
