@@ -50,7 +50,11 @@ fn the_log_names_the_release_if_the_store_does_not() {
 
 #[test]
 fn a_learner_is_not_forced_into_a_new_cluster() {
-    Case::of("etcd-4-learner-3.6").says("recover .", 12, &["learner", "snapshot restore"]);
+    Case::of("etcd-4-learner-3.6").says(
+        "recover .",
+        12,
+        &["learner", "snapshot restore", "etcdctl"],
+    );
 }
 
 #[test]
@@ -58,6 +62,20 @@ fn every_value_must_decode() {
     let case = Case::of("etcd-5-value-3.6");
     case.says("verify .", 1, &["a value in the bucket key cannot be decoded"]);
     assert_eq!(case.verdict("."), "no unknown move-away nothing");
+}
+
+#[test]
+fn a_wrong_byte_in_the_log_and_a_damaged_store_are_repaired_one_after_the_other() {
+    for is_cut in [false, true] {
+        let case = Case::of("etcd-5-value-3.6");
+        let segment = "member/wal/0000000000000000-0000000000000000.wal";
+        case.edit(segment, |bytes| bytes[2_000] ^= 1);
+        if is_cut {
+            case.edit("member/snap/db", |bytes| bytes.truncate(2_722));
+        }
+        case.says("repair . --in-place", 1, &["the change was made"]);
+        case.says("repair . --in-place", 0, &["etcd will start"]);
+    }
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Refuses a result on which the server cannot start.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::change::{Goal, Node};
@@ -87,7 +87,7 @@ impl Gate<'_> {
                 // A check that ends early does not show all errors.
                 before.problem.is_some()
                     || prevents_start(&before)
-                        && errors.clone().all(|it| before.findings.with_code(it.code) > 0)
+                        && errors.clone().all(|it| is_known_from(&before, it))
             } else {
                 // An obstacle that is no error, such as a missing node id, can be removed afterwards.
                 let reason = |it: &Report| it.start.as_ref()?.reason.clone();
@@ -107,6 +107,19 @@ impl Gate<'_> {
             cause: cause.cloned().map(Box::new),
         })
     }
+}
+
+/// Whether `error` is no news after the report `before`. Once the log is sound, a further finding may offer
+/// to move away a file that was damaged already.
+fn is_known_from(before: &Report, error: &Finding) -> bool {
+    let was_damaged = |file: &PathBuf| {
+        before.findings.iter().any(|it| it.is_error() && it.file() == Some(file.as_path()))
+    };
+    let moves_damage_away = match error.remedy() {
+        Some(Remedy::MoveAway(_, files)) => files.iter().any(was_damaged),
+        _ => false,
+    };
+    moves_damage_away || before.findings.with_code(error.code) > 0
 }
 
 /// Where raftlog does not know how the server reacts to an error, it assumes the worst.

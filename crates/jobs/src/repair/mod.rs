@@ -513,8 +513,10 @@ impl Job<'_> {
         let each: Option<&mut HeadVisitor<'_>> =
             if can_find_missing && needs_other_voters { Some(&mut add_readable) } else { None };
         // Only a full check finds every broken snapshot, and damage in parts of the source that are
-        // not copied, such as redb's own tables.
-        let needs_full_check = !beside.is_empty() || self.copies_requests_as_read(repair);
+        // not copied, such as redb's own tables or the values in etcd's store.
+        let has_store = opened.store.applied().is_some();
+        let needs_full_check =
+            !beside.is_empty() || has_store || self.copies_requests_as_read(repair);
         let level = if needs_full_check { Level::Full } else { Level::Quick };
         let every_group = None;
         let node = NodeState::read((&opened).into(), level, every_group, each, observer)?;
