@@ -66,10 +66,11 @@ fn every_value_must_decode() {
 
 #[test]
 fn a_wrong_byte_in_the_log_and_a_damaged_store_are_repaired_one_after_the_other() {
-    for is_cut in [false, true] {
-        let case = Case::of("etcd-5-value-3.6");
+    for (name, at, is_cut) in [("etcd-5-value-3.6", 2_000, false), ("etcd-7-owner-3.6", 163, true)]
+    {
+        let case = Case::of(name);
         let segment = "member/wal/0000000000000000-0000000000000000.wal";
-        case.edit(segment, |bytes| bytes[2_000] ^= 1);
+        case.edit(segment, |bytes| bytes[at] ^= 1);
         if is_cut {
             case.edit("member/snap/db", |bytes| bytes.truncate(2_722));
         }

@@ -1,11 +1,12 @@
 //! Refuses a result on which the server cannot start.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use crate::change::{Goal, Node};
 use crate::event::Observer;
 use crate::gate::{Error, Gate};
+use crate::model::change::Action;
 use crate::model::{Finding, Remedy};
 use crate::store::{Format, Owner, StoreError};
 use crate::verify::{self, Answer, Report};
@@ -112,14 +113,12 @@ impl Gate<'_> {
 /// Whether `error` is no news after the report `before`. Once the log is sound, a further finding may offer
 /// to move away a file that was damaged already.
 fn is_known_from(before: &Report, error: &Finding) -> bool {
-    let was_damaged = |file: &PathBuf| {
+    let moves_damage_away = |action: &Action| {
+        let Action::SetAside(file) = action else { return false };
         before.findings.iter().any(|it| it.is_error() && it.file() == Some(file.as_path()))
     };
-    let moves_damage_away = match error.remedy() {
-        Some(Remedy::MoveAway(_, files)) => files.iter().any(was_damaged),
-        _ => false,
-    };
-    moves_damage_away || before.findings.with_code(error.code) > 0
+    let actions = error.remedy().map(Remedy::actions).unwrap_or_default();
+    actions.iter().any(moves_damage_away) || before.findings.with_code(error.code) > 0
 }
 
 /// Where raftlog does not know how the server reacts to an error, it assumes the worst.
