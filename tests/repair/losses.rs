@@ -1,8 +1,11 @@
 //! Repairs that must name a loss, and must not advise a start that does harm.
 
+use std::ops::Range;
+
 use serde_json::{Value, json};
 
 use crate::support::case::Case;
+use crate::support::raft_engine;
 
 impl Case {
     /// The result of a partial repair with this remedy.
@@ -148,6 +151,20 @@ fn a_last_batch_with_a_lost_sector_has_no_known_end() {
     case.zero("wal-prefix/00000000000000000001-0000000000000000.wal", 49_152, 512);
     // The lost batch may have promoted the second member.
     assert_eq!(case.partial("wal-prefix", "rejoin")["open_end"], true);
+}
+
+#[test]
+fn a_last_batch_of_raft_engine_with_zeros_in_its_header_has_no_known_end() {
+    let case = Case::at("raft-engine/rotated");
+    case.remove("rotated/0000000000000004.raftlog");
+    case.edit("rotated/0000000000000003.raftlog", |bytes| {
+        let crosses = |batch: &Range<usize>| batch.start + 16 < 2048 && 2048 + 16 < batch.end;
+        let last = raft_engine::batches(bytes).into_iter().find(crosses).unwrap();
+        bytes.truncate(last.end);
+        bytes[last.start..2048].fill(0);
+    });
+    let result = case.partial("rotated", "new-replica");
+    assert_eq!((&result["open_end"], &result["state"]), (&json!(true), &json!("commit-before")));
 }
 
 #[test]

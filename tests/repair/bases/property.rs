@@ -172,17 +172,27 @@ fn zero_any_block(log: &Path, random: &mut Rng) {
     fs::write(file, bytes).unwrap();
 }
 
+fn damage_anywhere_and_repair(cluster: &Cluster, random: &mut Rng) -> Result<(), String> {
+    for member in &cluster.members {
+        for _ in 0..random.u8(1..3) {
+            zero_any_block(&cluster.path(&member.id.to_string()), random);
+        }
+    }
+    for member in &cluster.members {
+        cluster.repair(member).map_err(|why| format!("node {}: {why}", member.id))?;
+    }
+    Ok(())
+}
+
 #[test]
 fn nothing_wrong_is_taken_wherever_the_damage_is() {
-    for_each_cluster(|cluster, random| {
-        for member in &cluster.members {
-            for _ in 0..random.u8(1..3) {
-                zero_any_block(&cluster.path(&member.id.to_string()), random);
-            }
-        }
-        for member in &cluster.members {
-            cluster.repair(member).map_err(|why| format!("node {}: {why}", member.id))?;
-        }
-        Ok(())
-    });
+    for_each_cluster(damage_anywhere_and_repair);
+}
+
+/// With this seed, the last block of node 3 begins at the eighth byte of a header.
+#[test]
+fn a_zeroed_block_that_begins_inside_a_header_of_raft_engine_hides_nothing() {
+    let seed = 6015;
+    let cluster = Cluster::new(Format::RaftEngine, seed);
+    damage_anywhere_and_repair(&cluster, &mut Rng::with_seed(!seed)).unwrap();
 }

@@ -21,7 +21,8 @@ use crate::formats::raft_engine::slots::Content;
 use crate::formats::raft_engine::states::LOCAL_STATE;
 use crate::formats::raft_engine::tail::missing_append_files;
 use crate::salvage::{
-    CorrectedView, DROPPED_MAX, Remnant, Salvage, Salvaged, StateOrigin, add_run, indexes_not_kept,
+    CorrectedView, DROPPED_MAX, Remnant, SECTOR_BYTES, Salvage, Salvaged, StateOrigin, add_run,
+    indexes_not_kept,
 };
 use raftlog_model::bytes::crc32_wrong_byte;
 use raftlog_model::{
@@ -113,10 +114,9 @@ impl RaftEngineSalvage {
                 salvaged.state = salvaged.state.max(StateOrigin::Unproven);
             }
         }
-        // A power cut leaves a wrong checksum, and so does damage to an acknowledged batch.
         let files = RaftEngineStore::log_files(mended.view(), dir)?.0;
         for fault in dropped.iter().filter(|it| it.code == Code::TORN_WRITE) {
-            let is_in_doubt = is_at_wrong_checksum(fault, &files)?;
+            let is_in_doubt = may_be_damage(fault, &files)?;
             for (kept, salvaged) in groups.values_mut().filter(|_| is_in_doubt) {
                 salvaged.open_end = Some(kept.map(IndexRange::last));
                 salvaged.state = salvaged.state.max(StateOrigin::CommitBefore);
@@ -154,15 +154,21 @@ impl RaftEngineSalvage {
     }
 }
 
-/// Whether `fault` is about a batch that has its full length, and a wrong checksum.
-fn is_at_wrong_checksum(fault: &Fault, files: &[LogFile]) -> Result<bool, StoreError> {
+/// Whether `fault` is about a batch with a wrong checksum, or with a sector of zeros in its header. A
+/// power cut leaves such a batch, and so does damage to one that was acknowledged.
+fn may_be_damage(fault: &Fault, files: &[LogFile]) -> Result<bool, StoreError> {
     let Some(place) = &fault.place else { return Ok(false) };
     let Some(file) = files.iter().find(|it| *it.source.path == *place.file) else {
         return Ok(false);
     };
     let Ok(header) = file.header else { return Ok(false) };
-    Ok(match Batches::new(file, header, place.offset_bytes).step()? {
+    let mut batches = Batches::new(file, header, place.offset_bytes);
+    Ok(match batches.step()? {
         Step::Batch(batch) => batch.block.is_err(),
+        Step::Broken(FaultKind::Field { .. }) => {
+            let end = batches.at().saturating_add(HEAD_BYTES).next_multiple_of(SECTOR_BYTES);
+            file.source.has_zero_sector(batches.at(), end)?
+        }
         Step::Broken(kind) => matches!(kind, FaultKind::Checksum { .. }),
         Step::End => false,
     })
