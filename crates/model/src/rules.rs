@@ -610,8 +610,11 @@ impl<'s> Checker<'s> {
     }
 
     fn check_term_exists(&self, last: LogId, findings: &mut Findings, place_of: &PlaceOf<'_>) {
+        // Entries that are read as plain bytes have term 0, and their state is not read either.
+        let has_no_terms = last.term == Term(0) && last.index > LogIndex(1);
         if self.state.hard.term.is_some()
             || self.is_term_unread
+            || has_no_terms
             || self.is_unfinished_write(last.index)
         {
             return;

@@ -334,6 +334,11 @@ fn r113_reports_a_missing_current_term_as_info_if_the_node_never_voted() {
 }
 
 #[test]
+fn r113_says_nothing_about_a_log_that_is_read_without_terms() {
+    assert_eq!(judge(&LogState::default(), &log(&[(1, 0), (2, 0)]), SURROUNDINGS), []);
+}
+
+#[test]
 fn r118_reports_entries_that_were_applied_but_not_committed() {
     let mut node_state = state(1);
     node_state.hard.commit = Some(LogIndex(1));
