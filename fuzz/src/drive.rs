@@ -159,14 +159,14 @@ fn inspect_all(opened: &Opened) {
     );
 }
 
-/// Options for a target with small pages or segments, so that a short log fills several of them.
-fn small_pages(to: Format) -> SinkOptions {
+/// `sink` with small pages or segments, so that a short log fills several of them.
+fn with_small_pages(to: Format, sink: SinkOptions) -> SinkOptions {
     let (page_bytes, segment_bytes) = match to {
         Format::BoltDb => (Some(1024), None),
         Format::RaftWal => (None, Some(4096)),
         _ => (None, None),
     };
-    SinkOptions { page_bytes, segment_bytes, ..SinkOptions::default() }
+    SinkOptions { page_bytes, segment_bytes, ..sink }
 }
 
 /// Migrates a store to `out`, and accepts every loss.
@@ -178,8 +178,10 @@ pub fn migrate_to(
 ) -> Result<migrate::Outcome, migrate::Error> {
     let clock = SimClock::new();
     let target = Target::check(Arc::clone(fs), out, true)?;
+    // A request chooses the schema of a redb target, such as `raw` for rows that cannot be decoded.
+    let chosen = migrate::Request::to(to).options(opened)?;
     let options = migrate::Options {
-        sink: small_pages(to),
+        sink: with_small_pages(to, chosen.sink),
         allow_loss: LossName::ALL.to_vec(),
         accept: migrate::ACCEPTABLE.to_vec(),
         ..migrate::Options::to(to)
