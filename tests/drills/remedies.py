@@ -83,8 +83,11 @@ class Operator:
             raise Broken(f"the step `{command}` fails: {error['message']}")
 
     def follow(self, steps: list[dict]) -> None:
-        for command in filter(None, (it["command"] for it in steps)):
-            if command.startswith(("raftlog apply ", "raftlog revert ")) or "--in-place" in command.split():
+        for step in filter(lambda it: it["command"], steps):
+            command = step["command"]
+            if command.endswith("--member ID"):
+                self.write_node_id(step)
+            elif command.startswith(("raftlog apply ", "raftlog revert ")) or "--in-place" in command.split():
                 self.change(command)
             else:
                 self.shell(command)
@@ -105,8 +108,6 @@ class Operator:
             return self.restore() if scene.is_alone else self.rejoin()
         if name in GOING_ON and scene.is_alone and any(it["first"] <= scene.backup_end for it in remedy["lost"]):
             return self.restore()
-        if name == "write-node-id" and not scene.is_alone:
-            self.write_node_id(remedy["steps"].pop(0))
         if name == "write-yaml":
             self.write_yaml()
         if name == "write-state" and not remedy["steps"][0]["command"]:
