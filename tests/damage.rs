@@ -4,6 +4,8 @@
 //! reported. The module [`formats`] has the rules for each format, and the module [`targeted`]
 //! tests damage that is specific to one format.
 
+#![allow(clippy::print_stderr)]
+
 mod formats;
 mod targeted;
 
@@ -24,7 +26,7 @@ use raftlog::vfs::Fs;
 use raftlog::vfs::os::{OsClock, OsFs};
 use raftlog::vfs::sim::{Dice, Seed};
 
-use crate::support::{ci_or_deep, etcd, quick_or_ci};
+use crate::support::{ci_or_deep, etcd, quick_or_ci, share_of_time};
 
 const DAMAGED_SNAPSHOT: Code = Code::R109;
 const TORN_TAIL: Code = Code::R114;
@@ -419,8 +421,9 @@ fn damage(rules: &FormatRules) {
     let dir = tempfile::tempdir().expect("directory");
     let subjects: Vec<Subject> =
         (rules.stores)(dir.path()).into_iter().map(|path| Subject::new(path, rules)).collect();
-    let attempts = attempts(subjects.iter().map(|subject| subject.files.len()).sum());
-    let (mut opened, mut noticed) = (0, 0);
+    let files_total = subjects.iter().map(|subject| subject.files.len()).sum();
+    let attempts = attempts(files_total);
+    let (mut tried, mut opened, mut noticed) = (0, 0, 0);
     for subject in &subjects {
         let files = subject.files.iter().enumerate();
         for (file, (path, whole)) in files.filter(|(_, (_, whole))| !whole.is_empty()) {
@@ -428,7 +431,8 @@ fn damage(rules: &FormatRules) {
             let records = subject.records(file);
             let mut random = RandomDamage { subject, rules, file, records, dice };
             for (kind, count) in attempts {
-                for number in 0..count {
+                let has_time = share_of_time(files_total * attempts.len());
+                for number in (0..count).take_while(|_| has_time()) {
                     // If `rules.integer_fields` is empty, a `WrongNumber` attempt has no bytes to
                     // write, and is skipped.
                     let (mut at, mut bytes) = (0, Vec::new());
@@ -445,6 +449,7 @@ fn damage(rules: &FormatRules) {
                     }
                     let damage = Damage { kind, file, at, bytes };
                     let is_noticed = subject.check_damaged(rules, &damage);
+                    tried += 1;
                     opened += u32::from(is_noticed.is_some());
                     noticed += u32::from(is_noticed != Some(false));
                 }
@@ -456,5 +461,6 @@ fn damage(rules: &FormatRules) {
             );
         }
     }
+    eprintln!("{tried} cases in {files_total} files");
     assert!(opened > 5 && noticed > 5, "{opened} opened, {noticed} refused or reported");
 }

@@ -252,9 +252,12 @@ fn scan(paths: Vec<PathBuf>, changes: usize) {
     assert!(!stores.is_empty(), "no store in {paths:?}");
     // Take the stores in turn and print losses immediately, so that an interrupted run still has
     // results for every store.
-    for store in (0..changes).flat_map(|_| &stores) {
+    let (has_time, mut tried) = (support::share_of_time(1), 0);
+    for store in (0..changes).take_while(|_| has_time()).flat_map(|_| &stores) {
         lost.extend(store.change_byte(&mut rng).inspect(|found| eprintln!("{found}")));
+        tried += 1;
     }
+    eprintln!("{tried} cases in {} stores", stores.len());
     assert!(lost.is_empty(), "{} unreported losses:\n{}", lost.len(), lost.join("\n"));
 }
 

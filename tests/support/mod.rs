@@ -95,6 +95,15 @@ pub fn ci_or_deep<T>(ci: T, deep: T) -> T {
     if level() == Level::Deep { deep } else { ci }
 }
 
+/// Returns a function that tells whether time is left for one of `parts` equal parts of a test, which
+/// begins now. Without `SECONDS_MAX`, and below the level `deep`, there always is.
+pub fn share_of_time(parts: usize) -> impl Fn() -> bool {
+    let seconds_max = ci_or_deep(None, std::env::var("SECONDS_MAX").ok());
+    let seconds_max = seconds_max.map(|it| it.parse::<f64>().expect("SECONDS_MAX is a number"));
+    let start = std::time::Instant::now();
+    move || seconds_max.is_none_or(|max| start.elapsed().as_secs_f64() * (parts as f64) < max)
+}
+
 /// Whether `fixture` is tested at the current level. Large fixtures add little coverage, so only
 /// the `deep` level uses them.
 pub fn is_tested(fixture: &str) -> bool {
