@@ -159,7 +159,9 @@ fn unused_consents(line: &Line) -> Vec<(String, &'static str)> {
         }
         Consent::Conversion(_) if !is_conversion => Some("only a conversion can lose that"),
         Consent::Identity if is_conversion => Some("a conversion keeps the node's identity"),
-        Consent::OtherFiles if command != "restore" => Some("only a restore can lose that"),
+        Consent::OtherFiles if !lists("restore revert", command) => {
+            Some("only a restore or a revert can lose that")
+        }
         _ => None,
     };
     let names = line.values("allow-loss").filter_map(|it| it.to_str()).flat_map(|it| it.split(','));

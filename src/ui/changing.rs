@@ -437,8 +437,13 @@ fn for_consent(
         failure.hints.push(Step::both("a repair may keep more data; to see how", verify));
     }
     if change.losses.other_files {
-        let say = "if those files are another program's, restore into a new directory instead, \
-                   without --in-place";
+        let say = if is_restore {
+            "if those files are another program's, restore into a new directory instead, without \
+             --in-place"
+        } else {
+            "if those files are another program's, stop that program, and move them to another \
+             directory first"
+        };
         failure.hints.push(Step::say(say));
     }
     if let Some(format) = converts_back {

@@ -1,4 +1,4 @@
-//! `restore --in-place` on a node with a link to a disk that other programs use too.
+//! `restore --in-place` and `revert` on a node with a link to a disk that other programs use too.
 
 use super::links::{named, report};
 use crate::support::archives::{unpack, unpack_file};
@@ -58,9 +58,13 @@ fn a_known_server_gets_its_own_files_back_and_other_programs_keep_theirs() {
     }
 }
 
-/// Runs a restore that must be refused for exactly these `names`, in their order, and changes nothing.
 fn refused_for(shell: &Shell, restore: &str, names: &str) -> String {
-    let refusal = shell.run(12, &format!("raftlog restore {restore} --in-place --allow-loss"));
+    is_refused_for(shell, &format!("restore {restore} --in-place"), names)
+}
+
+/// Runs a command that must be refused for exactly these `names`, in their order, and changes nothing.
+fn is_refused_for(shell: &Shell, command: &str, names: &str) -> String {
+    let refusal = shell.run(12, &format!("raftlog {command} --allow-loss"));
     let (_, list) = refusal.split_once("may have made (in ").expect(&refusal);
     let paths = list.split_once(')').unwrap().0.split(", ");
     let listed = Vec::from_iter(paths.map(|path| path.rsplit('/').next().unwrap()));
@@ -224,6 +228,69 @@ fn a_wiped_disk_gets_every_file_of_an_unknown_application_without_consent() {
     shell.run(0, "rm -r disk/* && mkdir {disk,expected}/lost+found");
     shell.run(0, "raftlog restore b.tar u --in-place --allow-loss");
     shell.run(0, "diff -r -x .raftlog expected disk");
+}
+
+#[test]
+fn a_revert_asks_before_it_takes_other_files_from_a_disk_that_was_wiped() {
+    for (node, link) in [("d", "d/raft"), ("e", "e/member"), ("u", "u/raft")] {
+        let shell = if node == "u" { with_unknown("redb") } else { with_etcd() };
+        link_to_disk(&shell, link);
+        shell.run(0, "mkdir disk/app && echo old | tee disk/app/orders disk/notes");
+        shell.run(0, &format!("raftlog backup {node} b.tar && rm -r disk/*"));
+        shell.run(0, &format!("raftlog restore b.tar {node} --in-place --allow-loss"));
+        shell.run(0, "echo new | tee disk/app/added disk/notes && cp -a disk expected");
+
+        let refusal = is_refused_for(&shell, &format!("revert {node}"), "app notes");
+        assert!(refusal.contains("move them to another directory"), "{refusal}");
+        shell.run(0, "mkdir safe && mv disk/app disk/notes safe");
+        shell.run(0, &format!("raftlog revert {node} --allow-loss"));
+        assert_eq!(shell.run(0, "ls disk"), "");
+    }
+}
+
+#[test]
+fn a_revert_asks_before_it_takes_other_files_from_among_the_snapshots() {
+    let shell = Shell::new();
+    shell.run(0, "mkdir -p n/server/raft/snapshots");
+    link_to_disk(&shell, "n/server/raft/snapshots");
+    shell.run(0, "raftlog migrate n --to raft-wal --in-place --allow-loss");
+    shell.run(
+        0,
+        "mkdir disk/9-900-1700000000000.tmp && touch disk/9-900-1700000000000.tmp/state.bin",
+    );
+    shell.run(
+        0,
+        "echo new > disk/payroll.csv && ln -s payroll.csv disk/current && cp -a disk expected",
+    );
+    let refusal = is_refused_for(&shell, "revert n", "current payroll.csv");
+    let reverted = shell.run(0, command_after(&refusal, "to accept that loss"));
+    assert!(!reverted.contains("no effect"), "{reverted}");
+
+    shell.run(0, "test ! -e disk/payroll.csv && echo newer > disk/payroll.csv");
+    shell.run(0, "rm -r expected && cp -a disk expected");
+    is_refused_for(&shell, "revert n --change 2", "payroll.csv");
+    shell.run(0, "raftlog revert n --change 2 --allow-loss all,other-files");
+    assert_eq!(shell.run(0, "cat disk/current"), "new\n");
+}
+
+/// The readers of these formats list every file of their directory.
+#[test]
+fn other_files_among_those_of_raft_engine_and_rocksdb_need_their_own_consent() {
+    for (archive, log) in
+        [("raft-engine/rotated", "rotated"), ("rocksdb/openraft", "rocksdb-openraft")]
+    {
+        let shell = Shell::new();
+        unpack_file(&fixtures().join(format!("{archive}.tar.gz")), shell.0.path());
+        shell.run(0, &format!("mkdir u && mv {log} u/log"));
+        link_to_disk(&shell, "u/log");
+        shell.run(0, "echo old > disk/notes && raftlog backup u b.tar");
+        shell.run(0, "echo new | tee disk/notes disk/payroll.csv && cp -a disk expected");
+        refused_for(&shell, "b.tar u", "notes payroll.csv");
+
+        shell.run(0, "raftlog restore b.tar u --in-place --allow-loss all,other-files");
+        shell.run(0, "echo newer > disk/notes && rm -r expected && cp -a disk expected");
+        is_refused_for(&shell, "revert u", "notes");
+    }
 }
 
 #[test]

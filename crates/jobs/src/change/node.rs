@@ -159,7 +159,7 @@ impl Node {
     }
 
     /// The real paths of its parts.
-    pub(super) fn watched(&self) -> Vec<PathBuf> {
+    pub(crate) fn watched(&self) -> Vec<PathBuf> {
         self.parts.iter().map(|part| resolved(self.fs.as_ref(), part)).collect()
     }
 

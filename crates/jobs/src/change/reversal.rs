@@ -84,7 +84,7 @@ impl Node {
             }
             staying.insert(at);
         }
-        let mut waiting: Vec<PathBuf> = switch::changed_paths(journal).map(Into::into).collect();
+        let mut waiting = Node::paths_changed_by(earlier);
         let is_empty_dir = |path: &&PathBuf| fs.list(path).is_ok_and(|it| it.is_empty());
         waiting.extend(cleared.iter().filter(|it| !is_empty_dir(it)).cloned());
         let mut leaving = BTreeSet::new();
@@ -107,6 +107,21 @@ impl Node {
             goal: Goal::Any,
             ..Change::of(actions)
         })
+    }
+
+    /// The paths at which `change` has installed or removed anything.
+    pub(crate) fn paths_changed_by(change: &Recorded) -> Vec<PathBuf> {
+        switch::changed_paths(&change.journal).map(Into::into).collect()
+    }
+
+    /// The files and links that `reversal` replaces or takes out of the node.
+    pub(crate) fn files_taken_by(&self, reversal: &Change) -> Result<Vec<PathBuf>, Error> {
+        let tops = reversal.actions.iter().filter_map(|action| match action {
+            Action::Install { at: path, .. } | Action::SetAside(path) => Some(path.as_path()),
+            _ => None,
+        });
+        let fs = self.fs.as_ref();
+        Ok([files_below(fs, tops.clone())?, links_below(fs, tops)?].concat())
     }
 
     /// The watched paths of `change` in which it has replaced anything.

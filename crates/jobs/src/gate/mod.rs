@@ -6,6 +6,7 @@
 
 mod identity;
 mod loss;
+mod other_files;
 mod overlap;
 pub(crate) mod procedures;
 mod start;

@@ -10,9 +10,8 @@ use crate::change::{self, Changed, Effect, Lease, Node, Origin, REVERT, kept_byt
 use crate::event::Observer;
 use crate::gate::loss::{by_group, has_reliable_extent};
 use crate::gate::overlap::Overlap;
-use crate::gate::{Error, Forgone, Gate, Judged};
+use crate::gate::{Error, Forgone, Gate, Judged, other_files};
 use crate::live;
-use crate::model::change::Losses;
 use crate::node::logs::{ReadLog, end_of};
 use crate::node::{Log, NodeState};
 use crate::store::journal::{Recorded, Status, resolved};
@@ -93,7 +92,9 @@ impl Gate<'_> {
         let changed_parts = Node::parts_changed_by(earlier);
         let has_changed_log = now.paths.iter().any(|it| changed_parts.contains(&resolved(fs, it)));
         let mut judge = |cleared: &[PathBuf]| {
-            self.judge(node, &node.reversal(earlier, cleared, self.open)?, observer)
+            let mut reversal = node.reversal(earlier, cleared, self.open)?;
+            reversal.other_files = other_files::taken_by(fs, (node, &now), earlier, &reversal)?;
+            self.judge(node, &reversal, observer)
         };
         let mut judged = if has_changed_log || now.paths.is_empty() {
             // Later snapshots belong to the log that leaves. They stay only if the server needs them,
@@ -126,8 +127,9 @@ impl Gate<'_> {
             && !judged.forgone.state
             && earlier.journal.position == Some(reached)
         {
-            judged.forgone = Forgone::default();
-            judged.change.losses = Losses::NONE;
+            let other_files = judged.change.other_files.clone();
+            judged.forgone = Forgone { other_files, ..Forgone::default() };
+            judged.change.losses = judged.forgone.losses();
             judged.change.conditions.clear();
         }
         Ok(judged)

@@ -22,6 +22,7 @@ use crate::store::target::wal_placeholder;
 use crate::store::{Level, OpenOptions, Owner, StoreError};
 use crate::vfs::{Clock, FileKind, Fs, parent_of};
 use actions::Actions;
+pub(crate) use own_files::OwnFiles;
 use place::Place;
 
 /// A backup whose files can be read.

@@ -8,15 +8,16 @@ use std::path::{Path, PathBuf};
 use crate::backup::state::needed_files;
 use crate::fastlog::format::{ANCHOR_FILE, RESERVE_FILE};
 use crate::node::files::snapshot_folder;
-use crate::store::Owner;
+use crate::store::journal::resolved;
 use crate::store::raft_wal::META_FILE;
+use crate::store::{Format, Owner, Store, raft_engine, rocksdb};
 use crate::vfs::{Fs, parent_of};
 
 /// The files that hashicorp/raft and its servers keep in the folder of the log.
 const BESIDE_LOG: [&str; 3] = ["raft.db", "peers.info", "peers.json"];
 
 /// The paths are absolute, and pass through the node's links.
-pub(super) struct OwnFiles {
+pub(crate) struct OwnFiles {
     /// The node's directory, without links.
     real_top: Option<PathBuf>,
     /// These belong to the node with all that is below them.
@@ -28,6 +29,15 @@ pub(super) struct OwnFiles {
 }
 
 impl OwnFiles {
+    /// The files that the log in `store` consists of. Two readers list all that is in their directory.
+    pub fn of_log(store: &dyn Store) -> impl Iterator<Item = &Path> {
+        store.files().iter().map(|file| file.path.as_path()).filter(|path| match store.format() {
+            Format::RaftEngine => raft_engine::has_own_name(path),
+            Format::RocksDb => rocksdb::has_own_name(path),
+            _ => true,
+        })
+    }
+
     /// For the node in `top`, with these paths of Raft `state`, and these files that its logs consist of.
     pub fn new(fs: &dyn Fs, top: &Path, state: Vec<PathBuf>, log_files: Vec<PathBuf>) -> OwnFiles {
         let real_top = fs.canonicalize(top).ok();
@@ -52,6 +62,14 @@ impl OwnFiles {
         if self.is_complete {
             self.files.extend(server.files.checked_with_log.iter().map(beside_log));
         }
+    }
+
+    /// The same files, for questions about real paths.
+    pub fn without_links(mut self, fs: &dyn Fs) -> OwnFiles {
+        for path in self.files.iter_mut().chain(&mut self.state) {
+            *path = resolved(fs, path);
+        }
+        self
     }
 
     /// Whether `path` lies outside the node, and is not known to belong to it.

@@ -133,9 +133,9 @@ impl Place {
             found.iter().flat_map(|it| &it.files).map(|it| absolute(fs, &it.path)).collect();
         let in_node = |file: &Path| Some(root.join(file.strip_prefix(unpacked.path).ok()?));
         // The description of a directory also lists the files that its reader ignores.
-        let of_backup = backup.opened.store.files().iter().filter_map(|it| in_node(&it.path));
-        let of_node = own.iter().flat_map(|log| log.opened.store.files());
-        let all_log_files = of_node.map(|it| absolute(fs, &it.path)).chain(of_backup).collect();
+        let of_backup = OwnFiles::of_log(backup.opened.store.as_ref()).filter_map(in_node);
+        let of_node = own.iter().flat_map(|log| OwnFiles::of_log(log.opened.store.as_ref()));
+        let all_log_files = of_node.map(|it| absolute(fs, it)).chain(of_backup).collect();
         let mut own_files = OwnFiles::new(fs, &top, state.clone(), all_log_files);
         // A further log must not stay, but behind a link it may be another program's.
         state.extend(all_logs.map(|it| absolute(fs, it)));

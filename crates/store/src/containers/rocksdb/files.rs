@@ -64,6 +64,15 @@ fn may_be_needed(path: &Path) -> bool {
         || [CURRENT, MANIFEST, OPTIONS].iter().any(|own| name.starts_with(own))
 }
 
+/// Whether RocksDB gives one of its files the name of `path`.
+#[doc(hidden)]
+pub fn has_own_name(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    may_be_needed(path)
+        || ["IDENTITY", "LOCK", INFO_LOG].contains(&name.as_ref())
+        || name.starts_with("LOG.old.")
+}
+
 impl Files {
     /// Lists `dir`, and also the log directory if it is separate.
     pub fn list(fs: &dyn Fs, dir: &Path) -> Result<Files, StoreError> {

@@ -54,6 +54,7 @@ pub use self::row::Row;
 pub use self::rows::Rows;
 pub use self::sample::{Sample, sample};
 pub use self::scan::{Part, PartKind, PartRow};
+pub use files::has_own_name;
 
 pub struct Database {
     fs: Arc<dyn Fs>,
