@@ -267,6 +267,11 @@ impl Leaf {
             });
         }
         let first_gap = check_elements(&header, &bytes, extent_bytes)?;
+        // bbolt makes the value of a bucket exactly as long as its inline leaf.
+        if count == 0 && extent_bytes > HEADER_BYTES as u64 {
+            let (expected, found) = ("at least 1".to_owned(), "0".to_owned());
+            return Err(FaultKind::Field { what: ELEMENT_COUNT, expected, found });
+        }
         let element_count = usize::from(count);
         Ok(Leaf { bytes, page: None, offset_bytes, extent_bytes, element_count, first_gap })
     }
