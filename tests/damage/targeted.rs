@@ -16,7 +16,9 @@ use super::{
     OLDER_DATABASE_COMMIT, Subject, TORN_TAIL, WITH_CHECKSUMS, read,
 };
 use crate::support::etcd::{self, frames};
-use crate::support::{bolt, ci_or_deep, quick_or_ci, raft_wal, raftlog, redb, result_of, text};
+use crate::support::{
+    bolt, ci_or_deep, quick_or_ci, raft_wal, raftlog, redb, result_of, rocksdb, text,
+};
 
 const PAGE: usize = 4096;
 
@@ -92,6 +94,32 @@ fn boltdb_shows_the_previous_commit_if_the_newest_meta_is_gone() {
             assert!(is_reported, "{} without the meta at {at}", subject.path.display());
         }
     }
+}
+
+#[test]
+fn a_small_boltdb_log_that_is_zeroed_from_its_count_on_is_not_called_empty() {
+    let dir = tempfile::tempdir().expect("directory");
+    let small = bolt::UNDUMPED.iter().find(|it| it.fixture == "filesnapshots").expect("bundled");
+    let subject = Subject::new(bolt::file(small, dir.path()), &WITH_CHECKSUMS);
+    let inline = subject.sound.records.iter().find(|(kind, _)| kind == "leaf logs, inline");
+    let (_, leaf) = inline.expect("an inline leaf");
+    // The count follows the page's number and type.
+    let (at, len) = (leaf.offset_bytes as usize + 10, leaf.len_bytes as usize - 10);
+    let damage = Damage { kind: Kind::Overwrite, file: 0, at, bytes: vec![0; len] };
+    assert!(subject.read_damaged(&damage).is_none_or(|after| after.findings.errors() > 0));
+}
+
+#[test]
+fn the_order_of_rocksdb_batches_is_that_of_their_sequence_numbers() {
+    let dir = tempfile::tempdir().expect("directory");
+    let rules = FormatRules { can_damage: |path| path.ends_with("000008.log"), ..WITH_CHECKSUMS };
+    let subject = Subject::new(rocksdb::unpack(rocksdb::TIKV, dir.path()), &rules);
+    // The last batch deletes the entries of the seventh.
+    let batches = subject.records(0);
+    let last = batches.last().expect("batches").clone();
+    let (at, bytes) = super::swapped(&subject.files[0].1, batches[6].clone(), last);
+    let after = subject.read_damaged(&Damage { kind: Kind::Overwrite, file: 0, at, bytes });
+    assert!(after.expect("a log").entries.keys().eq(subject.sound.entries.keys()));
 }
 
 /// Changes pages and corrects their checksums, so only their structure can show the change.

@@ -61,7 +61,7 @@ impl LoggedRows {
         LoggedRows { first_log, prefix, ..LoggedRows::default() }
     }
 
-    /// Applies an operation from the log `number`. Later operations replace earlier ones.
+    /// Applies an operation from the log `number`. As in RocksDB, the higher sequence number wins.
     fn apply(&mut self, number: u64, operation: &Operation<'_>, value: LoggedValue) {
         let Operation { key, kind, sequence, .. } = *operation;
         if number < self.first_log {
@@ -70,7 +70,9 @@ impl LoggedRows {
         if kind == Kind::DeleteRange {
             let (begin, end) = (key.to_vec(), operation.value.to_vec());
             self.deletions.push(Deletion { begin, end, sequence });
-        } else if key.starts_with(self.prefix) {
+        } else if key.starts_with(self.prefix)
+            && self.rows.get(key).is_none_or(|row| row.sequence <= sequence)
+        {
             self.rows.insert(Box::from(key), LoggedRow { sequence, kind, value });
         }
     }
