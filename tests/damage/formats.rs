@@ -167,6 +167,8 @@ fn raft_fastlog_in_loader_mode() {
     });
 }
 
+const RAFT_WAL_HEADER_BYTES: usize = 32;
+
 const RAFT_WAL: FormatRules = FormatRules {
     stores: |dir| {
         let all = [&raft_wal::TWO_SEGMENTS].into_iter().chain(&raft_wal::DUMPED);
@@ -179,8 +181,12 @@ const RAFT_WAL: FormatRules = FormatRules {
     can_damage: is_segment,
     // Type and length of a frame.
     integer_fields: &[(0, 1), (4, 4)],
-    // If the newest segment is truncated after a batch, nothing shows that later batches existed.
-    may_lose: |case| is_newest(case) && case.seems_to_end_at(&batch_ends(case)),
+    // If the newest segment is truncated after its header or a batch, nothing shows that later
+    // batches existed.
+    may_lose: |case| {
+        let ends = [vec![RAFT_WAL_HEADER_BYTES], batch_ends(case)].concat();
+        is_newest(case) && case.seems_to_end_at(&ends)
+    },
     extra_check: |case| {
         let Case { subject, damage, after } = case;
         let (ends, description) = (batch_ends(case), case.description());
@@ -466,6 +472,12 @@ fn dgraph_state() {
         integer_fields: &[(0, 4), (0, 8)],
         // Without the snapshot, the entries that it covers belong to the log again.
         may_invent: |case| case.damage.kind == Kind::Overwrite,
+        may_lose: |case| {
+            let (before, after) = (&case.subject.sound.entries, &case.after.entries);
+            let has_more =
+                after.len() > before.len() && before.keys().all(|it| after.contains_key(it));
+            (case.damage.kind == Kind::Overwrite && has_more) || (DGRAPH.may_lose)(case)
+        },
         ..DGRAPH
     });
 }

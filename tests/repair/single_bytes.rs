@@ -127,6 +127,10 @@ impl Store {
         Some(format!("{name} byte {at:#x}: {original:02x} -> {:02x}: {lost}", original ^ bits))
     }
 
+    fn has_every_entry(&self, fs: &Arc<dyn Fs>) -> bool {
+        read(fs, &self.path).is_some_and(|(found, _)| found == self.original)
+    }
+
     /// Describes a loss that `verify` does not report.
     fn loss_in_verify(&self, fs: &Arc<dyn Fs>) -> Option<String> {
         let (found, is_sound) = read(fs, &self.path)?;
@@ -143,6 +147,8 @@ impl Store {
         let damaged = match open_damaged(fs, &OsClock, &self.path, &options, &mut unwatched) {
             Ok(damaged) => damaged,
             Err(StoreError::Unsupported { .. }) => return None,
+            // A file of which raftlog understands only a part is repaired only if it is damaged.
+            Err(StoreError::Refused { .. }) if self.has_every_entry(fs) => return None,
             Err(error) => return Some(format!("not repaired: {error}")),
         };
         let out = self.path.with_extension("repaired");
