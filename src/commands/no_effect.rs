@@ -159,8 +159,10 @@ fn unused_consents(line: &Line) -> Vec<(String, &'static str)> {
         }
         Consent::Conversion(_) if !is_conversion => Some("only a conversion can lose that"),
         Consent::Identity if is_conversion => Some("a conversion keeps the node's identity"),
-        Consent::OtherFiles if !lists("restore revert", command) => {
-            Some("only a restore or a revert can lose that")
+        Consent::OtherFiles if command == "discard" => Some("discard changes only the old files"),
+        Consent::OtherFiles if command == "compact" => Some("compact replaces only the log"),
+        Consent::OtherFiles if is_conversion && !line.has("in-place") => {
+            Some("only --in-place changes the node")
         }
         _ => None,
     };

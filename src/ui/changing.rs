@@ -413,7 +413,7 @@ fn for_consent(
     Judged { change, forgone, converts_back, .. }: &Judged,
     context: &Context,
 ) -> Box<Failure> {
-    let (node, accept) = (words::path(&context.path), step_to_accept(change.losses, context));
+    let (node, mut accept) = (words::path(&context.path), step_to_accept(change.losses, context));
     let is_restore = matches!(change.lineage, Lineage::Backup { .. });
     let (files, deed) = if is_restore { ("backup", "restore") } else { ("result", "change") };
     if let Some(why) = &forgone.stranger {
@@ -431,6 +431,13 @@ fn for_consent(
     let mut failure = loss_failure(change.losses, context);
     if !lost.is_empty() && change.lineage != Lineage::Derived {
         failure.message = format!("{node}: the {deed} loses {lost}; nothing was changed");
+    }
+    if change.lineage == Lineage::Derived
+        && let Some(lost) = changed::other_files_words(&forgone.other_files)
+    {
+        failure.message = format!("{node}: the {deed} loses {lost}; nothing was changed");
+        // The line may have the consent to other losses, such as those of a conversion.
+        accept.command = Some(context.rerun_with(consent_flag(change.losses).trim_start()));
     }
     if forgone.is_node_damaged && is_restore {
         let verify = context.on_path("verify");

@@ -1,4 +1,4 @@
-//! `restore --in-place` and `revert` on a node with a link to a disk that other programs use too.
+//! Changes to a node with a link to a disk that other programs use too.
 
 use super::links::{named, report};
 use crate::support::archives::{unpack, unpack_file};
@@ -65,7 +65,7 @@ fn refused_for(shell: &Shell, restore: &str, names: &str) -> String {
 /// Runs a command that must be refused for exactly these `names`, in their order, and changes nothing.
 fn is_refused_for(shell: &Shell, command: &str, names: &str) -> String {
     let refusal = shell.run(12, &format!("raftlog {command} --allow-loss"));
-    let (_, list) = refusal.split_once("may have made (in ").expect(&refusal);
+    let (_, list) = refusal.split_once("(outside the node: ").expect(&refusal);
     let paths = list.split_once(')').unwrap().0.split(", ");
     let listed = Vec::from_iter(paths.map(|path| path.rsplit('/').next().unwrap()));
     assert_eq!(listed.join(" "), names);
@@ -291,6 +291,64 @@ fn other_files_among_those_of_raft_engine_and_rocksdb_need_their_own_consent() {
         shell.run(0, "echo newer > disk/notes && rm -r expected && cp -a disk expected");
         is_refused_for(&shell, "revert u", "notes");
     }
+}
+
+fn with_dqlite() -> Shell {
+    let shell = Shell::new();
+    unpack_file(&fixtures().join("dqlite/single.tar.gz"), shell.0.path());
+    shell.run(
+        0,
+        "mkdir q && mv single/n1 q/raft && rm q/raft/open-* && truncate -s -30 q/raft/*238",
+    );
+    shell
+}
+
+#[test]
+fn every_command_asks_before_it_takes_other_files() {
+    let to_raft_wal =
+        "raftlog migrate n --to raft-wal --in-place --allow-loss && raftlog discard n";
+    for (before, link, command) in [
+        ("true", "d/raft", "rewind d --before 20 --in-place"),
+        ("mkdir -p d/raft/snapshots", "d/raft/snapshots", "rewind d --before 20 --in-place"),
+        (to_raft_wal, "n/server/raft/wal", "migrate n --to boltdb --in-place"),
+        ("true", "q/raft", "repair q --in-place"),
+    ] {
+        let (shell, node) = (with_dqlite(), &link[..1]);
+        shell.run(0, before);
+        link_to_disk(&shell, link);
+        shell.run(0, "mkdir disk/app && echo new > disk/app/orders && cp -a disk expected");
+        let refusal = is_refused_for(&shell, command, "app");
+        let accept = command_after(&refusal, "to accept that loss");
+        let changed = shell.run(0, &format!("{accept}; test ! -e disk/app"));
+        assert!(!changed.contains("no effect"), "{changed}");
+        shell.run(0, &format!("raftlog revert {node} && diff -r -x .raftlog expected disk"));
+
+        // The node's own files need no such consent.
+        shell.run(0, "rm -r disk/app");
+        let again = format!("raftlog {command} --allow-loss; true");
+        shell.says(0, &again, "old files");
+    }
+}
+
+#[test]
+fn a_conversion_is_refused_in_its_dry_run_too_but_not_for_the_archive_of_a_fastlog() {
+    let shell = with_unknown("fastlog");
+    link_to_disk(&shell, "u/raft/log");
+    shell.run(0, "mkdir disk/archive && printf archive > disk/archive.path");
+    shell.run(0, "touch disk/payroll.csv && cp -a disk expected");
+    let convert = "migrate u u/raft/raft.redb --to redb --in-place";
+    is_refused_for(&shell, &format!("{convert} --dry-run"), "payroll.csv");
+    shell.run(0, &format!("rm disk/payroll.csv && raftlog {convert}"));
+}
+
+#[test]
+fn a_revert_asks_before_it_replaces_other_files_that_a_repair_has_copied() {
+    let shell = with_dqlite();
+    link_to_disk(&shell, "q/raft");
+    shell.run(0, "echo old | tee disk/notes disk/same");
+    shell.run(0, "raftlog repair q --in-place --allow-loss; test -d disk/.raftlog");
+    shell.run(0, "echo new | tee disk/notes disk/added && cp -a disk expected");
+    is_refused_for(&shell, "revert q", "added notes");
 }
 
 #[test]

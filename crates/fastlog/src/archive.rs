@@ -33,6 +33,10 @@ const PATH_BYTES_MAX: usize = 4096;
 const RESTORED_DIR: &str = "archive";
 /// Number of bytes that are copied at once.
 const BLOCK_BYTES: usize = 256 << 10;
+
+/// The names that the directory of an archiving log may have besides those of the log itself.
+#[doc(hidden)]
+pub const ARCHIVE_NAMES: [&str; 2] = [PATH_FILE, RESTORED_DIR];
 /// A compressed copy has the name of its segment and this suffix.
 const LZ4_SUFFIX: &str = ".lz4";
 /// The suffixes of all copies that this build can read. A plain copy has none.

@@ -77,6 +77,8 @@ pub use raftlog_model as model;
 #[doc(no_inline)]
 pub use raftlog_vfs as vfs;
 
+#[doc(hidden)]
+pub use archive::ARCHIVE_NAMES;
 pub use archive::{Archive, ArchiveDir, PurgedSegment};
 pub use batch::{AppliedAndSynced, Batch};
 #[doc(hidden)]

@@ -78,7 +78,8 @@ pub(super) fn in_place(
     // The operator has allowed these by the names that `migrate` has for them.
     change.losses =
         answer.result.as_ref().map_or(Losses::NONE, |it| it.migration.plan.losses_of_node());
-    let carried_out = node.carry_out(&change, change.losses, answer);
+    let allowed = change.losses.and(arguments.consent.loss.allowed_beside_copy());
+    let carried_out = node.carry_out(&change, allowed, answer);
     carried_out.inspect_err(|_| forget_copy(answer))
 }
 

@@ -9,7 +9,7 @@ use crate::change::{self, Change, Changed, Fingerprint, Goal, Installation, Leas
 use crate::commands::runbook::parts::{COMMAND, Member, Outcome, SWITCH, Stop, command_line};
 use crate::commands::runbook::undecided;
 use crate::compare;
-use crate::gate::Gate;
+use crate::gate::{self, Gate};
 use crate::model::Selection;
 use crate::model::change::{Action, Losses};
 use crate::node::NodeState;
@@ -110,7 +110,17 @@ impl Member<'_> {
         let (open, dry_run) = (&session.open_options(), false);
         let gate = Gate { fs: &session.fs, clock: &session.clock, open, path, allowed, dry_run };
         let done = gate.execute(lease, origin, change, &mut session.watch());
-        Ok(done.map_err(|error| refusal(error, &session.context(path)))?.0)
+        let failure = |error: gate::Error| {
+            let has_other_files =
+                matches!(&error, gate::Error::Consent(it) if it.change.losses.other_files);
+            let mut failure = refusal(error, &session.context(path));
+            // The last hint adds --allow-loss, which the steps of a runbook do not take.
+            if has_other_files {
+                failure.hints.pop();
+            }
+            failure
+        };
+        Ok(done.map_err(failure)?.0)
     }
 
     /// Makes a change that is no switch, and moves what it replaces to `BACKUPS`.

@@ -130,5 +130,5 @@ pub fn other_files_words(paths: &[PathBuf]) -> Option<String> {
         return None;
     }
     let paths = Vec::from_iter(paths.iter().map(|path| words::path(path))).join(", ");
-    Some(format!("changes behind a symbolic link that another program may have made (in {paths})"))
+    Some(format!("data that may belong to another program (outside the node: {paths})"))
 }

@@ -91,7 +91,10 @@ pub enum Error {
 impl From<gate::Error> for Error {
     fn from(error: gate::Error) -> Error {
         match error {
-            gate::Error::Consent(judged) => Error::Consent(judged.change.losses),
+            // The gate's own error lists the files of other programs.
+            gate::Error::Consent(judged) if !judged.change.losses.other_files => {
+                Error::Consent(judged.change.losses)
+            }
             other => Error::Change(other),
         }
     }

@@ -53,9 +53,12 @@ impl Assessor<'_> {
         if is_unused && self.node().is_some_and(|it| it.is_last_in_effect(&ignored.change)) {
             let judged =
                 self.judge(|gate, node, it| gate.judge_reversal(node, &ignored.change, it))?;
-            // Only `revert` itself lists the files of other programs that it would move.
-            let judged = judged.into_iter().flatten().filter(|it| !it.change.losses.other_files);
-            options.extend(judged.map(|it| ("revert", Means::Revert(ignored.change.number), it)));
+            options.extend(
+                judged
+                    .into_iter()
+                    .flatten()
+                    .map(|it| ("revert", Means::Revert(ignored.change.number), it)),
+            );
         }
         let mut change = Change::of([Action::SetAside(ignored.second.clone())]);
         change.lineage = Lineage::Earlier;

@@ -29,6 +29,10 @@ impl<'o> Progress<'o> {
         Progress::start(Phase::Copying, total_bytes, observer)
     }
 
+    pub fn comparing(total_bytes: u64, observer: &'o mut dyn Observer) -> Result<Self, Error> {
+        Progress::start(Phase::Comparing, total_bytes, observer)
+    }
+
     fn start(phase: Phase, total: u64, observer: &'o mut dyn Observer) -> Result<Self, Error> {
         Ok(Progress {
             meter: Meter::start(phase, Some(total), None, observer)?,

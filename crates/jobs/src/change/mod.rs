@@ -21,6 +21,7 @@ mod resume;
 mod reversal;
 mod stage;
 mod switch;
+mod taken;
 mod unfinished;
 mod work_dirs;
 

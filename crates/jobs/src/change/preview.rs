@@ -29,11 +29,7 @@ impl Preview {
         dry_run: bool,
         observer: &mut dyn Observer,
     ) -> Result<Option<Preview>, Error> {
-        let is_unwritten = |action: &Action| match action {
-            Action::Install { new, .. } => node.fs.symlink_metadata(new).is_err(),
-            other => matches!(other, Action::Decompress { .. }),
-        };
-        if dry_run && change.actions.iter().any(is_unwritten) {
+        if dry_run && change.actions.iter().any(|action| Preview::lacks_new_file(node, action)) {
             return Ok(None);
         }
         let (plan, overlay) = (Plan::of(node, change)?, Overlay::new(Arc::clone(&node.fs)));
@@ -59,6 +55,14 @@ impl Preview {
         let existing = plan.items.iter().filter(|item| item.old.is_some());
         let replaced = existing.map(|item| item.spot.real.clone()).chain(plan.vanishing.clone());
         Ok(Some(Preview { fs: Arc::new(overlay), replaced: replaced.collect() }))
+    }
+
+    /// Whether the new contents of `action` are not written yet.
+    pub fn lacks_new_file(node: &Node, action: &Action) -> bool {
+        match action {
+            Action::Install { new, .. } => node.fs.symlink_metadata(new).is_err(),
+            other => matches!(other, Action::Decompress { .. }),
+        }
     }
 
     /// Whether anything at or below the resolved `path` is replaced or removed.

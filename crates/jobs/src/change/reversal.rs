@@ -114,16 +114,6 @@ impl Node {
         switch::changed_paths(&change.journal).map(Into::into).collect()
     }
 
-    /// The files and links that `reversal` replaces or takes out of the node.
-    pub(crate) fn files_taken_by(&self, reversal: &Change) -> Result<Vec<PathBuf>, Error> {
-        let tops = reversal.actions.iter().filter_map(|action| match action {
-            Action::Install { at: path, .. } | Action::SetAside(path) => Some(path.as_path()),
-            _ => None,
-        });
-        let fs = self.fs.as_ref();
-        Ok([files_below(fs, tops.clone())?, links_below(fs, tops)?].concat())
-    }
-
     /// The watched paths of `change` in which it has replaced anything.
     pub(crate) fn parts_changed_by(change: &Recorded) -> Vec<PathBuf> {
         let is_changed = |part: &PathBuf| {

@@ -92,7 +92,8 @@ impl Gate<'_> {
         observer: &mut dyn Observer,
     ) -> Result<(Changed, Forgone), Error> {
         lease.refuse_unfinished()?;
-        let judged = self.judge(lease.node(), change, observer)?;
+        let mut judged = self.judge(lease.node(), change, observer)?;
+        self.add_other_files(lease.node(), &mut judged, None, observer)?;
         self.pass(lease, origin, judged, observer)
     }
 

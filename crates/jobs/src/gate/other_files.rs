@@ -1,45 +1,100 @@
-//! Finds the files of other programs that a revert would take from a disk outside the node.
+//! Finds the files of other programs that a change would take from a disk outside the node.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use crate::backup::in_place::OwnFiles;
-use crate::change::{self, Change, Node, REVERT};
-use crate::node::logs::NodeLogs;
-use crate::store::journal::Recorded;
-use crate::vfs::Fs;
+use crate::change::{Change, Lineage, Node, Preview};
+use crate::event::Observer;
+use crate::gate::{Error, Gate, Judged};
+use crate::model::change::Losses;
+use crate::store::Level;
+use crate::store::journal::{Recorded, resolved};
 
-/// These commands install whatever a directory holds. The others change only files of the node.
-const INSTALL_ANY_FILE: [&str; 4] = ["apply", "restore", REVERT, "rewind"];
+/// These commands install only files that raftlog has made for the node, such as a state file that was
+/// split from a redb log. The others may install whatever a directory holds.
+const CONVERSIONS: [&str; 3] = ["compact", "migrate", "runbook"];
 
-/// The topmost paths that `reversal` moves or replaces, and that may be another program's. It undoes
-/// `earlier` in a `node` that has the logs `now`.
-pub(super) fn taken_by(
-    fs: &dyn Fs,
-    (node, now): (&Node, &NodeLogs),
-    earlier: &Recorded,
-    reversal: &Change,
-) -> Result<Vec<PathBuf>, change::Error> {
-    let log_files = now.read.iter().flat_map(|log| OwnFiles::of_log(log.opened.store.as_ref()));
-    let mut known = Vec::from_iter(log_files.map(Path::to_owned));
-    if !INSTALL_ANY_FILE.contains(&earlier.journal.command.as_str()) {
-        known.extend(Node::paths_changed_by(earlier));
+impl Gate<'_> {
+    /// Adds to `judged` the paths that may be another program's. `undone` is the change that it reverts.
+    pub(super) fn add_other_files(
+        &self,
+        node: &Node,
+        judged: &mut Judged,
+        undone: Option<&Recorded>,
+        observer: &mut dyn Observer,
+    ) -> Result<(), Error> {
+        let mut change = judged.change.clone();
+        // A restore has listed them already, because it can leave some of them alone.
+        if matches!(change.lineage, Lineage::Backup { .. }) {
+            return Ok(());
+        }
+        if self.dry_run {
+            change.actions.retain(|action| !Preview::lacks_new_file(node, action));
+        }
+        let mut taken = node.taken_outside(&self.top_of(node), &change)?;
+        match undone {
+            // The job knows the files that it names.
+            None => taken.retain(|file| !file.is_named),
+            Some(earlier) if CONVERSIONS.contains(&earlier.journal.command.as_str()) => {
+                let installed = Node::paths_changed_by(earlier);
+                taken.retain(|file| !installed.contains(&file.path));
+            }
+            Some(_) => {}
+        }
+        if taken.is_empty() {
+            return Ok(());
+        }
+        let (fs, own_files) = (self.fs.as_ref(), self.own_files(node, &change, observer)?);
+        let lacks = |path: &&Path| own_files.lacks(fs, path);
+        let mut other_files = BTreeSet::new();
+        for file in &taken {
+            if let Some(topmost) = file.path.ancestors().take_while(lacks).last()
+                && !other_files.contains(topmost)
+                && !file.is_kept(fs, observer)?
+            {
+                other_files.insert(topmost.to_owned());
+            }
+        }
+        if !other_files.is_empty() {
+            judged.forgone.other_files = Vec::from_iter(other_files);
+            judged.change.losses = judged.change.losses.and(Losses::OTHER_FILES);
+        }
+        Ok(())
     }
-    let mut state = node.watched();
-    state.extend(reversal.new_log.iter().map(|log| log.path.clone()));
-    let mut own_files = OwnFiles::new(fs, node.home(), state, known);
-    if let Some(found) = node.description() {
-        let server = found.server().filter(|it| it.is_known);
-        let data_dir = found.data_dir.as_deref().unwrap_or(node.home());
-        own_files.add_those_of(server, &found.store, data_dir);
+
+    /// The real path of the directory that counts as `node`. The operator may have named one above its
+    /// data directory, which may then lie behind a link.
+    fn top_of(&self, node: &Node) -> PathBuf {
+        let data_dir = node.description().and_then(|found| found.data_dir.as_deref());
+        if data_dir.is_some_and(|dir| dir.starts_with(self.path) && dir != self.path) {
+            resolved(self.fs.as_ref(), self.path)
+        } else {
+            node.home().to_owned()
+        }
     }
-    // A journal has real paths.
-    let own_files = own_files.without_links(fs);
-    let lacks = |path: &&Path| own_files.lacks(fs, path);
-    let mut taken = BTreeSet::new();
-    for file in node.files_taken_by(reversal)? {
-        let topmost = file.ancestors().take_while(lacks).last();
-        taken.extend(topmost.map(Path::to_owned));
+
+    /// The files of `node` before and after `change`, by their real paths.
+    fn own_files(
+        &self,
+        node: &Node,
+        change: &Change,
+        observer: &mut dyn Observer,
+    ) -> Result<OwnFiles, Error> {
+        let fs = self.fs.as_ref();
+        let logs =
+            self.read(self.fs, &node.subject(fs, self.path, None), Level::Quick, observer)?;
+        let read = logs.read.iter().flat_map(|log| OwnFiles::of_log(log.opened.store.as_ref()));
+        let log_files: Vec<PathBuf> = read.map(Path::to_owned).collect();
+        let mut state = node.watched();
+        state.extend(change.new_log.iter().map(|log| log.path.clone()));
+        let mut own_files = OwnFiles::new(fs, &self.top_of(node), state, log_files);
+        if let Some(found) = node.description() {
+            let server = found.server().filter(|it| it.is_known);
+            let data_dir = found.data_dir.as_deref().unwrap_or(node.home());
+            own_files.add_those_of(server, &found.store, data_dir);
+            own_files.add_by_name(fs, &found.store, found.format);
+        }
+        Ok(own_files.without_links(fs))
     }
-    Ok(Vec::from_iter(taken))
 }

@@ -10,8 +10,9 @@ use crate::change::{self, Changed, Effect, Lease, Node, Origin, REVERT, kept_byt
 use crate::event::Observer;
 use crate::gate::loss::{by_group, has_reliable_extent};
 use crate::gate::overlap::Overlap;
-use crate::gate::{Error, Forgone, Gate, Judged, other_files};
+use crate::gate::{Error, Forgone, Gate, Judged};
 use crate::live;
+use crate::model::change::Losses;
 use crate::node::logs::{ReadLog, end_of};
 use crate::node::{Log, NodeState};
 use crate::store::journal::{Recorded, Status, resolved};
@@ -67,10 +68,11 @@ impl Gate<'_> {
         if !node.is_last_in_effect(earlier) {
             return Err(has_run.into());
         }
-        let judged = self.judge_reversal(node, earlier, observer)?;
+        let mut judged = self.judge_reversal(node, earlier, observer)?;
         if judged.change.actions.is_empty() {
             return Err(has_run.into());
         }
+        self.add_other_files(node, &mut judged, Some(earlier), observer)?;
         let origin = Origin::new(REVERT, earlier.number.to_string());
         let (mut changed, forgone) = self.pass(lease, &origin, judged, observer)?;
         changed.is_revert = true;
@@ -92,9 +94,7 @@ impl Gate<'_> {
         let changed_parts = Node::parts_changed_by(earlier);
         let has_changed_log = now.paths.iter().any(|it| changed_parts.contains(&resolved(fs, it)));
         let mut judge = |cleared: &[PathBuf]| {
-            let mut reversal = node.reversal(earlier, cleared, self.open)?;
-            reversal.other_files = other_files::taken_by(fs, (node, &now), earlier, &reversal)?;
-            self.judge(node, &reversal, observer)
+            self.judge(node, &node.reversal(earlier, cleared, self.open)?, observer)
         };
         let mut judged = if has_changed_log || now.paths.is_empty() {
             // Later snapshots belong to the log that leaves. They stay only if the server needs them,
@@ -127,9 +127,8 @@ impl Gate<'_> {
             && !judged.forgone.state
             && earlier.journal.position == Some(reached)
         {
-            let other_files = judged.change.other_files.clone();
-            judged.forgone = Forgone { other_files, ..Forgone::default() };
-            judged.change.losses = judged.forgone.losses();
+            judged.forgone = Forgone::default();
+            judged.change.losses = Losses::NONE;
             judged.change.conditions.clear();
         }
         Ok(judged)

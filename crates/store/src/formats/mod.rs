@@ -57,6 +57,17 @@ pub(crate) fn driver_of(format: Format) -> &'static dyn Driver {
     }
 }
 
+/// Whether a log of `format` gives one of its files the name of `path`. `None` if that is not known.
+#[doc(hidden)]
+pub fn has_own_name(format: Format, path: &Path) -> Option<bool> {
+    match format {
+        Format::Dqlite => Some(dqlite::has_own_name(path)),
+        Format::RaftEngine => Some(raft_engine::has_own_name(path)),
+        Format::RocksDb => Some(crate::containers::rocksdb::has_own_name(path)),
+        _ => None,
+    }
+}
+
 /// The note that a target of `format` would store with this `state`. A note is a few extra bytes
 /// that describe the redb file from which the log was read.
 pub fn note_in_target(format: Format, options: &SinkOptions, state: &LogState) -> SharedBytes {

@@ -6,11 +6,12 @@
 use std::path::{Path, PathBuf};
 
 use crate::backup::state::needed_files;
+use crate::fastlog::ARCHIVE_NAMES;
 use crate::fastlog::format::{ANCHOR_FILE, RESERVE_FILE};
 use crate::node::files::snapshot_folder;
 use crate::store::journal::resolved;
 use crate::store::raft_wal::META_FILE;
-use crate::store::{Format, Owner, Store, raft_engine, rocksdb};
+use crate::store::{Format, Owner, Store, has_own_name};
 use crate::vfs::{Fs, parent_of};
 
 /// The files that hashicorp/raft and its servers keep in the folder of the log.
@@ -29,13 +30,10 @@ pub(crate) struct OwnFiles {
 }
 
 impl OwnFiles {
-    /// The files that the log in `store` consists of. Two readers list all that is in their directory.
+    /// The files that the log in `store` consists of. Some readers list all that is in their directory.
     pub fn of_log(store: &dyn Store) -> impl Iterator<Item = &Path> {
-        store.files().iter().map(|file| file.path.as_path()).filter(|path| match store.format() {
-            Format::RaftEngine => raft_engine::has_own_name(path),
-            Format::RocksDb => rocksdb::has_own_name(path),
-            _ => true,
-        })
+        let listed = store.files().iter().map(|file| file.path.as_path());
+        listed.filter(|path| has_own_name(store.format(), path) != Some(false))
     }
 
     /// For the node in `top`, with these paths of Raft `state`, and these files that its logs consist of.
@@ -57,10 +55,22 @@ impl OwnFiles {
         let Some(server) = server else { return };
         self.state.extend(server.files.snapshot_folders.iter().map(beside_log));
         self.files.extend(needed_files(server, log, Some(data_dir)));
+        if let Some((name, _)) = server.files.state_copy {
+            self.files.extend([log.join(name), log.join(format!("{name}-wal"))]);
+        }
         let written = server.files.written_at_start.iter();
         self.files.extend(written.map(|name| parent_of(log).with_file_name(name)));
         if self.is_complete {
             self.files.extend(server.files.checked_with_log.iter().map(beside_log));
+        }
+    }
+
+    /// Adds what has the name of a file of `format` in the directory `log`, which may be unreadable.
+    pub fn add_by_name(&mut self, fs: &dyn Fs, log: &Path, format: Format) {
+        let listed = fs.list(log).unwrap_or_default().into_iter();
+        self.files.extend(listed.filter(|path| has_own_name(format, path) == Some(true)));
+        if format == Format::FastLog {
+            self.files.extend(ARCHIVE_NAMES.map(|name| log.join(name)));
         }
     }
 
@@ -112,8 +122,8 @@ fn is_name_of_state(name: &str) -> bool {
         [index, "snap", "db"] => is_hex_u64(index),
         // What etcd leaves of an interrupted defragmentation.
         ["db", "tmp", number] => is_decimal(number),
-        // A snapshot of hashicorp/raft. The milliseconds tell it from a date.
-        [term, index, unix_ms] | [term, index, unix_ms, "tmp"] => {
+        // A snapshot of hashicorp/raft or rqlite. The milliseconds tell it from a date.
+        [term, index, unix_ms] | [term, index, unix_ms, "tmp" | "db"] => {
             is_decimal(term) && is_decimal(index) && is_decimal(unix_ms) && unix_ms.len() == 13
         }
         // A segment of FastLog.

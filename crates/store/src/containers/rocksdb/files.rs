@@ -65,7 +65,6 @@ fn may_be_needed(path: &Path) -> bool {
 }
 
 /// Whether RocksDB gives one of its files the name of `path`.
-#[doc(hidden)]
 pub fn has_own_name(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     may_be_needed(path)

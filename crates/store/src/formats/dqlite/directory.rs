@@ -6,7 +6,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::api::{GroupSnapshot, OpeningStep, OpeningWatch, StoreError, StoreFile, io_error};
-use crate::formats::dqlite::format::{METADATA_BYTES, METADATA_FILES, Metadata, Name, SegmentName};
+use crate::formats::dqlite::format::{
+    LOCK_FILE, METADATA_BYTES, METADATA_FILES, Metadata, Name, SegmentName,
+};
 use crate::formats::dqlite::segment::{Segment, read_file};
 use crate::formats::dqlite::snapshot::Snapshot;
 use crate::formats::dqlite::yaml::{CLUSTER, INFO, Yaml};
@@ -39,6 +41,12 @@ pub struct Directory {
 
 pub fn name_of(path: &Path) -> Option<Name> {
     Name::read(path.file_name()?.to_str()?)
+}
+
+/// Whether dqlite or go-dqlite gives one of its files the name of `path`.
+pub fn has_own_name(path: &Path) -> bool {
+    let mut fixed = METADATA_FILES.iter().chain(&[INFO, CLUSTER, LOCK_FILE]);
+    name_of(path).is_some() || fixed.any(|name| path.ends_with(name))
 }
 
 impl Directory {

@@ -21,6 +21,7 @@ pub(crate) mod yaml;
 use crate::api::{Format, Holds, Profile, VoteForm};
 use raftlog_model::EntryKind;
 
+pub(super) use directory::has_own_name;
 pub(crate) use driver::DqliteDriver;
 #[doc(hidden)]
 pub use format::{Transaction, members};

@@ -69,8 +69,7 @@ pub(crate) const DIRECTORY: &str = "raft-engine";
 pub const LOCK_FILE: &str = "LOCK";
 
 /// Whether raft-engine gives one of its files the name of `path`.
-#[doc(hidden)]
-pub fn has_own_name(path: &std::path::Path) -> bool {
+pub(super) fn has_own_name(path: &std::path::Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let in_use = name.strip_suffix(".reserved").unwrap_or(&name);
     name == LOCK_FILE || format::FileName::read(in_use).is_some()

@@ -10,8 +10,6 @@ pub(crate) mod procedures;
 mod read;
 mod scan;
 
-#[doc(hidden)]
-pub use crate::containers::rocksdb::has_own_name;
 pub(crate) use driver::RocksDbDriver;
 pub(crate) use read::Around;
 pub use read::RocksDbStore;
