@@ -3,7 +3,7 @@
 
 use std::fs::{self, OpenOptions};
 use std::ops::Range;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt, chown};
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
@@ -222,4 +222,23 @@ fn an_open_segment_that_was_put_aside_is_used_only_if_nothing_was_written_since(
         raftlog_in(dir.path(), &["repair", text(&node), "--out", "repaired"]);
         assert_eq!(entries(&dir.path().join("repaired")).last().expect("an entry")[0], last);
     }
+}
+
+#[test]
+fn a_list_of_members_that_the_server_cannot_read_gets_a_chown() {
+    let dir = tempfile::tempdir().expect("directory");
+    let node = single(dir.path());
+    if fs::metadata(dir.path()).expect("directory").uid() != 0 {
+        return skipped_tests::skip("only root can give files away");
+    }
+    for name in names_in(&node).iter().map(String::as_str).chain(["."]) {
+        let owner = if name == "cluster.yaml" { 0 } else { 4711 };
+        chown(node.join(name), Some(owner), Some(owner)).expect("chown");
+    }
+    fs::set_permissions(node.join("cluster.yaml"), fs::Permissions::from_mode(0o600))
+        .expect("mode");
+    let (code, report) = run_json(&["verify", text(&node)]);
+    let findings = report["findings"].as_array().expect("findings");
+    let closed = findings.iter().find(|it| it["code"] == "R132").expect("R132");
+    assert_eq!((code, &closed["place"]["file"]), (3, &json!(node.join("cluster.yaml"))));
 }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use crate::model::change::Action;
 use crate::model::remedy::{Advice, Loss, Procedure};
 use crate::model::{Finding, Rule};
-use crate::store::{Input, Recognised, place_of};
+use crate::store::{Input, Recognised, has_own_name, place_of};
 use crate::vfs::{FileKind, Fs, Metadata, Owner, parent_of};
 
 /// So many names in the folder of the snapshots are looked at.
@@ -102,6 +102,12 @@ fn needed(
             needed.keys().map(|file| parent_of(file).with_file_name(name)).collect();
         let files = folders.iter().flat_map(|it| fs.walk(it, NAMES_MAX).unwrap_or_default());
         needed.extend(files.map(|(path, _)| (path, READ)));
+    }
+    // A reader does not list the files that hold no Raft state, such as dqlite's `cluster.yaml`.
+    for path in fs.list(&node.store).unwrap_or_default() {
+        if has_own_name(node.format, &path) == Some(true) {
+            needed.entry(path).or_insert(READ);
+        }
     }
     needed.extend(server.id_path(&node.store).map(|path| (path, READ)));
     if let Some(dir) =
