@@ -453,7 +453,8 @@ fn for_consent(
         };
         failure.hints.push(Step::say(say));
     }
-    if let Some(format) = converts_back {
+    let loses_writes = change.losses.beyond(Losses::OTHER_FILES) != Losses::NONE;
+    if loses_writes && let Some(format) = converts_back {
         let convert = format!("{} --to {format} --in-place", context.on_path("migrate"));
         failure
             .hints

@@ -122,6 +122,8 @@ fn is_name_of_state(name: &str) -> bool {
         [index, "snap", "db"] => is_hex_u64(index),
         // What etcd leaves of an interrupted defragmentation.
         ["db", "tmp", number] => is_decimal(number),
+        // What etcd leaves of a snapshot that it was receiving.
+        [word] if word.strip_prefix("tmp").is_some_and(is_decimal) => true,
         // A snapshot of hashicorp/raft or rqlite. The milliseconds tell it from a date.
         [term, index, unix_ms] | [term, index, unix_ms, "tmp" | "db"] => {
             is_decimal(term) && is_decimal(index) && is_decimal(unix_ms) && unix_ms.len() == 13
