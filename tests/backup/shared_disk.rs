@@ -119,7 +119,8 @@ fn a_known_server_on_its_own_disk_gets_every_file_back() {
         link_to_disk(&shell, link);
         shell.run(0, &format!("raftlog backup {node} b.tar && cp -a disk expected"));
         let later = "e/member/wal/1.tmp e/member/snap/0000000000000009-0000000000000900.snap \
-            e/member/snap/0000000000000900.snap.db n/server/raft/snapshots/9-900-1700000000000";
+            e/member/snap/0000000000000900.snap.db e/member/snap/tmp123456789 \
+            n/server/raft/snapshots/9-900-1700000000000";
         let restore = format!(
             "raftlog restore b.tar {node} --in-place --allow-loss && diff -r -x .raftlog expected disk"
         );
@@ -328,6 +329,17 @@ fn every_command_asks_before_it_takes_other_files() {
         let again = format!("raftlog {command} --allow-loss; true");
         shell.says(0, &again, "old files");
     }
+}
+
+#[test]
+fn a_revert_behind_a_link_keeps_the_log_directory_that_it_removes() {
+    let shell = Shell::new();
+    link_to_disk(&shell, "n/server/raft");
+    shell.run(0, "raftlog migrate n --to raft-wal --in-place --allow-loss");
+    shell.run(0, "truncate -s +4096 disk/wal/*.wal && cp -a disk expected");
+    shell.run(0, "raftlog revert n && test ! -e disk/wal && ls disk/.raftlog/2-*/old/wal/*.wal");
+    shell.run(0, "raftlog revert n --change 2");
+    shell.run(0, "diff -r --no-dereference -x .raftlog expected disk");
 }
 
 #[test]

@@ -204,12 +204,19 @@ impl Node {
             above.real.starts_with(&self.home)
                 || dir.ancestors().skip(1).any(|it| resolved(fs, it) == self.home)
                 || self.logs.iter().any(|log| above.real.starts_with(resolved(fs, &log.path)))
+                || self.earlier_anchors().any(|anchor| above.real.starts_with(anchor))
         };
         let is_missing = fs.metadata(&real).is_err();
         match above.filter(|above| is_missing || is_nodes(above)) {
             Some(above) => Spot { real, anchor: above.anchor },
             None => Spot { anchor: real.clone(), real },
         }
+    }
+
+    /// The anchors of its changes. A journal has real paths, which no longer show the link that led there.
+    fn earlier_anchors(&self) -> impl Iterator<Item = &Path> {
+        let work_dirs = self.changes.iter().flat_map(|change| &change.journal.work_dirs);
+        work_dirs.filter_map(|dir| dir.parent()?.parent())
     }
 
     fn spot_outside(&self, real: PathBuf) -> Spot {
