@@ -1,5 +1,7 @@
 //! The JSON for a failure that a command has not reported itself, such as a usage error.
 
+use std::ffi::OsString;
+
 use crate::commands::line::Line;
 use crate::model::Findings;
 use crate::ui::failure::Failure;
@@ -41,6 +43,17 @@ pub(super) fn print(session: &Session, line: &Line, failure: Box<Failure>) {
         }
     };
     let _already_failing = write_out(&text);
+}
+
+/// As [`print`], for `words` that name no command. The field `command` is empty.
+pub(super) fn print_without_command(session: &Session, words: &[OsString], failure: Box<Failure>) {
+    let is_asked = words.iter().any(|word| word == "--json" || word == "--output=json")
+        || words.array_windows().any(|[flag, value]| flag == "--output" && value == "json");
+    if is_asked {
+        let exit = failure.kind.exit();
+        let answer = Answer::<()> { exit, failure: Some(failure), ..Answer::new(Sources::None) };
+        let _already_failing = write_out(&document(&session.envelope("", &answer)));
+    }
 }
 
 fn one_line(value: &impl serde::Serialize) -> String {

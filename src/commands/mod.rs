@@ -235,8 +235,9 @@ fn run_with(mut typed: Vec<OsString>) -> Exit {
         }
     };
     let exit = failure.kind.exit();
-    if let Some(line) = &line {
-        json_error::print(&session, line, failure);
+    match &line {
+        Some(line) => json_error::print(&session, line, failure),
+        None => json_error::print_without_command(&session, &typed, failure),
     }
     exit
 }

@@ -180,6 +180,17 @@ fn every_command_with_json_reports_its_errors_in_json() {
 }
 
 #[test]
+fn an_unknown_command_is_reported_in_json() {
+    let site = Site::new();
+    for line in ["verfy n1 --json", "verfy n1 --output json", "--output=json verfy", "--json"] {
+        let value: Value = serde_json::from_str(&site.expect(line, USAGE).out).expect(line);
+        assert_eq!((&value["command"], &value["exit_code"]), (&"".into(), &USAGE.into()), "{line}");
+        assert_eq!(value["error"]["kind"], "usage", "{line}");
+    }
+    assert_eq!(site.expect("verfy n1", USAGE).out, "");
+}
+
+#[test]
 fn a_shared_flag_has_one_help_text() {
     const SHARED: &str = "allow-loss alone base before dry-run in-place json live lock-timeout \
                           member out output pause progress quiet report verbose wal-dir yes";
