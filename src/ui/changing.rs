@@ -435,6 +435,9 @@ fn for_consent(
     if change.lineage == Lineage::Derived
         && let Some(lost) = changed::other_files_words(&forgone.other_files)
     {
+        let mut all = change.losses.beyond(Losses::OTHER_FILES).names();
+        all.push(&lost);
+        let lost = all.join(", and ");
         failure.message = format!("{node}: the {deed} loses {lost}; nothing was changed");
         // The line may have the consent to other losses, such as those of a conversion.
         accept.command = Some(context.rerun_with(consent_flag(change.losses).trim_start()));

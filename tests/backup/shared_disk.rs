@@ -312,13 +312,14 @@ fn every_command_asks_before_it_takes_other_files() {
         ("true", "d/raft", "rewind d --before 20 --in-place"),
         ("mkdir -p d/raft/snapshots", "d/raft/snapshots", "rewind d --before 20 --in-place"),
         (to_raft_wal, "n/server/raft/wal", "migrate n --to boltdb --in-place"),
-        ("true", "q/raft", "repair q --in-place"),
     ] {
-        let (shell, node) = (with_dqlite(), &link[..1]);
+        let (shell, node) = (Shell::new(), &link[..1]);
         shell.run(0, before);
         link_to_disk(&shell, link);
         shell.run(0, "mkdir disk/app && echo new > disk/app/orders && cp -a disk expected");
         let refusal = is_refused_for(&shell, command, "app");
+        let names_entries = refusal.contains("the change loses entries, and ");
+        assert_eq!(names_entries, command.starts_with("rewind"), "{refusal}");
         let accept = command_after(&refusal, "to accept that loss");
         let changed = shell.run(0, &format!("{accept}; test ! -e disk/app"));
         assert!(!changed.contains("no effect"), "{changed}");
@@ -354,13 +355,28 @@ fn a_conversion_is_refused_in_its_dry_run_too_but_not_for_the_archive_of_a_fastl
 }
 
 #[test]
-fn a_revert_asks_before_it_replaces_other_files_that_a_repair_has_copied() {
-    let shell = with_dqlite();
-    link_to_disk(&shell, "q/raft");
-    shell.run(0, "echo old | tee disk/notes disk/same");
-    shell.run(0, "raftlog repair q --in-place --allow-loss; test -d disk/.raftlog");
-    shell.run(0, "echo new | tee disk/notes disk/added && cp -a disk expected");
-    is_refused_for(&shell, "revert q", "added notes");
+fn the_files_of_an_application_on_dqlite_outlast_a_repair_and_its_revert() {
+    let in_place = "raftlog repair NODE --in-place --allow-loss";
+    let applied = "raftlog repair NODE --out new 2>&1 | grep 'raftlog apply' | sh";
+    for (is_linked, node, repair) in [
+        (false, "q/raft", in_place),
+        (false, "q/raft", applied),
+        (true, "q/raft", in_place),
+        (true, "q", in_place),
+    ] {
+        let shell = with_dqlite();
+        if is_linked {
+            link_to_disk(&shell, "q/raft");
+        }
+        let in_node = |script: &str| shell.run(0, &format!("cd q/raft && {script}"));
+        in_node("mkdir app && echo old | tee app/orders notes && ln -s app current");
+        shell.run(0, &format!("{}; test -f q/raft/*237", repair.replace("NODE", node)));
+        assert_eq!(in_node("cat current/orders notes"), "old\nold\n", "{node}: {repair}");
+
+        in_node("echo new | tee app/orders app/added notes added");
+        shell.run(0, &format!("raftlog revert {node} --allow-loss; test -f q/raft/*238"));
+        assert_eq!(in_node("cat current/orders app/added notes added"), "new\n".repeat(4));
+    }
 }
 
 #[test]

@@ -114,9 +114,9 @@ impl Member<'_> {
             let has_other_files =
                 matches!(&error, gate::Error::Consent(it) if it.change.losses.other_files);
             let mut failure = refusal(error, &session.context(path));
-            // The last hint adds --allow-loss, which the steps of a runbook do not take.
+            // The hinted command adds --allow-loss, which the steps of a runbook do not take.
             if has_other_files {
-                failure.hints.pop();
+                failure.hints.retain(|hint| hint.command.is_none());
             }
             failure
         };
@@ -443,7 +443,11 @@ impl Member<'_> {
                 .into());
         }
         if is_switched && !self.revert()? && !self.restore_kept()? {
-            self.say("the new log has new writes; converting it back");
+            if self.last_switch().is_some() {
+                self.say("the new log has new writes; converting it back");
+            } else {
+                self.say("the new log may have new writes; converting it back");
+            }
             let mut line = self.conversion(&self.new_log, &self.log, self.from);
             line.extend(command_line!["--in-place"].into_iter().chain(self.redb_target()));
             self.migrate(&format!("converting {}", self.new_log.display()), line)?;

@@ -4,12 +4,14 @@ use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
 use crate::change::Error;
-use crate::change::files::files_below;
+use crate::change::files::{children, files_below};
 use crate::model::Rule;
 use crate::store::journal::{self, Recorded, Status, resolved};
 use crate::store::open::recognise;
 use crate::store::servers::{all, usual_format_at};
-use crate::store::{Format, Found, OpenError, OpenOptions, Owner, Recognised, StoreError};
+use crate::store::{
+    Format, Found, OpenError, OpenOptions, Owner, Recognised, StoreError, is_of_application,
+};
 use crate::vfs::{FileKind, Fs, parent_of};
 
 /// A log, which need not exist.
@@ -161,6 +163,16 @@ impl Node {
     /// The real paths of its parts.
     pub(crate) fn watched(&self) -> Vec<PathBuf> {
         self.parts.iter().map(|part| resolved(self.fs.as_ref(), part)).collect()
+    }
+
+    /// The real paths of what the application keeps in the directory of its log.
+    pub(super) fn application_files(&self) -> Vec<PathBuf> {
+        let (fs, mut files) = (self.fs.as_ref(), Vec::new());
+        for log in &self.logs {
+            let listed = children(fs, &resolved(fs, &log.path)).unwrap_or_default();
+            files.extend(listed.into_iter().filter(|path| is_of_application(log.format, path)));
+        }
+        files
     }
 
     /// Whether `path` is the log or the snapshots of the node, or a directory above them.

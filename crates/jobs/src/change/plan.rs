@@ -56,6 +56,8 @@ pub(super) struct Plan<'n> {
     node: &'n Node,
     /// See [`keeps_links`].
     keeps_links: bool,
+    /// The real paths that stay as they are when their directory is replaced.
+    spared: BTreeSet<PathBuf>,
     pub items: Vec<Item>,
     /// That of the new log comes first. Empty if one rename makes the whole change.
     pub gates: Vec<Gate>,
@@ -105,6 +107,7 @@ impl<'n> Plan<'n> {
         Plan {
             node,
             keeps_links: false,
+            spared: BTreeSet::new(),
             items: Vec::new(),
             gates,
             vanishing: Vec::new(),
@@ -115,6 +118,10 @@ impl<'n> Plan<'n> {
     fn with(mut self, change: &Change) -> Result<Plan<'n>, Error> {
         let fs = self.node.fs.as_ref();
         self.keeps_links = keeps_links(change);
+        // A new log says nothing about the application's files, unlike a backup.
+        if change.lineage == Lineage::Derived {
+            self.spared = BTreeSet::from_iter(self.node.application_files());
+        }
         let source = |path: &Path| fs.canonicalize(path).map_err(failed("access", path));
         for action in &change.actions {
             match action {
@@ -286,6 +293,9 @@ impl<'n> Plan<'n> {
             );
         }
         for name in names {
+            if old.is_some_and(|old| self.spared.contains(&old.join(&name))) {
+                continue;
+            }
             let content = match new.map(|new| new.join(&name)) {
                 Some(source) if exists(fs, &source)? => Some(self.copy_of(&source)?),
                 _ => None,

@@ -85,6 +85,8 @@ impl Node {
             staying.insert(at);
         }
         let mut waiting = Node::paths_changed_by(earlier);
+        let is_unchanged = |file: &PathBuf| !waiting.iter().any(|path| path.starts_with(file));
+        staying.extend(self.application_files().into_iter().filter(is_unchanged));
         let is_empty_dir = |path: &&PathBuf| fs.list(path).is_ok_and(|it| it.is_empty());
         waiting.extend(cleared.iter().filter(|it| !is_empty_dir(it)).cloned());
         let mut leaving = BTreeSet::new();

@@ -68,6 +68,13 @@ pub fn has_own_name(format: Format, path: &Path) -> Option<bool> {
     }
 }
 
+/// Whether `path`, in the directory of a log of `format`, belongs to the application. Only dqlite shares
+/// its directory with the program that embeds it.
+#[doc(hidden)]
+pub fn is_of_application(format: Format, path: &Path) -> bool {
+    format == Format::Dqlite && !dqlite::has_own_name(path)
+}
+
 /// The note that a target of `format` would store with this `state`. A note is a few extra bytes
 /// that describe the redb file from which the log was read.
 pub fn note_in_target(format: Format, options: &SinkOptions, state: &LogState) -> SharedBytes {
