@@ -309,6 +309,7 @@ fn a_restore_in_place_names_the_broken_link_to_the_log() {
 fn only_a_broken_link_to_a_transient_file_is_no_warning() {
     let shell = Shell::new();
     shell.run(0, "ln -s app-1.log d/app && ln -s rotated d/latest.log");
+    shell.run(0, "ln -s app.log.1 d/previous && ln -s app.log-20260101.gz d/oldest");
     shell.run(0, "ln -s gone d/api.sock && ln -s gone d/agent.pid && raftlog backup d b.tgz");
     shell.run(0, "raftlog verify --strict d b.tgz");
     shell.run(3, "ln -s gone d/raft/other && raftlog verify d");

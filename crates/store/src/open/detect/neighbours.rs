@@ -64,10 +64,15 @@ fn server_of(fs: &dyn Fs, log: &Candidate) -> Option<Owner> {
     Site { fs, root, store, format }.ownership().map(|it| it.server)
 }
 
-/// Whether `path` is named like a text log, a socket or a pid file, which come and go. Any other broken
-/// link may lead to a disk that is not mounted, or have a name that the server needs.
+/// Whether `path` is named like a text log, a rotated one, a socket or a pid file, which come and go. Any
+/// other broken link may lead to a disk that is not mounted, or have a name that the server needs.
 fn is_transient(path: &Path) -> bool {
-    path.extension().is_some_and(|ending| ending == "log" || ending == "sock" || ending == "pid")
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    // As in `app.log.1` or `app.log-20260101.gz`.
+    let is_rotated = name.rsplit_once(".log").is_some_and(|(_, suffix)| {
+        matches!(suffix.as_bytes(), [b'.' | b'-', digit, ..] if digit.is_ascii_digit())
+    });
+    is_rotated || [".log", ".sock", ".pid"].iter().any(|ending| name.ends_with(ending))
 }
 
 /// The fault for a log that no server opens.
