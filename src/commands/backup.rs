@@ -390,9 +390,8 @@ fn make_backup(
         verdict.has_only_lack() || whole.is_some() && has_no_error(session, &request, path);
     // The remedies for what the selection lacks would harm a sound node.
     let findings = if is_only_selection { done.findings.clone() } else { done.all_findings() };
-    let logs = logs_in(session, path);
     answer.text = archive::packed_text(&path.to_string_lossy(), &done, &findings, session.out)
-        + &archive::several_logs_text(&logs);
+        + &archive::several_logs_text(&done.logs);
     if verdict.sound != Some(true) && !verdict.is_damaged() && findings.is_sound() {
         answer.text.push_str(
             "note  the archive is complete, so `backup` exits with 0; `verify` on the archive also \
@@ -405,7 +404,7 @@ fn make_backup(
     note_files_outside(session, arguments, &done.description, whole.as_ref(), answer);
     answer.next.steps(whole);
     if verdict.sound != Some(true) && !is_only_selection {
-        answer.next.push(verify_command(session, path, &logs));
+        answer.next.push(verify_command(session, path, &done.logs));
     }
     offer_exclusion(session, arguments, &done.description, &done.findings, answer);
     answer.backup = Some(done.provenance);
@@ -426,7 +425,7 @@ fn plan_backup(
     });
     let plan = planned.map_err(|error| failure_of_selected(session, error, arguments))?;
     answer.text = archive::planned_text(&path.to_string_lossy(), &plan, session.out)
-        + &archive::several_logs_text(&logs_in(session, path));
+        + &archive::several_logs_text(&plan.logs);
     answer.is_plan = true;
     let whole = step_to_pack_all(session, arguments, &plan.description, &plan.findings);
     note_files_outside(session, arguments, &plan.description, whole.as_ref(), answer);
@@ -561,12 +560,6 @@ fn has_no_error(session: &Session, request: &Request, path: &Path) -> bool {
     };
     request.selection.live.is_none()
         && session.open(path, &request.options.open).is_ok_and(is_clean)
-}
-
-/// The logs in the directory `path`, if it has several.
-pub(super) fn logs_in(session: &Session, path: &Path) -> Vec<PathBuf> {
-    let several = recognise(&session.fs, path, &session.open_options()).err();
-    several.map_or(Vec::new(), |error| error.candidates().to_vec())
 }
 
 /// The command that verifies `path`, or each of its several `logs`.

@@ -9,8 +9,9 @@ use std::path::{Path, PathBuf};
 use clap::{ArgGroup, Args};
 
 use crate::backup::{self, Manifest, Part, Provenance, Restoration, RestoreOptions, RestoreResult};
-use crate::commands::backup::{failure_of, logs_in, verify_command};
+use crate::commands::backup::{failure_of, verify_command};
 use crate::model::Order;
+use crate::store::open::recognise;
 use crate::store::unused_name;
 use crate::ui::destination::{
     archives_in, refuse_false_promise_of_log, refuse_standard_output, source_in_dated_name,
@@ -321,4 +322,10 @@ fn inspect_commands(session: &Session, dest: &Path) -> Vec<String> {
         logs.push(dest.to_owned());
     }
     logs.iter().map(|log| format!("raftlog inspect {}", quoted_path(log))).collect()
+}
+
+/// The logs in the directory `path`, if it has several.
+fn logs_in(session: &Session, path: &Path) -> Vec<PathBuf> {
+    let several = recognise(&session.fs, path, &session.open_options()).err();
+    several.map_or(Vec::new(), |error| error.candidates().to_vec())
 }

@@ -137,6 +137,48 @@ fn a_server_is_not_started_while_it_is_unknown_which_log_it_opens() {
 }
 
 #[test]
+fn a_check_before_a_start_does_not_choose_a_log_by_its_name() {
+    let case = converted("raft.redb", "raft.redb.fastlog");
+    case.says("verify --before-start d", 0, &[]);
+    damage(&case, "d/raft.redb.fastlog/00000001.seg");
+    let damaged = expected(1, [("raft.redb", true), ("raft.redb.fastlog", false)]);
+    assert_eq!(verdicts(&case, "--before-start d"), damaged);
+}
+
+#[test]
+fn a_backup_checks_both_logs_whatever_their_names() {
+    for (old, new) in [("log.redb", "segments"), ("raft.redb", "raft.redb.fastlog")] {
+        let case = converted(old, new);
+        case.says("backup d intact.tar", 0, &["2 Raft logs"]);
+        case.says("verify --strict intact.tar", 0, &[]);
+        damage(&case, &format!("d/{new}/00000001.seg"));
+        case.says("backup d damaged.tar", 3, &["00000001.seg"]);
+        case.says("backup d live.tar --live", 3, &["00000001.seg"]);
+        case.says("verify damaged.tar", 1, &[]);
+        case.remove("d");
+        case.says("restore intact.tar d", 0, &[]);
+        assert_eq!(verdicts(&case, "d"), expected(0, [(old, true), (new, true)]));
+    }
+}
+
+#[test]
+fn both_logs_are_checked_in_the_folder_that_the_runbook_expects() {
+    for new in ["raft/new", "raft/raft.db.fastlog"] {
+        let temp = tempfile::tempdir().unwrap();
+        let case = Case { dir: temp.path().to_owned(), _temp: temp };
+        fs::create_dir_all(case.dir.join("d/raft")).unwrap();
+        fs::copy(redb("redb-basic", "synth"), case.dir.join("d/raft/raft.db")).unwrap();
+        case.says(&format!("migrate d/raft/raft.db d/{new} --to fastlog"), 0, &[]);
+        // In the layout of a server, the second log is a warning.
+        assert_eq!(verdicts(&case, "d"), expected(3, [("raft/raft.db", false), (new, true)]));
+        case.says("backup d intact.tar", 0, &["2 Raft logs"]);
+        case.edit(&format!("d/{new}/00000001.seg"), |bytes| bytes[20000] ^= 0xff);
+        case.says("verify d", 1, &["00000001.seg"]);
+        case.says("backup d damaged.tar", 3, &["00000001.seg"]);
+    }
+}
+
+#[test]
 fn a_second_log_in_the_directory_of_a_server_remains_a_fault() {
     let case = Case::of("nomad-bolt");
     case.says("migrate server/raft/raft.db server/raft/copy --to fastlog", 0, &[]);

@@ -3,16 +3,16 @@
 //! Logs in one format are not treated this way, because they may be groups of one node or nodes of one
 //! cluster. Neither are twin logs, of which a server opens one or the other: those are a fault.
 
-use std::path::{Path, PathBuf, absolute};
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::assess::candidates::serious;
 use crate::assess::{Assessment, Request};
 use crate::event::Observer;
-use crate::model::{Finding, Rule, Severity};
-use crate::store::journal::{self, Recorded, Status};
-use crate::store::open::{format_of_remains, kept_beside, recognise};
-use crate::store::{Format, Found, OpenOptions, Recognised, servers};
+use crate::node::other_logs::{
+    LogBelow, has_server, is_choice_a_guess, is_in_node, log_at, passed_over,
+};
+use crate::store::open::kept_beside;
+use crate::store::{Recognised, servers};
 use crate::verify::Report;
 use crate::vfs::{Clock, Fs};
 
@@ -26,20 +26,13 @@ pub struct Assessed {
     pub assessment: Assessment,
 }
 
-/// A log below the directory.
-struct LogBelow {
-    path: PathBuf,
-    format: Format,
-    /// Whether its beginning is destroyed, so that it is read only if its format is given.
-    is_headless: bool,
-}
-
 impl Request {
     /// As [`Request::run`], but a directory with logs in several formats gets a result for each log.
     /// There is at least one result. For a server's data directory, the first is that of the node.
     ///
-    /// A check before a server's start always has one result: it must not pass while raftlog cannot
-    /// tell which log the server opens, nor fail because of a log that the server does not open.
+    /// A check before a server's start ignores a log that the server is known not to open. It has
+    /// several results only if nothing but their names speaks for one of the logs. If not even the names
+    /// decide, the directory is refused.
     pub fn run_on_each_log(
         &self,
         fs: &Arc<dyn Fs>,
@@ -50,20 +43,25 @@ impl Request {
         let whole =
             Assessed { path: path.to_owned(), assessment: self.run(fs, clock, path, observer) };
         let report = &whole.assessment.report;
-        if self.check.before_start || report.archive.is_some() || report.is_stopped() {
+        if report.archive.is_some() || report.is_stopped() {
             return vec![whole];
         }
         let (mut results, logs) = match report.description() {
+            None if self.check.before_start => return vec![whole],
             None => {
                 let logs = equal_candidates(fs, report);
                 (if logs.is_empty() { vec![whole] } else { Vec::new() }, logs)
             }
             Some(chosen) => {
-                let mut logs = passed_over(fs, report, chosen);
-                if !logs.is_empty() && is_choice_a_guess(fs, report, chosen, &logs) {
+                let mut logs = warned_of(fs, report, chosen);
+                let is_read = report.problem.is_none();
+                if is_read && is_choice_a_guess(fs.as_ref(), chosen, report.findings.iter(), &logs)
+                {
                     let (path, format) = (chosen.store.clone(), chosen.format);
                     logs.insert(0, LogBelow { path, format, is_headless: false });
                     (Vec::new(), logs)
+                } else if self.check.before_start {
+                    return vec![whole];
                 } else {
                     (vec![whole], logs)
                 }
@@ -85,17 +83,6 @@ impl Request {
     }
 }
 
-/// The log that is exactly at `path`.
-fn log_at(fs: &Arc<dyn Fs>, path: &Path) -> Option<LogBelow> {
-    let alone = OpenOptions { alone: true, ..OpenOptions::default() };
-    let (format, is_headless) = match recognise(fs, path, &alone) {
-        Ok(Found::Store(found)) if found.store == path => (found.format, false),
-        Ok(_) => return None,
-        Err(_) => (format_of_remains(fs, path)?, true),
-    };
-    Some(LogBelow { path: path.to_owned(), format, is_headless })
-}
-
 /// The logs among which raftlog could not choose, if each of them can be checked on its own.
 fn equal_candidates(fs: &Arc<dyn Fs>, report: &Report) -> Vec<LogBelow> {
     let Some(error) = report.open_error() else { return Vec::new() };
@@ -104,65 +91,23 @@ fn equal_candidates(fs: &Arc<dyn Fs>, report: &Report) -> Vec<LogBelow> {
     let formats_differ = logs.array_windows().any(|[one, other]| one.format != other.format);
     let are_twins =
         servers::all().any(|server| logs.iter().all(|log| server.opens(log.format, &log.path)));
-    let has_node = logs.iter().any(|log| is_in_node(log.format, &log.path));
-    if formats_differ && !are_twins && !has_node { logs } else { Vec::new() }
+    let are_apart =
+        logs.array_windows().any(|[one, other]| one.path.parent() != other.path.parent());
+    let may_be_two_nodes = are_apart && logs.iter().any(|log| is_in_node(log.format, &log.path));
+    if formats_differ && !are_twins && !may_be_two_nodes { logs } else { Vec::new() }
 }
 
 /// The logs in other formats that the check has only warned of, because it has `chosen` another log.
-fn passed_over(fs: &Arc<dyn Fs>, report: &Report, chosen: &Recognised) -> Vec<LogBelow> {
+fn warned_of(fs: &Arc<dyn Fs>, report: &Report, chosen: &Recognised) -> Vec<LogBelow> {
     // A node that is in trouble needs its own steps first.
     if has_server(chosen) && (report.problem.is_some() || report.findings.errors() > 0) {
         return Vec::new();
     }
+    let mut logs = passed_over(fs, chosen);
     // Only opening the log turns the warning about its predecessor into a note.
-    let kept = if report.node.is_some() { Vec::new() } else { kept_beside(fs, chosen) };
-    let is_below = |path: &&Path| path.starts_with(&chosen.path) && *path != chosen.store;
-    let strays = chosen.findings.iter().filter_map(stray_path).filter(is_below);
-    let logs = strays.filter(|path| !kept.iter().any(|it| it == path));
-    logs.filter_map(|path| log_at(fs, path)).filter(|log| log.format != chosen.format).collect()
-}
-
-/// Whether only the names speak for the `chosen` log, and nothing but the `others` is wrong with the
-/// directory. Calling the others unused would then be a guess.
-fn is_choice_a_guess(
-    fs: &Arc<dyn Fs>,
-    report: &Report,
-    chosen: &Recognised,
-    others: &[LogBelow],
-) -> bool {
-    let is_about_other = |finding: &Finding| {
-        stray_path(finding).is_some_and(|path| others.iter().any(|log| log.path == path))
-    };
-    !has_server(chosen)
-        && chosen.store != chosen.path
-        && report.problem.is_none()
-        && serious(report).all(is_about_other)
-        && !was_converted_in_place(fs.as_ref(), &chosen.store)
-}
-
-/// Such a conversion leaves only one log, so a program has begun any other since.
-fn was_converted_in_place(fs: &dyn Fs, log: &Path) -> bool {
-    let is_conversion = |change: &Recorded| {
-        change.status == Status::Applied
-            && ["migrate", "runbook"].contains(&&*change.journal.command)
-    };
-    journal::concerning(fs, log).unwrap_or_default().iter().any(is_conversion)
-}
-
-fn stray_path(finding: &Finding) -> Option<&Path> {
-    let is_stray = finding.code == Rule::STRAY_FILES && finding.severity == Severity::Warning;
-    if is_stray { finding.file() } else { None }
-}
-
-/// Whether the files around `log` are those of a server, which decides what log it opens.
-fn has_server(log: &Recognised) -> bool {
-    let is_owned = log.ownership.as_ref().is_some_and(|it| it.server.is_known);
-    let is_own_data_dir = log.data_dir.as_ref() == Some(&log.store);
-    is_in_node(log.format, &log.store) || (is_owned && !is_own_data_dir)
-}
-
-/// Whether `log` is where a server expects it in a data directory.
-fn is_in_node(format: Format, log: &Path) -> bool {
-    let log = absolute(log).unwrap_or_else(|_| log.to_owned());
-    servers::all().find_map(|server| server.data_dir(format, &log)).is_some_and(|dir| dir != log)
+    if report.node.is_none() {
+        let kept = kept_beside(fs, chosen);
+        logs.retain(|log| !kept.contains(&log.path));
+    }
+    logs
 }

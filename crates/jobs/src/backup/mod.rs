@@ -270,6 +270,8 @@ pub struct Packed {
     pub provenance: Provenance,
     /// Number of symbolic links that were stored.
     pub links: u64,
+    /// The logs that the verdict covers, if the source has several. The result describes the first.
+    pub logs: Vec<PathBuf>,
 }
 
 /// What a backup would pack.
@@ -290,6 +292,8 @@ pub struct Planned {
     pub provenance: Provenance,
     /// Number of symbolic links that would be stored.
     pub links: u64,
+    /// As [`Packed::logs`].
+    pub logs: Vec<PathBuf>,
 }
 
 /// The result of a restore, as printed.

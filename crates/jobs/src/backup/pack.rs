@@ -251,7 +251,7 @@ fn pack(
             // Never happens: `prepare` returns a target for every file.
             (Destination::File(_), None) => return Err(Error::Cancelled),
         };
-        let LockedSource { description, findings, special, .. } = source;
+        let LockedSource { description, findings, special, logs, .. } = source;
         let manifest = draft.manifest;
         let result = BackupResult {
             archive: name,
@@ -262,7 +262,15 @@ fn pack(
             groups: manifest.groups,
         };
         let links = special.links.len() as u64;
-        Ok(Packed { result, description, verdict: manifest.verdict, findings, provenance, links })
+        Ok(Packed {
+            result,
+            description,
+            verdict: manifest.verdict,
+            findings,
+            provenance,
+            links,
+            logs,
+        })
     })
 }
 
@@ -280,7 +288,7 @@ fn plan_of(
     source.warn_of_excluded(is_needed);
     let not_judged = source.not_judged().map(str::to_owned);
     let provenance = request.provenance_of(fs.as_ref(), &source, path)?;
-    let LockedSource { description, list, findings, special, .. } = source;
+    let LockedSource { description, list, findings, special, logs, .. } = source;
     let bytes = list.bytes();
     let name_and_size = |file: ListedFile| (file.name, file.metadata.size_bytes);
     let files: Vec<(String, u64)> = list.files.into_iter().map(name_and_size).collect();
@@ -293,7 +301,7 @@ fn plan_of(
         groups,
     };
     let links = special.links.len() as u64;
-    Ok(Planned { result, description, not_judged, files, findings, provenance, links })
+    Ok(Planned { result, description, not_judged, files, findings, provenance, links, logs })
 }
 
 /// A checked target and a locked source.

@@ -14,6 +14,7 @@ use crate::event::{Observer, Unobserved};
 use crate::model::Remedy;
 use crate::model::remedy::Wording;
 use crate::model::{Finding, Findings, GroupId, IndexRange, Place, Rule, Severity, Term};
+use crate::node::other_logs::{is_choice_a_guess, passed_over};
 use crate::node::{Identity, NodeState};
 use crate::store::open::{Opener, lock_shared, recognise};
 use crate::store::place_of;
@@ -40,6 +41,8 @@ pub(super) struct LockedSource {
     pub root: PathBuf,
     /// Path of the log, which is below `root`.
     log: PathBuf,
+    /// The paths of the logs, if the source has several.
+    pub logs: Vec<PathBuf>,
     /// Every store in the source, starting with the one in `description`. An opened store holds its
     /// own locks. A store that failed to open is represented by its verdict.
     stores: Vec<Result<OpenStore, Verdict>>,
@@ -123,8 +126,11 @@ pub(super) fn lock(
     let mut findings = Findings::default();
     let mut locks = Vec::new();
     let mut description = description;
-    let mut stores = Vec::new();
+    let (mut stores, mut logs) = (Vec::new(), Vec::new());
     for (store, opened) in open_stores(fs, clock, path, options) {
+        if store != path {
+            logs.push(store.clone());
+        }
         match opened {
             Ok(opened) => {
                 if stores.is_empty() {
@@ -173,6 +179,7 @@ pub(super) fn lock(
         findings,
         root,
         log,
+        logs,
         stores,
         left_out,
         excluded: Vec::new(),
@@ -221,11 +228,24 @@ fn open_stores(
     let open =
         |path: &Path| Opener { fs, clock, options, with_archive: true }.open(path, &mut unwatched);
     let opened = open(path);
-    let paths = opened.as_ref().err().map_or(Vec::new(), |error| error.candidates().to_vec());
-    match paths.is_empty() {
-        true => vec![(path.to_owned(), opened)],
-        false => paths.iter().map(|path| (path.clone(), open(path))).collect(),
+    let paths = match &opened {
+        Ok(opened) => logs_of_equal_rank(fs, &opened.description),
+        Err(error) => error.candidates().to_vec(),
+    };
+    if paths.is_empty() {
+        return vec![(path.to_owned(), opened)];
     }
+    drop(opened);
+    paths.iter().map(|path| (path.clone(), open(path))).collect()
+}
+
+/// The `chosen` log and those that the application may open just as well. Empty if there are no such logs.
+fn logs_of_equal_rank(fs: &Arc<dyn Fs>, chosen: &Recognised) -> Vec<PathBuf> {
+    let others = passed_over(fs, chosen);
+    if !is_choice_a_guess(fs.as_ref(), chosen, chosen.findings.iter(), &others) {
+        return Vec::new();
+    }
+    [chosen.store.clone()].into_iter().chain(others.into_iter().map(|log| log.path)).collect()
 }
 
 impl LockedSource {

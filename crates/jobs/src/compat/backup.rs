@@ -43,6 +43,7 @@ impl From<&Backup> for Packed {
             findings,
             provenance: Provenance::default(),
             links: 0,
+            logs: Vec::new(),
         }
     }
 }
@@ -58,6 +59,7 @@ impl From<&BackupPlan> for Planned {
             findings,
             provenance: Provenance::default(),
             links: 0,
+            logs: Vec::new(),
         }
     }
 }

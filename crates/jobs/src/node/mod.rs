@@ -13,6 +13,7 @@ mod log;
 pub(crate) mod logs;
 mod membership;
 mod opening;
+pub(crate) mod other_logs;
 mod reader;
 mod requests;
 mod snapshots;
