@@ -45,14 +45,15 @@ pub(super) fn print(session: &Session, line: &Line, failure: Box<Failure>) {
     let _already_failing = write_out(&text);
 }
 
-/// As [`print`], for `words` that name no command. The field `command` is empty.
+/// As [`print`], for `words` that name no command. The field `command` is `unknown`.
 pub(super) fn print_without_command(session: &Session, words: &[OsString], failure: Box<Failure>) {
+    let words = words.split(|word| word == "--").next().unwrap_or_default();
     let is_asked = words.iter().any(|word| word == "--json" || word == "--output=json")
         || words.array_windows().any(|[flag, value]| flag == "--output" && value == "json");
     if is_asked {
         let exit = failure.kind.exit();
         let answer = Answer::<()> { exit, failure: Some(failure), ..Answer::new(Sources::None) };
-        let _already_failing = write_out(&document(&session.envelope("", &answer)));
+        let _already_failing = write_out(&document(&session.envelope("unknown", &answer)));
     }
 }
 

@@ -10,8 +10,8 @@ use crate::change::{
 };
 use crate::event::{Observer, Unobserved};
 use crate::gate::{self, Forgone, Gate, Judged};
-use crate::model::Severity;
 use crate::model::change::Losses;
+use crate::model::{Finding, Rule, Severity};
 use crate::store::OpenOptions;
 use crate::store::journal::Status;
 use crate::store::redb::described::LogLayout;
@@ -333,13 +333,28 @@ impl InPlace<'_> {
         answer.change = Some(changed);
     }
 
+    /// `None` unless `dir` has several logs side by side.
+    fn worst_log_in(&self, dir: &Path) -> Option<Assessment> {
+        let (session, request) = (self.session, self.session.assessing(&KnownArgs::default()));
+        let all = request.run_on_each_log(&session.fs, &session.clock, dir, &mut session.watch());
+        if all.len() < 2 {
+            return None;
+        }
+        all.into_iter().map(|log| log.assessment).max_by_key(|it| Verdict::from(it.status))
+    }
+
     fn verify<R>(&self, path: &Path, new_log: Option<&Path>, answer: &mut Answer<R>) {
         let (session, node) = (self.session, self.lease.node());
         let checked = &node.subject(session.fs.as_ref(), path, new_log);
         let mut request = verify::Request::default();
         request.open = session.open_options();
         let report = request.run(&session.fs, &session.clock, checked, &mut session.watch());
-        let assessment = Assessment::of_report(report);
+        let is_stray =
+            |it: &Finding| it.code == Rule::STRAY_FILES && it.severity == Severity::Warning;
+        let may_have_several_logs = report.findings.iter().any(is_stray)
+            || matches!(&report.problem, Some(verify::Problem::Store(it)) if !it.candidates().is_empty());
+        let worst_log = if may_have_several_logs { self.worst_log_in(checked) } else { None };
+        let assessment = worst_log.unwrap_or_else(|| Assessment::of_report(report));
         let report = &assessment.report;
         let again = session.context(checked).on_path("verify");
         if let Some(problem) = &report.problem
@@ -549,6 +564,10 @@ pub fn failure(error: Error, context: &Context) -> Box<Failure> {
         Error::NoChange => Failure::new(Kind::NotFound, message).hint(
             "specify the data directory that was changed. After `raftlog discard`, the old files \
              can only be restored from a backup",
+        ),
+        Error::KeptChanged { .. } => refused().hint(
+            "nothing was changed. To undo a conversion, convert the log back; otherwise restore a \
+             backup",
         ),
         Error::KeptMissing(_) => {
             refused().hint("if the missing path is on a separate disk, mount that disk")

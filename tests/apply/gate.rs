@@ -3,6 +3,8 @@
 use serde_json::{Value, json};
 
 use super::{Machine, RESCUED, commands};
+use crate::support::fixtures;
+use crate::support::scripts::Shell;
 
 /// The values of `--allow-loss` that a refusal asks for.
 fn asked_for(report: &Value) -> &str {
@@ -221,4 +223,31 @@ fn discard_needs_consent_for_tables_that_a_conversion_has_left_out() {
     let machine = Machine::with("1-shared-file");
     machine.outcome("raftlog migrate . --to fastlog --in-place --allow-loss other-tables");
     assert_eq!(asked_for(&machine.json(12, "raftlog discard .")), "entries");
+}
+
+#[test]
+fn a_revert_does_not_give_up_an_intact_log_for_old_files_that_were_damaged_since() {
+    let old = "v/.raftlog/1/old/raft.redb";
+    let log = fixtures().join("dkron/raft.redb");
+    for damage in [
+        format!("truncate -s 40000 {old}"),
+        format!(": > {old}"),
+        format!("sed -i s/tick-02/Xick-02/g {old}"),
+        // The server has opened the new log, but has written no entry.
+        format!("sed -i s/tick-02/Xick-02/g {old} && truncate -s +4096 v/*.fastlog/*.seg"),
+    ] {
+        let shell = Shell::new();
+        shell.run(0, &format!("mkdir v && cp {} v", log.display()));
+        shell.run(0, &format!("raftlog migrate v --to fastlog --in-place && {damage}"));
+        let is_intact = format!("raftlog diff {} v", log.display());
+        shell.run(12, "raftlog revert v --dry-run");
+        shell.says(12, "raftlog revert v", "with the old files it has errors");
+        shell.run(0, &is_intact);
+
+        // With consent, the new log is kept.
+        shell.run(0, "cp -a v w && raftlog revert w --allow-loss && raftlog revert w --change 2");
+        shell.run(0, &format!("raftlog diff {} w", log.display()));
+        shell.run(0, "raftlog migrate v --to redb --in-place");
+        shell.run(0, &format!("raftlog verify v/raft.redb && {is_intact}"));
+    }
 }

@@ -89,7 +89,7 @@ fn a_dangling_link_and_a_loop_are_stored_with_a_note() {
 
     let log = fixtures().join("dkron/raft.redb");
     shell.run(0, &format!("mkdir a && cp {} a && ln -s loop a/loop", log.display()));
-    shell.run(3, "raftlog backup a a.tgz && raftlog inspect a.tgz");
+    shell.run(0, "raftlog backup a a.tgz && raftlog inspect a.tgz");
 }
 
 #[test]
@@ -306,13 +306,27 @@ fn a_restore_in_place_names_the_broken_link_to_the_log() {
 }
 
 #[test]
-fn only_a_broken_link_to_a_transient_file_is_no_warning() {
+fn a_broken_link_to_a_transient_file_is_no_warning() {
     let shell = Shell::new();
     shell.run(0, "ln -s app-1.log d/app && ln -s rotated d/latest.log");
-    shell.run(0, "ln -s app.log.1 d/previous && ln -s app.log-20260101.gz d/oldest");
+    shell.run(0, "ln -s app.log.1 d/raft/previous && ln -s app.log-20260101.gz d/raft/oldest");
     shell.run(0, "ln -s gone d/api.sock && ln -s gone d/agent.pid && raftlog backup d b.tgz");
     shell.run(0, "raftlog verify --strict d b.tgz");
     shell.run(3, "ln -s gone d/raft/other && raftlog verify d");
+}
+
+#[test]
+fn a_broken_link_inside_the_node_is_a_warning_only_if_its_server_may_need_the_name() {
+    let shell = Shell::new();
+    shell.run(0, "ln -s 12345 d/lock && ln -s nothing n/current");
+    shell.run(0, "raftlog backup d d.tgz && raftlog verify --strict d d.tgz && raftlog verify n");
+    for link in ["n/server/serf", "n/server/raft/other", "d/snapshots"] {
+        let node = &link[..1];
+        shell.run(0, &format!("rm -rf {link} && ln -s gone {link}"));
+        shell.says(3, &format!("raftlog verify {node}"), "a broken link");
+        shell.run(0, &format!("rm {link}"));
+    }
+    shell.says(3, "ln -s ../disk/data d/data && raftlog verify d", "a broken link");
 }
 
 #[test]

@@ -380,6 +380,31 @@ fn the_files_of_an_application_on_dqlite_outlast_a_repair_and_its_revert() {
 }
 
 #[test]
+fn a_restore_of_dqlite_leaves_the_later_files_of_the_application() {
+    let shell = Shell::new();
+    unpack_file(&fixtures().join("dqlite/single.tar.gz"), shell.0.path());
+    shell.run(
+        0,
+        "mv single/n1 q && mkdir q/app && echo old > q/app/orders && raftlog backup q b.tar",
+    );
+    shell.run(0, "cd q && echo new | tee app/orders app/later later && touch open-99");
+    shell.run(0, "raftlog restore b.tar q --in-place --allow-loss && test ! -e q/open-99");
+    assert_eq!(shell.run(0, "cat q/app/orders q/app/later q/later"), "old\nnew\nnew\n");
+}
+
+#[test]
+fn a_repair_of_lxd_keeps_its_copy_of_the_database_for_a_revert() {
+    let shell = Shell::new();
+    unpack_file(&fixtures().join("dqlite/cases/lxd-db-bin-is-newer.tar.gz"), shell.0.path());
+    shell.run(0, "mv lxd-db-bin-is-newer/lxd l");
+    shell.run(0, "truncate -s -30 l/database/global/*70 && cp -a l/database/global expected");
+    shell.says(0, "raftlog repair l --in-place --allow-loss; true", "old files");
+    // As the server does when it runs.
+    shell.run(0, "cd l/database/global && echo later > db.bin && rm db.bin-wal");
+    shell.run(0, "raftlog revert l --allow-loss && diff -r -x .raftlog expected l/database/global");
+}
+
+#[test]
 fn the_whole_node_is_checked_before_its_wiped_disk_is_restored() {
     let shell = Shell::new();
     link_to_disk(&shell, "n/server");

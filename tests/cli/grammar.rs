@@ -184,10 +184,14 @@ fn an_unknown_command_is_reported_in_json() {
     let site = Site::new();
     for line in ["verfy n1 --json", "verfy n1 --output json", "--output=json verfy", "--json"] {
         let value: Value = serde_json::from_str(&site.expect(line, USAGE).out).expect(line);
-        assert_eq!((&value["command"], &value["exit_code"]), (&"".into(), &USAGE.into()), "{line}");
+        assert_eq!(
+            (&value["command"], &value["exit_code"]),
+            (&"unknown".into(), &USAGE.into()),
+            "{line}"
+        );
         assert_eq!(value["error"]["kind"], "usage", "{line}");
     }
-    assert_eq!(site.expect("verfy n1", USAGE).out, "");
+    assert_eq!(site.expect("verfy -- --json", USAGE).out, "");
 }
 
 #[test]

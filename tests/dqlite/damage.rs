@@ -242,3 +242,21 @@ fn a_list_of_members_that_the_server_cannot_read_gets_a_chown() {
     let closed = findings.iter().find(|it| it["code"] == "R132").expect("R132");
     assert_eq!((code, &closed["place"]["file"]), (3, &json!(node.join("cluster.yaml"))));
 }
+
+#[test]
+fn no_start_is_promised_beside_a_file_that_dqlite_takes_for_a_segment() {
+    let dir = tempfile::tempdir().expect("directory");
+    let node = unpacked("dqlite", "single", dir.path()).join("n1");
+    let verify = || raftlog_in(&node, &["verify", ".", "--json"]);
+    let answer = |out: &str| {
+        let report: Value = serde_json::from_str(out).expect("JSON");
+        report["result"]["stores"][0]["start"]["answer"].clone()
+    };
+    let (code, before, _) = verify();
+    fs::create_dir(node.join("2026-12-31")).expect("created");
+    let (same_code, out, _) = verify();
+    assert_eq!((same_code, answer(&out)), (code, answer(&before)));
+    fs::create_dir(node.join("2026-12")).expect("created");
+    let (code, out, _) = verify();
+    assert_eq!((code, answer(&out)), (3, json!("unknown")), "{out}");
+}

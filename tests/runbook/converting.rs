@@ -122,10 +122,21 @@ fn a_rollback_keeps_what_was_written_to_the_new_logs() {
     cluster.succeed("dkron-fastlog", &["convert", "switch"]);
     cluster.append_to_fastlogs(475);
     let (_, err) = cluster.succeed("dkron-fastlog", &["rollback"]);
-    assert!(err.contains("n1: the new log has new writes; converting it back"), "{err}");
+    assert!(err.contains("n1: the new log has new writes, or"), "{err}");
     cluster.assert_logs("boltdb", 475);
     assert_eq!(cluster.log_dir_names("n1"), ["raft.db", "snapshots"]);
     assert_eq!(cluster.compare().0, 0);
+}
+
+#[test]
+fn a_rollback_converts_back_if_the_old_log_was_damaged_since() {
+    let cluster = Cluster::dkron();
+    cluster.succeed("dkron-fastlog", &["convert", "switch"]);
+    let mut old = fs::read(cluster.kept("n1")).expect("old log");
+    old.truncate(old.len() / 4);
+    fs::write(cluster.kept("n1"), old).expect("written");
+    cluster.succeed("dkron-fastlog", &["rollback"]);
+    cluster.assert_logs("boltdb", 474);
 }
 
 #[test]

@@ -50,8 +50,8 @@ pub use api::{
 pub use formats::memory;
 #[doc(hidden)]
 pub use formats::{
-    GroupedStore, boltdb, d_engine, dgraph, embedded, etcd_wal, fastlog, has_own_name,
-    is_of_application, raft_engine, raft_fastlog, raft_wal, redb, rocksdb,
+    GroupedStore, boltdb, d_engine, dgraph, embedded, etcd_wal, fastlog, has_own_name, raft_engine,
+    raft_fastlog, raft_wal, redb, rocksdb,
 };
 #[doc(hidden)]
 pub use io::prefetch as ahead;

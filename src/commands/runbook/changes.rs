@@ -443,11 +443,7 @@ impl Member<'_> {
                 .into());
         }
         if is_switched && !self.revert()? && !self.restore_kept()? {
-            if self.last_switch().is_some() {
-                self.say("the new log has new writes; converting it back");
-            } else {
-                self.say("the new log may have new writes; converting it back");
-            }
+            self.say("the new log has new writes, or the old one is unusable; converting it back");
             let mut line = self.conversion(&self.new_log, &self.log, self.from);
             line.extend(command_line!["--in-place"].into_iter().chain(self.redb_target()));
             self.migrate(&format!("converting {}", self.new_log.display()), line)?;
@@ -470,7 +466,11 @@ impl Member<'_> {
             false,
             &mut self.session.watch(),
         ) {
-            Err(change::Error::HasRun { .. } | change::Error::KeptMissing(_)) => Ok(false),
+            Err(
+                change::Error::HasRun { .. }
+                | change::Error::KeptMissing(_)
+                | change::Error::KeptChanged { .. },
+            ) => Ok(false),
             reverted => reverted.map(|_| true).map_err(self.refusal()),
         }
     }

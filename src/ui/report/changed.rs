@@ -116,6 +116,8 @@ pub fn lost_words(forgone: &Forgone) -> Vec<String> {
     let state = forgone.state.then(|| "writes that only the node's state file has".to_owned());
     let unread = if forgone.is_node_damaged {
         "any later entries and votes (the node is damaged, so raftlog cannot list them)"
+    } else if forgone.are_kept_damaged {
+        "possibly any of its writes (the node is intact, but with the old files it has errors)"
     } else {
         "possibly any of its writes (raftlog cannot confirm that they are in the other files)"
     };

@@ -51,8 +51,10 @@ impl Assessor<'_> {
         let mut options = Vec::new();
         // Once the server has written to the converted log, a revert would lose those writes too.
         if is_unused && self.node().is_some_and(|it| it.is_last_in_effect(&ignored.change)) {
-            let judged =
-                self.judge(|gate, node, it| gate.judge_reversal(node, &ignored.change, it))?;
+            let are_kept_changed = false;
+            let judged = self.judge(|gate, node, it| {
+                gate.judge_reversal(node, &ignored.change, are_kept_changed, it)
+            })?;
             options.extend(
                 judged
                     .into_iter()

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use crate::assess::{Assessment, Request};
 use crate::event::Observer;
 use crate::node::other_logs::{
-    LogBelow, has_server, is_choice_a_guess, is_in_node, log_at, passed_over,
+    LogBelow, has_server, is_choice_a_guess, is_in_node, log_at, passed_over, warn_only_of,
 };
 use crate::store::open::kept_beside;
 use crate::store::{Recognised, servers};
@@ -30,9 +30,7 @@ impl Request {
     /// As [`Request::run`], but a directory with logs in several formats gets a result for each log.
     /// There is at least one result. For a server's data directory, the first is that of the node.
     ///
-    /// A check before a server's start ignores a log that the server is known not to open. It has
-    /// several results only if nothing but their names speaks for one of the logs. If not even the names
-    /// decide, the directory is refused.
+    /// A check before a server's start ignores a log that the server is known not to open.
     pub fn run_on_each_log(
         &self,
         fs: &Arc<dyn Fs>,
@@ -47,20 +45,21 @@ impl Request {
             return vec![whole];
         }
         let (mut results, logs) = match report.description() {
-            None if self.check.before_start => return vec![whole],
             None => {
                 let logs = equal_candidates(fs, report);
                 (if logs.is_empty() { vec![whole] } else { Vec::new() }, logs)
             }
             Some(chosen) => {
                 let mut logs = warned_of(fs, report, chosen);
-                let is_read = report.problem.is_none();
-                if is_read && is_choice_a_guess(fs.as_ref(), chosen, report.findings.iter(), &logs)
-                {
+                let is_guess = !logs.is_empty() && is_choice_a_guess(fs.as_ref(), chosen);
+                let paths = Vec::from_iter(logs.iter().map(|log| log.path.clone()));
+                let has_other_faults =
+                    report.problem.is_some() || !warn_only_of(report.findings.iter(), &paths);
+                if is_guess && !has_other_faults {
                     let (path, format) = (chosen.store.clone(), chosen.format);
                     logs.insert(0, LogBelow { path, format, is_headless: false });
                     (Vec::new(), logs)
-                } else if self.check.before_start {
+                } else if self.check.before_start && !is_guess {
                     return vec![whole];
                 } else {
                     (vec![whole], logs)

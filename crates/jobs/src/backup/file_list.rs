@@ -8,9 +8,9 @@ use std::path::{Path, PathBuf};
 use crate::backup::codec::compare_names;
 use crate::backup::manifest::NAMES_MAX;
 use crate::backup::names::{MemberName, member_name};
-use crate::backup::state::belongs_to_server;
 use crate::backup::{Error, io_error, own_paths};
 use crate::model::{IoError, Order};
+use crate::store::servers::file_names::belongs_to_server;
 use crate::store::target::{CHANGES_FOLDER, wal_placeholder};
 use crate::vfs::{FileKind, Fs, Metadata, parent_of};
 

@@ -14,7 +14,7 @@ use crate::event::{Observer, Unobserved};
 use crate::model::Remedy;
 use crate::model::remedy::Wording;
 use crate::model::{Finding, Findings, GroupId, IndexRange, Place, Rule, Severity, Term};
-use crate::node::other_logs::{is_choice_a_guess, passed_over};
+use crate::node::other_logs::{rivals, warn_only_of};
 use crate::node::{Identity, NodeState};
 use crate::store::open::{Opener, lock_shared, recognise};
 use crate::store::place_of;
@@ -128,9 +128,7 @@ pub(super) fn lock(
     let mut description = description;
     let (mut stores, mut logs) = (Vec::new(), Vec::new());
     for (store, opened) in open_stores(fs, clock, path, options) {
-        if store != path {
-            logs.push(store.clone());
-        }
+        logs.push(opened.as_ref().map_or(&store, |it| &it.description.store).clone());
         match opened {
             Ok(opened) => {
                 if stores.is_empty() {
@@ -152,6 +150,9 @@ pub(super) fn lock(
                 }
             }
         }
+    }
+    if logs.len() == 1 {
+        logs.clear();
     }
     let root = follow_link(fs.as_ref(), path)?;
     let log = root.join(description.store.strip_prefix(path).unwrap_or(Path::new("")));
@@ -228,24 +229,24 @@ fn open_stores(
     let open =
         |path: &Path| Opener { fs, clock, options, with_archive: true }.open(path, &mut unwatched);
     let opened = open(path);
-    let paths = match &opened {
-        Ok(opened) => logs_of_equal_rank(fs, &opened.description),
-        Err(error) => error.candidates().to_vec(),
+    let open_each =
+        |logs: &[PathBuf]| Vec::from_iter(logs.iter().map(|log| (log.clone(), open(log))));
+    let chosen = match &opened {
+        Ok(opened) => &opened.description,
+        Err(error) if error.candidates().is_empty() => return vec![(path.to_owned(), opened)],
+        Err(error) => return open_each(error.candidates()),
     };
-    if paths.is_empty() {
-        return vec![(path.to_owned(), opened)];
-    }
-    drop(opened);
-    paths.iter().map(|path| (path.clone(), open(path))).collect()
-}
-
-/// The `chosen` log and those that the application may open just as well. Empty if there are no such logs.
-fn logs_of_equal_rank(fs: &Arc<dyn Fs>, chosen: &Recognised) -> Vec<PathBuf> {
-    let others = passed_over(fs, chosen);
-    if !is_choice_a_guess(fs.as_ref(), chosen, chosen.findings.iter(), &others) {
-        return Vec::new();
-    }
-    [chosen.store.clone()].into_iter().chain(others.into_iter().map(|log| log.path)).collect()
+    let others = rivals(fs, chosen);
+    // Opened by its own path, the chosen log has no warning about the others, nor any other of the directory.
+    let mut stores = if !others.is_empty() && warn_only_of(chosen.findings.iter(), &others) {
+        let log = chosen.store.clone();
+        drop(opened);
+        open_each(&[log])
+    } else {
+        vec![(path.to_owned(), opened)]
+    };
+    stores.extend(open_each(&others));
+    stores
 }
 
 impl LockedSource {

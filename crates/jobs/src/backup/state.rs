@@ -4,26 +4,12 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use crate::model::{FaultKind, Finding, IndexRange, LogIndex, Place, Remedy, Rule};
-use crate::node::files::{OTHERS, VOTE, state_names};
 use crate::store::redb::other_tables::{Whereabouts, whereabouts};
-use crate::store::{OpenStore, Owner, Recognised};
+use crate::store::servers::file_names::{VOTE, belongs_to_server, needed_files, state_names};
+use crate::store::{OpenStore, Recognised};
 use crate::vfs::{FileKind, Fs, parent_of};
 
 const CANNOT_RESTORE: &str = "the node cannot be restored from this archive";
-
-/// Whether `path` is a file of the server whose log is `log`: it has one of the known names, in a
-/// directory on the way to the log, or lies below such a name. A task of Nomad can create links
-/// elsewhere in the data directory, and those must never be followed. The names of `top`
-/// and of the directories above it mean nothing, as with a node in `/var/db`.
-pub(super) fn belongs_to_server(path: &Path, log: &Path, top: &Path) -> bool {
-    let state = state_names();
-    path.ancestors().filter(|one| *one == log || !top.starts_with(one)).any(|one| {
-        let is_known = state.iter().chain(&OTHERS).chain(&VOTE).any(|name| one.ends_with(name));
-        // Nacos has a directory for each group below the path of its log.
-        let is_near = |dir: &Path| log.starts_with(dir) || dir.parent() == Some(log);
-        is_known && one.parent().is_some_and(is_near)
-    })
-}
 
 /// Whether `path` is, holds or lies in something that the server of `node` is known to need: its Raft
 /// state, its id or its keys.
@@ -32,15 +18,6 @@ pub fn is_needed_by_server(path: &Path, node: &Recognised) -> bool {
     node.store.starts_with(path)
         || belongs_to_server(path, &node.store, &node.path)
         || others.iter().flatten().any(|own| own.starts_with(path) || path.starts_with(own))
-}
-
-/// The ids, keys and other files that `server` needs besides the Raft state of its `log`.
-pub(super) fn needed_files(server: Owner, log: &Path, data_dir: Option<&Path>) -> Vec<PathBuf> {
-    let undo = server.operation.undo.into_iter();
-    let carried = undo.flat_map(|it| it.carried.iter().chain(it.keyrings));
-    let carried = carried.map(|name| parent_of(log).with_file_name(name));
-    let always = server.files.always_needed.iter().filter_map(|name| Some(data_dir?.join(name)));
-    carried.chain(always).collect()
 }
 
 /// The snapshots and state beside the log `store`, whether the log needs them or not.

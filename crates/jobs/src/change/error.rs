@@ -49,6 +49,8 @@ pub enum Error {
     HasRun { command: String },
     #[error("{}, which the change needs, is missing", .0.display())]
     KeptMissing(PathBuf),
+    #[error("the old files have changed since `raftlog {command}` kept them, and may be damaged")]
+    KeptChanged { command: String },
     #[error("{} belongs to user {uid}, but refers to {}, which that user does not own", journal.display(), path.display())]
     Untrusted { journal: PathBuf, uid: u32, path: PathBuf },
     /// The renames have failed, and could not be taken back.

@@ -8,10 +8,9 @@ use crate::change::files::{children, files_below};
 use crate::model::Rule;
 use crate::store::journal::{self, Recorded, Status, resolved};
 use crate::store::open::recognise;
+use crate::store::servers::file_names::is_application_file;
 use crate::store::servers::{all, usual_format_at};
-use crate::store::{
-    Format, Found, OpenError, OpenOptions, Owner, Recognised, StoreError, is_of_application,
-};
+use crate::store::{Format, Found, OpenError, OpenOptions, Owner, Recognised, StoreError};
 use crate::vfs::{FileKind, Fs, parent_of};
 
 /// A log, which need not exist.
@@ -170,7 +169,7 @@ impl Node {
         let (fs, mut files) = (self.fs.as_ref(), Vec::new());
         for log in &self.logs {
             let listed = children(fs, &resolved(fs, &log.path)).unwrap_or_default();
-            files.extend(listed.into_iter().filter(|path| is_of_application(log.format, path)));
+            files.extend(listed.into_iter().filter(|path| is_application_file(log.format, path)));
         }
         files
     }

@@ -1,5 +1,6 @@
 //! Continues from a journal: finishes its change or takes it back, unless a server has written since.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use crate::change::files::{exists, failed};
@@ -44,7 +45,8 @@ impl Lease<'_> {
     /// Puts back what the change with this `number` has replaced, or else the last change.
     ///
     /// # Errors
-    /// `HasRun` if that would lose later writes. See [`Error`] for the others.
+    /// `HasRun` if that would lose later writes, and `KeptChanged` if the old files are no longer what the
+    /// node had. See [`Error`] for the others.
     pub fn revert(
         &mut self,
         number: Option<u64>,
@@ -95,6 +97,10 @@ impl Lease<'_> {
                 self.conclude(&mut change, Status::Applied)?;
             }
             return Err(Error::HasRun { command: journal.command });
+        }
+        // Taking the renames back deletes the new files, which may now be the only intact ones.
+        if change.status == Status::Applied && !self.has_old_files(&journal, observer)? {
+            return Err(Error::KeptChanged { command: journal.command });
         }
         if dry_run {
             return Ok(Changed::recorded(&change, Effect::Planned));
@@ -147,6 +153,23 @@ impl Lease<'_> {
             }
         }
         Ok(false)
+    }
+
+    /// Whether taking an applied change back gives the node exactly what it had before.
+    fn has_old_files(
+        &mut self,
+        journal: &Journal,
+        observer: &mut dyn Observer,
+    ) -> Result<bool, Error> {
+        let watched = || journal.watched.iter().map(|path| &**path);
+        let returning = switch::returning_files(journal);
+        let sources = returning.iter().map(|old| old.now);
+        self.known.read(self.node.fs.as_ref(), watched().chain(sources), observer)?;
+        let changed: BTreeSet<&Path> = switch::changed_paths(journal).collect();
+        let mut files = self.known.part(watched());
+        files.0.retain(|file, _| !file.ancestors().any(|path| changed.contains(path)));
+        returning.iter().for_each(|old| files.add_moved(&self.known, old.now, old.before));
+        Ok(files.text(&self.node.home) == journal.before)
     }
 
     /// The digest of the node if each of the `displaced` files were moved from its first path to its second.

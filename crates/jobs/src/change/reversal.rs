@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use crate::change::discard::kept_at;
 use crate::change::files::{children, exists, files_below, kind_of, links_below};
+use crate::change::switch::OldFile;
 use crate::change::{Change, Error, Goal, Lineage, Log, Node, REVERT, switch};
 use crate::model::change::Action;
 use crate::store::journal::{Recorded, Status};
@@ -69,20 +70,16 @@ impl Node {
         options: &OpenOptions,
     ) -> Result<Change, Error> {
         let (fs, journal) = (self.fs.as_ref(), &earlier.journal);
-        let kept: BTreeSet<&Path> = switch::kept_files(journal).collect();
-        let is_staged = |path: &Path| journal.work_dirs.iter().any(|dir| path.starts_with(&**dir));
         let mut actions = Vec::new();
         let mut staying = self.untouched_by(earlier)?;
-        for swap in journal.close.iter().chain(&journal.switch) {
-            let at = swap.path.0.clone();
-            if let Some(old) = swap.outgoing.as_deref().filter(|old| kept.contains(old)) {
-                actions.push(Action::Install { new: old.to_owned(), at: at.clone() });
-            } else if let Some(origin) = swap.incoming.as_deref().filter(|it| !is_staged(it)) {
-                actions.push(Action::Move { from: at.clone(), to: origin.to_owned() });
+        for OldFile { now, before, is_kept } in switch::returning_files(journal) {
+            if is_kept {
+                actions.push(Action::Install { new: now.to_owned(), at: before.to_owned() });
+                staying.insert(before.to_owned());
             } else {
-                continue;
+                actions.push(Action::Move { from: now.to_owned(), to: before.to_owned() });
+                staying.insert(now.to_owned());
             }
-            staying.insert(at);
         }
         let mut waiting = Node::paths_changed_by(earlier);
         let is_unchanged = |file: &PathBuf| !waiting.iter().any(|path| path.starts_with(file));

@@ -3,6 +3,7 @@
 //! A swap is done when its incoming file is gone and its outgoing file is there. So each function here
 //! first looks at what exists, and can be repeated after a crash at any point.
 
+use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
@@ -57,6 +58,30 @@ pub(super) fn kept_files(journal: &Journal) -> impl Iterator<Item = &Path> {
     let leaving =
         journal.close.iter().chain(&journal.switch).filter_map(|swap| swap.outgoing.as_deref());
     leaving.filter(move |kept| !comes_back(kept))
+}
+
+/// A file or directory that an applied change has moved.
+pub(super) struct OldFile<'j> {
+    pub now: &'j Path,
+    /// Its path in the node before the change.
+    pub before: &'j Path,
+    /// Whether it has left the node. Otherwise the change has only renamed it.
+    pub is_kept: bool,
+}
+
+/// What must move to undo an applied change.
+pub(super) fn returning_files(journal: &Journal) -> Vec<OldFile<'_>> {
+    let kept: BTreeSet<&Path> = kept_files(journal).collect();
+    let is_staged = |path: &Path| journal.work_dirs.iter().any(|dir| path.starts_with(&**dir));
+    let mut files = Vec::new();
+    for Swap { path, incoming, outgoing, .. } in journal.close.iter().chain(&journal.switch) {
+        if let Some(now) = outgoing.as_deref().filter(|old| kept.contains(old)) {
+            files.push(OldFile { now, before: path, is_kept: true });
+        } else if let Some(before) = incoming.as_deref().filter(|it| !is_staged(it)) {
+            files.push(OldFile { now: path, before, is_kept: false });
+        }
+    }
+    files
 }
 
 /// The paths whose contents differ after the change. Other paths only hold a barrier for a while.

@@ -32,6 +32,8 @@ pub struct Forgone {
     pub is_uncertain: bool,
     /// Whether the node has an error now.
     pub is_node_damaged: bool,
+    /// Whether a revert gives an intact node errors that it did not have before the change.
+    pub are_kept_damaged: bool,
     /// What shows that the new files are those of another member or cluster, as a clause.
     pub stranger: Option<String>,
     /// The paths outside the node that are changed, and may belong to another program.

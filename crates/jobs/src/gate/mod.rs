@@ -53,6 +53,8 @@ pub struct Judged {
     pub converts_back: Option<Format>,
     /// Whether the server is known to start afterwards with all its data.
     pub(crate) is_cure: bool,
+    /// Whether the node has errors afterwards.
+    has_errors: bool,
 }
 
 /// Why a change has not passed.
@@ -135,6 +137,7 @@ impl Gate<'_> {
             forgone: Forgone::default(),
             converts_back: None,
             is_cure: false,
+            has_errors: false,
         };
         if let Some(preview) = Preview::of(&node.seen_in(self.fs), change, self.dry_run, observer)?
         {
@@ -145,6 +148,7 @@ impl Gate<'_> {
             server = report.node.as_ref().and_then(|it| it.server).or(server);
             check_format(server)?;
             self.refuse_unless_it_starts(node, change.goal, &report, observer)?;
+            judged.has_errors = report.findings.errors() > 0 || report.problem.is_some();
             if change.lineage == Lineage::Earlier && report.findings.errors() > 0 {
                 judged.change.conditions.push(procedures::STILL_DAMAGED.to_owned());
             }

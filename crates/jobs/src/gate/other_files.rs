@@ -13,7 +13,7 @@ use crate::store::journal::{Recorded, resolved};
 
 /// These commands install only files that raftlog has made for the node, such as a state file that was
 /// split from a redb log. The others may install whatever a directory holds.
-const CONVERSIONS: [&str; 3] = ["compact", "migrate", "runbook"];
+pub(super) const CONVERSIONS: [&str; 3] = ["compact", "migrate", "runbook"];
 
 impl Gate<'_> {
     /// Adds to `judged` the paths that may be another program's. `undone` is the change that it reverts.

@@ -9,6 +9,7 @@ use xxhash_rust::xxh3::Xxh3;
 use crate::change::{self, Changed, Effect, Lease, Node, Origin, REVERT, kept_bytes};
 use crate::event::Observer;
 use crate::gate::loss::{by_group, has_reliable_extent};
+use crate::gate::other_files::CONVERSIONS;
 use crate::gate::overlap::Overlap;
 use crate::gate::{Error, Forgone, Gate, Judged};
 use crate::live;
@@ -35,8 +36,8 @@ fn already_done(revert: &Recorded) -> (Changed, Forgone) {
 }
 
 impl Gate<'_> {
-    /// Undoes the change with this `number`, or else the last one. If the server has run since, that is
-    /// a new change, which keeps the files that it replaces.
+    /// Undoes the change with this `number`, or else the last one. If the server has run since, or the
+    /// old files have changed, that is a new change, which keeps the files that it replaces.
     ///
     /// # Errors
     /// See [`Error`].
@@ -61,16 +62,19 @@ impl Gate<'_> {
         if let Some(revert) = node.undoing(earlier) {
             return Ok(already_done(revert));
         }
-        let has_run = match lease.revert(Some(earlier.number), self.dry_run, observer) {
-            Err(error @ change::Error::HasRun { .. }) => error,
+        let obstacle = match lease.revert(Some(earlier.number), self.dry_run, observer) {
+            Err(error @ (change::Error::HasRun { .. } | change::Error::KeptChanged { .. })) => {
+                error
+            }
             done => return Ok((done?, Forgone::default())),
         };
         if !node.is_last_in_effect(earlier) {
-            return Err(has_run.into());
+            return Err(obstacle.into());
         }
-        let mut judged = self.judge_reversal(node, earlier, observer)?;
+        let are_kept_changed = matches!(obstacle, change::Error::KeptChanged { .. });
+        let mut judged = self.judge_reversal(node, earlier, are_kept_changed, observer)?;
         if judged.change.actions.is_empty() {
-            return Err(has_run.into());
+            return Err(obstacle.into());
         }
         self.add_other_files(node, &mut judged, Some(earlier), observer)?;
         let origin = Origin::new(REVERT, earlier.number.to_string());
@@ -82,11 +86,13 @@ impl Gate<'_> {
         Ok((changed, forgone))
     }
 
-    /// Judges the change that undoes `earlier` after the server has run.
+    /// Judges the change that undoes `earlier` after the server has run, or after the old files were found
+    /// to have changed.
     pub(crate) fn judge_reversal(
         &self,
         node: &Node,
         earlier: &Recorded,
+        are_kept_changed: bool,
         observer: &mut dyn Observer,
     ) -> Result<Judged, Error> {
         let fs = self.fs.as_ref();
@@ -121,15 +127,22 @@ impl Gate<'_> {
                 (only.format() != old.format && !has_other_logs).then_some(old.format);
         }
         let reached = position(now.read.iter().map(|it| &it.node));
-        // The server has only opened the files, so the node goes back to exactly what it had.
-        if is_read
+        let is_only_opened = is_read
             && !has_other_logs
             && !judged.forgone.state
-            && earlier.journal.position == Some(reached)
-        {
+            && earlier.journal.position == Some(reached);
+        // The source of a conversion had no errors, unlike that of a repair.
+        let is_conversion = CONVERSIONS.contains(&earlier.journal.command.as_str());
+        let are_kept_damaged = judged.has_errors && (are_kept_changed || is_conversion);
+        if is_only_opened && !are_kept_changed && !are_kept_damaged {
+            // The node goes back to exactly what it had.
             judged.forgone = Forgone::default();
             judged.change.losses = Losses::NONE;
             judged.change.conditions.clear();
+        } else if is_read && are_kept_damaged {
+            judged.forgone.is_uncertain = true;
+            judged.forgone.are_kept_damaged = true;
+            judged.change.losses = judged.change.losses.and(judged.forgone.losses());
         }
         Ok(judged)
     }

@@ -6,8 +6,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::model::IoError;
-use crate::node::files::{OTHERS, VOTE, state_names, unrelated};
+use crate::node::files::unrelated;
 use crate::store::open::live::{Habits, is_at_rest};
+use crate::store::servers::file_names::{OTHERS, VOTE, state_names};
 use crate::store::target::CHANGES_FOLDER;
 use crate::vfs::{FileKind, Fs, Metadata};
 

@@ -3,27 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use crate::store::Owner;
-use crate::store::servers::{all, owner_of_directory};
+use crate::store::servers::owner_of_directory;
 use crate::vfs::{Fs, OpenMode};
-
-/// Where servers keep their snapshots.
-pub(crate) const SNAPSHOT_NAMES: [&str; 5] =
-    ["snapshots", "snapshot", "snap", "rsnapshots", "wsnapshots"];
-/// Where servers keep the database to which they apply their log.
-pub(crate) const STATE_NAMES: [&str; 4] = ["db", "tablets", "p", "state_machine"];
-
-/// Where servers keep the state that replaces the beginning of their log.
-pub(crate) fn state_names() -> Vec<&'static str> {
-    let mut names = [&SNAPSHOT_NAMES[..], &STATE_NAMES].concat();
-    names.extend(all().filter_map(|server| Some(server.files.state_file?.name)));
-    names.dedup();
-    names
-}
-
-/// Where programs keep their term and vote outside the log.
-pub(crate) const VOTE: [&str; 4] = ["meta-data", "raft_meta", "meta/raft_meta", "stable.dat"];
-/// Other files that decide whether a server starts, and as which node.
-pub(crate) const OTHERS: [&str; 5] = ["node-id", "peers.info", "peers.json", "keystore", "meta"];
 
 /// The folder in the data directory of `server` in which its log lies, if that is known.
 pub(crate) fn log_folder(server: Owner) -> Option<&'static Path> {

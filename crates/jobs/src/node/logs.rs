@@ -1,10 +1,12 @@
-//! Reads every log of a node. A directory has two after a start with a wrong setting.
+//! Reads every log of a node. A directory has two after a start with a wrong setting, or after a
+//! conversion side by side.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::event::Observer;
 use crate::model::{IndexRange, LogIndex};
+use crate::node::other_logs::rivals;
 use crate::node::{Log, NodeState, watching};
 use crate::store::servers::Voters;
 use crate::store::{Format, Level, OpenOptions, OpenStore, StoreError};
@@ -35,21 +37,23 @@ impl NodeLogs {
         level: Level,
         observer: &mut dyn Observer,
     ) -> Result<NodeLogs, StoreError> {
-        let error = match watching(observer, |it| OpenStore::open(fs, clock, path, options, it)) {
+        let mut all = NodeLogs::default();
+        let others = match watching(observer, |it| OpenStore::open(fs, clock, path, options, it)) {
             Ok(opened) => {
                 let node = NodeState::read((&opened).into(), level, None, None, observer)?;
-                let paths = vec![opened.description.store.clone()];
-                return Ok(NodeLogs { read: vec![ReadLog { opened, node }], paths });
+                let others = rivals(fs, &opened.description);
+                all.paths.push(opened.description.store.clone());
+                all.read.push(ReadLog { opened, node });
+                others
             }
-            Err(error) => error,
+            Err(error) => match error.other() {
+                Some(StoreError::Stopped | StoreError::Locked { .. }) => return Err(error.into()),
+                _ => error.candidates().to_vec(),
+            },
         };
-        if matches!(error.other(), Some(StoreError::Stopped | StoreError::Locked { .. })) {
-            return Err(error.into());
-        }
-        let mut all = NodeLogs::default();
-        for log in error.candidates().iter().filter(|it| *it != path) {
-            all.read.extend(NodeLogs::read(fs, clock, log, options, level, observer)?.read);
-            all.paths.push(log.clone());
+        for log in others.into_iter().filter(|it| it != path) {
+            all.read.extend(NodeLogs::read(fs, clock, &log, options, level, observer)?.read);
+            all.paths.push(log);
         }
         Ok(all)
     }

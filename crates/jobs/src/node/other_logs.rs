@@ -35,22 +35,27 @@ pub fn passed_over(fs: &Arc<dyn Fs>, chosen: &Recognised) -> Vec<LogBelow> {
     strays.filter_map(|path| log_at(fs, path)).filter(|log| log.format != chosen.format).collect()
 }
 
-/// Whether only the names speak for the `chosen` log, and the `findings` of the directory warn of nothing
-/// but the `others`. Calling the others unused would then be a guess.
-pub fn is_choice_a_guess<'f>(
-    fs: &dyn Fs,
-    chosen: &Recognised,
-    findings: impl Iterator<Item = &'f Finding>,
-    others: &[LogBelow],
-) -> bool {
-    let is_about_other = |finding: &Finding| {
-        stray_path(finding).is_some_and(|path| others.iter().any(|log| log.path == path))
+/// Whether only the names speak for the `chosen` log, so that the application may open one that was passed
+/// over just as well.
+pub fn is_choice_a_guess(fs: &dyn Fs, chosen: &Recognised) -> bool {
+    !has_server(chosen) && chosen.store != chosen.path && !was_converted_in_place(fs, &chosen.store)
+}
+
+/// The paths of those logs.
+pub fn rivals(fs: &Arc<dyn Fs>, chosen: &Recognised) -> Vec<PathBuf> {
+    let others = passed_over(fs, chosen);
+    if others.is_empty() || !is_choice_a_guess(fs.as_ref(), chosen) {
+        return Vec::new();
+    }
+    others.into_iter().map(|log| log.path).collect()
+}
+
+/// Whether the `findings` of a directory warn of nothing but the `logs` in it.
+pub fn warn_only_of<'f>(findings: impl Iterator<Item = &'f Finding>, logs: &[PathBuf]) -> bool {
+    let is_about_log = |finding: &Finding| {
+        stray_path(finding).is_some_and(|path| logs.iter().any(|log| log == path))
     };
-    !others.is_empty()
-        && !has_server(chosen)
-        && chosen.store != chosen.path
-        && findings.filter(|it| it.severity > Severity::Info).all(is_about_other)
-        && !was_converted_in_place(fs, &chosen.store)
+    findings.filter(|it| it.severity > Severity::Info).all(is_about_log)
 }
 
 /// Such a conversion leaves only one log, so a program has begun any other since.

@@ -70,8 +70,7 @@ pub fn has_own_name(format: Format, path: &Path) -> Option<bool> {
 
 /// Whether `path`, in the directory of a log of `format`, belongs to the application. Only dqlite shares
 /// its directory with the program that embeds it.
-#[doc(hidden)]
-pub fn is_of_application(format: Format, path: &Path) -> bool {
+pub(crate) fn is_of_application(format: Format, path: &Path) -> bool {
     format == Format::Dqlite && !dqlite::has_own_name(path)
 }
 

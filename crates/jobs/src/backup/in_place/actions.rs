@@ -131,7 +131,9 @@ impl Walk<'_> {
             for other in names_in(fs, at)?.difference(&wanted).map(|name| at.join(name)) {
                 // Some servers keep their socket and their text log among the files of their Raft log.
                 let is_socket = fs.metadata(&other).is_ok_and(|it| it.kind == FileKind::Other);
-                if place.is_state(&other) || (is_state && !is_socket && !is_text_log(fs, &other)) {
+                let is_unrelated =
+                    || is_socket || place.is_of_application(&other) || is_text_log(fs, &other);
+                if place.is_state(&other) || (is_state && !is_unrelated()) {
                     self.set_aside(other);
                 }
             }

@@ -11,12 +11,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::backup::manifest::NAMES_MAX;
-use crate::backup::state::belongs_to_server;
 use crate::backup::{Manifest, Provenance};
 use crate::change::{Change, Lineage, Log, Node};
 use crate::event::Observer;
 use crate::model::{Findings, IoError};
 use crate::node::logs::NodeLogs;
+use crate::store::servers::file_names::belongs_to_server;
 use crate::store::servers::usual_place_of_log;
 use crate::store::target::wal_placeholder;
 use crate::store::{Level, OpenOptions, Owner, StoreError};

@@ -5,12 +5,12 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::backup::state::needed_files;
 use crate::fastlog::ARCHIVE_NAMES;
 use crate::fastlog::format::{ANCHOR_FILE, RESERVE_FILE};
 use crate::node::files::snapshot_folder;
 use crate::store::journal::resolved;
 use crate::store::raft_wal::META_FILE;
+use crate::store::servers::file_names::needed_files;
 use crate::store::{Format, Owner, Store, has_own_name};
 use crate::vfs::{Fs, parent_of};
 

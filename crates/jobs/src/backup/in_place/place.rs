@@ -5,12 +5,14 @@ use std::path::{Path, PathBuf};
 use crate::backup::Part;
 use crate::backup::in_place::own_files::OwnFiles;
 use crate::backup::in_place::{Error, Unpacked, absolute};
-use crate::backup::state::belongs_to_server;
 use crate::change::Node;
-use crate::node::files::{VOTE, log_folder, snapshot_folder, state_names};
+use crate::node::files::{log_folder, snapshot_folder};
 use crate::node::logs::{NodeLogs, ReadLog};
+use crate::store::servers::file_names::{
+    VOTE, belongs_to_server, is_application_file, state_names,
+};
 use crate::store::target::INSIDE;
-use crate::store::{Owner, Recognised};
+use crate::store::{Format, Owner, Recognised};
 use crate::vfs::{Fs, parent_of};
 
 /// The names under which the servers with a folder for their log keep a file, and a directory.
@@ -25,6 +27,7 @@ pub(super) struct Place {
     pub root: PathBuf,
     /// The log afterwards.
     pub log: PathBuf,
+    format: Format,
     /// The log in the unpacked backup.
     pub unpacked_log: PathBuf,
     /// The logs before the change, and the other paths that are Raft state whatever their names are.
@@ -144,6 +147,7 @@ impl Place {
             top,
             root,
             log,
+            format: backup.format(),
             unpacked_log,
             state,
             state_dirs,
@@ -162,6 +166,12 @@ impl Place {
             || self.state.iter().chain(&self.log_files).any(|it| it == path)
             || (is_for_snapshots && self.is_state(path))
             || belongs_to_server(path, &self.log, &self.top)
+    }
+
+    /// Whether `path` is or lies in something that the application keeps in the directory of its log.
+    pub fn is_of_application(&self, path: &Path) -> bool {
+        let top = path.ancestors().find(|it| it.parent() == Some(&self.log));
+        top.is_some_and(|top| is_application_file(self.format, top))
     }
 
     /// Whether `path` is a log or a leftover of one, the snapshots, a state file, a vote, or a file

@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use crate::api::{StoreFile, fault_with_expected, fault_with_message, place_of};
 use crate::formats::dqlite::directory::Directory;
-use crate::formats::dqlite::format::{Checksum, METADATA_BYTES, METADATA_FILES, VERSION};
+use crate::formats::dqlite::format::{
+    Checksum, METADATA_BYTES, METADATA_FILES, VERSION, passes_for_segment,
+};
 use crate::formats::dqlite::layout::{Layout, Spot};
 use crate::formats::dqlite::procedures::refill;
 use crate::formats::dqlite::segment::{End, Segment};
@@ -72,6 +74,7 @@ impl Diagnosis {
         check_snapshots(dir, is_whole, &mut found);
         check_segments(dir, layout, &mut found);
         check_aside(dir, layout, &mut found);
+        check_other_names(dir, &mut found);
         let Found { faults: damage, unneeded, needs_more } = found;
         let verdict = match Start::of(dir) {
             Start::Refuses(file, why) => {
@@ -323,6 +326,18 @@ fn faults_of(segment: &Segment) -> impl Iterator<Item = Fault> {
     version
         .into_iter()
         .chain(end.map(|found| fault_with_message(Code::DAMAGE, found).at(segment.rest())))
+}
+
+/// Such a file is the application's, so no remedy moves it.
+fn check_other_names(dir: &Directory, found: &mut Found) {
+    for path in &dir.others {
+        if path.file_name().and_then(|name| name.to_str()).is_some_and(passes_for_segment) {
+            let message =
+                "dqlite takes this name for that of a segment, and may not start; rename it";
+            found
+                .add(at_file(Code::STRAY_FILES, path, message).as_severity(Severity::Warning), &[]);
+        }
+    }
 }
 
 fn check_aside(dir: &Directory, layout: &Layout, found: &mut Found) {

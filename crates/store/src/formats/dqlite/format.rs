@@ -60,6 +60,12 @@ fn number(text: &str) -> Option<u64> {
     text.parse().ok().filter(|_| text.bytes().all(|byte| byte.is_ascii_digit()))
 }
 
+/// Whether dqlite takes `name` for that of a closed segment. It also accepts fewer digits than it writes.
+pub fn passes_for_segment(name: &str) -> bool {
+    let is_index = |text: &str| text.len() <= 16 && number(text).is_some();
+    name.split_once('-').is_some_and(|(first, last)| is_index(first) && is_index(last))
+}
+
 impl Name {
     pub fn read(name: &str) -> Option<Name> {
         let (word, rest) = name.split_once('-')?;

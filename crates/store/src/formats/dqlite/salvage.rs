@@ -66,6 +66,7 @@ impl DqliteSalvage {
             let bytes = place.offset_bytes..place.offset_bytes + place.len_bytes;
             mended.iter().any(|it| it.file == place.file && bytes.contains(&it.offset_bytes))
         };
+        let is_other_file = |place: &Place| dir.others.iter().any(|it| **it == *place.file);
         let (mut renewed, mut left_out) = (Vec::new(), Vec::new());
         for fault in diagnosis.damage.iter().filter(|it| !it.place.as_ref().is_some_and(is_mended))
         {
@@ -74,6 +75,7 @@ impl DqliteSalvage {
                 Code::MISSING_TERM | Code::IMPOSSIBLE_STATE => renewed.push(fault),
                 Code::STRAY_FILES
                     if fault.place.as_ref().is_some_and(|it| is_taken(&spots, &it.file)) => {}
+                Code::STRAY_FILES if fault.place.as_ref().is_some_and(is_other_file) => {}
                 _ => salvaged.add_dropped(fault),
             }
         }

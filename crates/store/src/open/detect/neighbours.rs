@@ -1,16 +1,18 @@
 //! Reports the neighbours of a store: files that no server uses, and logs that a server may open
 //! instead of the store.
 
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
 use crate::api::leftover;
 use crate::api::{Format, RedbSchema, StoreError, StoreFile, io_error};
+use crate::open::detect::is_named_like_log;
 use crate::open::detect::moved::{export_number, is_imported};
 use crate::open::detect::redb_files::{Unrelated, is_database, is_lost_group};
 use crate::open::detect::walk::{Candidate, directory_store, file_candidate};
 use crate::open::reads;
 use crate::servers::content::content;
 use crate::servers::content::{is_leftover, replaced_log};
+use crate::servers::file_names::{belongs_to_server, needed_files};
 use crate::servers::questions::Observation;
 use crate::servers::snapshots::created_dir;
 use crate::servers::{self, Owner, Site, UNKNOWN_PROGRAM, path_with_data_dir};
@@ -41,10 +43,33 @@ pub(super) fn link_fault(
             .with_precaution(Precaution::Mount("; if the disk with the snapshots is not mounted"));
     }
     let fault = leftover(link, 0, explanation);
-    if is_transient(link) || fs.read_link(link).is_ok_and(|target| is_transient(&target)) {
+    let target = fs.read_link(link).unwrap_or_default();
+    // Such a target is deleted, and not on a disk that is missing.
+    let stays_inside =
+        target.components().all(|it| matches!(it, Component::Normal(_) | Component::CurDir));
+    if is_transient(link)
+        || is_transient(&target)
+        || (stays_inside && !may_be_needed(fs, store, link))
+    {
         return fault.as_severity(Severity::Info);
     }
     fault
+}
+
+/// Whether the program of `log` may open `path`, or create something there.
+fn may_be_needed(fs: &dyn Fs, log: &Candidate, path: &Path) -> bool {
+    let (data_dir, folder) = (log.data_dir(), parent_of(&log.path));
+    let top = data_dir.as_deref().unwrap_or(folder);
+    let mut own = vec![log.path.clone()];
+    if let Some(server) = server_of(fs, log) {
+        own.extend(needed_files(server, &log.path, data_dir.as_deref()));
+        own.extend(server.files.written_at_start.iter().map(|name| folder.with_file_name(name)));
+    }
+    let is_in_folder_of_log = data_dir.is_some() && path.starts_with(folder);
+    is_in_folder_of_log
+        || own.iter().any(|file| file.starts_with(path))
+        || belongs_to_server(path, &log.path, top)
+        || is_named_like_log(path)
 }
 
 /// Whether the server of `log` does not start without a directory at `path`. A server with a state file
@@ -64,8 +89,7 @@ fn server_of(fs: &dyn Fs, log: &Candidate) -> Option<Owner> {
     Site { fs, root, store, format }.ownership().map(|it| it.server)
 }
 
-/// Whether `path` is named like a text log, a rotated one, a socket or a pid file, which come and go. Any
-/// other broken link may lead to a disk that is not mounted, or have a name that the server needs.
+/// Whether `path` is named like a text log, a rotated one, a socket or a pid file, which come and go.
 fn is_transient(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     // As in `app.log.1` or `app.log-20260101.gz`.
