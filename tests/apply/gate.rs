@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use super::{Machine, RESCUED, commands};
 use crate::support::fixtures;
 use crate::support::scripts::Shell;
+use crate::support::stores::write_bolt_log;
 
 /// The values of `--allow-loss` that a refusal asks for.
 fn asked_for(report: &Value) -> &str {
@@ -250,4 +251,74 @@ fn a_revert_does_not_give_up_an_intact_log_for_old_files_that_were_damaged_since
         shell.run(0, "raftlog migrate v --to redb --in-place");
         shell.run(0, &format!("raftlog verify v/raft.redb && {is_intact}"));
     }
+}
+
+/// A node `v` on redb with two entries, and the log `later.db`, which has a third.
+fn with_redb() -> Shell {
+    let shell = Shell::new();
+    write_bolt_log(&shell.path("earlier.db"), &[(1, 1), (2, 1)]);
+    write_bolt_log(&shell.path("later.db"), &[(1, 1), (2, 1), (3, 1)]);
+    shell.run(0, "mkdir v && raftlog migrate earlier.db v/raft.redb --to redb");
+    shell
+}
+
+#[test]
+fn the_log_that_a_compaction_has_kept_does_not_pass_for_a_missing_log() {
+    let shell = Shell::new();
+    shell.run(0, &format!("mkdir v && cp {} v", fixtures().join("dkron/raft.redb").display()));
+    shell.run(0, "raftlog backup v b.tar && raftlog compact v --in-place && rm v/raft.redb");
+    for command in ["discard v --allow-loss", "revert v", "restore b.tar v --in-place"] {
+        shell.run(12, &format!("raftlog {command}"));
+        shell.run(0, "test -f v/raft.redb.old && test ! -e v/raft.redb");
+    }
+    shell.run(0, "raftlog revert v --allow-loss && raftlog verify v/raft.redb");
+}
+
+#[test]
+fn a_revert_asks_before_it_removes_a_newer_fastlog_beside_an_old_copy() {
+    let shell = with_redb();
+    shell.run(0, "cp v/raft.redb old.redb && raftlog migrate v --to fastlog --in-place");
+    shell.run(0, "rm -r v/*.fastlog && raftlog migrate later.db v/raft.redb.fastlog --to fastlog");
+    shell.says(12, "cp old.redb v/raft.redb && raftlog revert v", "entry 3");
+}
+
+#[test]
+fn a_longer_log_in_a_backup_does_not_make_up_for_the_other() {
+    let shell = with_redb();
+    shell.run(
+        0,
+        "raftlog migrate later.db v/raft.redb.fastlog --to fastlog && raftlog backup v b.tar",
+    );
+    shell.run(0, "rm v/raft.redb && raftlog migrate later.db v/raft.redb --to redb");
+    shell.says(12, "raftlog restore b.tar v --in-place", "entry 3");
+}
+
+/// Runs these `steps` of the runbook `redb-to-fastlog` on `v`.
+fn run_runbook(shell: &Shell, steps: &str) {
+    let settings =
+        "DATA=$PWD/v LOG=raft.redb BACKUPS=$PWD/backups STOP=true START=true HEALTH=true";
+    shell.run(
+        0,
+        &format!("raftlog runbook redb-to-fastlog > script && {settings} sh script {steps}"),
+    );
+}
+
+#[test]
+fn a_runbook_leaves_a_placeholder_if_the_operator_has_converted_the_log() {
+    let shell = with_redb();
+    shell.run(0, "raftlog migrate later.db v/raft.redb.fastlog --to fastlog");
+    run_runbook(&shell, "");
+    shell.run(0, "test -f v/raft.redb && raftlog diff later.db v");
+    run_runbook(&shell, "rollback");
+    shell.run(0, "raftlog diff later.db v/raft.redb && test ! -e v/raft.redb.fastlog");
+}
+
+#[test]
+fn a_damaged_page_of_the_old_log_does_not_stop_a_rollback() {
+    let (shell, log) = (Shell::new(), fixtures().join("dkron/raft.redb"));
+    shell.run(0, &format!("mkdir v && cp {} v", log.display()));
+    run_runbook(&shell, "freeze convert switch");
+    shell.run(0, "sed -i s/tick-02/Xick-02/g v/.raftlog/1/old/raft.redb");
+    run_runbook(&shell, "rollback");
+    shell.run(0, &format!("raftlog diff {} v/raft.redb", log.display()));
 }

@@ -320,13 +320,13 @@ fn a_broken_link_inside_the_node_is_a_warning_only_if_its_server_may_need_the_na
     let shell = Shell::new();
     shell.run(0, "ln -s 12345 d/lock && ln -s nothing n/current");
     shell.run(0, "raftlog backup d d.tgz && raftlog verify --strict d d.tgz && raftlog verify n");
-    for link in ["n/server/serf", "n/server/raft/other", "d/snapshots"] {
+    for link in ["n/server/serf", "n/server/raft/other", "d/snapshots", "d/serf"] {
         let node = &link[..1];
         shell.run(0, &format!("rm -rf {link} && ln -s gone {link}"));
         shell.says(3, &format!("raftlog verify {node}"), "a broken link");
         shell.run(0, &format!("rm {link}"));
     }
-    shell.says(3, "ln -s ../disk/data d/data && raftlog verify d", "a broken link");
+    shell.says(3, "mkdir d/disk && ln -s disk/data d/data && raftlog verify d", "a broken link");
 }
 
 #[test]

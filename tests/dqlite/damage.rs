@@ -250,7 +250,7 @@ fn no_start_is_promised_beside_a_file_that_dqlite_takes_for_a_segment() {
     let verify = || raftlog_in(&node, &["verify", ".", "--json"]);
     let answer = |out: &str| {
         let report: Value = serde_json::from_str(out).expect("JSON");
-        report["result"]["stores"][0]["start"]["answer"].clone()
+        report["result"]["stores"][0]["start"]["starts"].clone()
     };
     let (code, before, _) = verify();
     fs::create_dir(node.join("2026-12-31")).expect("created");

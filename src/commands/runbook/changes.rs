@@ -62,7 +62,17 @@ impl Member<'_> {
         }
         let strays = self.strays()?;
         if !strays.is_empty() {
-            self.change(Change::of(strays.into_iter().map(Action::SetAside)))?;
+            let stays_on_fastlog = self.from.format == Format::Redb
+                && self.has_log_at(&self.new_log)
+                && !strays.contains(&self.new_log);
+            let remove = |path: PathBuf| {
+                if stays_on_fastlog && path == self.log {
+                    self.placeholder()
+                } else {
+                    Action::SetAside(path)
+                }
+            };
+            self.change(Change::of(strays.into_iter().map(remove)))?;
         }
         if self.needs_kept_log() {
             let (kept, at) = (self.kept_log(), self.log.clone());
@@ -396,10 +406,14 @@ impl Member<'_> {
         {
             return Ok(());
         }
+        self.change(Change::of([self.placeholder()]))
+    }
+
+    /// Keeps an old release of the server from creating an empty redb log.
+    fn placeholder(&self) -> Action {
         let [dir, fastlog] =
             [parent_of(&self.log), &self.new_log].map(|it| resolved(self.fs(), it));
-        let bytes = placeholder::bytes_in(&dir, &fastlog);
-        self.change(Change::of([Action::Write { file: self.log.clone(), bytes }]))
+        Action::Write { file: self.log.clone(), bytes: placeholder::bytes_in(&dir, &fastlog) }
     }
 
     /// The old logs and copies that earlier scripts and imports keep beside the log.

@@ -335,6 +335,9 @@ impl<'c> Trial<'c> {
             ensure_same(&files_of(&reverted.end), &self.old, "revert after discard")?;
         } else {
             ensure_same(&files_of(&reverted.end), &self.new, "refused revert")?;
+            // Release 0.4.0 would install them.
+            let is_incomplete = matches!(reverted.outcome, Err(Error::KeptChanged { .. }));
+            ensure(!is_incomplete, || "half of the old files pass for all".into())?;
             ensure(self.is_in_attic(disk)?, || "the old files are lost".into())?;
         }
         self.is_in_attic(disk)?;

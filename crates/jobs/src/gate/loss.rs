@@ -11,6 +11,7 @@ use crate::model::change::Losses;
 use crate::model::{EntryKind, Finding, GroupId, IndexRange, LogIndex, Rule, Severity, Term};
 use crate::node::logs::{NodeLogs, ReadLog, end_of};
 use crate::node::{Log, NodeState};
+use crate::store::journal::resolved;
 use crate::store::snapshots::mixed_up_path;
 use crate::store::{Format, StateMark, StoreError};
 use crate::verify::Report;
@@ -146,10 +147,10 @@ impl Gate<'_> {
         node: &Node,
         change: &Change,
         before: &NodeLogs,
-        after: Option<&ReadLog>,
+        all_after: &NodeLogs,
         observer: &mut dyn Observer,
     ) -> Result<Forgone, StoreError> {
-        let Some(after) = after else {
+        let Some(after) = all_after.furthest() else {
             return Ok(Forgone { is_uncertain: true, ..Forgone::default() });
         };
         let own = before.furthest().map(|it| &it.node);
@@ -166,7 +167,7 @@ impl Gate<'_> {
             return Ok(forgone);
         }
         let is_unread = match own {
-            Some(_) => before.read.len() < before.paths.len(),
+            Some(_) => before.read.len() < before.paths.len() || before.has_only_copy(),
             // The copy of a deleted log replaces nothing.
             None if is_foreign => false,
             None => has_data(self.fs.as_ref(), &node.subject(self.fs.as_ref(), self.path, None)),
@@ -179,7 +180,10 @@ impl Gate<'_> {
         };
         for log in &before.read {
             let stranger = forgone.stranger.clone();
-            forgone.add(log, after, observer)?;
+            // The server may open this log again, and then gains nothing from a longer one beside it.
+            let real = |log: &ReadLog| resolved(self.fs.as_ref(), log.store());
+            let successor = all_after.read.iter().find(|it| real(it) == real(log));
+            forgone.add(log, successor.unwrap_or(after), observer)?;
             // A second log has a history of its own, which says nothing about the node's identity.
             if !own.is_some_and(|own| std::ptr::eq(own, &log.node)) {
                 forgone.stranger = stranger;

@@ -12,6 +12,7 @@ pub(crate) mod procedures;
 mod start;
 mod undo;
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -160,9 +161,8 @@ impl Gate<'_> {
                 judged.forgone = Forgone::by_extent(&before, &report);
             } else {
                 let after = self.read(&preview.fs, &path, Level::Full, observer)?;
-                let after = after.furthest();
-                judged.forgone = self.by_contents(node, change, &before, after, observer)?;
-                let conditions = procedures::for_older_files(&before, after, &judged);
+                judged.forgone = self.by_contents(node, change, &before, &after, observer)?;
+                let conditions = procedures::for_older_files(&before, after.furthest(), &judged);
                 judged.change.conditions.extend(conditions);
             }
         } else if change.goal == Goal::Starts
@@ -216,11 +216,18 @@ impl Gate<'_> {
             return Ok(logs);
         };
         let folder = real(parent_of(&first.store));
-        let beside = preview.replaced.iter().filter(|it| !is_derived && parent_of(it) == folder);
+        // A log that is a directory may be replaced file by file.
+        let in_folder = |path: &PathBuf| {
+            path.ancestors().find(|it| it.parent() == Some(&folder)).map(Path::to_owned)
+        };
+        let mut beside = BTreeSet::new();
+        if !is_derived {
+            beside.extend(preview.replaced.iter().filter_map(in_folder));
+        }
         // The log in use is known to continue these.
         let continued: Vec<PathBuf> =
             first.findings.iter().filter_map(kept_log).map(real).collect();
-        for other in first.other_logs.iter().chain(beside).map(|it| real(it)) {
+        for other in first.other_logs.iter().chain(&beside).map(|it| real(it)) {
             let is_known =
                 continued.contains(&other) || logs.paths.iter().any(|it| real(it) == other);
             if !is_known && preview.touches(&other) {

@@ -15,6 +15,7 @@ use crate::gate::{Error, Forgone, Gate, Judged};
 use crate::live;
 use crate::model::change::Losses;
 use crate::node::logs::{ReadLog, end_of};
+use crate::node::other_logs::passed_over;
 use crate::node::{Log, NodeState};
 use crate::store::journal::{Recorded, Status, resolved};
 use crate::store::{Level, StoreError};
@@ -116,12 +117,16 @@ impl Gate<'_> {
             judge(&[])?
         };
         let is_read = !now.read.is_empty()
+            && !now.has_only_copy()
             && now.read.len() == now.paths.len()
             && now.read.iter().all(|it| it.node.findings().errors() == 0);
-        let has_other_logs = now
-            .read
-            .iter()
-            .any(|it| it.node.other_logs.iter().any(|other| !now.paths.contains(other)));
+        let has_other_logs = now.read.iter().any(|log| {
+            let strays =
+                passed_over(self.fs, &log.opened.description).into_iter().map(|it| it.path);
+            strays
+                .chain(log.node.other_logs.iter().cloned())
+                .any(|other| !now.paths.contains(&other))
+        });
         if let ([only], Some(old)) = (now.read.as_slice(), &judged.change.new_log) {
             judged.converts_back =
                 (only.format() != old.format && !has_other_logs).then_some(old.format);
@@ -165,7 +170,11 @@ impl Gate<'_> {
             return Err(StoreError::Stopped.into());
         }
         let is_running = matches!(&report.problem, Some(Problem::Store(it)) if it.is_locked());
-        if !is_running && (report.problem.is_some() || report.findings.errors() > 0) {
+        // If the log is missing, an old one that was kept beside it passes for the node's log.
+        let has_only_copy = report.description().is_some_and(|it| it.refuse_set_aside().is_err());
+        if !is_running
+            && (report.problem.is_some() || report.findings.errors() > 0 || has_only_copy)
+        {
             return Err(Error::Damaged);
         }
         let has_old_files = |it: &&Recorded| {

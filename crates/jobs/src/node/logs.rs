@@ -58,6 +58,11 @@ impl NodeLogs {
         Ok(all)
     }
 
+    /// Whether the log in use is missing, and an old copy beside it was read instead.
+    pub fn has_only_copy(&self) -> bool {
+        self.read.iter().any(|it| it.opened.description.refuse_set_aside().is_err())
+    }
+
     /// The log that reaches furthest.
     pub fn furthest(&self) -> Option<&ReadLog> {
         self.read.iter().max_by_key(|it| it.node.logs.iter().map(end_of).max())

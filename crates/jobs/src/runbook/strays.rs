@@ -257,18 +257,12 @@ pub fn find(
             let log = places.log.file_name().unwrap_or_default().to_string_lossy();
             kept.name = format!("{log}.{}", procedure.logs()[0].ending);
         }
-        let mut lost = 0;
-        for group in &kept.groups {
-            // If the current log starts after the old log ends, the old entries were compacted, not
-            // lost.
-            let old_end = kept.bounds_of(group)?.map(IndexRange::last);
-            let continues_old = own_may_be_new_log
-                && (own.bounds_of(group)?.map(IndexRange::first) > old_end
-                    || own.purged_in(group)? >= old_end);
-            if !continues_old && !is_tail_replaced(&own, &kept, group)? {
-                lost += count_unique_commands(&own, &kept, group)?[1];
-            }
-        }
+        let is_in_kept = |file: &Path| file.starts_with(&kept.path);
+        let lost =
+            match count_lost_commands(&own, &kept, own_may_be_new_log).map_err(OpenError::from) {
+                Err(error) if error.finding().and_then(|it| it.file()).is_some_and(is_in_kept) => 0,
+                counted => counted?,
+            };
         // An empty log has lost entries even if none of them was a command.
         let has_lost = lost > 0 || (own.is_empty()? && !kept.is_empty()?);
         if has_lost && keep == Some(&kept.name) {
@@ -311,6 +305,27 @@ pub fn find(
     let paths = foreign.iter().filter_map(|snapshot| Some(dir.as_ref()?.join(&snapshot.id)));
     strays.extend(paths);
     Ok(Verdict::Strays(strays))
+}
+
+/// How many commands of the `kept` log are missing from `own`.
+fn count_lost_commands(
+    own: &FoundLog,
+    kept: &FoundLog,
+    own_may_be_new_log: bool,
+) -> Result<u64, StoreError> {
+    let mut lost = 0;
+    for group in &kept.groups {
+        // If the current log starts after the old log ends, the old entries were compacted, not
+        // lost.
+        let old_end = kept.bounds_of(group)?.map(IndexRange::last);
+        let continues_old = own_may_be_new_log
+            && (own.bounds_of(group)?.map(IndexRange::first) > old_end
+                || own.purged_in(group)? >= old_end);
+        if !continues_old && !is_tail_replaced(own, kept, group)? {
+            lost += count_unique_commands(own, kept, group)?[1];
+        }
+    }
+    Ok(lost)
 }
 
 /// Whether `own` has all of `old` but a tail that a later leader has replaced. Raft replaces only

@@ -23,6 +23,7 @@ use raftlog_model::EntryKind;
 
 pub(super) use directory::has_own_name;
 pub(crate) use driver::DqliteDriver;
+pub(crate) use format::passes_for_segment;
 #[doc(hidden)]
 pub use format::{Transaction, members};
 

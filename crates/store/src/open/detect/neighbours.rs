@@ -44,32 +44,30 @@ pub(super) fn link_fault(
     }
     let fault = leftover(link, 0, explanation);
     let target = fs.read_link(link).unwrap_or_default();
-    // Such a target is deleted, and not on a disk that is missing.
-    let stays_inside =
-        target.components().all(|it| matches!(it, Component::Normal(_) | Component::CurDir));
-    if is_transient(link)
-        || is_transient(&target)
-        || (stays_inside && !may_be_needed(fs, store, link))
-    {
+    // A target in the link's own directory was deleted. Any other may be on a disk that is not mounted.
+    let is_deleted = target.components().filter(|it| *it != Component::CurDir).count() == 1;
+    if is_transient(link) || is_transient(&target) || (is_deleted && !may_be_needed(store, link)) {
         return fault.as_severity(Severity::Info);
     }
     fault
 }
 
-/// Whether the program of `log` may open `path`, or create something there.
-fn may_be_needed(fs: &dyn Fs, log: &Candidate, path: &Path) -> bool {
+/// Whether the program of `log` may open `path`, or create something there. The names of all servers count,
+/// because the files that would identify one may be behind `path`.
+fn may_be_needed(log: &Candidate, path: &Path) -> bool {
     let (data_dir, folder) = (log.data_dir(), parent_of(&log.path));
-    let top = data_dir.as_deref().unwrap_or(folder);
     let mut own = vec![log.path.clone()];
-    if let Some(server) = server_of(fs, log) {
+    for server in servers::all() {
         own.extend(needed_files(server, &log.path, data_dir.as_deref()));
         own.extend(server.files.written_at_start.iter().map(|name| folder.with_file_name(name)));
     }
     let is_in_folder_of_log = data_dir.is_some() && path.starts_with(folder);
+    let is_conversion = path.with_extension("") == log.path;
     is_in_folder_of_log
         || own.iter().any(|file| file.starts_with(path))
-        || belongs_to_server(path, &log.path, top)
+        || belongs_to_server(path, &log.path, data_dir.as_deref().unwrap_or(folder))
         || is_named_like_log(path)
+        || is_conversion
 }
 
 /// Whether the server of `log` does not start without a directory at `path`. A server with a state file

@@ -7,9 +7,9 @@ pub(super) mod procedures;
 use std::path::Path;
 
 use crate::api::Format;
-use crate::formats::dqlite::PROFILE;
 use crate::formats::dqlite::procedures::refill;
 use crate::formats::dqlite::yaml::{INFO, Yaml, address};
+use crate::formats::dqlite::{PROFILE, passes_for_segment};
 use crate::servers::facts::{FileFacts, LogFacts, MemberFacts, OperationFacts, Spot, StartupFacts};
 use crate::servers::questions::{
     Case, Checkup, Claim, Effect, Kept, Need, Objection, Observation, Outlook, Peers, Problem,
@@ -231,6 +231,7 @@ fn effect(case: Case<'_>) -> Effect {
         (Rule::HARMFUL_START, _) if case.finding.index == Some(LogIndex(1)) => Effect::Fails,
         (Rule::HARMFUL_START, _) => Effect::Loses,
         (Rule::DOUBTFUL_MEMBERS, true) if case.file_name() == INFO => Effect::Fails,
+        (Rule::STRAY_FILES, false) if passes_for_segment(case.file_name()) => Effect::Unknown,
         (Rule::TORN_WRITE, _) => Effect::Torn,
         (Rule::MISSING_TERM, false) => Effect::Harmless,
         (Rule::HOLE | Rule::GAP_AFTER_SNAPSHOT | Rule::BROKEN_SNAPSHOT | Rule::DAMAGE, _)
