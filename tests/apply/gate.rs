@@ -280,6 +280,7 @@ fn a_revert_asks_before_it_removes_a_newer_fastlog_beside_an_old_copy() {
     shell.run(0, "cp v/raft.redb old.redb && raftlog migrate v --to fastlog --in-place");
     shell.run(0, "rm -r v/*.fastlog && raftlog migrate later.db v/raft.redb.fastlog --to fastlog");
     shell.says(12, "cp old.redb v/raft.redb && raftlog revert v", "entry 3");
+    shell.says(12, "raftlog revert v/raft.redb", "entry 3");
 }
 
 #[test]

@@ -132,19 +132,22 @@ fn other_pairs_of_formats_are_checked_too() {
 }
 
 #[test]
-fn a_check_before_a_start_covers_each_log_that_the_application_may_open() {
-    for new in ["fastlog", "raft.redb.fastlog"] {
-        let case = converted("raft.redb", new);
-        case.says("verify --before-start d", 0, &[]);
-        damage(&case, &format!("d/{new}/00000001.seg"));
-        let damaged = expected(1, [("raft.redb", true), (new, false)]);
-        assert_eq!(verdicts(&case, "--before-start d"), damaged);
+fn a_server_is_not_started_while_it_is_unknown_which_log_it_opens() {
+    converted("raft.redb", "fastlog").says("verify --before-start d", 12, &[]);
+}
 
-        // Another warning about the directory does not hide the second log.
-        std::os::unix::fs::symlink("/not-mounted/data", case.dir.join("d/data")).unwrap();
-        case.says("verify --before-start d", 1, &["00000001.seg"]);
-        case.says("backup d b.tar", 3, &["00000001.seg"]);
-    }
+#[test]
+fn a_check_before_a_start_does_not_choose_a_log_by_its_name() {
+    let case = converted("raft.redb", "raft.redb.fastlog");
+    case.says("verify --before-start d", 0, &[]);
+    damage(&case, "d/raft.redb.fastlog/00000001.seg");
+    let damaged = expected(1, [("raft.redb", true), ("raft.redb.fastlog", false)]);
+    assert_eq!(verdicts(&case, "--before-start d"), damaged);
+
+    // Another warning about the directory does not hide the second log.
+    std::os::unix::fs::symlink("/not-mounted/data", case.dir.join("d/data")).unwrap();
+    case.says("verify --before-start d", 1, &["00000001.seg"]);
+    case.says("backup d b.tar", 3, &["00000001.seg"]);
 }
 
 #[test]

@@ -30,7 +30,8 @@ impl Request {
     /// As [`Request::run`], but a directory with logs in several formats gets a result for each log.
     /// There is at least one result. For a server's data directory, the first is that of the node.
     ///
-    /// A check before a server's start ignores a log that the server is known not to open.
+    /// A check before a server's start ignores a log that the server is known not to open. It
+    /// refuses a directory in which not even the names speak for one log, because the other may be newer.
     pub fn run_on_each_log(
         &self,
         fs: &Arc<dyn Fs>,
@@ -45,6 +46,7 @@ impl Request {
             return vec![whole];
         }
         let (mut results, logs) = match report.description() {
+            None if self.check.before_start => return vec![whole],
             None => {
                 let logs = equal_candidates(fs, report);
                 (if logs.is_empty() { vec![whole] } else { Vec::new() }, logs)

@@ -56,6 +56,8 @@ pub struct Judged {
     pub(crate) is_cure: bool,
     /// Whether the node has errors afterwards.
     has_errors: bool,
+    /// The logs that were compared with the result.
+    logs_at_risk: Vec<PathBuf>,
 }
 
 /// Why a change has not passed.
@@ -139,6 +141,7 @@ impl Gate<'_> {
             converts_back: None,
             is_cure: false,
             has_errors: false,
+            logs_at_risk: Vec::new(),
         };
         if let Some(preview) = Preview::of(&node.seen_in(self.fs), change, self.dry_run, observer)?
         {
@@ -157,6 +160,7 @@ impl Gate<'_> {
             judged.change.position = report.node.as_ref().map(|it| undo::position([it]));
 
             let before = self.logs_at_risk(node, change, &preview, observer)?;
+            judged.logs_at_risk.clone_from(&before.paths);
             if change.lineage == Lineage::Derived {
                 judged.forgone = Forgone::by_extent(&before, &report);
             } else {

@@ -15,7 +15,6 @@ use crate::gate::{Error, Forgone, Gate, Judged};
 use crate::live;
 use crate::model::change::Losses;
 use crate::node::logs::{ReadLog, end_of};
-use crate::node::other_logs::passed_over;
 use crate::node::{Log, NodeState};
 use crate::store::journal::{Recorded, Status, resolved};
 use crate::store::{Level, StoreError};
@@ -120,13 +119,10 @@ impl Gate<'_> {
             && !now.has_only_copy()
             && now.read.len() == now.paths.len()
             && now.read.iter().all(|it| it.node.findings().errors() == 0);
-        let has_other_logs = now.read.iter().any(|log| {
-            let strays =
-                passed_over(self.fs, &log.opened.description).into_iter().map(|it| it.path);
-            strays
-                .chain(log.node.other_logs.iter().cloned())
-                .any(|other| !now.paths.contains(&other))
-        });
+        let is_own =
+            |log: &PathBuf| now.paths.iter().any(|own| resolved(fs, own) == resolved(fs, log));
+        let beside = now.read.iter().flat_map(|log| &log.node.other_logs);
+        let has_other_logs = !beside.chain(&judged.logs_at_risk).all(is_own);
         if let ([only], Some(old)) = (now.read.as_slice(), &judged.change.new_log) {
             judged.converts_back =
                 (only.format() != old.format && !has_other_logs).then_some(old.format);
