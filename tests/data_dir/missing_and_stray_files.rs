@@ -694,6 +694,19 @@ fn a_newest_meta_page_without_a_checksum_is_not_used() {
 }
 
 #[test]
+fn an_overwritten_meta_page_does_not_pass_for_an_older_one_without_a_checksum() {
+    let (_temp, log) = unpacked("small", "v1.db");
+    let mut bytes = fs::read(&log).expect("log");
+    // This turns the root page of the newest meta into its transaction, which is then the one before
+    // that of the other meta.
+    bytes.copy_within(16..80, 48);
+    let damaged = log.with_file_name("damaged.db");
+    fs::write(&damaged, bytes).expect("written");
+    let (code, findings, _) = verify(&damaged);
+    assert_eq!((code, &findings[..1]), (3, &pairs(&[(OLDER_DATABASE_COMMIT, "warning")])[..]));
+}
+
+#[test]
 fn an_incomplete_copy_of_a_segment_is_not_a_torn_write() {
     let (_temp, dir) = unpacked("wal-short", "wal-short");
     let segment = dir.join("00000000000000000001-0000000000000000.wal");

@@ -315,6 +315,8 @@ fn choose(mut slots: [Slot; 2]) -> Metas {
     // uses the other one.
     let rank = |slot: &Slot| slot.meta().map(|meta| (meta.has_checksum, meta.transaction));
     let (is_checked, used_transaction) = slots.iter().filter_map(rank).max().unwrap_or_default();
+    let checked_end =
+        slots.iter().filter_map(Slot::meta).find(|it| it.has_checksum).map(|it| it.end);
     for slot in &mut slots {
         // A meta ends with its transaction and its checksum, so zeros at its end leave it well-formed.
         if let Some((false, transaction)) = rank(slot)
@@ -323,6 +325,15 @@ fn choose(mut slots: [Slot; 2]) -> Metas {
         {
             let found =
                 format!("it has no checksum, and records the outdated transaction {transaction}");
+            slot.state = SlotState::Broken(FaultKind::Note { found }, None);
+        }
+        // No commit reduces the number of pages.
+        if let Some(&Meta { has_checksum: false, transaction, end, .. }) = slot.meta()
+            && transaction < used_transaction
+            && checked_end.is_some_and(|later_end| end > later_end)
+        {
+            let found =
+                "it has no checksum, and records more pages than the later commit".to_owned();
             slot.state = SlotState::Broken(FaultKind::Note { found }, None);
         }
         if let SlotState::Broken(_, transaction) = &mut slot.state {
