@@ -237,7 +237,8 @@ fn open_stores(
         Err(error) => return open_each(error.candidates()),
     };
     let others = rivals(fs, chosen);
-    // Opened by its own path, the chosen log has no warning about the others, nor any other of the directory.
+    // Opening the chosen log by its own path drops all warnings about the directory. That is right only
+    // if they just say that the other logs exist.
     let mut stores = if !others.is_empty() && warn_only_of(chosen.findings.iter(), &others) {
         let log = chosen.store.clone();
         drop(opened);

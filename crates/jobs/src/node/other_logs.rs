@@ -41,7 +41,7 @@ pub fn is_choice_a_guess(fs: &dyn Fs, chosen: &Recognised) -> bool {
     !has_server(chosen) && chosen.store != chosen.path && !was_converted_in_place(fs, &chosen.store)
 }
 
-/// The paths of those logs.
+/// The logs that the application may open instead of the `chosen` one. Empty unless that choice is a guess.
 pub fn rivals(fs: &Arc<dyn Fs>, chosen: &Recognised) -> Vec<PathBuf> {
     let others = passed_over(fs, chosen);
     if others.is_empty() || !is_choice_a_guess(fs.as_ref(), chosen) {

@@ -257,6 +257,7 @@ pub fn find(
             let log = places.log.file_name().unwrap_or_default().to_string_lossy();
             kept.name = format!("{log}.{}", procedure.logs()[0].ending);
         }
+        // A damaged page of the old log shows only when it is read.
         let is_in_kept = |file: &Path| file.starts_with(&kept.path);
         let lost =
             match count_lost_commands(&own, &kept, own_may_be_new_log).map_err(OpenError::from) {
