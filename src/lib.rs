@@ -38,11 +38,11 @@ mod ui;
 pub use raftlog_fastlog as fastlog;
 #[doc(inline)]
 pub use raftlog_jobs::dual;
-use raftlog_jobs::histogram;
 #[doc(hidden)]
 pub use raftlog_jobs::{archive, change, compact, decode, gate, keys, node, runbook};
 #[doc(no_inline)]
 pub use raftlog_jobs::{assess, backup, compare, inspect, live, migrate, repair, rewind, verify};
+use raftlog_jobs::{histogram, source};
 #[doc(no_inline)]
 pub use raftlog_model::{self as model, event};
 #[doc(hidden)]

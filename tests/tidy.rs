@@ -35,6 +35,7 @@ const ARCHITECTURE: [(&str, Layers); 4] = [
             &["change", "node"],
             &["compact", "compare", "dual", "inspect", "live", "migrate", "runbook"],
             &["backup"],
+            &["source"],
             &["repair"],
             &["rewind", "verify"],
             &["gate", "keys"],

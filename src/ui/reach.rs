@@ -8,9 +8,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::backup::{self, Foreign, Origin, Provenance};
 use crate::live;
+use crate::source::NamedSource;
 use crate::store::detect::Packing;
 use crate::store::open::recognise;
-use crate::store::{Found, Level, OpenOptions, OpenStore, unused_name};
+use crate::store::{Level, OpenOptions, OpenStore, unused_name};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::LiveArgs;
@@ -83,11 +84,11 @@ impl Session {
             return Ok(Reached::on_disk(self.clone(), path));
         }
         let session = self.without_pipe(path)?;
-        let caught = session.caught(path, options)?;
-        if matches!(recognise(&caught.fs, path, options), Ok(Found::Archive(_))) {
+        let source = session.named_source(path, options)?;
+        if source.is_archive() {
             return session.mount(path);
         }
-        Ok(Reached::on_disk(caught, path))
+        Ok(Reached::on_disk(session.reading(source), path))
     }
 
     /// As [`Session::reach`], for a command that needs the node's own files, and so refuses a backup
@@ -98,9 +99,11 @@ impl Session {
         options: &OpenOptions,
         kind: Kind,
     ) -> Result<Session> {
-        let is_archive = || matches!(recognise(&self.fs, path, options), Ok(Found::Archive(_)));
-        if !is_piped(path) && (path.is_dir() || !is_archive()) {
-            return self.caught(path, options);
+        if !is_piped(path) {
+            let source = self.named_source(path, options)?;
+            if path.is_dir() || !source.is_archive() {
+                return Ok(self.reading(source));
+            }
         }
         let what = if is_piped(path) { "a pipe" } else { "an archive" };
         let message = format!(
@@ -131,13 +134,15 @@ impl Session {
         [unpack].into_iter().chain(again).map(Step::run).collect()
     }
 
-    /// With `--live`, a session that sees the node at `path` as it was at one instant, and does not
-    /// copy it again.
-    pub fn caught(&self, path: &Path, open: &OpenOptions) -> Result<Session> {
-        let Some(options) = self.live_options() else { return Ok(self.clone()) };
-        let caught = live::catch(&self.fs, &self.clock, (path, open), &options, &mut self.watch());
-        let fs = caught.map_err(|error| errors::for_live(error, &self.context(path)))?;
-        Ok(self.with_fs(fs).with_live(LiveArgs::default()))
+    fn named_source(&self, path: &Path, options: &OpenOptions) -> Result<NamedSource> {
+        let live = self.live_options();
+        NamedSource::open(&self.fs, &self.clock, path, options, live.as_ref(), &mut self.watch())
+            .map_err(|error| errors::for_live(error, &self.context(path)))
+    }
+
+    /// A session that sees the files of `source`, and does not make another live copy.
+    fn reading(&self, source: NamedSource) -> Session {
+        self.with_fs(source.fs).with_live(LiveArgs::default())
     }
 
     /// Lets this session see the files of `reached` from now on, if that is a backup. A live copy stays

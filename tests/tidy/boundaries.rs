@@ -265,3 +265,11 @@ fn only_the_gate_calls_the_executor() {
         ["crates/jobs/src/gate/mod.rs: lease.execute("]
     );
 }
+
+#[test]
+fn every_source_is_opened_in_one_place() {
+    let is_outside_backup = |path: &str| !path.starts_with("crates/jobs/src/backup/");
+    let steps = ["live::catch(", "mount_innermost("];
+    let expected = steps.map(|step| format!("crates/jobs/src/source.rs: {step}"));
+    assert_eq!(uses(is_outside_backup, &steps), expected.into());
+}

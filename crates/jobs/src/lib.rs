@@ -31,6 +31,8 @@ pub mod repair;
 pub mod rewind;
 #[doc(hidden)]
 pub mod runbook;
+#[doc(hidden)]
+pub mod source;
 pub mod verify;
 
 #[doc(no_inline)]

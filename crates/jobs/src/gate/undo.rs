@@ -16,6 +16,7 @@ use crate::live;
 use crate::model::change::Losses;
 use crate::node::logs::{ReadLog, end_of};
 use crate::node::{Log, NodeState};
+use crate::source::NamedSource;
 use crate::store::journal::{Recorded, Status, resolved};
 use crate::store::{Level, StoreError};
 use crate::verify::{self, Problem};
@@ -181,7 +182,9 @@ impl Gate<'_> {
             return Ok(());
         }
         let fs = if is_running {
-            live::catch(self.fs, self.clock, (self.path, self.open), live, observer).ok()
+            let source =
+                NamedSource::open(self.fs, self.clock, self.path, self.open, Some(live), observer);
+            source.ok().map(|source| source.fs)
         } else {
             Some(Arc::clone(self.fs))
         };

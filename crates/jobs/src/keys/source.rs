@@ -6,13 +6,13 @@ use std::sync::Arc;
 use crate::backup;
 use crate::event::Observer;
 use crate::keys::{Error, KeySources, Moment, Request, salvage};
-use crate::live;
 use crate::model::{LogIndex, Rule};
 use crate::node::check_snapshots;
 use crate::rewind::input::{Input, Kind, Opening, State};
 use crate::rewind::{self, indexes::after};
+use crate::source::NamedSource;
 use crate::store::etcd_wal::{SavedStore, read_etcdctl_backup};
-use crate::store::open::{lock_shared, recognise};
+use crate::store::open::lock_shared;
 use crate::store::servers::keys::{Scratch, StateFile};
 use crate::store::servers::{SavedForm, all};
 use crate::store::{Found, Level, OpenError, Owner, Snapshots, StoreError};
@@ -41,10 +41,9 @@ pub(super) fn open(
     path: &Path,
     observer: &mut dyn Observer,
 ) -> Result<KeySources, Error> {
-    let catch = |options| live::catch(fs, clock, (path, &request.open), options, observer);
-    let caught = request.live.as_ref().map(catch).transpose().map_err(rewind::Error::from)?;
-    let Checked { input: own, doubts, mut notes } =
-        open_one(request, caught.as_ref().unwrap_or(fs), clock, path, observer)?;
+    let source = NamedSource::open(fs, clock, path, &request.open, request.live.as_ref(), observer)
+        .map_err(rewind::Error::from)?;
+    let Checked { input: own, doubts, mut notes } = open_one(request, source, clock, observer)?;
     if let Some(opened) = own.opened()
         && let Err(refusal) = opened.description.refuse_set_aside()
     {
@@ -55,7 +54,8 @@ pub(super) fn open(
     }
     let mut bases = Vec::new();
     for path in &request.bases {
-        let mut base = open_one(request, fs, clock, path, observer)?;
+        let source = NamedSource::stopped(fs, path, &request.open);
+        let mut base = open_one(request, source, clock, observer)?;
         if base.input.parts.is_empty()
             && let Some(why) = base.doubts.pop()
         {
@@ -99,17 +99,17 @@ fn owner_of(file: &StateFile, form: Option<SavedForm>) -> Option<Owner> {
 
 fn open_one(
     request: &Request,
-    fs: &Arc<dyn Fs>,
+    source: NamedSource,
     clock: &dyn Clock,
-    path: &Path,
     observer: &mut dyn Observer,
 ) -> Result<Checked, Error> {
-    if let Some(state) = open_state(request, fs, clock, path, observer)? {
+    if let Some(state) = open_state(request, &source, clock, observer)? {
         return Ok(state);
     }
     let (options, scratch) = (&request.open, request.scratch.as_path());
-    let mut input = Input::empty(fs, path);
+    let mut input = Input::empty(&source.fs, &source.path);
     let failure = match input.read(
+        source,
         clock,
         Opening { options, scratch, database_level: request.level },
         observer,
@@ -124,15 +124,14 @@ fn open_one(
         && input.salvaged.is_none()
     {
         for place in all().filter_map(|it| it.operation.keys).flat_map(|it| it.state_paths) {
-            if let Ok(Some(mut state)) =
-                open_state(request, &input.fs, clock, &input.path.join(place), observer)
-            {
+            let source = NamedSource::stopped(&input.fs, &input.path.join(place), options);
+            if let Ok(Some(mut state)) = open_state(request, &source, clock, observer) {
                 let lost = format!("entries after {} may be lost: {failure}", state.input.last());
                 state.doubts.extend(needs_log.then_some(lost));
                 return Ok(state);
             }
         }
-        return Err(rewind::Error::Source(path.to_owned(), failure).into());
+        return Err(rewind::Error::Source(input.name, failure).into());
     }
     // A server may not start without its state file, but a whole log still has all its writes.
     if input.first() == LogIndex(1) && input.states.iter().all(|it| it.files.is_some()) {
@@ -156,15 +155,13 @@ fn doubt_about_end(node: &Input) -> Option<String> {
     lost.or(at_end.map(|it| format!("entries after {last} may be lost: {it}")))
 }
 
-/// `None` unless `path` is a database or a snapshot folder.
+/// `None` unless the source is a database or a snapshot folder.
 fn open_state(
     request: &Request,
-    fs: &Arc<dyn Fs>,
+    NamedSource { fs, path, found }: &NamedSource,
     clock: &dyn Clock,
-    path: &Path,
     observer: &mut dyn Observer,
 ) -> Result<Option<Checked>, Error> {
-    let found = recognise(fs, path, &request.open);
     if let Ok(Found::Store(_)) = found {
         return Ok(None);
     }

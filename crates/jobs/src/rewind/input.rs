@@ -15,15 +15,15 @@ use crate::node::{Log, NodeState, check_snapshots, watching};
 use crate::rewind::flawed::Flawed;
 use crate::rewind::indexes::next;
 use crate::rewind::{Error, Refusal, saved};
+use crate::source::{NamedSource, Unpacked};
 use crate::store::etcd_wal::SavedStore;
 use crate::store::etcd_wal::snapshot_beyond_log;
-use crate::store::open::recognise;
 use crate::store::salvage::Salvage;
 use crate::store::servers::keys::{Scratch, StateFile};
 use crate::store::servers::{EntryCheck, SavedForm};
 use crate::store::snapshots::STATE;
 use crate::store::{
-    Found, HeadPiece, Level, OpenOptions, OpenStore, Owner, Reach, Snapshot, Snapshots, StoreError,
+    HeadPiece, Level, OpenOptions, OpenStore, Owner, Reach, Snapshot, Snapshots, StoreError,
 };
 use crate::vfs::{self, Clock, FileKind, Fs, Held, parent_of};
 
@@ -187,38 +187,45 @@ impl Input {
         opening: Opening<'_>,
         observer: &mut dyn Observer,
     ) -> Result<Input, Error> {
-        let mut input = Input::empty(fs, name);
-        input.read(clock, opening, observer).map(|()| input)
+        Input::of(NamedSource::stopped(fs, name, opening.options), clock, opening, observer)
+    }
+
+    pub fn of(
+        source: NamedSource,
+        clock: &dyn Clock,
+        opening: Opening<'_>,
+        observer: &mut dyn Observer,
+    ) -> Result<Input, Error> {
+        let mut input = Input::empty(&source.fs, &source.path);
+        input.read(source, clock, opening, observer).map(|()| input)
     }
 
     /// Fills an empty input. A backup stays mounted even if its log cannot be opened.
     pub fn read(
         &mut self,
+        source: NamedSource,
         clock: &dyn Clock,
         Opening { options, scratch, database_level }: Opening<'_>,
         observer: &mut dyn Observer,
     ) -> Result<(), Error> {
         let (fs, path) = (&Arc::clone(&self.fs), self.name.clone());
         let unopened = |error| Error::Source(path.clone(), Box::new(error));
-        match recognise(fs, &path, options) {
-            Ok(Found::Archive(_)) => {
-                let unread = |error| Error::Archive(path.clone(), Box::new(error));
-                let file =
-                    Innermost::of(fs, &path, (Level::Full, scratch), observer).map_err(unread)?;
-                if file.snapshot().is_some() {
-                    return self.add_saved_file(file, observer);
-                }
-                let mounted = backup::mount_innermost(file, scratch, observer).map_err(unread)?;
+        let unpacked = source.unpack(scratch, observer);
+        match unpacked.map_err(|error| Error::Archive(path.clone(), Box::new(error)))? {
+            Unpacked::Snapshot(file) => return self.add_saved_file(*file, observer),
+            Unpacked::Node(mounted) => {
                 (self.fs, self.path, self.is_backup) = (mounted.fs, mounted.path, true);
                 self.recorded_owners = mounted.owners;
             }
-            Ok(_) => {}
-            Err(error) => {
-                let copy = Snapshots::of_state_file(fs, &path)?.ok_or_else(|| unopened(error))?;
-                let findings = check_snapshots(Some(&copy), Level::Full, observer)?.findings;
-                self.add_snapshots(&copy, &findings);
-                self.saved = Some(SavedForm::Sealed);
-                return Ok(());
+            Unpacked::Files(source) => {
+                if let Err(error) = source.found {
+                    let copy =
+                        Snapshots::of_state_file(fs, &path)?.ok_or_else(|| unopened(error))?;
+                    let findings = check_snapshots(Some(&copy), Level::Full, observer)?.findings;
+                    self.add_snapshots(&copy, &findings);
+                    self.saved = Some(SavedForm::Sealed);
+                    return Ok(());
+                }
             }
         }
         let opened = watching(observer, |watch| {

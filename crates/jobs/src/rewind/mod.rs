@@ -55,6 +55,7 @@ use crate::inspect::UtcTime;
 use crate::live;
 use crate::model::LogIndex;
 use crate::model::change::Losses;
+use crate::source::NamedSource;
 use crate::store::servers::keys::Scratch;
 use crate::store::target::{PartialTarget, Target};
 use crate::store::{Level, OpenOptions};
@@ -163,16 +164,9 @@ impl Request {
         target: Option<Target>,
         observer: &mut dyn Observer,
     ) -> Result<Rewound, Error> {
-        let caught =
-            self.live.as_ref().map(|it| live::catch(fs, clock, (node, &self.open), it, observer));
+        let source = NamedSource::open(fs, clock, node, &self.open, self.live.as_ref(), observer)?;
         let opening = self.opening();
-        let own = Input::open(
-            &caught.transpose()?.unwrap_or(Arc::clone(fs)),
-            clock,
-            node,
-            opening,
-            observer,
-        )?;
+        let own = Input::of(source, clock, opening, observer)?;
         let server =
             own.server().filter(|it| it.operation.undo.is_some()).ok_or(Error::OtherServer)?;
         let top = own.data_dir().ok_or_else(|| Refusal::NoNode(node.to_owned()))?;

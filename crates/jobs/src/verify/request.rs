@@ -11,6 +11,7 @@ use crate::model::GroupId;
 use crate::model::remedy::Advice;
 use crate::model::{AppendInstant, IndexRange, LogIndex};
 use crate::node::{Log, lock_note, watching};
+use crate::source::NamedSource;
 use crate::store::open::{Opener, recognise, snapshot_folders};
 use crate::store::servers::Advisor;
 use crate::store::{Found, Input, Level, OpenError, OpenOptions, StoreError, target};
@@ -91,14 +92,14 @@ impl Request {
         if self.before_start && is_unused(fs.as_ref(), path) {
             return Report { is_unused: true, ..Report::default() };
         }
-        if let Some(options) = &self.live {
-            match live::catch(fs, clock, (path, &self.open), options, observer) {
-                Ok(caught) => *fs = caught,
+        let source =
+            match NamedSource::open(fs, clock, path, &self.open, self.live.as_ref(), observer) {
+                Ok(source) => source,
                 Err(error) => return Report { problem: Some(error.into()), ..Report::default() },
-            }
-        }
+            };
+        *fs = source.fs;
         Check { request: self, fs, clock, path, observer }
-            .report(Report::default(), Check::anything)
+            .report(Report::default(), |check, report| check.anything(source.found, report))
     }
 
     /// Checks the archive in `stream`.
@@ -176,7 +177,7 @@ impl Check<'_> {
     fn report(
         mut self,
         mut report: Report,
-        check: fn(&mut Self, &mut Report) -> Result<(), Problem>,
+        check: impl FnOnce(&mut Self, &mut Report) -> Result<(), Problem>,
     ) -> Report {
         let Err(problem) = check(&mut self, &mut report) else { return report };
         if let Problem::Store(error) = &problem {
@@ -186,8 +187,12 @@ impl Check<'_> {
         Report { problem: Some(problem), ..report }
     }
 
-    fn anything(&mut self, report: &mut Report) -> Result<(), Problem> {
-        match recognise(self.fs, self.path, &self.request.open) {
+    fn anything(
+        &mut self,
+        found: Result<Found, OpenError>,
+        report: &mut Report,
+    ) -> Result<(), Problem> {
+        match found {
             Ok(found @ Found::Archive(_)) => {
                 report.found = Some(found);
                 self.archive(report)

@@ -23,12 +23,12 @@ mod tail;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::backup::{self, Innermost};
+use crate::backup;
 use crate::event::Observer;
 use crate::model::{GroupId, LogState};
 use crate::node::watching;
+use crate::source::{NamedSource, Unpacked};
 use crate::store::embedded::GroupLayout;
-use crate::store::open::recognise;
 use crate::store::redb::described::RecordedLayout;
 use crate::store::salvage::{Remnant, Salvage, Salvaged};
 use crate::store::{
@@ -147,17 +147,16 @@ impl Opening<'_> {
         observer: &mut dyn Observer,
     ) -> Result<OpenBase, Unopened> {
         let options = OpenOptions { format: None, live: false, ..self.options.clone() };
-        let (mut fs, mut path) = (Arc::clone(self.fs), path.to_owned());
-        if let Ok(Found::Archive(_)) = recognise(&fs, &path, &options) {
-            let file = Innermost::of(&fs, &path, (Level::Full, self.scratch), observer)?;
-            if file.snapshot().is_some() {
+        let source = NamedSource::stopped(self.fs, path, &options);
+        let NamedSource { fs, path, found } = match source.unpack(self.scratch, observer)? {
+            Unpacked::Files(source) => *source,
+            Unpacked::Node(mounted) => NamedSource::stopped(&mounted.fs, &mounted.path, &options),
+            Unpacked::Snapshot(_) => {
                 let why = "it is a saved snapshot, which has no entries";
                 return Err(Unopened::Unused(Unused::new(UnusedKind::NoEntries, why)));
             }
-            let mounted = backup::mount_innermost(file, self.scratch, observer)?;
-            (fs, path) = (mounted.fs, mounted.path);
-        }
-        let format = match recognise(&fs, &path, &options) {
+        };
+        let format = match found {
             Ok(Found::Store(found)) => Some(found.format),
             _ => None,
         };

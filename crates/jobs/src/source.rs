@@ -1,0 +1,78 @@
+//! Opens what an operator has named as a source: a data directory, a log, the node of a running
+//! server, or an archive. Every command that reads a log begins here.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::backup::{self, Innermost, Mounted};
+use crate::event::Observer;
+use crate::live;
+use crate::store::open::recognise;
+use crate::store::{Found, Level, OpenError, OpenOptions};
+use crate::vfs::{Clock, Fs};
+
+/// A source whose log is not open yet, because the jobs need different readers for it.
+pub struct NamedSource {
+    /// The file system in which it must be read.
+    pub fs: Arc<dyn Fs>,
+    pub path: PathBuf,
+    /// What is at the path. After an error, it may still be a state without a log.
+    pub found: Result<Found, OpenError>,
+}
+
+/// What a source is once any archive around it has been unpacked.
+pub(crate) enum Unpacked {
+    /// It is no archive.
+    Files(Box<NamedSource>),
+    /// A backup, or another archive of a node.
+    Node(Box<Mounted>),
+    /// A snapshot that a server has saved, which has no entries.
+    Snapshot(Box<Innermost>),
+}
+
+impl NamedSource {
+    /// With the options `live`, the source is a consistent copy of the files of a running server.
+    ///
+    /// # Errors
+    /// If that copy cannot be made.
+    pub fn open(
+        fs: &Arc<dyn Fs>,
+        clock: &dyn Clock,
+        path: &Path,
+        options: &OpenOptions,
+        live: Option<&live::Options>,
+        observer: &mut dyn Observer,
+    ) -> Result<NamedSource, live::Error> {
+        let fs = match live {
+            Some(live) => &live::catch(fs, clock, (path, options), live, observer)?,
+            None => fs,
+        };
+        Ok(NamedSource::stopped(fs, path, options))
+    }
+
+    /// For a source to which `--live` does not apply, such as a base.
+    pub(crate) fn stopped(fs: &Arc<dyn Fs>, path: &Path, options: &OpenOptions) -> NamedSource {
+        let found = recognise(fs, path, options);
+        NamedSource { fs: Arc::clone(fs), path: path.to_owned(), found }
+    }
+
+    pub fn is_archive(&self) -> bool {
+        matches!(self.found, Ok(Found::Archive(_)))
+    }
+
+    /// Verifies an archive, and unpacks it into a file without a name in `scratch`.
+    pub(crate) fn unpack(
+        self,
+        scratch: &Path,
+        observer: &mut dyn Observer,
+    ) -> Result<Unpacked, backup::Error> {
+        if !self.is_archive() {
+            return Ok(Unpacked::Files(Box::new(self)));
+        }
+        let file = Innermost::of(&self.fs, &self.path, (Level::Full, scratch), observer)?;
+        if file.snapshot().is_some() {
+            return Ok(Unpacked::Snapshot(Box::new(file)));
+        }
+        Ok(Unpacked::Node(Box::new(backup::mount_innermost(file, scratch, observer)?)))
+    }
+}
