@@ -3,13 +3,14 @@
 
 use std::collections::BTreeSet;
 use std::process::Command;
+use std::sync::LazyLock;
 
 use raftlog::store::servers;
 
 use super::{code, libraries, root, sources};
 
 /// The path and the code of each file of the program, without the views for earlier releases.
-fn all_code() -> Vec<(String, String)> {
+static ALL_CODE: LazyLock<Vec<(String, String)>> = LazyLock::new(|| {
     let dirs = libraries().into_iter().chain(["src".to_owned()]);
     let files = dirs.flat_map(|dir| {
         code(&dir).into_iter().map(move |(path, text)| (format!("{dir}/{path}"), text))
@@ -17,12 +18,12 @@ fn all_code() -> Vec<(String, String)> {
     let files: Vec<_> = files.collect();
     assert!(files.len() > 300, "only {} files", files.len());
     files
-}
+});
 
 /// Each of `wanted` that a chosen file has at the beginning of a word, with that file.
 fn uses(is_chosen: impl Fn(&str) -> bool, wanted: &[impl AsRef<str>]) -> BTreeSet<String> {
     let mut found = BTreeSet::new();
-    for (path, text) in all_code().iter().filter(|(path, _)| is_chosen(path)) {
+    for (path, text) in ALL_CODE.iter().filter(|(path, _)| is_chosen(path)) {
         for word in wanted.iter().map(AsRef::as_ref) {
             let is_inside_word = |at: usize| {
                 word.starts_with(char::is_alphabetic)

@@ -18,7 +18,7 @@ use crate::format::{
 use crate::removed::Removed;
 use crate::shared_frames::SharedFrames;
 use crate::size_limit::{Growth, SizeLimit};
-use raftlog_model::bytes::first_nonzero;
+use raftlog_model::bytes::{first_nonzero, set_len};
 use raftlog_model::{IoError, Place};
 use raftlog_vfs::{Held, LockError, LockMode, OpenDir, OpenMode, Vfs, VfsFile};
 
@@ -562,7 +562,9 @@ impl SegmentReader {
         if self.buffer.len() < want || self.buffer.len() > want.max(8 * READ_BYTES) {
             let step = if is_large { BUFFER_STEP_BYTES } else { 1 };
             let room = want.checked_next_multiple_of(step).unwrap_or(want);
-            self.buffer.resize(room, 0);
+            // Growing in place needs less memory than a second buffer.
+            self.buffer.reserve(room.saturating_sub(self.buffer.len()));
+            set_len(&mut self.buffer, room);
         }
         self.start = self.next;
         let offset = self.next + kept as u64;
