@@ -459,3 +459,16 @@ fn discard_moves_the_links_that_a_restore_has_replaced() {
     shell.run(0, "mkdir old && raftlog discard d --move-to old");
     assert_eq!(shell.run(0, "readlink old/*/current").trim(), "b");
 }
+
+#[test]
+fn a_broken_link_among_the_snapshots_of_etcd_does_not_stop_a_backup() {
+    let shell = Shell::new();
+    crate::support::archives::unpack_file(
+        &fixtures().join("etcd/etcd34-snap.tar.gz"),
+        shell.0.path(),
+    );
+    shell.run(0, "mv etcd34-snap e && ln -sf gone e/member/snap/*0065.snap");
+    shell.says(3, "raftlog verify e", "0065.snap");
+    shell.says(3, "raftlog backup e e.tar", "0065.snap");
+    shell.run(0, "tar -tf e.tar | grep 012f.snap");
+}

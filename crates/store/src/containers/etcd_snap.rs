@@ -19,6 +19,7 @@ use std::ops::{ControlFlow, Range};
 use std::path::{Path, PathBuf};
 
 use crate::api::{StoreError, io_error};
+use crate::io::files::metadata;
 use crate::io::window::{Source, Window};
 use raftlog_model::bytes::{Field, crc32c_resumed, fields, split_varint};
 use raftlog_model::{FaultKind, Server, Suffrage};
@@ -104,7 +105,8 @@ pub fn list(fs: &dyn Fs, dir: &Path) -> Result<Vec<SnapFile>, StoreError> {
         let name = path.file_name().map(|name| name.to_string_lossy().into_owned());
         let name = name.unwrap_or_default();
         let Some((term, index)) = name.strip_suffix(SUFFIX).and_then(hex_pair) else { continue };
-        let metadata = fs.metadata(&path).map_err(io_error("access", &path))?;
+        // etcd passes over a broken link, and tries the next older snapshot.
+        let Some(metadata) = metadata(fs, &path)? else { continue };
         if metadata.kind == FileKind::File && found.len() < SNAPSHOTS_MAX {
             let size_bytes = metadata.size_bytes;
             found.push(SnapFile { name, path, size_bytes, index, term });
