@@ -296,12 +296,14 @@ fn a_longer_log_in_a_backup_does_not_make_up_for_the_other() {
 
 /// Runs these `steps` of the runbook `redb-to-fastlog` on `v`.
 fn run_runbook(shell: &Shell, steps: &str) {
+    shell.run(0, &runbook("", steps));
+}
+
+/// The command for these `steps`, with `more` settings.
+fn runbook(more: &str, steps: &str) -> String {
     let settings =
         "DATA=$PWD/v LOG=raft.redb BACKUPS=$PWD/backups STOP=true START=true HEALTH=true";
-    shell.run(
-        0,
-        &format!("raftlog runbook redb-to-fastlog > script && {settings} sh script {steps}"),
-    );
+    format!("raftlog runbook redb-to-fastlog > script && {settings} {more} sh script {steps}")
 }
 
 #[test]
@@ -322,4 +324,62 @@ fn a_damaged_page_of_the_old_log_does_not_stop_a_rollback() {
     shell.run(0, "sed -i s/tick-02/Xick-02/g v/.raftlog/1/old/raft.redb");
     run_runbook(&shell, "rollback");
     shell.run(0, &format!("raftlog diff {} v/raft.redb", log.display()));
+}
+
+#[test]
+fn a_runbook_does_not_ignore_the_later_writes_of_a_fastlog_with_another_name() {
+    for (steps, log_afterwards) in [("", "v/segments"), ("rollback", "v/raft.redb")] {
+        let shell = with_redb();
+        shell.run(0, "raftlog migrate later.db v/segments --to fastlog && cp -a v before");
+        shell.says(12, &runbook("", steps), "set NEW_LOG=segments");
+        shell.run(0, "diff -r before v");
+        shell.run(0, &runbook("NEW_LOG=segments", steps));
+        shell.run(0, &format!("raftlog diff later.db {log_afterwards}"));
+    }
+}
+
+#[test]
+fn a_runbook_leaves_an_unused_copy_and_the_fastlog_of_another_log_alone() {
+    let other_log = "raftlog migrate later.db v/other.redb --to redb && \
+                     raftlog migrate v/other.redb --to fastlog --in-place";
+    for (preparation, setting) in [
+        ("raftlog migrate earlier.db v/other.redb.fastlog --to fastlog", ""),
+        (other_log, ""),
+        ("raftlog migrate later.db v/other.redb.fastlog --to fastlog", "KEEP=raft.redb"),
+    ] {
+        let shell = with_redb();
+        shell.run(0, &format!("{preparation}; cp -a v/other.redb.fastlog before"));
+        shell.run(0, &runbook(setting, "freeze convert switch"));
+        shell.run(0, "raftlog diff earlier.db v/raft.redb.fastlog");
+        shell.run(0, "diff -r before v/other.redb.fastlog");
+    }
+}
+
+#[test]
+fn a_damaged_old_log_still_shows_that_the_new_log_is_shorter() {
+    let shell = with_redb();
+    shell.run(0, &format!("cp {} v", fixtures().join("dkron/raft.redb").display()));
+    run_runbook(&shell, "freeze convert switch");
+    shell.run(0, "sed -i s/tick-02/Xick-02/g v/.raftlog/1/old/raft.redb");
+    shell.run(0, "rm -r v/*.fastlog && raftlog migrate later.db v/raft.redb.fastlog --to fastlog");
+    shell.says(4, &runbook("", "rollback"), "KEEP=");
+}
+
+#[test]
+fn discard_checks_each_log_that_the_application_may_open() {
+    let shell = Shell::new();
+    shell.run(0, &format!("mkdir v && cp {} v", fixtures().join("dkron/raft.redb").display()));
+    shell.run(0, "raftlog compact v --in-place");
+    shell.run(0, "raftlog migrate v/raft.redb v/raft.redb.fastlog --to fastlog");
+    shell.run(0, "raftlog discard v --dry-run && sed -i s/tick-02/Xick-02/g v/*.fastlog/*.seg");
+    shell.run(12, "raftlog discard v");
+    shell.run(0, "test -f v/raft.redb.old");
+}
+
+#[test]
+fn discard_explains_why_it_refuses_a_log_that_is_named_like_a_copy() {
+    let (shell, log) = (Shell::new(), fixtures().join("dkron/raft.redb"));
+    shell.run(0, &format!("mkdir v && cp {} v/raft.redb", log.display()));
+    shell.run(0, "raftlog compact v --in-place && rm v/raft.redb");
+    shell.says(12, "raftlog discard v", "v/raft.redb.old, which is named like a copy");
 }

@@ -21,6 +21,7 @@ use crate::store::{Format, Level, unused_name, with_suffix};
 use crate::ui::changing::refusal;
 use crate::ui::errors;
 use crate::ui::failure::{Kind, Result};
+use crate::ui::quote::quoted_path;
 use crate::ui::report::Exit;
 use crate::vfs::{Clock, OpenMode, parent_of};
 
@@ -99,6 +100,9 @@ impl Member<'_> {
         match strays::find(self.fs(), self.procedure, places, self.keep, &mut open) {
             Ok(Verdict::Strays(mut paths)) => {
                 paths.retain(|it| ![&self.log, &self.new_log].contains(&it) || self.has_log_at(it));
+                if !paths.contains(&self.log) {
+                    self.refuse_later_fastlog()?;
+                }
                 Ok(paths)
             }
             Ok(Verdict::Undecided { what, sides, names }) => {
@@ -107,6 +111,33 @@ impl Member<'_> {
             }
             Err(error) => Err(errors::for_store(error, &session.context(&self.log)).into()),
         }
+    }
+
+    /// Fails if the application may have run on a FastLog that `NEW_LOG` does not name, unless the
+    /// operator has chosen the redb log.
+    fn refuse_later_fastlog(&self) -> Result<()> {
+        let (session, name) = (self.session, self.log.file_name().unwrap_or_default());
+        if self.from.format != Format::Redb || self.keep.is_some_and(|keep| name == keep) {
+            return Ok(());
+        }
+        let mut open = |path: &Path| session.open(path, &self.alone());
+        let later =
+            strays::later_fastlog(&session.fs, self.data, &self.log, &self.new_log, &mut open)
+                .map_err(|error| errors::for_store(error, &session.context(&self.log)))?;
+        let Some(fastlog) = later else { return Ok(()) };
+        let text = format!(
+            "the FastLog {} may have later writes than {}",
+            fastlog.display(),
+            self.log.display()
+        );
+        let setting = self.setting("NEW_LOG", &fastlog);
+        Err(self
+            .failure(Kind::Refused, &text)
+            .hint(format!("if the application has run on that FastLog, {setting}"))
+            .hint(format!(
+                "if it is an unused copy or belongs to another log, set KEEP={}",
+                quoted_path(Path::new(name))
+            )))
     }
 
     fn execute(

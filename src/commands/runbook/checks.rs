@@ -176,7 +176,7 @@ impl Member<'_> {
         self.setting("LOG", &log)
     }
 
-    fn setting(&self, variable: &str, path: &Path) -> String {
+    pub(super) fn setting(&self, variable: &str, path: &Path) -> String {
         format!("set {variable}={}", quoted_path(path.strip_prefix(self.data).unwrap_or(path)))
     }
 

@@ -1,7 +1,7 @@
 //! Judges what is done with the old files of earlier changes: bringing them back, and deleting them.
 
 use std::hash::Hash;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use xxhash_rust::xxh3::Xxh3;
@@ -15,11 +15,12 @@ use crate::gate::{Error, Forgone, Gate, Judged};
 use crate::live;
 use crate::model::change::Losses;
 use crate::node::logs::{ReadLog, end_of};
+use crate::node::other_logs::rivals;
 use crate::node::{Log, NodeState};
 use crate::source::NamedSource;
 use crate::store::journal::{Recorded, Status, resolved};
 use crate::store::{Level, StoreError};
-use crate::verify::{self, Problem};
+use crate::verify::{self, Problem, Report};
 
 /// A digest of how far these logs and their state files have got. A log that a server has only created does not count.
 pub(super) fn position<'n>(nodes: impl IntoIterator<Item = &'n NodeState>) -> String {
@@ -34,6 +35,10 @@ pub(super) fn position<'n>(nodes: impl IntoIterator<Item = &'n NodeState>) -> St
 
 fn already_done(revert: &Recorded) -> (Changed, Forgone) {
     (Changed::recorded(revert, Effect::AlreadyDone), Forgone::default())
+}
+
+fn is_locked(report: &Report) -> bool {
+    matches!(&report.problem, Some(Problem::Store(error)) if error.is_locked())
 }
 
 impl Gate<'_> {
@@ -153,7 +158,7 @@ impl Gate<'_> {
     /// and is then read with the `live` options. `changes` are those whose files would go.
     ///
     /// # Errors
-    /// `Damaged` or `NotContinued`, or if a file cannot be read.
+    /// `Damaged`, `OnlyCopy` or `NotContinued`, or if a file cannot be read.
     pub fn check_deletion(
         &self,
         node: &Node,
@@ -161,18 +166,16 @@ impl Gate<'_> {
         live: &live::Options,
         observer: &mut dyn Observer,
     ) -> Result<(), Error> {
-        let request = verify::Request { open: self.open.clone(), ..Default::default() };
-        let report = request.run(self.fs, self.clock, self.path, observer);
-        if report.is_stopped() {
-            return Err(StoreError::Stopped.into());
-        }
-        let is_running = matches!(&report.problem, Some(Problem::Store(it)) if it.is_locked());
-        // If the log is missing, an old one that was kept beside it passes for the node's log.
-        let has_only_copy = report.description().is_some_and(|it| it.refuse_set_aside().is_err());
-        if !is_running
-            && (report.problem.is_some() || report.findings.errors() > 0 || has_only_copy)
-        {
-            return Err(Error::Damaged);
+        let report = self.verify_before_deletion(self.path, observer)?;
+        let mut is_running = is_locked(&report);
+        if let Some(chosen) = report.description() {
+            // If the log is missing, an old one that was kept beside it passes for the node's log.
+            if !is_running && chosen.refuse_set_aside().is_err() {
+                return Err(Error::OnlyCopy(chosen.store.clone()));
+            }
+            for log in rivals(self.fs, chosen) {
+                is_running |= is_locked(&self.verify_before_deletion(&log, observer)?);
+            }
         }
         let has_old_files = |it: &&Recorded| {
             it.status == Status::Applied
@@ -197,6 +200,24 @@ impl Gate<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Fails if the log at `path` has errors. A log that a running server has locked is not checked.
+    fn verify_before_deletion(
+        &self,
+        path: &Path,
+        observer: &mut dyn Observer,
+    ) -> Result<Report, Error> {
+        let request = verify::Request { open: self.open.clone(), ..Default::default() };
+        let report = request.run(self.fs, self.clock, path, observer);
+        if report.is_stopped() {
+            return Err(StoreError::Stopped.into());
+        }
+        let has_errors = report.problem.is_some() || report.findings.errors() > 0;
+        if has_errors && !is_locked(&report) {
+            return Err(Error::Damaged);
+        }
+        Ok(report)
     }
 
     /// Whether `current` continues each log that `change` has replaced.

@@ -28,7 +28,7 @@ pub fn new_log_of_node(fs: &Arc<dyn Fs>, procedure: Name, log: &Path, new_log: P
     if is_default && is_fastlog(fs, log) { log.to_owned() } else { new_log }
 }
 
-fn is_fastlog(fs: &Arc<dyn Fs>, path: &Path) -> bool {
+pub(super) fn is_fastlog(fs: &Arc<dyn Fs>, path: &Path) -> bool {
     let alone = OpenOptions { alone: true, ..OpenOptions::default() };
     match recognise(fs, path, &alone) {
         Ok(Found::Store(found)) => found.format == Format::FastLog && found.store == path,

@@ -7,6 +7,8 @@
 //! Terms and indexes therefore cannot show which of two logs is stale, so the commands in the logs
 //! are compared instead. If each log has commands that the other lacks, the operator decides.
 
+mod elsewhere;
+
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::io;
@@ -16,7 +18,7 @@ use jiff::Timestamp;
 
 use crate::model::remedy::Advice;
 use crate::model::{
-    AppendInstant, Entry, EntryKind, GroupId, IndexRange, IoError, LogId, LogIndex,
+    AppendInstant, Entry, EntryKind, GroupId, IndexRange, IoError, LogId, LogIndex, Term,
 };
 use crate::runbook::Name;
 use crate::store::open::{Cause, Found};
@@ -27,6 +29,8 @@ use crate::vfs::{FileKind, Fs, Holder, LockState, Writers};
 
 #[doc(hidden)]
 pub use crate::compat::strays::*;
+#[doc(hidden)]
+pub use elsewhere::later_fastlog;
 
 /// How many entries at either end of a log to search for an append time. Not every entry has one.
 const TIME_SEARCH_ENTRIES: u64 = 64;
@@ -72,6 +76,12 @@ struct FoundLog {
 }
 
 impl FoundLog {
+    fn new(path: &Path, opened: OpenStore) -> Result<FoundLog, StoreError> {
+        let name = path.file_name().unwrap_or(path.as_os_str()).to_string_lossy().into_owned();
+        let groups = opened.store.groups()?.into_iter().collect();
+        Ok(FoundLog { path: path.to_owned(), name, opened, groups })
+    }
+
     /// The group used by the methods that have no `group` parameter.
     fn first_group(&self) -> GroupId {
         self.groups.first().cloned().unwrap_or_default()
@@ -95,6 +105,28 @@ impl FoundLog {
             return Ok(None);
         }
         Ok(self.opened.store.state(group)?.compacted.map(|id| id.index))
+    }
+
+    /// The last index of `group`, even if that entry was purged.
+    fn end_of(&self, group: &GroupId) -> Result<Option<LogIndex>, StoreError> {
+        Ok(self.bounds_of(group)?.map(IndexRange::last).max(self.purged_in(group)?))
+    }
+
+    fn term_of(&self, group: &GroupId) -> Result<Option<Term>, StoreError> {
+        if !self.groups.contains(group) {
+            return Ok(None);
+        }
+        Ok(self.opened.store.state(group)?.hard.term)
+    }
+
+    /// Whether a group ends before it does in `other`.
+    fn ends_before(&self, other: &FoundLog) -> Result<bool, StoreError> {
+        for group in &other.groups {
+            if self.end_of(group)? < other.end_of(group)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Whether no group has ever had entries.
@@ -217,12 +249,8 @@ pub fn find(
         if placeholder::read(fs, path)?.is_some() {
             return Ok(None);
         }
-        let name = path.file_name().unwrap_or(path.as_os_str()).to_string_lossy().into_owned();
         match open(path) {
-            Ok(opened) => {
-                let groups = opened.store.groups()?.into_iter().collect();
-                Ok(Some(FoundLog { path: path.to_owned(), name, opened, groups }))
-            }
+            Ok(opened) => Ok(Some(FoundLog::new(path, opened)?)),
             // A server was stopped before it wrote anything to its new log.
             Err(error) if matches!(error.other(), Some(StoreError::NotFound { .. })) => {
                 empty.push(path.to_owned());
@@ -259,24 +287,32 @@ pub fn find(
         }
         // A damaged page of the old log shows only when it is read.
         let is_in_kept = |file: &Path| file.starts_with(&kept.path);
-        let lost =
-            match count_lost_commands(&own, &kept, own_may_be_new_log).map_err(OpenError::from) {
-                Err(error) if error.finding().and_then(|it| it.file()).is_some_and(is_in_kept) => 0,
-                counted => counted?,
-            };
-        // An empty log has lost entries even if none of them was a command.
-        let has_lost = lost > 0 || (own.is_empty()? && !kept.is_empty()?);
+        let lost = match count_lost_commands(&own, &kept, own_may_be_new_log)
+            .map_err(OpenError::from)
+        {
+            Err(error) if error.finding().and_then(|it| it.file()).is_some_and(is_in_kept) => None,
+            counted => Some(counted?),
+        };
+        let has_lost = match lost {
+            // An empty log has lost entries even if none of them was a command.
+            Some(commands) => commands > 0 || (own.is_empty()? && !kept.is_empty()?),
+            None => own.ends_before(&kept)?,
+        };
         if has_lost && keep == Some(&kept.name) {
             let strays = [Some(own), other].into_iter().flatten().map(|log| log.path);
             return Ok(Verdict::Strays(strays.collect()));
         }
         if has_lost && keep != Some(&own.name) {
+            let side = match lost {
+                Some(commands) => kept.summary(commands, &own.name)?,
+                None => format!("{}: damaged, but it ends after {}", kept.name, own.name),
+            };
             return Ok(Verdict::Undecided {
                 what: format!(
                     "{} is missing entries of the old log: it was started empty, or it lost entries",
                     own.path.display()
                 ),
-                sides: vec![kept.summary(lost, &own.name)?],
+                sides: vec![side],
                 names: vec![kept.name, own.name],
             });
         }
