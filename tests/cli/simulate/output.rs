@@ -16,7 +16,7 @@ fn each_level_has_a_row_and_one_sentence_recommends_a_level() {
     let (code, stdout, stderr) = run(&format!("{small} {}", log.display()));
     assert_eq!(code, 0, "{stdout}{stderr}");
     let lines: Vec<&str> = stdout.lines().collect();
-    assert_eq!(lines.len(), 23, "{stdout}");
+    assert_eq!(lines.len(), 24, "{stdout}");
     assert!(lines[0].starts_with("Use level 1 with disk-first"), "{stdout}");
     assert!(lines[1].contains("FastLog kept its guarantees"), "{stdout}");
     let cells = |line: &str| {
@@ -36,7 +36,7 @@ fn each_level_has_a_row_and_one_sentence_recommends_a_level() {
     for (line, row) in lines[5..].iter().zip(rows) {
         assert_eq!(cells(line)[..5], row, "{stdout}");
     }
-    assert!(lines[1..20].iter().all(|line| line.len() <= 80), "{stdout}");
+    assert!(lines.iter().all(|line| line.len() <= 80), "{stdout}");
     assert!(lines[21].starts_with("Your peak is 47 entries/s"), "{stdout}");
     // Level 0 can lose the entries of slightly more than one second.
     let (_, verbose, _) = run(&format!("{small} {} -v", log.display()));

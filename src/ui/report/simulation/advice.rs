@@ -62,7 +62,7 @@ pub(super) fn for_fastlog(levels: &[Level]) -> String {
         }
         _ => "Use level 1 with disk-first",
     };
-    format!("{choice}: in every other FastLog mode, a power cut can lose acknowledged entries.")
+    format!("{choice}: every other mode can lose acknowledged entries.")
 }
 
 /// The risk of raft-fastlog does not depend on the crashes that a run has tried.

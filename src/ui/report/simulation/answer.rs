@@ -212,7 +212,7 @@ impl Answer {
         }
         if !self.levels.is_empty() {
             text.push('\n');
-            text.push_str(&wrapped(&self.speed_basis));
+            text.extend(self.speed_basis.lines().map(wrapped));
         }
         if is_verbose {
             text.extend(self.advice.iter().skip(1).map(|advice| wrapped(advice)));
@@ -285,7 +285,7 @@ fn conclusion(outcome: &Outcome, setting: &Setting, levels: &[Level], is_intact:
 fn verdict(result: &Simulated, setting: &Setting, is_intact: bool) -> String {
     let crashes = words::count(result.images_recovered, "simulated crash", "simulated crashes");
     let engine = if is_raft_fastlog(result) { result.engine } else { "FastLog" };
-    let sample = if setting.is_short_run { " (--details tests more)" } else { "" };
+    let sample = if setting.is_short_run { " (more with --details)" } else { "" };
     match is_intact {
         true => format!("{engine} kept its guarantees in {crashes}{sample}."),
         false => format!("{engine} broke its guarantees in some of {crashes}:"),
@@ -294,8 +294,10 @@ fn verdict(result: &Simulated, setting: &Setting, is_intact: bool) -> String {
 
 fn speed_basis(result: &Simulated, setting: &Setting, disk: &str) -> String {
     let peak = match (&setting.log, result.workload.busiest_second) {
-        (_, Some(peak)) => format!("Your peak is {} entries/s. ", words::grouped(peak)),
-        (Some(_), None) => "Your peak is unknown, because the log has no append times. ".to_owned(),
+        (_, Some(peak)) => format!("Your peak is {} entries/s.\n", words::grouped(peak)),
+        (Some(_), None) => {
+            "Your peak is unknown, because the log has no append times.\n".to_owned()
+        }
         (None, None) => String::new(),
     };
     let how = if setting.measured.is_some() { "measured on" } else { "estimates for" };
