@@ -133,11 +133,29 @@ impl Explanation {
         let text_width = width.saturating_sub("  remedy  ".len()).max(20);
         let Explanation { cause, risk, remedy } = self;
         for (label, words) in [("  cause", cause), ("  risk", risk), ("  remedy", remedy)] {
-            let wrapped = wrap_with_list(words, text_width);
+            let wrapped = wrap_with_list(&without_links(words), text_width);
             text.push_str(&labelled(Paint::PLAIN, label, "  remedy".len(), &wrapped));
         }
         text
     }
+}
+
+/// Turns each Markdown link into its text, followed by the page of the manual.
+fn without_links(mut markdown: &str) -> String {
+    let mut text = String::new();
+    while let Some((head, tail)) = markdown.split_once("](")
+        && let Some((before, words)) = head.rsplit_once('[')
+        && let Some((target, after)) = tail.split_once(')')
+    {
+        text.push_str(before);
+        text.push_str(words);
+        let page = target.split('#').next().unwrap_or_default();
+        if !page.is_empty() {
+            text.push_str(&format!(" (see docs/{page})"));
+        }
+        markdown = after;
+    }
+    text + markdown
 }
 
 /// Wraps a paragraph and the nested list after it. The lines of a list item are indented.
@@ -210,6 +228,13 @@ mod tests {
         assert_eq!(wrapped, "Two cases:\n- one two\n  three\n- four");
         let text = Topic::Rule(Code::DOUBTFUL_MEMBERS).text(Paint::PLAIN);
         assert_eq!(text.matches("\n          - ").count(), 10, "{text}");
+    }
+
+    #[test]
+    fn a_link_is_printed_as_its_text_and_its_page() {
+        let text = without_links("Let it [rejoin](repair.md#rejoin), as for [R102](#r102).");
+        assert_eq!(text, "Let it rejoin (see docs/repair.md), as for R102.");
+        assert!(texts("R113", Paint::PLAIN).concat().contains("docs/repair.md)"));
     }
 
     #[test]
