@@ -912,6 +912,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
             [CompletionResult]::new('--with-schema', '--with-schema', [CompletionResultType]::ParameterName, 'For --part: SCHEMA')
             [CompletionResult]::new('--with-file-format', '--with-file-format', [CompletionResultType]::ParameterName, 'For --part: REDB_FORMAT')
             [CompletionResult]::new('--with-layout', '--with-layout', [CompletionResultType]::ParameterName, 'For --part: LAYOUT')
+            [CompletionResult]::new('--with-keys', '--with-keys', [CompletionResultType]::ParameterName, 'For --part: KEYS')
             [CompletionResult]::new('--with-steps', '--with-steps', [CompletionResultType]::ParameterName, 'For --part: all steps of this run')
             [CompletionResult]::new('--with-backups', '--with-backups', [CompletionResultType]::ParameterName, 'For --part and --plan-for: BACKUPS')
             [CompletionResult]::new('--progress', '--progress', [CompletionResultType]::ParameterName, 'How to show progress, on standard error')

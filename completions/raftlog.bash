@@ -474,6 +474,7 @@ _raftlog_flag() {
         runbook:--with-schema) kind=text needed=1 ;;
         runbook:--with-file-format) kind=text needed=1 ;;
         runbook:--with-layout) kind=text needed=1 ;;
+        runbook:--with-keys) kind=text needed=1 ;;
         runbook:--with-steps) kind=text needed=1 ;;
         runbook:--with-backups) kind=path needed=1 ;;
         runbook:--progress) kind=choice choices='auto plain never' needed=1 ;;

@@ -884,6 +884,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
             cand --with-schema 'For --part: SCHEMA'
             cand --with-file-format 'For --part: REDB_FORMAT'
             cand --with-layout 'For --part: LAYOUT'
+            cand --with-keys 'For --part: KEYS'
             cand --with-steps 'For --part: all steps of this run'
             cand --with-backups 'For --part and --plan-for: BACKUPS'
             cand --progress 'How to show progress, on standard error'

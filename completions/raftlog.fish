@@ -2585,6 +2585,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l with-state -
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l with-schema -d 'For --part: SCHEMA' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l with-file-format -d 'For --part: REDB_FORMAT' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l with-layout -d 'For --part: LAYOUT' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l with-keys -d 'For --part: KEYS' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l with-steps -d 'For --part: all steps of this run' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l with-backups -d 'For --part and --plan-for: BACKUPS' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'

@@ -34,6 +34,7 @@ const ARCHITECTURE: [(&str, Layers); 4] = [
             &["archive", "copy", "decode", "histogram"],
             &["change", "node"],
             &["compact", "compare", "dual", "inspect", "live", "migrate", "runbook"],
+            &["split_state"],
             &["backup"],
             &["source"],
             &["repair"],

@@ -44,6 +44,7 @@ impl Session {
 
     /// See [`Recognised::refuse_set_aside`].
     pub fn refuse_set_aside(&self, opened: &OpenStore) -> Result<()> {
+        self.refuse_outdated(opened)?;
         let path = &opened.description.path;
         // A file in an archive cannot be named.
         match opened.description.refuse_set_aside() {
@@ -55,6 +56,18 @@ impl Session {
             }
             _ => Ok(()),
         }
+    }
+
+    /// See [`Recognised::refuse_outdated`].
+    pub fn refuse_outdated(&self, opened: &OpenStore) -> Result<()> {
+        let Err(error) = opened.description.refuse_outdated() else { return Ok(()) };
+        let context = self.context(&opened.description.path);
+        let step = if opened.description.path.is_dir() {
+            Step::both("to see both logs", context.on_path("verify"))
+        } else {
+            Step::say("to specify a log in an archive, first restore or unpack the archive")
+        };
+        Err(errors::for_store(error, &context).hints([step]))
     }
 
     /// See [`OpenStore::with_newest_commit`].

@@ -8,6 +8,7 @@ mod options;
 mod placeholders;
 mod places;
 mod properties;
+mod redb_and_fastlog;
 mod results;
 
 use std::collections::BTreeMap;

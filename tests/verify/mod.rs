@@ -13,6 +13,7 @@ mod repacked_snapshots;
 mod root_keys;
 mod secured_servers;
 mod side_by_side;
+mod split_state;
 mod stale_pages;
 mod unreadable_formats;
 mod vault;

@@ -33,6 +33,7 @@ pub mod rewind;
 pub mod runbook;
 #[doc(hidden)]
 pub mod source;
+mod split_state;
 pub mod verify;
 
 #[doc(no_inline)]

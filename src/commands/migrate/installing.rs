@@ -8,7 +8,7 @@ use crate::gate;
 use crate::model::change::{Action, Losses};
 use crate::store::journal::resolved;
 use crate::store::releases::Releases;
-use crate::store::target::{CHANGES_FOLDER, LOST_AND_FOUND};
+use crate::store::target::{CHANGES_FOLDER, LOST_AND_FOUND, placeholder};
 use crate::store::{Format, OpenStore, Recognised, unused_name};
 use crate::ui::failure::Result;
 use crate::ui::report::migration::Migrated;
@@ -93,7 +93,12 @@ fn require_free(session: &Session, own: &Recognised, to: Format, place: &Path) -
     let is_no_data =
         |name: &PathBuf| name.ends_with(CHANGES_FOLDER) || name.ends_with(LOST_AND_FOUND);
     let is_empty_dir = session.fs.list(place).is_ok_and(|names| names.iter().all(is_no_data));
-    if is_empty_dir || session.fs.metadata(place).is_err() {
+    // Unlike a plain target, a change in place follows a link to the placeholder.
+    let fs = session.fs.as_ref();
+    let moved_to = placeholder::read(fs, place).ok().flatten();
+    let is_own_placeholder = to == Format::Redb
+        && moved_to.is_some_and(|log| resolved(fs, &log) == resolved(fs, &own.store));
+    if is_empty_dir || is_own_placeholder || session.fs.metadata(place).is_err() {
         return Ok(());
     }
     let refused = session.log_target(place, to, true)?.refuse_placeholder_of_other(&own.store);

@@ -308,15 +308,18 @@ impl Member<'_> {
         let mut flags: Vec<OsString> =
             schema.chain(format.map(|it| format!("--redb-format={it}"))).map(Into::into).collect();
         flags.extend(self.state.iter().flat_map(|it| command_line!["--other-tables-from", it]));
+        let keys = self.settings.keys.as_deref().unwrap_or_default().split_whitespace();
+        flags.extend(keys.flat_map(|key| command_line!["--redb-key", key]));
         flags
     }
 
     fn migrate(&self, task: &str, line: Vec<OsString>) -> Outcome {
         let exit = self.exit_of(line)?;
-        if exit == Exit::Refused && self.from.format == Format::Redb && self.state.is_none() {
+        if exit == Exit::Refused && self.from.format == Format::Redb {
             self.say(
-                "its log was not changed. If the state machine shares a redb file with the log \
-                 (other-tables), set STATE to the name of a separate file for the state machine",
+                "its log was not changed. If a flag is needed, set STATE for \
+                 --other-tables-to or --other-tables-from, KEYS for --redb-key, LAYOUT for \
+                 --redb-layout, and SCHEMA for --to-redb-schema",
             );
         }
         self.accept(task, exit)

@@ -188,7 +188,9 @@ impl Member<'_> {
         };
         let text = format!("{} exists, but STATE must be a new file", state.display());
         let hint = "if the state machine already has its own file, do not set STATE";
-        Err(self.failure(Kind::Refused, &text).hint(hint))
+        let leftover = "if the file is left from a switch that a restore has undone, move it out of \
+            the data directory";
+        Err(self.failure(Kind::Refused, &text).hint(hint).hint(leftover))
     }
 
     /// Fails if the way back to redb needs a state machine that `STATE` does not name.

@@ -76,6 +76,9 @@ pub struct Settings {
     /// For --part: LAYOUT
     #[arg(long = "with-layout", hide = true, requires = "part")]
     pub layout: Option<String>,
+    /// For --part: KEYS
+    #[arg(long = "with-keys", hide = true, requires = "part")]
+    pub keys: Option<String>,
     /// For --part: all steps of this run
     #[arg(long = "with-steps", hide = true, requires = "part", value_delimiter = ' ')]
     pub steps: Vec<String>,

@@ -109,6 +109,10 @@ impl Assessor<'_> {
         let [kept] = node.kept_logs(change, &self.request.check.open).try_into().ok()?;
         let (second, converted) =
             if real(one) == kept.log.path { (one, other) } else { (other, one) };
+        // A conversion also installs the file of a state machine, which may be too damaged to tell from a log.
+        if real(second) != kept.log.path {
+            return None;
+        }
         Some(Ignored {
             change: change.clone(),
             converted: converted.clone(),

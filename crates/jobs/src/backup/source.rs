@@ -16,6 +16,7 @@ use crate::model::remedy::Wording;
 use crate::model::{Finding, Findings, GroupId, IndexRange, Place, Rule, Severity, Term};
 use crate::node::other_logs::{rivals, warn_only_of};
 use crate::node::{Identity, NodeState};
+use crate::split_state;
 use crate::store::open::{Opener, lock_shared, recognise};
 use crate::store::place_of;
 use crate::store::servers::{self, Advisor};
@@ -50,6 +51,8 @@ pub(super) struct LockedSource {
     left_out: Option<Finding>,
     /// The Raft state that is excluded in whole or in part.
     pub excluded: Vec<PathBuf>,
+    /// Whether the files next to the log are packed without a check.
+    is_alone: bool,
     wording: Wording,
     /// Locks on the files of stores that failed to open.
     _locks: Vec<Box<dyn Held>>,
@@ -184,6 +187,7 @@ pub(super) fn lock(
         stores,
         left_out,
         excluded: Vec::new(),
+        is_alone: options.alone,
         wording,
         _locks: locks,
     })
@@ -301,12 +305,33 @@ impl LockedSource {
         let excluded = if is_needed { self.warn_of_excluded(is_needed) } else { None };
         let lacks = self.left_out.clone().into_iter().chain(excluded);
         verdicts.extend(lacks.map(|lack| Verdict::of_lack(fs, lack)));
+        if let Some(mut finding) = self.check_split_state(fs, observer)? {
+            finding.tell(self.wording);
+            self.findings.push(finding.clone());
+            verdicts.push(Verdict::of(Level::Full, &[finding].into_iter().collect()));
+        }
         let mut verdict = verdicts.into_iter().reduce(Verdict::combine).unwrap_or_default();
         let resolved = fs.canonicalize(&self.root).ok();
         for place in verdict.findings.iter_mut().filter_map(|line| line.place.as_mut()) {
             place.file = self.relative_path(resolved.as_deref(), Path::new(&place.file));
         }
         Ok(verdict)
+    }
+
+    fn check_split_state(
+        &self,
+        fs: &dyn Fs,
+        observer: &mut dyn Observer,
+    ) -> Result<Option<Finding>, Error> {
+        let Some(Ok(opened)) = self.stores.first() else { return Ok(None) };
+        if self.is_alone || self.left_out.is_some() {
+            return Ok(None);
+        }
+        let mut files = self.list.files.iter().map(|file| file.path.clone());
+        match split_state::check_backup(fs, opened.into(), &mut files, observer) {
+            Err(StoreError::Stopped) => Err(Error::Cancelled),
+            checked => Ok(checked?),
+        }
     }
 
     /// Why a store cannot be verified; `None` if all stores can be verified.

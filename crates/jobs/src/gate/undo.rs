@@ -14,12 +14,13 @@ use crate::gate::overlap::Overlap;
 use crate::gate::{Error, Forgone, Gate, Judged};
 use crate::live;
 use crate::model::change::Losses;
+use crate::model::{Rule, Severity};
 use crate::node::logs::{ReadLog, end_of};
 use crate::node::other_logs::rivals;
 use crate::node::{Log, NodeState};
 use crate::source::NamedSource;
 use crate::store::journal::{Recorded, Status, resolved};
-use crate::store::{Level, StoreError};
+use crate::store::{Format, Level, StoreError};
 use crate::verify::{self, Problem, Report};
 
 /// A digest of how far these logs and their state files have got. A log that a server has only created does not count.
@@ -170,7 +171,7 @@ impl Gate<'_> {
         let mut is_running = is_locked(&report);
         if let Some(chosen) = report.description() {
             // If the log is missing, an old one that was kept beside it passes for the node's log.
-            if !is_running && chosen.refuse_set_aside().is_err() {
+            if !is_running && chosen.is_only_copy() {
                 return Err(Error::OnlyCopy(chosen.store.clone()));
             }
             for log in rivals(self.fs, chosen) {
@@ -213,7 +214,13 @@ impl Gate<'_> {
         if report.is_stopped() {
             return Err(StoreError::Stopped.into());
         }
-        let has_errors = report.problem.is_some() || report.findings.errors() > 0;
+        // The old files may have the only intact copy of the state machine.
+        let lacks_state = report.description().is_some_and(|it| it.format == Format::FastLog)
+            && report
+                .findings
+                .iter()
+                .any(|it| it.code == Rule::STATE_MISMATCH && it.severity == Severity::Warning);
+        let has_errors = report.problem.is_some() || report.findings.errors() > 0 || lacks_state;
         if has_errors && !is_locked(&report) {
             return Err(Error::Damaged);
         }

@@ -47,6 +47,7 @@ pub(super) fn open(
     if let Some(opened) = own.opened()
         && let Err(refusal) = opened.description.refuse_set_aside()
     {
+        opened.description.refuse_outdated()?;
         // The new name may be what hides the server.
         own.server().and_then(|it| it.operation.keys).ok_or(refusal)?;
         let log = opened.description.store.display();

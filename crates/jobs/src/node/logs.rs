@@ -60,7 +60,7 @@ impl NodeLogs {
 
     /// Whether the log in use is missing, and an old copy beside it was read instead.
     pub fn has_only_copy(&self) -> bool {
-        self.read.iter().any(|it| it.opened.description.refuse_set_aside().is_err())
+        self.read.iter().any(|it| it.opened.description.is_only_copy())
     }
 
     /// The log that reaches furthest.

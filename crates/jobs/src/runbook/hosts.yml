@@ -21,6 +21,7 @@ raft:
       SCHEMA: ""
       REDB_FORMAT: ""
       LAYOUT: ""
+      KEYS: ""
 <!-- all -->
 <!-- rolling -->
       # The address of the server's API as seen from its own host. Empty: the default address.

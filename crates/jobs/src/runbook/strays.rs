@@ -18,10 +18,10 @@ use jiff::Timestamp;
 
 use crate::model::remedy::Advice;
 use crate::model::{
-    AppendInstant, Entry, EntryKind, GroupId, IndexRange, IoError, LogId, LogIndex, Term,
+    AppendInstant, Entry, EntryKind, GroupId, IndexRange, IoError, LogId, LogIndex,
 };
 use crate::runbook::Name;
-use crate::store::open::{Cause, Found};
+use crate::store::open::{Cause, Found, is_ahead};
 use crate::store::redb::placeholder;
 use crate::store::target::CHANGES_FOLDER;
 use crate::store::{Entries, OpenError, OpenStore, Snapshot, StoreError};
@@ -105,28 +105,6 @@ impl FoundLog {
             return Ok(None);
         }
         Ok(self.opened.store.state(group)?.compacted.map(|id| id.index))
-    }
-
-    /// The last index of `group`, even if that entry was purged.
-    fn end_of(&self, group: &GroupId) -> Result<Option<LogIndex>, StoreError> {
-        Ok(self.bounds_of(group)?.map(IndexRange::last).max(self.purged_in(group)?))
-    }
-
-    fn term_of(&self, group: &GroupId) -> Result<Option<Term>, StoreError> {
-        if !self.groups.contains(group) {
-            return Ok(None);
-        }
-        Ok(self.opened.store.state(group)?.hard.term)
-    }
-
-    /// Whether a group ends before it does in `other`.
-    fn ends_before(&self, other: &FoundLog) -> Result<bool, StoreError> {
-        for group in &other.groups {
-            if self.end_of(group)? < other.end_of(group)? {
-                return Ok(true);
-            }
-        }
-        Ok(false)
     }
 
     /// Whether no group has ever had entries.
@@ -296,7 +274,7 @@ pub fn find(
         let has_lost = match lost {
             // An empty log has lost entries even if none of them was a command.
             Some(commands) => commands > 0 || (own.is_empty()? && !kept.is_empty()?),
-            None => own.ends_before(&kept)?,
+            None => is_ahead(kept.opened.store.as_ref(), own.opened.store.as_ref())?,
         };
         if has_lost && keep == Some(&kept.name) {
             let strays = [Some(own), other].into_iter().flatten().map(|log| log.path);
@@ -305,7 +283,7 @@ pub fn find(
         if has_lost && keep != Some(&own.name) {
             let side = match lost {
                 Some(commands) => kept.summary(commands, &own.name)?,
-                None => format!("{}: damaged, but it ends after {}", kept.name, own.name),
+                None => format!("{}: damaged, but ahead of {}", kept.name, own.name),
             };
             return Ok(Verdict::Undecided {
                 what: format!(

@@ -20,7 +20,7 @@ use crate::verify::{
     Answer, Error, Problem, Report, Sizes, Start, access, read, verify_state_file,
 };
 use crate::vfs::{Clock, Fs};
-use crate::{compact, live};
+use crate::{compact, live, split_state};
 
 /// A check as an operator asks for it.
 #[derive(Clone, Debug)]
@@ -238,6 +238,11 @@ impl Check<'_> {
             Advisor::of(source.description).advise(&mut finding);
             outcome.add([finding.clone()].into_iter().collect());
             node.broken.push(finding);
+        }
+        if !open.alone && !self.request.is_preview {
+            let finding = split_state::check_node(fs, source, *level, self.observer)
+                .map_err(|error| self.problem(Error::Store(error), report.found.clone()))?;
+            outcome.add(finding.into_iter().collect());
         }
         let start = Start::of_node(fs, source.description, &node, is_partial, now_unix_s)
             .map(|start| start.with_place(fs, source.description, self.request.before_start))

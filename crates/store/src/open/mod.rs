@@ -5,6 +5,7 @@ pub mod detect;
 mod error;
 mod formats;
 mod kept_logs;
+mod later_conversion;
 #[doc(hidden)]
 pub mod live;
 mod lost_state;
@@ -21,6 +22,7 @@ use crate::formats::boltdb::BoltDbStore;
 use crate::formats::driver::Opening;
 use crate::formats::driver_of;
 use crate::open::kept_logs::{note_journaled_files, note_kept_logs};
+use crate::open::later_conversion::note_later_conversion;
 use crate::open::lost_state::lost_state_store;
 use crate::open::newer_log::report_newer_logs;
 use crate::salvage::Salvage;
@@ -35,6 +37,8 @@ pub use detect::{Found, recognise};
 pub use error::{Cause, OpenError};
 #[doc(hidden)]
 pub use kept_logs::{kept_beside, kept_log};
+#[doc(hidden)]
+pub use later_conversion::is_ahead;
 
 #[doc(hidden)]
 pub use {
@@ -257,6 +261,7 @@ impl Opener<'_> {
             report_newer_logs(fs, clock, &mut opened, watch)?;
         }
         note_journaled_files(fs.as_ref(), &mut opened.description);
+        note_later_conversion(self, &mut opened, watch)?;
         Ok(opened)
     }
 

@@ -88,6 +88,8 @@ pub struct Recognised {
     /// What moves the log to [`Recognised::server_place`]. `None` if the log is already there, or if it
     /// is an old copy.
     pub move_back: Option<Vec<FileChange>>,
+    /// Another log in the directory that may have later writes. It is known once the store is open.
+    pub(crate) later_log: Option<PathBuf>,
 }
 
 impl Recognised {
@@ -138,6 +140,7 @@ impl Recognised {
             other_logs: Vec::new(),
             server_place: None,
             move_back: None,
+            later_log: None,
         }
     }
 

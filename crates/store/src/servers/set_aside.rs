@@ -38,14 +38,35 @@ pub fn original_of(copy: &Path) -> Option<PathBuf> {
 
 #[doc(hidden)]
 impl Recognised {
-    /// Refuses a log that was set aside, unless the operator has named it. This is for jobs whose
-    /// result would pass for the node's data.
-    pub fn refuse_set_aside(&self) -> Result<(), StoreError> {
+    /// Whether the log was set aside, and the operator has not named it.
+    pub fn is_only_copy(&self) -> bool {
         let Recognised { path, store, .. } = self;
         let is_set_aside = self.is_old_copy()
             || original_of(store).is_some()
             || self.server_place.is_some() && has_word_for_copy(path, store);
-        if store == path || !is_set_aside {
+        store != path && is_set_aside
+    }
+
+    /// Refuses a log that raftlog has chosen in a directory, if another log there may have continued it.
+    pub fn refuse_outdated(&self) -> Result<(), StoreError> {
+        let Some(later) = &self.later_log else { return Ok(()) };
+        Err(StoreError::Refused {
+            path: self.path.clone(),
+            what: format!(
+                "there are two logs, and {} may have later writes than {}",
+                later.display(),
+                self.store.display()
+            ),
+            way_out: "specify the log that the application opens".to_owned(),
+        })
+    }
+
+    /// Refuses a log that was set aside or is outdated, unless the operator has named it. This is for
+    /// jobs whose result would pass for the node's data.
+    pub fn refuse_set_aside(&self) -> Result<(), StoreError> {
+        let Recognised { path, store, .. } = self;
+        self.refuse_outdated()?;
+        if !self.is_only_copy() {
             return Ok(());
         }
         Err(StoreError::Refused {

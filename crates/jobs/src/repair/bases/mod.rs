@@ -32,8 +32,7 @@ use crate::store::embedded::GroupLayout;
 use crate::store::redb::described::RecordedLayout;
 use crate::store::salvage::{Remnant, Salvage, Salvaged};
 use crate::store::{
-    DamagedStore, Format, Found, Level, OpenError, OpenOptions, OpenStore, RedbSchema, Store,
-    StoreError,
+    DamagedStore, Format, Found, OpenError, OpenOptions, OpenStore, RedbSchema, Store, StoreError,
 };
 use crate::vfs::{Clock, Fs};
 

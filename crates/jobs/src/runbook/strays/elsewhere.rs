@@ -10,6 +10,7 @@ use std::sync::Arc;
 use crate::runbook::places::is_fastlog;
 use crate::runbook::strays::{FoundLog, count_unique_commands};
 use crate::store::journal::resolved;
+use crate::store::open::is_ahead;
 use crate::store::redb::placeholder;
 use crate::store::{OpenError, OpenStore, StoreError};
 use crate::vfs::{FileKind, Fs, parent_of};
@@ -54,10 +55,10 @@ pub fn later_fastlog(
 }
 
 fn has_later_writes(copy: &FoundLog, log: &FoundLog) -> Result<bool, StoreError> {
+    if is_ahead(copy.opened.store.as_ref(), log.opened.store.as_ref())? {
+        return Ok(true);
+    }
     for group in &copy.groups {
-        if copy.end_of(group)? > log.end_of(group)? || copy.term_of(group)? > log.term_of(group)? {
-            return Ok(true);
-        }
         // If the logs have no index in common, the commands of the copy are older.
         let bounds = copy.bounds_of(group)?.zip(log.bounds_of(group)?);
         if bounds.is_some_and(|(copy, log)| copy.intersection(log).is_some()) {

@@ -17,6 +17,7 @@ mod keep;
 mod kept;
 mod keys;
 mod split;
+mod split_state;
 pub(crate) mod stale;
 mod state_file;
 mod view;
@@ -37,6 +38,8 @@ pub use keys::{LAYOUT_KEY, RESTART_KEY};
 #[doc(hidden)]
 pub use keys::{file_of_other_tables, set_file_of_other_tables};
 pub use split::{Split, split};
+#[doc(hidden)]
+pub use split_state::SplitState;
 #[doc(hidden)]
 pub use state_file::StateFile;
 pub use view::{LogView, log_only};

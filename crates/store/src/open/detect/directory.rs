@@ -117,6 +117,7 @@ pub(super) fn detect_directory(
     unrelated.extend(old_logs.imported.into_iter().map(|old| (old, Unrelated::Imported)));
     unrelated.extend(old_logs.exported.into_iter().map(|old| (old, Unrelated::Exported)));
     unrelated.extend(old_logs.in_state.into_iter().map(|old| (old, Unrelated::StateMachine)));
+    unrelated.extend(old_logs.split_off.into_iter().map(|file| (file, Unrelated::Database)));
     log.evidence.extend(describe_unrelated(&unrelated));
     // A setting can put a log elsewhere, so another log in its format may be the one that seems lost.
     let is_elsewhere =

@@ -249,6 +249,7 @@ fn describe(
         other_logs,
         server_place: None,
         move_back: None,
+        later_log: None,
     })
 }
 

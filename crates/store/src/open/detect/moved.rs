@@ -4,12 +4,14 @@
 //! log keeps the old log under any name, and the FastLog says which.
 
 use std::io::ErrorKind::PermissionDenied;
+use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::api::{Format, LogSource, RedbSchema, leftover, unwatched};
+use crate::api::{Format, Level, LogSource, RedbSchema, StoreError, leftover, unwatched};
 use crate::formats::embedded::StateStore;
 use crate::formats::fastlog::FastLogStore;
+use crate::formats::redb::other_tables::SplitState;
 use crate::io::shell::with_suffix;
 use crate::open::detect::missing::no_log_fault;
 use crate::open::detect::not_found;
@@ -33,6 +35,8 @@ pub(super) struct OldLogs {
     pub(super) copies: Vec<Candidate>,
     /// The stores of state machines that still hold the log as it was at the import.
     pub(super) in_state: Vec<Candidate>,
+    /// The files that a split has given to state machines, if damage lets them pass for logs.
+    pub(super) split_off: Vec<Candidate>,
 }
 
 /// Takes the replaced logs out of `candidates`. Each of `placeholders` is a path and its FastLog.
@@ -59,6 +63,7 @@ pub(super) fn take_old_logs(
         let Some(own) = real(fastlog).filter(|own| fastlogs.contains(own)) else {
             return Err(error(fs, placeholder, fastlog));
         };
+        old.split_off.extend(take_split_state(shared, candidates, fastlog));
         let stale = stale_logs(shared, candidates, placeholder, fastlog);
         old.in_state.extend(candidates.extract_if(.., |one| stale.contains(&one.path)));
         old.copies.extend(candidates.extract_if(.., |one| {
@@ -66,6 +71,37 @@ pub(super) fn take_old_logs(
         }));
     }
     Ok(old)
+}
+
+/// Takes the file of the state machine that was split from `fastlog` out of `candidates`, if it is so
+/// damaged that it passes for a log.
+fn take_split_state(
+    fs: &Arc<dyn Fs>,
+    candidates: &mut Vec<Candidate>,
+    fastlog: &Path,
+) -> Vec<Candidate> {
+    let may_be_log = |one: &Candidate| {
+        one.format == Format::Redb
+            && !is_database(fs.as_ref(), one, &RedbSchema::default()).unwrap_or(false)
+    };
+    if !candidates.iter().any(may_be_log) {
+        return Vec::new();
+    }
+    let split = open_unlocked(fs, fastlog).ok().and_then(|log| SplitState::of(&log));
+    let Some(name) = split.as_ref().and_then(SplitState::name) else { return Vec::new() };
+    // An intact log of another group may have the same name.
+    let is_damaged = |path: &Path| {
+        SplitState::check(fs.as_ref(), path, Level::Full, &mut |_| ControlFlow::Continue(()))
+            .is_err()
+    };
+    candidates
+        .extract_if(.., |one| one.path.ends_with(name) && may_be_log(one) && is_damaged(&one.path))
+        .collect()
+}
+
+/// Opens a FastLog whose program may be running.
+fn open_unlocked(fs: &Arc<dyn Fs>, path: &Path) -> Result<FastLogStore, StoreError> {
+    FastLogStore::open_watched(fs, path, true, &mut unwatched)
 }
 
 /// The logs among `candidates` that are in the state machine's store, which is beside the `placeholder`.
@@ -101,9 +137,9 @@ fn stale_logs(
     logs.into_iter().map(|one| one.path.clone()).collect()
 }
 
-/// What the FastLog at `path` says about the state machine's store. Its program may be running.
+/// What the FastLog at `path` says about the state machine's store.
 fn state_store(fs: &Arc<dyn Fs>, path: &Path) -> Option<StateStore> {
-    let log = FastLogStore::open_watched(fs, path, true, &mut unwatched);
+    let log = open_unlocked(fs, path);
     let groups = log.as_ref().ok().and_then(|log| log.groups().ok()).unwrap_or_default();
     match log {
         Ok(log) if !groups.is_empty() => {

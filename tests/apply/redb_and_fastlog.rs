@@ -1,0 +1,183 @@
+//! Changes to a node that has, or once had, both a redb log and a FastLog.
+
+use crate::support::archives::unpack;
+use crate::support::fixtures;
+use crate::support::scripts::Shell;
+use crate::support::stores::write_bolt_log;
+
+/// A node `v` on redb with two entries, and the log `later.db`, which has a third.
+fn with_redb() -> Shell {
+    let shell = Shell::new();
+    write_bolt_log(&shell.path("earlier.db"), &[(1, 1), (2, 1)]);
+    write_bolt_log(&shell.path("later.db"), &[(1, 1), (2, 1), (3, 1)]);
+    shell.run(0, "mkdir v && raftlog migrate earlier.db v/raft.redb --to redb");
+    shell
+}
+
+#[test]
+fn the_log_that_a_compaction_has_kept_does_not_pass_for_a_missing_log() {
+    let shell = Shell::new();
+    shell.run(0, &format!("mkdir v && cp {} v", fixtures().join("dkron/raft.redb").display()));
+    shell.run(0, "raftlog backup v b.tar && raftlog compact v --in-place && rm v/raft.redb");
+    for command in ["discard v --allow-loss", "revert v", "restore b.tar v --in-place"] {
+        shell.run(12, &format!("raftlog {command}"));
+        shell.run(0, "test -f v/raft.redb.old && test ! -e v/raft.redb");
+    }
+    shell.run(0, "raftlog revert v --allow-loss && raftlog verify v/raft.redb");
+}
+
+#[test]
+fn a_revert_asks_before_it_removes_a_newer_fastlog_beside_an_old_copy() {
+    let shell = with_redb();
+    shell.run(0, "cp v/raft.redb old.redb && raftlog migrate v --to fastlog --in-place");
+    shell.run(0, "rm -r v/*.fastlog && raftlog migrate later.db v/raft.redb.fastlog --to fastlog");
+    shell.says(12, "cp old.redb v/raft.redb && raftlog revert v", "entry 3");
+    shell.says(12, "raftlog revert v/raft.redb", "entry 3");
+}
+
+#[test]
+fn a_longer_log_in_a_backup_does_not_make_up_for_the_other() {
+    let shell = with_redb();
+    shell.run(
+        0,
+        "raftlog migrate later.db v/raft.redb.fastlog --to fastlog && raftlog backup v b.tar",
+    );
+    shell.run(0, "rm v/raft.redb && raftlog migrate later.db v/raft.redb --to redb");
+    shell.says(12, "raftlog restore b.tar v --in-place", "entry 3");
+}
+
+/// Runs these `steps` of the runbook `redb-to-fastlog` on `v`.
+fn run_runbook(shell: &Shell, steps: &str) {
+    shell.run(0, &runbook("", steps));
+}
+
+/// The command for these `steps`, with `more` settings.
+fn runbook(more: &str, steps: &str) -> String {
+    let settings =
+        "DATA=$PWD/v LOG=raft.redb BACKUPS=$PWD/backups STOP=true START=true HEALTH=true";
+    format!("raftlog runbook redb-to-fastlog > script && {settings} {more} sh script {steps}")
+}
+
+#[test]
+fn a_runbook_leaves_a_placeholder_if_the_operator_has_converted_the_log() {
+    let shell = with_redb();
+    shell.run(0, "raftlog migrate later.db v/raft.redb.fastlog --to fastlog");
+    run_runbook(&shell, "");
+    shell.run(0, "test -f v/raft.redb && raftlog diff later.db v");
+    run_runbook(&shell, "rollback");
+    shell.run(0, "raftlog diff later.db v/raft.redb && test ! -e v/raft.redb.fastlog");
+}
+
+#[test]
+fn a_damaged_page_of_the_old_log_does_not_stop_a_rollback() {
+    let (shell, log) = (Shell::new(), fixtures().join("dkron/raft.redb"));
+    shell.run(0, &format!("mkdir v && cp {} v", log.display()));
+    run_runbook(&shell, "freeze convert switch");
+    shell.run(0, "sed -i s/tick-02/Xick-02/g v/.raftlog/1/old/raft.redb");
+    run_runbook(&shell, "rollback");
+    shell.run(0, &format!("raftlog diff {} v/raft.redb", log.display()));
+}
+
+#[test]
+fn a_runbook_does_not_ignore_the_later_writes_of_a_fastlog_with_another_name() {
+    for (steps, log_afterwards) in [("", "v/segments"), ("rollback", "v/raft.redb")] {
+        let shell = with_redb();
+        shell.run(0, "raftlog migrate later.db v/segments --to fastlog && cp -a v before");
+        shell.says(12, &runbook("", steps), "set NEW_LOG=segments");
+        shell.run(0, "diff -r before v");
+        shell.run(0, &runbook("NEW_LOG=segments", steps));
+        shell.run(0, &format!("raftlog diff later.db {log_afterwards}"));
+    }
+}
+
+#[test]
+fn a_runbook_leaves_an_unused_copy_and_the_fastlog_of_another_log_alone() {
+    let other_log = "raftlog migrate later.db v/other.redb --to redb && \
+                     raftlog migrate v/other.redb --to fastlog --in-place";
+    for (preparation, setting) in [
+        ("raftlog migrate earlier.db v/other.redb.fastlog --to fastlog", ""),
+        (other_log, ""),
+        ("raftlog migrate later.db v/other.redb.fastlog --to fastlog", "KEEP=raft.redb"),
+    ] {
+        let shell = with_redb();
+        shell.run(0, &format!("{preparation}; cp -a v/other.redb.fastlog before"));
+        shell.run(0, &runbook(setting, "freeze convert switch"));
+        shell.run(0, "raftlog diff earlier.db v/raft.redb.fastlog");
+        shell.run(0, "diff -r before v/other.redb.fastlog");
+    }
+}
+
+#[test]
+fn a_damaged_old_log_still_shows_that_the_new_log_is_shorter() {
+    let shell = with_redb();
+    shell.run(0, &format!("cp {} v", fixtures().join("dkron/raft.redb").display()));
+    run_runbook(&shell, "freeze convert switch");
+    shell.run(0, "sed -i s/tick-02/Xick-02/g v/.raftlog/1/old/raft.redb");
+    shell.run(0, "rm -r v/*.fastlog && raftlog migrate later.db v/raft.redb.fastlog --to fastlog");
+    shell.says(12, &runbook("", "rollback"), "KEEP=");
+}
+
+#[test]
+fn discard_checks_each_log_that_the_application_may_open() {
+    let shell = Shell::new();
+    shell.run(0, &format!("mkdir v && cp {} v", fixtures().join("dkron/raft.redb").display()));
+    shell.run(0, "raftlog compact v --in-place");
+    shell.run(0, "raftlog migrate v/raft.redb v/raft.redb.fastlog --to fastlog");
+    shell.run(0, "raftlog discard v --dry-run && sed -i s/tick-02/Xick-02/g v/*.fastlog/*.seg");
+    shell.run(12, "raftlog discard v");
+    shell.run(0, "test -f v/raft.redb.old");
+}
+
+#[test]
+fn discard_explains_why_it_refuses_a_log_that_is_named_like_a_copy() {
+    let (shell, log) = (Shell::new(), fixtures().join("dkron/raft.redb"));
+    shell.run(0, &format!("mkdir v && cp {} v/raft.redb", log.display()));
+    shell.run(0, "raftlog compact v --in-place && rm v/raft.redb");
+    shell.says(12, "raftlog discard v", "v/raft.redb.old, which is named like a copy");
+}
+
+#[test]
+fn a_redb_log_does_not_pass_for_the_node_once_its_conversion_has_run_on() {
+    let shell = with_redb();
+    shell.run(0, "raftlog migrate v/raft.redb v/raft.redb.fastlog --to fastlog");
+    shell.run(0, "raftlog diff v earlier.db && rm -r v/raft.redb.fastlog");
+    shell.run(0, "raftlog migrate later.db v/raft.redb.fastlog --to fastlog");
+    shell.run(0, "raftlog verify v && raftlog backup v b.tar");
+    for command in [
+        "migrate v back.redb --to redb",
+        "migrate b.tar back.redb --to redb",
+        "compact v --in-place",
+        "diff v earlier.db",
+        "dump v --live",
+        "ls v",
+        "compare v",
+        "summary v",
+    ] {
+        shell.says(12, &format!("raftlog {command}"), "v/raft.redb.fastlog");
+    }
+    shell.says(3, "raftlog inspect v", "later writes");
+    shell.run(0, "raftlog diff v/raft.redb earlier.db");
+    shell.run(0, "raftlog migrate v/raft.redb.fastlog back.redb --to redb");
+    shell.run(0, "raftlog diff back.redb later.db");
+}
+
+#[test]
+fn a_log_behind_a_link_is_converted_back_to_its_own_disk() {
+    let shell = with_redb();
+    shell.run(0, "mkdir disk && mv v/raft.redb disk && ln -s ../disk/raft.redb v");
+    run_runbook(&shell, "freeze convert switch clean rollback");
+    shell.run(0, "test -L v/raft.redb && raftlog diff earlier.db disk/raft.redb");
+    shell.run(0, "test ! -e v/raft.redb.fastlog");
+}
+
+#[test]
+fn a_runbook_passes_the_roles_of_keys_to_a_rollback() {
+    let shell = Shell::new();
+    unpack("7-last-log-id", &shell.path("later"));
+    shell.run(0, "mkdir v && cp later/before.redb v/raft.redb");
+    shell.run(0, &runbook("STATE=state.redb", "freeze convert switch"));
+    shell.run(0, "cp later/raft.fastlog/* v/raft.redb.fastlog && cp later/state.redb v");
+    shell.says(12, &runbook("STATE=state.redb", "rollback"), "KEYS for --redb-key");
+    shell.run(0, &runbook("STATE=state.redb KEYS=last-index=visible_log_end", "rollback"));
+    shell.run(0, "raftlog verify v/raft.redb && test ! -e v/raft.redb.fastlog");
+}
