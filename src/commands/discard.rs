@@ -149,8 +149,10 @@ fn check_deletion(session: &Session, arguments: &Discard, node: &Node) -> Result
         ),
     );
     Err(match error {
-        gate::Error::Damaged | gate::Error::OnlyCopy(_) => Failure::new(Kind::Refused, message)
-            .hints([Step::both("to see what is wrong", context.on_path("verify")), elsewhere]),
+        gate::Error::Damaged | gate::Error::NoStateMachine | gate::Error::OnlyCopy(_) => {
+            Failure::new(Kind::Refused, message)
+                .hints([Step::both("to see what is wrong", context.on_path("verify")), elsewhere])
+        }
         gate::Error::NotContinued { number, .. } => Failure::new(Kind::Loss, message).hints([
             elsewhere,
             Step::both(

@@ -45,7 +45,7 @@ pub fn run(session: &Session, arguments: &Summary) -> Result<Exit> {
     );
     let (mut summary, trouble) = match reached.open(path, &mut source_at(path), &options) {
         Ok(opened) => {
-            session.refuse_outdated(&opened)?;
+            session.refuse_outdated(&opened.description)?;
             let made = summary::Summary::of_store(
                 reached.session.fs.as_ref(),
                 (&opened).into(),

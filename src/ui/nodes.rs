@@ -339,7 +339,7 @@ impl Session {
             is_live_copy = self.live.live && reached.backup.is_none();
             self.include_backup(&reached);
             let opened = reached.open(name, &mut source, &options)?;
-            self.refuse_outdated(&opened)?;
+            self.refuse_outdated(&opened.description)?;
             self.print_evidence(&source);
             Ok(Stored::Opened(Box::new(opened)))
         });

@@ -44,7 +44,7 @@ impl Session {
 
     /// See [`Recognised::refuse_set_aside`].
     pub fn refuse_set_aside(&self, opened: &OpenStore) -> Result<()> {
-        self.refuse_outdated(opened)?;
+        self.refuse_outdated(&opened.description)?;
         let path = &opened.description.path;
         // A file in an archive cannot be named.
         match opened.description.refuse_set_aside() {
@@ -59,10 +59,10 @@ impl Session {
     }
 
     /// See [`Recognised::refuse_outdated`].
-    pub fn refuse_outdated(&self, opened: &OpenStore) -> Result<()> {
-        let Err(error) = opened.description.refuse_outdated() else { return Ok(()) };
-        let context = self.context(&opened.description.path);
-        let step = if opened.description.path.is_dir() {
+    pub fn refuse_outdated(&self, log: &Recognised) -> Result<()> {
+        let Err(error) = log.refuse_outdated() else { return Ok(()) };
+        let context = self.context(&log.path);
+        let step = if log.path.is_dir() {
             Step::both("to see both logs", context.on_path("verify"))
         } else {
             Step::say("to specify a log in an archive, first restore or unpack the archive")

@@ -150,6 +150,7 @@ fn a_redb_log_does_not_pass_for_the_node_once_its_conversion_has_run_on() {
         "diff v earlier.db",
         "dump v --live",
         "ls v",
+        "repair v --out new",
         "compare v",
         "summary v",
     ] {
@@ -180,4 +181,47 @@ fn a_runbook_passes_the_roles_of_keys_to_a_rollback() {
     shell.says(12, &runbook("STATE=state.redb", "rollback"), "KEYS for --redb-key");
     shell.run(0, &runbook("STATE=state.redb KEYS=last-index=visible_log_end", "rollback"));
     shell.run(0, "raftlog verify v/raft.redb && test ! -e v/raft.redb.fastlog");
+}
+
+#[test]
+fn a_fastlog_that_has_a_later_term_or_cannot_be_opened_may_be_the_log_in_use() {
+    for then in ["true", "truncate -s 100 v/*.fastlog/*.seg"] {
+        let shell = with_redb();
+        write_bolt_log(&shell.path("elected.db"), &[(1, 1), (2, 2)]);
+        shell.run(
+            0,
+            &format!("raftlog migrate elected.db v/raft.redb.fastlog --to fastlog && {then}"),
+        );
+        shell.run(12, "raftlog dump v");
+        shell.says(12, &runbook("NEW_LOG=new", "freeze"), "set NEW_LOG=raft.redb.fastlog");
+    }
+}
+
+#[test]
+fn a_rollback_in_place_replaces_the_redb_log_beside_the_fastlog_unless_that_is_ahead() {
+    let rollback = "raftlog migrate v/raft.redb.fastlog --to redb --in-place";
+    for target in ["", "v/raft.redb"] {
+        let shell = with_redb();
+        shell.run(0, "raftlog migrate later.db v/raft.redb.fastlog --to fastlog && cp -a v before");
+        shell.run(0, &format!("{rollback} {target} && test ! -e v/raft.redb.fastlog"));
+        shell.run(0, "raftlog diff later.db v/raft.redb && raftlog verify v");
+        shell.run(0, "raftlog revert v; diff -r -x .raftlog before v");
+    }
+    let shell = with_redb();
+    shell.run(0, "raftlog migrate v/raft.redb v/raft.redb.fastlog --to fastlog && rm v/raft.redb");
+    shell.run(0, "raftlog migrate later.db v/raft.redb --to redb");
+    shell.run(12, rollback);
+    shell.run(0, "raftlog diff later.db v/raft.redb");
+}
+
+#[test]
+fn a_runbook_notices_a_leftover_state_machine_in_its_plan_and_accepts_one_on_another_disk() {
+    let shell = Shell::new();
+    unpack("1-shared-file", shell.0.path());
+    shell.run(0, "mkdir v disk && cp n1/log.redb v/raft.redb");
+    shell.run(0, "raftlog migrate v v/raft.redb.fastlog --to fastlog --other-tables-to disk/state");
+    shell.says(12, &runbook("STATE=../disk/state", "plan"), "trial conversion");
+    shell.run(0, "rm disk/state");
+    shell.run(0, &runbook("STATE=../disk/state", "freeze convert switch backup rollback"));
+    shell.run(0, "raftlog diff n1/log.redb v/raft.redb");
 }

@@ -18,13 +18,13 @@ fn the_old_files_are_kept_while_the_state_machine_is_damaged_or_missing() {
     for state in ["v/raft/state.redb", "v/state.redb", "v/sm/kv", "disk/state.redb"] {
         let shell = split_to(state);
         shell.run(0, &format!("raftlog verify v && cp {state} intact"));
-        for damage in ["truncate -s 5000", "truncate -s 0", "rm"] {
+        for (damage, code) in [("truncate -s 5000", 1), ("truncate -s 0", 3), ("rm", 3)] {
             shell.run(0, &format!("cp intact {state} && {damage} {state}"));
-            shell.says(3, "raftlog verify v --json", "R118");
+            shell.says(code, "raftlog verify v --json", "R118");
             shell.run(12, "raftlog discard v");
         }
         shell.run(0, &format!("cp intact {state} && raftlog discard v && raftlog verify v"));
-        let code = if state.starts_with("v/") { 3 } else { 0 };
+        let code = if state.starts_with("v/") { 1 } else { 0 };
         shell.run(code, &format!("truncate -s 5000 {state} && raftlog verify v"));
     }
 }
@@ -33,9 +33,9 @@ fn the_old_files_are_kept_while_the_state_machine_is_damaged_or_missing() {
 fn a_damaged_page_is_found_without_the_journal_and_in_a_backup() {
     let shell = split_to("v/state.redb");
     shell.run(0, "raftlog discard v && sed -i s/last_applied/last_Applied/g v/state.redb");
-    shell.says(3, "raftlog verify v", "R118");
+    shell.says(1, "raftlog verify v --before-start", "R118");
     shell.says(3, "raftlog backup v b.tar", "R118");
-    shell.says(3, "raftlog verify b.tar", "R118");
+    shell.says(1, "raftlog verify b.tar", "R118");
     shell.run(0, "raftlog verify v --alone && raftlog backup v c.tar --alone");
     let _application = ServerLock::on(shell.path("v/state.redb"));
     shell.run(0, "raftlog verify v");
@@ -46,9 +46,11 @@ fn a_backup_says_that_it_lacks_the_state_machine() {
     let shell = split_to("v/state.redb");
     shell.run(0, "raftlog backup v whole.tar && raftlog verify whole.tar");
     for source in ["v --exclude state.redb", "v/raft", "v/raft --live"] {
-        shell.says(3, &format!("rm -f b.tar && raftlog backup {source} b.tar"), "R118");
-        shell.says(3, "raftlog verify b.tar", "R118");
+        shell.says(3, &format!("rm -f b.tar && raftlog backup {source} b.tar"), "R107");
+        shell.says(1, "raftlog verify b.tar", "R107");
+        shell.run(3, "rm -rf new && raftlog restore b.tar new");
     }
+    shell.run(0, "raftlog backup v/raft alone.tar --alone && raftlog verify alone.tar");
 }
 
 #[test]
@@ -61,4 +63,34 @@ fn a_renamed_state_machine_is_recognised_by_its_tables() {
         "cp n1/log.redb v/raft/log.redb.bak && rm v/kv.db && raftlog verify v --json",
         "R118",
     );
+}
+
+#[test]
+fn a_copy_does_not_pass_for_the_state_machine_of_a_running_application() {
+    let shell = split_to("v/state.redb");
+    let _application = ServerLock::on(shell.path("v/raft/log.redb.fastlog/anchor.fastlog"));
+    shell.run(11, "raftlog verify v");
+    shell.run(0, "raftlog discard v --dry-run && mkdir v/bak && mv v/state.redb v/bak");
+    shell.says(3, "raftlog verify v --live", "R118");
+    shell.run(12, "raftlog discard v");
+}
+
+#[test]
+fn each_log_in_a_backup_needs_its_own_state_machine() {
+    let shell = split_to("v/raft/state.redb");
+    shell
+        .run(0, "raftlog discard v && mv v/raft v/g1 && cp -a v/g1 v/g2 && raftlog backup v b.tar");
+    for group in ["g1", "g2"] {
+        shell.says(
+            3,
+            &format!("raftlog backup v {group}.tar --exclude {group}/state.redb"),
+            "R107",
+        );
+    }
+}
+
+#[test]
+fn another_file_with_the_name_of_the_state_machine_is_no_fault() {
+    let shell = split_to("v/sm/data");
+    shell.run(0, "raftlog discard v && echo text > v/data && raftlog verify v");
 }

@@ -1,74 +1,63 @@
 //! Checks that a node on FastLog still has the state machine that was split from its redb log.
-//!
-//! The findings are only warnings, because the application may have been given another file since.
 
 use std::path::{Path, PathBuf};
 
 use crate::change::Node;
 use crate::event::{Meter, Observer, Phase};
 use crate::model::remedy::{Loss, Procedure};
-use crate::model::{Finding, LogIndex, Order, Remedy, Rule, Severity};
+use crate::model::{Finding, Order, Remedy, Rule, Severity};
 use crate::store::journal::{self, Status};
 use crate::store::redb::other_tables::SplitState;
+use crate::store::servers::has_word_for_copy;
 use crate::store::target::CHANGES_FOLDER;
-use crate::store::{Input, Level, Recognised, Store, StoreError, place_of};
+use crate::store::{Input, Level, Recognised, StoreError, place_of};
 use crate::vfs::{FileKind, Fs, LockState, parent_of};
 
 /// In a directory with more files than this, only the usual places are searched.
 const PATHS_MAX: usize = 100_000;
 
-/// The warning for a node whose state machine is damaged, or is missing from where raftlog has put it.
+/// The finding for a node whose state machine is damaged, or is missing from where raftlog has put it.
+/// Without a `level`, the contents of the file are not checked.
 pub(crate) fn check_node(
     fs: &dyn Fs,
     Input { store, description, .. }: Input<'_>,
-    level: Level,
+    level: Option<Level>,
     observer: &mut dyn Observer,
 ) -> Result<Option<Finding>, StoreError> {
     let Some(split) = SplitState::of(store) else { return Ok(None) };
+    let is_file = |path: &PathBuf| fs.metadata(path).is_ok_and(|it| it.kind == FileKind::File);
     let installed = installed_at(fs, &split, &description.store);
-    let mut files = Vec::from_iter(installed.clone());
-    files.extend(nearest_first(paths_below(fs, description), &description.store));
-    files.retain(|path| fs.metadata(path).is_ok_and(|it| it.kind == FileKind::File));
-    match split.find_in(fs, &files) {
-        Some(file) => check_file(fs, file, level, observer),
-        None => Ok(installed.map(|file| unusable(&file, "is missing"))),
+    let file = installed.clone().filter(is_file).or_else(|| {
+        let mut files = paths_below(fs, description);
+        files.retain(is_file);
+        find_among(fs, &split, &description.path, &description.store, &files)
+    });
+    match (file, level) {
+        (Some(file), Some(level)) => check_file(fs, &file, level, observer),
+        (Some(_), None) => Ok(None),
+        // The application may have been given another path since.
+        (None, _) => Ok(installed.map(|file| unusable(&file, "is missing", Severity::Warning))),
     }
 }
 
-/// The warning for a backup of these `files`, if its state machine is damaged, or if it has none although
-/// the log was purged.
-pub(crate) fn check_backup(
+/// The state machine of `log` among `files`, which are below `dir`.
+pub(crate) fn find_among(
     fs: &dyn Fs,
-    Input { store, description, .. }: Input<'_>,
-    files: &mut dyn Iterator<Item = PathBuf>,
-    observer: &mut dyn Observer,
-) -> Result<Option<Finding>, StoreError> {
-    let Some(split) = SplitState::of(store) else { return Ok(None) };
-    let files = nearest_first(files.collect(), &description.store);
-    if let Some(file) = split.find_in(fs, &files) {
-        return check_file(fs, file, Level::Full, observer);
-    }
-    if !is_purged(store) {
-        return Ok(None);
-    }
-    let name = split.name().map_or("a separate file".into(), |name| name.to_string_lossy());
-    let message = format!(
-        "the archive does not contain the state machine, which was moved to {name}, and the log \
-         alone cannot rebuild it"
-    );
-    let step = "Back up the file of the state machine together with the log";
-    Ok(Some(warning(
-        &description.store,
-        message,
-        Procedure::sentence("back-up-state", Loss::Nothing, step),
-    )))
-}
-
-fn is_purged(store: &dyn Store) -> bool {
-    let groups = store.groups().unwrap_or_default();
-    groups.iter().filter_map(|group| store.state(group).ok()).any(|state| {
-        state.compacted.is_some() || state.bounds.is_some_and(|it| it.first() > LogIndex(1))
-    })
+    split: &SplitState,
+    dir: &Path,
+    log: &Path,
+    files: &[PathBuf],
+) -> Option<PathBuf> {
+    let is_near = |file: &Path| log.starts_with(parent_of(file));
+    let is_copy = |file: &Path| {
+        let is_as_recorded = is_near(file) && file.file_name() == split.name();
+        has_word_for_copy(dir, file) && !is_as_recorded
+    };
+    let mut files = files.to_vec();
+    files.retain(|file| !file.starts_with(log) && !is_copy(file));
+    // The state machine of another log may have the same name.
+    files.order_by_key(|file| !is_near(file));
+    split.find_in(fs, &files).cloned()
 }
 
 /// Where a change to `log` has put the file, as long as its journal is kept.
@@ -89,15 +78,8 @@ fn paths_below(fs: &dyn Fs, log: &Recognised) -> Vec<PathBuf> {
     paths
 }
 
-/// Drops the files of the `log`, and puts those beside and above it first, because an older copy in
-/// another directory may have the same name.
-fn nearest_first(mut files: Vec<PathBuf>, log: &Path) -> Vec<PathBuf> {
-    files.retain(|file| !file.starts_with(log));
-    files.order_by_key(|file| !log.starts_with(parent_of(file)));
-    files
-}
-
-fn check_file(
+/// The finding for the `file` of a state machine, unless it is intact or in use.
+pub(crate) fn check_file(
     fs: &dyn Fs,
     file: &Path,
     level: Level,
@@ -117,27 +99,22 @@ fn check_file(
             progress(read_bytes)
         })
     });
-    let what = match checked.map_err(|_| StoreError::Stopped)? {
+    let (what, severity) = match checked.map_err(|_| StoreError::Stopped)? {
         // A later release of redb may have upgraded the file.
         Ok(()) | Err(StoreError::Unsupported { .. }) => return Ok(None),
         Err(StoreError::Stopped) => return Err(StoreError::Stopped),
-        Err(StoreError::Fault(fault)) => format!("is damaged: {}", fault.kind),
-        Err(StoreError::NotFound { .. }) => "is not a redb file".to_owned(),
-        Err(error) => format!("cannot be checked: {error}"),
+        Err(StoreError::Fault(fault)) => (format!("is damaged: {}", fault.kind), Severity::Error),
+        Err(StoreError::NotFound { .. }) => ("is not a redb file".to_owned(), Severity::Warning),
+        Err(error) => (format!("cannot be checked: {error}"), Severity::Warning),
     };
-    Ok(Some(unusable(file, &what)))
+    Ok(Some(unusable(file, &what, severity)))
 }
 
-fn unusable(file: &Path, what: &str) -> Finding {
-    let message = format!("the file of the state machine {what}");
-    let step = "Unless the application now uses another file, revert the conversion if the node has \
-        not run since, or else let the node rejoin its cluster or restore it from a backup";
-    warning(file, message, Procedure::sentence("find-state", Loss::Nothing, step))
-}
-
-fn warning(file: &Path, message: String, procedure: Procedure) -> Finding {
-    Finding::note(Rule::STATE_MISMATCH, message)
+fn unusable(file: &Path, what: &str, severity: Severity) -> Finding {
+    let step = "If the application still uses this file, let the node rejoin its cluster, or restore \
+        the node from a backup or from the old files of the conversion";
+    Finding::note(Rule::STATE_MISMATCH, format!("the file of the state machine {what}"))
         .at(place_of(file))
-        .as_severity(Severity::Warning)
-        .with_remedy(Remedy::from(procedure))
+        .as_severity(severity)
+        .with_remedy(Remedy::from(Procedure::sentence("find-state", Loss::Nothing, step)))
 }

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use crate::change::{Change, Goal, Installation, Log, Node};
 use crate::commands::migrate::{Destination, Migrate, copy, open};
 use crate::gate;
+use crate::migrate::is_predecessor;
 use crate::model::change::{Action, Losses};
 use crate::store::journal::resolved;
 use crate::store::releases::Releases;
@@ -47,7 +48,16 @@ pub(super) fn in_place(
     let is_place = |path: &Path| resolved(fs, path) == resolved(fs, &place);
     // The program may have gone on using the old redb file for its state machine.
     let replaces_state = arguments.other_tables_from.as_deref().is_some_and(is_place);
-    if !is_place(&own.store) && !replaces_state {
+    let replaces_file = replaces_state
+        || arguments.to == Format::Redb
+            && is_predecessor(
+                &session.fs,
+                &session.clock,
+                &place,
+                &session.open_options(),
+                &original.opened,
+            );
+    if !is_place(&own.store) && !replaces_file {
         require_free(session, own, arguments.to, &place)?;
     }
     if let Some(file) = &arguments.other_tables_to {
@@ -61,7 +71,7 @@ pub(super) fn in_place(
     installation.at = Some(place.clone());
     installation.also.extend(other_tables.zip(arguments.other_tables_to.clone()));
     installation.set_aside.extend(arguments.other_tables_from.clone().filter(|_| !replaces_state));
-    let mut change = if dry_run || replaces_state {
+    let mut change = if dry_run || replaces_file {
         let files = [(installation.result, place.clone())].into_iter().chain(installation.also);
         let old = Some(own.store.clone()).filter(|log| !is_place(log));
         let gone = old.into_iter().chain(installation.set_aside).map(Action::SetAside);

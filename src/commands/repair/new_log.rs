@@ -41,6 +41,9 @@ pub(super) fn write(
     // The node is checked before the new log exists, which may be inside its directory.
     let checked = request.check(fs, clock, path, &mut session.watch());
     let checked = checked.map_err(|error| errors::for_store(error, &session.context(path)))?;
+    if let Some(log) = checked.log() {
+        session.refuse_outdated(log)?;
+    }
     let mut job = Request::of(&damaged, &request.check.open.redb);
     (job.dry_run, job.is_sole_voter) = (request.dry_run, request.is_sole_voter);
     job.bases = Some(&bases);

@@ -36,8 +36,11 @@ impl Member<'_> {
             self.say("the freeze step will finish its interrupted change");
             return Ok(());
         }
-        let strays: Vec<String> =
-            self.strays()?.iter().map(|it| it.display().to_string()).collect();
+        let strays = self.strays()?;
+        if strays.contains(&self.new_log) {
+            self.require_free_state()?;
+        }
+        let strays: Vec<String> = strays.iter().map(|it| it.display().to_string()).collect();
         if !strays.is_empty() {
             self.say(&format!(
                 "the freeze step will move these files out of the data directory: {}",
@@ -234,7 +237,16 @@ impl Member<'_> {
 
     pub(super) fn back_up(&self) -> Outcome {
         let archive = self.backup_name("tar.gz")?;
-        self.must("backing up", command_line!["backup", self.data, archive])?;
+        let mut line = command_line!["backup", self.data, archive];
+        let real = |path: &Path| resolved(self.fs(), path);
+        if let Some(state) = &self.state
+            && self.exists(state)
+            && !real(state).starts_with(real(self.data))
+        {
+            self.say(&format!("note: the backup does not contain {}", state.display()));
+            line.push("--alone".into());
+        }
+        self.must("backing up", line)?;
         let mut exit = self.exit_of(command_line!["verify", archive])?;
         if exit == Exit::Findings && self.is_cured_by_copy(&self.log) {
             let target = self.backup_name("restored")?;

@@ -183,13 +183,17 @@ impl Member<'_> {
     /// Fails if the node is yet to be switched, and the file for its state machine exists.
     pub(super) fn check_free_state(&self) -> Result<()> {
         let is_switched = self.fs().list(&self.new_log).is_ok();
-        let Some(state) = self.state.as_ref().filter(|it| self.exists(it) && !is_switched) else {
+        if is_switched { Ok(()) } else { self.require_free_state() }
+    }
+
+    pub(super) fn require_free_state(&self) -> Result<()> {
+        let Some(state) = self.state.as_ref().filter(|it| self.exists(it)) else {
             return Ok(());
         };
         let text = format!("{} exists, but STATE must be a new file", state.display());
         let hint = "if the state machine already has its own file, do not set STATE";
-        let leftover = "if the file is left from a switch that a restore has undone, move it out of \
-            the data directory";
+        let leftover = "if the file is left from a trial conversion, or from a switch that a restore \
+            has undone, move it out of the data directory";
         Err(self.failure(Kind::Refused, &text).hint(hint).hint(leftover))
     }
 

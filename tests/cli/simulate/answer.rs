@@ -124,7 +124,7 @@ fn a_dkron_directory_gets_one_table_for_the_engine_that_dkron_can_use() {
     let (_temp, node) = unpacked("dkron-single");
     let (code, out, err) = run(&format!("simulate {node} --progress never"));
     let lines: Vec<&str> = out.lines().collect();
-    assert_eq!((code, lines.len(), err.as_str()), (0, 16, ""), "{out}");
+    assert_eq!((code, lines.len(), err.as_str()), (0, 17, ""), "{out}");
     assert!(lines[0].starts_with("Stay on BoltDB") && lines[0].contains("Dkron Pro"), "{out}");
     assert!(lines[2].starts_with("--raft-duration"), "{out}");
     for (line, level) in lines[4..].iter().zip(["1", "0", "-1"]) {

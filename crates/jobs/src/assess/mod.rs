@@ -49,7 +49,7 @@ use crate::model::remedy::Advice;
 use crate::model::{Finding, IoError};
 use crate::repair::{BaseUse, Bases, Opening, Repaired};
 use crate::rewind::{self, Rescue};
-use crate::store::{DamagedStore, Format, OpenError, OpenOptions, StoreError};
+use crate::store::{DamagedStore, Format, OpenError, OpenOptions, Recognised, StoreError};
 use crate::verify::{self, Problem, Report};
 use crate::vfs::{Clock, Fs};
 use candidates::Assessor;
@@ -121,6 +121,14 @@ pub struct Assessment {
 pub struct CheckedNode {
     fs: Arc<dyn Fs>,
     report: Report,
+}
+
+impl CheckedNode {
+    /// The log that was checked, if one was found.
+    #[doc(hidden)]
+    pub fn log(&self) -> Option<&Recognised> {
+        self.report.description()
+    }
 }
 
 impl Request {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use crate::backup::file_list::{FileList, ListedFile};
 use crate::backup::manifest::{GroupNote, Verdict};
 use crate::backup::special_files::{OnDisk, SpecialFiles};
-use crate::backup::state::{excluded_fault, left_out_fault};
+use crate::backup::state::{excluded_fault, left_out_fault, split_states};
 use crate::backup::{Error, Examiner, io_error};
 use crate::event::{Observer, Unobserved};
 use crate::model::Remedy;
@@ -51,8 +51,8 @@ pub(super) struct LockedSource {
     left_out: Option<Finding>,
     /// The Raft state that is excluded in whole or in part.
     pub excluded: Vec<PathBuf>,
-    /// Whether the files next to the log are packed without a check.
-    is_alone: bool,
+    /// The packed files of state machines that were split from the logs.
+    split_states: Vec<PathBuf>,
     wording: Wording,
     /// Locks on the files of stores that failed to open.
     _locks: Vec<Box<dyn Held>>,
@@ -168,7 +168,10 @@ pub(super) fn lock(
         Finding::note(Rule::STRAY_FILES, found).at(place_of(folder)).as_severity(Severity::Info)
     }));
     let opened = stores.first().and_then(|store| store.as_ref().ok()).filter(|_| !options.alone);
-    let mut left_out = opened.and_then(|opened| left_out_fault(fs.as_ref(), &root, opened));
+    let checked = if options.alone { Vec::new() } else { stores.iter().flatten().collect() };
+    let (split_states, lacks_split_state) = split_states(fs.as_ref(), &root, &list, &checked);
+    let mut left_out =
+        opened.and_then(|opened| left_out_fault(fs.as_ref(), &root, opened)).or(lacks_split_state);
     if let Some(finding) = &mut left_out {
         Advisor::of(&description).advise(finding);
         finding.tell(wording);
@@ -187,7 +190,7 @@ pub(super) fn lock(
         stores,
         left_out,
         excluded: Vec::new(),
-        is_alone: options.alone,
+        split_states,
         wording,
         _locks: locks,
     })
@@ -305,10 +308,15 @@ impl LockedSource {
         let excluded = if is_needed { self.warn_of_excluded(is_needed) } else { None };
         let lacks = self.left_out.clone().into_iter().chain(excluded);
         verdicts.extend(lacks.map(|lack| Verdict::of_lack(fs, lack)));
-        if let Some(mut finding) = self.check_split_state(fs, observer)? {
-            finding.tell(self.wording);
-            self.findings.push(finding.clone());
-            verdicts.push(Verdict::of(Level::Full, &[finding].into_iter().collect()));
+        for file in &self.split_states {
+            let checked = match split_state::check_file(fs, file, Level::Full, observer) {
+                Err(StoreError::Stopped) => return Err(Error::Cancelled),
+                checked => checked?,
+            };
+            if let Some(mut finding) = checked {
+                finding.tell(self.wording);
+                verdicts.push(Verdict::of(Level::Full, &[finding].into_iter().collect()));
+            }
         }
         let mut verdict = verdicts.into_iter().reduce(Verdict::combine).unwrap_or_default();
         let resolved = fs.canonicalize(&self.root).ok();
@@ -316,22 +324,6 @@ impl LockedSource {
             place.file = self.relative_path(resolved.as_deref(), Path::new(&place.file));
         }
         Ok(verdict)
-    }
-
-    fn check_split_state(
-        &self,
-        fs: &dyn Fs,
-        observer: &mut dyn Observer,
-    ) -> Result<Option<Finding>, Error> {
-        let Some(Ok(opened)) = self.stores.first() else { return Ok(None) };
-        if self.is_alone || self.left_out.is_some() {
-            return Ok(None);
-        }
-        let mut files = self.list.files.iter().map(|file| file.path.clone());
-        match split_state::check_backup(fs, opened.into(), &mut files, observer) {
-            Err(StoreError::Stopped) => Err(Error::Cancelled),
-            checked => Ok(checked?),
-        }
     }
 
     /// Why a store cannot be verified; `None` if all stores can be verified.

@@ -3,13 +3,17 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use crate::backup::file_list::FileList;
+use crate::model::remedy::{Loss, Procedure};
 use crate::model::{FaultKind, Finding, IndexRange, LogIndex, Place, Remedy, Rule};
-use crate::store::redb::other_tables::{Whereabouts, whereabouts};
+use crate::split_state::find_among;
+use crate::store::redb::other_tables::{SplitState, Whereabouts, whereabouts};
 use crate::store::servers::file_names::{VOTE, belongs_to_server, needed_files, state_names};
-use crate::store::{OpenStore, Recognised};
+use crate::store::{OpenStore, Recognised, Store};
 use crate::vfs::{FileKind, Fs, parent_of};
 
 const CANNOT_RESTORE: &str = "the node cannot be restored from this archive";
+const SPLIT_STATE: &str = "the state machine that was moved to a separate file";
 
 /// Whether `path` is, holds or lies in something that the server of `node` is known to need: its Raft
 /// state, its id or its keys.
@@ -35,24 +39,13 @@ pub(super) fn left_out_fault(fs: &dyn Fs, root: &Path, opened: &OpenStore) -> Op
     let beside = fs.canonicalize(parent_of(&description.store)).ok()?;
     let top = description.data_dir.as_deref().and_then(|dir| fs.canonicalize(dir).ok());
     let top = top.unwrap_or_else(|| beside.clone());
-    let first_of = |group| {
-        store.state(group).ok().and_then(|state| {
-            let after_covered = state.covered_id().and_then(|id| id.index.next());
-            state
-                .bounds
-                .map(IndexRange::first)
-                .max(after_covered.filter(|_| state.bounds.is_none()))
-        })
-    };
     let groups = store.groups().ok()?;
-    // An empty log may follow a snapshot too.
-    let needs_state =
-        groups.iter().any(|group| first_of(group).is_none_or(|first| first > LogIndex(1)));
+    let needs_state = is_trimmed(store.as_ref());
     let is_split =
         |group| store.state(group).is_ok_and(|it| whereabouts(&it) == Some(Whereabouts::SplitOff));
     let is_log_alone = fs.canonicalize(&description.store).is_ok_and(|log| log == root);
     if needs_state && is_log_alone && groups.iter().any(is_split) {
-        return Some(cannot_restore("the state machine that was moved to a separate file", &root));
+        return Some(cannot_restore(SPLIT_STATE, &root));
     }
     let server = description.server();
     if let Some(state) = server.and_then(|it| it.files.state_elsewhere).filter(|_| is_log_alone)
@@ -73,6 +66,50 @@ pub(super) fn left_out_fault(fs: &dyn Fs, root: &Path, opened: &OpenStore) -> Op
     let name = |path: &PathBuf| path.strip_prefix(&top).unwrap_or(path).display().to_string();
     let names = left_out.iter().map(name).collect::<Vec<_>>().join(" and ");
     Some(cannot_restore(&names, left_out.first()?))
+}
+
+/// Whether the entries of `store` are not enough to rebuild its state machine.
+fn is_trimmed(store: &dyn Store) -> bool {
+    let first_of = |group| {
+        store.state(group).ok().and_then(|state| {
+            let after_covered = state.covered_id().and_then(|id| id.index.next());
+            state
+                .bounds
+                .map(IndexRange::first)
+                .max(after_covered.filter(|_| state.bounds.is_none()))
+        })
+    };
+    // An empty log may follow a snapshot too.
+    let groups = store.groups().unwrap_or_default();
+    groups.iter().any(|group| first_of(group).is_none_or(|first| first > LogIndex(1)))
+}
+
+/// The files in `list` that were split from these `logs`, and the error if one is needed but missing.
+pub(super) fn split_states(
+    fs: &dyn Fs,
+    root: &Path,
+    list: &FileList,
+    logs: &[&OpenStore],
+) -> (Vec<PathBuf>, Option<Finding>) {
+    let (mut found, mut missing) = (Vec::new(), None);
+    for OpenStore { store, description, .. } in logs {
+        let Some(split) = SplitState::of(store.as_ref()) else { continue };
+        // One file cannot be the state machine of two logs.
+        let files = list.files.iter().map(|file| &file.path).filter(|path| !found.contains(*path));
+        let files = Vec::from_iter(files.cloned());
+        if let Some(file) = find_among(fs, &split, root, &description.store, &files) {
+            found.push(file);
+        } else if is_trimmed(store.as_ref()) {
+            let step = "Back up a directory that also contains that file, or add --alone if the \
+                state machine is backed up separately";
+            let procedure = Procedure::sentence("back-up-state", Loss::Nothing, step);
+            missing = Some(
+                cannot_restore(SPLIT_STATE, &description.store)
+                    .with_remedy(Remedy::from(procedure)),
+            );
+        }
+    }
+    (found, missing)
 }
 
 fn cannot_restore(needed: &str, file: &Path) -> Finding {

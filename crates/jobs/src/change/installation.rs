@@ -16,7 +16,7 @@ use crate::store::journal::resolved;
 use crate::store::open::recognise;
 use crate::store::target::placeholder;
 use crate::store::{Format, Found, OpenOptions, Recognised, with_suffix};
-use crate::vfs::parent_of;
+use crate::vfs::{FileKind, parent_of};
 
 /// Where the FastLog goes that replaces the redb log at `log`.
 pub(crate) fn fastlog_beside(log: &Path) -> PathBuf {
@@ -123,10 +123,16 @@ impl Installation {
                 target.is_some_and(|target| resolved(fs, &target) == resolved(fs, log))
             })
         };
+        // After a conversion side by side, the application on redb would still open this file.
+        let by_name = || {
+            let old = log.with_extension("");
+            let is_file = fs.metadata(&old).is_ok_and(|it| it.kind == FileKind::File);
+            (is_file && fastlog_beside(&old) == *log).then_some(old)
+        };
         let usual = match (own.format, format) {
             (old, new) if old == new => None,
             (Format::Redb, Format::FastLog) => Some(fastlog_beside(log)),
-            (Format::FastLog, Format::Redb) => by_placeholder(),
+            (Format::FastLog, Format::Redb) => by_placeholder().or_else(by_name),
             _ => by_server(),
         };
         self.at.clone().or(usual).unwrap_or_else(|| log.clone())

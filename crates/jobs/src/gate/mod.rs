@@ -74,6 +74,10 @@ pub enum Error {
     Consent(Box<Judged>),
     #[error("the node has errors, so it may still need its old files")]
     Damaged,
+    #[error(
+        "the file of the state machine is missing or unreadable, so the node may still need its old files"
+    )]
+    NoStateMachine,
     #[error("the only log is {}, which is named like a copy, so the node may have lost its log", .0.display())]
     OnlyCopy(PathBuf),
     #[error("the old files of change {number} ({command}) may have entries that the node lacks")]

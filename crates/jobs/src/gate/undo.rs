@@ -14,13 +14,13 @@ use crate::gate::overlap::Overlap;
 use crate::gate::{Error, Forgone, Gate, Judged};
 use crate::live;
 use crate::model::change::Losses;
-use crate::model::{Rule, Severity};
 use crate::node::logs::{ReadLog, end_of};
 use crate::node::other_logs::rivals;
-use crate::node::{Log, NodeState};
+use crate::node::{Log, NodeState, watching};
 use crate::source::NamedSource;
+use crate::split_state;
 use crate::store::journal::{Recorded, Status, resolved};
-use crate::store::{Format, Level, StoreError};
+use crate::store::{Format, Level, OpenOptions, OpenStore, StoreError};
 use crate::verify::{self, Problem, Report};
 
 /// A digest of how far these logs and their state files have got. A log that a server has only created does not count.
@@ -159,7 +159,7 @@ impl Gate<'_> {
     /// and is then read with the `live` options. `changes` are those whose files would go.
     ///
     /// # Errors
-    /// `Damaged`, `OnlyCopy` or `NotContinued`, or if a file cannot be read.
+    /// `Damaged`, `NoStateMachine`, `OnlyCopy` or `NotContinued`, or if a file cannot be read.
     pub fn check_deletion(
         &self,
         node: &Node,
@@ -214,17 +214,30 @@ impl Gate<'_> {
         if report.is_stopped() {
             return Err(StoreError::Stopped.into());
         }
-        // The old files may have the only intact copy of the state machine.
-        let lacks_state = report.description().is_some_and(|it| it.format == Format::FastLog)
-            && report
-                .findings
-                .iter()
-                .any(|it| it.code == Rule::STATE_MISMATCH && it.severity == Severity::Warning);
-        let has_errors = report.problem.is_some() || report.findings.errors() > 0 || lacks_state;
+        let has_errors = report.problem.is_some() || report.findings.errors() > 0;
         if has_errors && !is_locked(&report) {
             return Err(Error::Damaged);
         }
+        if report.description().is_some_and(|it| it.format == Format::FastLog) {
+            self.require_state_machine(path, observer)?;
+        }
         Ok(report)
+    }
+
+    /// After a split, the old files may have the only intact copy of the state machine.
+    fn require_state_machine(&self, path: &Path, observer: &mut dyn Observer) -> Result<(), Error> {
+        // This takes no lock, because the application may be running.
+        let options = OpenOptions { live: true, ..self.open.clone() };
+        let opened =
+            watching(observer, |it| OpenStore::open(self.fs, self.clock, path, &options, it));
+        let opened = opened.map_err(StoreError::from)?;
+        let finding = split_state::check_node(
+            self.fs.as_ref(),
+            (&opened).into(),
+            Some(Level::Quick),
+            observer,
+        )?;
+        if finding.is_some() { Err(Error::NoStateMachine) } else { Ok(()) }
     }
 
     /// Whether `current` continues each log that `change` has replaced.

@@ -36,6 +36,7 @@ pub mod layout_file;
 mod loss;
 mod other_tables;
 mod plan;
+mod predecessor;
 mod prepare;
 mod request;
 mod state_machine;
@@ -67,6 +68,8 @@ pub use other_tables::{OtherTables, run_with_other_tables};
 #[doc(hidden)]
 pub use plan::{Compared, Copied, GroupPlan};
 pub use plan::{Loss, Migration, Plan};
+#[doc(hidden)]
+pub use predecessor::is_predecessor;
 pub use request::Request;
 pub(crate) use request::server_of;
 #[doc(hidden)]

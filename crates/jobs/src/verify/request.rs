@@ -240,7 +240,9 @@ impl Check<'_> {
             node.broken.push(finding);
         }
         if !open.alone && !self.request.is_preview {
-            let finding = split_state::check_node(fs, source, *level, self.observer)
+            // A live copy need not include that file.
+            let level = self.request.live.is_none().then_some(*level);
+            let finding = split_state::check_node(fs, source, level, self.observer)
                 .map_err(|error| self.problem(Error::Store(error), report.found.clone()))?;
             outcome.add(finding.into_iter().collect());
         }

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use crate::api::{Format, OpenOptions, OpeningWatch, Store, StoreError, leftover};
+use crate::io::shell::with_suffix;
 use crate::open::{Found, OpenStore, Opener, recognise};
 use crate::servers::original_of;
 use raftlog_model::remedy::{Loss, Procedure, Remedy};
@@ -35,6 +36,11 @@ pub fn is_ahead(log: &dyn Store, other: &dyn Store) -> Result<bool, StoreError> 
     Ok(false)
 }
 
+/// As [`is_ahead`], but also true if damage may hide the end of `log`.
+pub fn may_be_ahead(log: &dyn Store, other: &dyn Store) -> bool {
+    log.opening_findings().iter().any(|it| it.is_error()) || is_ahead(log, other).unwrap_or(true)
+}
+
 /// Sets [`Recognised::later_log`](crate::servers::Recognised::later_log) if `opened` is a redb log, and a
 /// FastLog that was taken for its unused copy may be ahead of it.
 ///
@@ -55,20 +61,23 @@ pub(super) fn note_later_conversion(
         if !is_stray || original_of(&place.file).is_some() {
             continue;
         }
+        // Release 0.4.0 rolled such a FastLog back to a redb file of the same name.
+        let is_named_so = *place.file == with_suffix(&description.store, ".fastlog");
         let found = match recognise(opener.fs, &place.file, options) {
-            Ok(Found::Store(found)) if found.format == Format::FastLog => Found::Store(found),
+            Ok(Found::Store(found)) if found.format == Format::FastLog || is_named_so => {
+                Found::Store(found)
+            }
             _ => continue,
         };
         let other = Opener { options, ..opener }.open_found(&place.file, found, watch);
-        let other = other.map_err(StoreError::from);
-        match other.and_then(|other| is_ahead(other.store.as_ref(), store.as_ref())) {
-            Ok(false) => continue,
+        match other.map_err(StoreError::from) {
+            Ok(other) if !may_be_ahead(other.store.as_ref(), store.as_ref()) => continue,
             Err(StoreError::Stopped) => return Err(StoreError::Stopped),
-            // A log that is locked or damaged may be ahead too.
-            Ok(true) | Err(_) => {}
+            // A log that is locked or cannot be opened may be ahead too.
+            Ok(_) | Err(_) => {}
         }
         let explanation =
-            format!("a FastLog that may have later writes than {}", description.store.display());
+            format!("a log that may have later writes than {}", description.store.display());
         let step = "Find out which log the application opens, and specify that log by its path";
         *finding = leftover(&place.file, place.len_bytes, &explanation)
             .with_remedy(Remedy::from(Procedure::sentence("find-log", Loss::Nothing, step)));

@@ -38,7 +38,7 @@ pub use error::{Cause, OpenError};
 #[doc(hidden)]
 pub use kept_logs::{kept_beside, kept_log};
 #[doc(hidden)]
-pub use later_conversion::is_ahead;
+pub use later_conversion::{is_ahead, may_be_ahead};
 
 #[doc(hidden)]
 pub use {

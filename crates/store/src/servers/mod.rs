@@ -70,7 +70,7 @@ pub use recognised::{Ownership, Recognised};
 #[doc(hidden)]
 pub use replayed::{EntryCheck, Soundness};
 #[doc(hidden)]
-pub use set_aside::original_of;
+pub use set_aside::{has_word_for_copy, original_of};
 pub(crate) use unknown::IN_RAFT_FOLDER;
 #[doc(hidden)]
 pub use unknown::UNKNOWN_PROGRAM;

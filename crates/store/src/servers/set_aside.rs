@@ -18,7 +18,8 @@ fn marks_copy(word: &[u8]) -> bool {
 }
 
 /// Whether any word of `path` below `dir` is one for a copy, as in `backup/raft.db`.
-pub(crate) fn has_word_for_copy(dir: &Path, path: &Path) -> bool {
+#[doc(hidden)]
+pub fn has_word_for_copy(dir: &Path, path: &Path) -> bool {
     let below = path.strip_prefix(dir).unwrap_or(Path::new("")).as_os_str().as_bytes();
     below.split(|byte| !byte.is_ascii_alphabetic()).any(marks_copy)
 }

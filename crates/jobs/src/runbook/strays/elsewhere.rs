@@ -10,7 +10,7 @@ use std::sync::Arc;
 use crate::runbook::places::is_fastlog;
 use crate::runbook::strays::{FoundLog, count_unique_commands};
 use crate::store::journal::resolved;
-use crate::store::open::is_ahead;
+use crate::store::open::may_be_ahead;
 use crate::store::redb::placeholder;
 use crate::store::{OpenError, OpenStore, StoreError};
 use crate::vfs::{FileKind, Fs, parent_of};
@@ -55,7 +55,7 @@ pub fn later_fastlog(
 }
 
 fn has_later_writes(copy: &FoundLog, log: &FoundLog) -> Result<bool, StoreError> {
-    if is_ahead(copy.opened.store.as_ref(), log.opened.store.as_ref())? {
+    if may_be_ahead(copy.opened.store.as_ref(), log.opened.store.as_ref()) {
         return Ok(true);
     }
     for group in &copy.groups {

@@ -34,15 +34,18 @@ impl SplitState {
         self.file.as_ref()?.file_name()
     }
 
-    /// The first of `files` that has this name, or else the first that has one of the tables and no log.
+    /// The first redb file that has this name, or else one of the tables and no log. A file that has only
+    /// the name comes last.
     pub fn find_in<'f>(&self, fs: &dyn Fs, files: &'f [PathBuf]) -> Option<&'f PathBuf> {
         let has_tables = |path: &&PathBuf| {
             let Ok(file) = RedbFile::open(fs, path) else { return false };
             self.tables.iter().any(|name| file.table(name).is_some())
                 && matches!(holds_log(fs, path, &RedbSchema::default()), Ok(false))
         };
-        let named = self.name().and_then(|name| files.iter().find(|path| path.ends_with(name)));
-        named.or_else(|| files.iter().find(has_tables))
+        let is_redb =
+            |path: &&PathBuf| !matches!(RedbFile::open(fs, path), Err(StoreError::NotFound { .. }));
+        let named = || files.iter().filter(|path| path.file_name() == self.name());
+        named().find(is_redb).or_else(|| files.iter().find(has_tables)).or_else(|| named().next())
     }
 
     /// Checks the header of the file at `path`, and at the full `level` also its pages. It takes no lock.
