@@ -71,8 +71,9 @@ pub struct Migrate {
     pub other_tables_to: Option<PathBuf>,
     /// Also write all data of the redb file FILE except its log into DST
     ///
-    /// FILE is only read. If it still contains a log, that log is left out. DST is written in the
-    /// same redb file format as FILE. Requires --to redb.
+    /// FILE is not modified, but --in-place moves it to the old files if it is in the node. If it
+    /// still contains a log, that log is left out. DST is written in the same redb file format as
+    /// FILE. Requires --to redb.
     #[arg(long, value_name = "FILE", help_heading = REDB)]
     #[arg(conflicts_with_all = ["group_of", "group", "unnamed", "redb_format"])]
     pub other_tables_from: Option<PathBuf>,

@@ -225,3 +225,13 @@ fn a_runbook_notices_a_leftover_state_machine_in_its_plan_and_accepts_one_on_ano
     shell.run(0, &runbook("STATE=../disk/state", "freeze convert switch backup rollback"));
     shell.run(0, "raftlog diff n1/log.redb v/raft.redb");
 }
+
+#[test]
+fn a_node_can_be_switched_again_after_a_late_rollback_with_its_state_machine() {
+    let shell = Shell::new();
+    unpack("1-shared-file", shell.0.path());
+    shell.run(0, "mkdir -p v/log v/sm && cp n1/log.redb v/log");
+    let steps = "freeze convert switch clean rollback freeze convert switch";
+    shell.run(0, &runbook("LOG=log/log.redb STATE=sm/kv", steps));
+    shell.run(0, "raftlog diff n1/log.redb v && test -f v/sm/kv");
+}

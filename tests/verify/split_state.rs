@@ -22,6 +22,7 @@ fn the_old_files_are_kept_while_the_state_machine_is_damaged_or_missing() {
             shell.run(0, &format!("cp intact {state} && {damage} {state}"));
             shell.says(code, "raftlog verify v --json", "R118");
             shell.run(12, "raftlog discard v");
+            shell.run(3, "raftlog backup v - > b.tgz");
         }
         shell.run(0, &format!("cp intact {state} && raftlog discard v && raftlog verify v"));
         let code = if state.starts_with("v/") { 1 } else { 0 };
@@ -93,4 +94,19 @@ fn each_log_in_a_backup_needs_its_own_state_machine() {
 fn another_file_with_the_name_of_the_state_machine_is_no_fault() {
     let shell = split_to("v/sm/data");
     shell.run(0, "raftlog discard v && echo text > v/data && raftlog verify v");
+}
+
+#[test]
+fn the_copy_of_a_node_neither_checks_nor_takes_the_state_machine_of_the_original() {
+    let shell = Shell::new();
+    unpack("1-shared-file", shell.0.path());
+    shell.run(0, "mkdir -p v/log v/sm && cp n1/log.redb v/log");
+    shell
+        .run(0, "raftlog migrate v/log/log.redb --to fastlog --in-place --other-tables-to v/sm/kv");
+    shell.says(1, "cp -a v c && truncate -s 5000 c/sm/kv && raftlog verify c", "R118");
+    shell.run(0, "raftlog discard v && rm -r c && cp -a v c && cp v/sm/kv before");
+    let rollback = "--to redb --in-place --other-tables-from v/sm/kv";
+    shell.says(0, &format!("raftlog migrate c {rollback}"), "stays in place");
+    shell.run(0, "cmp before v/sm/kv");
+    shell.run(0, &format!("raftlog migrate v {rollback} && test ! -e v/sm/kv"));
 }

@@ -2,11 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::change::Node;
+use crate::change::own_changed_paths;
 use crate::event::{Meter, Observer, Phase};
 use crate::model::remedy::{Loss, Procedure};
 use crate::model::{Finding, Order, Remedy, Rule, Severity};
-use crate::store::journal::{self, Status};
+use crate::store::journal;
 use crate::store::redb::other_tables::SplitState;
 use crate::store::servers::has_word_for_copy;
 use crate::store::target::CHANGES_FOLDER;
@@ -63,8 +63,7 @@ pub(crate) fn find_among(
 /// Where a change to `log` has put the file, as long as its journal is kept.
 fn installed_at(fs: &dyn Fs, split: &SplitState, log: &Path) -> Option<PathBuf> {
     let (name, changes) = (split.name()?, journal::concerning(fs, log).ok()?);
-    let applied = changes.iter().rev().filter(|change| change.status == Status::Applied);
-    applied.flat_map(Node::paths_changed_by).find(|path| path.ends_with(name))
+    own_changed_paths(&changes).into_iter().find(|path| path.ends_with(name))
 }
 
 /// What is below the path that the operator has named.

@@ -13,6 +13,7 @@ use crate::store::target::{CHANGES_FOLDER, LOST_AND_FOUND, placeholder};
 use crate::store::{Format, OpenStore, Recognised, unused_name};
 use crate::ui::failure::Result;
 use crate::ui::report::migration::Migrated;
+use crate::ui::report::words;
 use crate::ui::session::{Answer, Session};
 use crate::ui::step::Step;
 use crate::ui::{errors, location};
@@ -70,7 +71,19 @@ pub(super) fn in_place(
     installation.result = log;
     installation.at = Some(place.clone());
     installation.also.extend(other_tables.zip(arguments.other_tables_to.clone()));
-    installation.set_aside.extend(arguments.other_tables_from.clone().filter(|_| !replaces_state));
+    if let Some(file) = &arguments.other_tables_from
+        && !replaces_state
+    {
+        // In a rehearsal on a copy of the node, it may be the file of the original.
+        if node.lease.node().has_file(file) {
+            installation.set_aside.push(file.clone());
+        } else {
+            answer.next.steps([Step::say(format!(
+                "{} is outside the node, and stays in place: if no other node uses it, move it away",
+                words::path(file)
+            ))]);
+        }
+    }
     let mut change = if dry_run || replaces_file {
         let files = [(installation.result, place.clone())].into_iter().chain(installation.also);
         let old = Some(own.store.clone()).filter(|log| !is_place(log));

@@ -235,13 +235,16 @@ impl Member<'_> {
         self.change(Change::of([Action::Move { from, to }]))
     }
 
+    fn is_in_data_dir(&self, path: &Path) -> bool {
+        resolved(self.fs(), path).starts_with(resolved(self.fs(), self.data))
+    }
+
     pub(super) fn back_up(&self) -> Outcome {
         let archive = self.backup_name("tar.gz")?;
         let mut line = command_line!["backup", self.data, archive];
-        let real = |path: &Path| resolved(self.fs(), path);
         if let Some(state) = &self.state
             && self.exists(state)
-            && !real(state).starts_with(real(self.data))
+            && !self.is_in_data_dir(state)
         {
             self.say(&format!("note: the backup does not contain {}", state.display()));
             line.push("--alone".into());
@@ -507,6 +510,14 @@ impl Member<'_> {
             let mut line = self.conversion(&self.new_log, &self.log, self.from);
             line.extend(command_line!["--in-place"].into_iter().chain(self.redb_target()));
             self.migrate(&format!("converting {}", self.new_log.display()), line)?;
+            // The conversion does not know how far the data directory reaches.
+            if let Some(state) = &self.state
+                && self.exists(state)
+                && self.is_in_data_dir(state)
+                && !self.is_same_path(state, &self.log)
+            {
+                self.move_to_backups(|_| false, std::slice::from_ref(state))?;
+            }
         }
         self.remove_converted()?;
         let is_ours = |change: &Recorded| [COMMAND, "migrate"].contains(&&*change.journal.command);

@@ -42,6 +42,7 @@ pub use installation::{Fingerprint, Installation};
 pub use lease::Lease;
 pub use node::{Log, Node};
 pub(crate) use preview::Preview;
+pub(crate) use resume::own_changed_paths;
 
 /// The command in the journal of a change that undoes an earlier one. Its request is the number of that
 /// change.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use crate::change::Error;
 use crate::change::files::{children, files_below};
+use crate::change::resume::own_changed_paths;
 use crate::model::Rule;
 use crate::store::journal::{self, Recorded, Status, resolved};
 use crate::store::open::recognise;
@@ -139,6 +140,16 @@ impl Node {
     /// Its changes so far, oldest first.
     pub fn changes(&self) -> &[Recorded] {
         &self.changes
+    }
+
+    /// Whether `file` is known to be this node's: it is inside the node, or a change has put it in place.
+    pub fn has_file(&self, file: &Path) -> bool {
+        let real = |path: &Path| resolved(self.fs.as_ref(), path);
+        let file = real(file);
+        let is_below_named = self.description().is_some_and(|it| file.starts_with(real(&it.path)));
+        file.starts_with(&self.home)
+            || is_below_named
+            || own_changed_paths(&self.changes).contains(&file)
     }
 
     /// The change that was interrupted.

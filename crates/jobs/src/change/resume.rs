@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use crate::change::files::{exists, failed};
 use crate::change::switch::{self, Direction};
 use crate::change::work_dirs::suffix_of;
-use crate::change::{Changed, Effect, Error, Lease, Origin};
+use crate::change::{Changed, Effect, Error, Lease, Node, Origin};
 use crate::event::Observer;
 use crate::store::journal::{Journal, Recorded, Status};
 use crate::vfs::{Fs, parent_of};
@@ -223,19 +223,33 @@ pub(super) fn other_unfinished(change: &Recorded) -> Error {
     Error::OtherUnfinished { command: command.to_owned() }
 }
 
-/// The server's user can write a journal, and root carries it out. So the journal of a user may name only
-/// that user's files and directories.
-pub(super) fn check_trust(fs: &dyn Fs, change: &Recorded) -> Result<(), Error> {
-    let (file, suffix) = (change.file(), suffix_of(&change.home));
-    // The copy of a node has its journal too, and the paths outside it are those of the original.
+/// A directory of `change` that shows that the node had another path then. The copy of a node has its
+/// journal too, and the paths outside it are those of the original.
+fn work_dir_of_original(change: &Recorded) -> Option<&Path> {
+    let suffix = suffix_of(&change.home);
     let is_own = |dir: &Path| {
         dir.starts_with(&change.home)
             || dir.file_name().is_some_and(|name| name.to_string_lossy().contains(&suffix))
     };
-    if let Some(dir) = change.journal.work_dirs.iter().find(|dir| !is_own(dir)) {
+    change.journal.work_dirs.iter().map(|dir| dir.0.as_path()).find(|dir| !is_own(dir))
+}
+
+/// The paths that the applied `changes` have changed, newest first, unless they may be another node's.
+pub(crate) fn own_changed_paths(changes: &[Recorded]) -> Vec<PathBuf> {
+    let is_own = |change: &&Recorded| {
+        change.status == Status::Applied && work_dir_of_original(change).is_none()
+    };
+    changes.iter().rev().filter(is_own).flat_map(Node::paths_changed_by).collect()
+}
+
+/// The server's user can write a journal, and root carries it out. So the journal of a user may name only
+/// that user's files and directories.
+pub(super) fn check_trust(fs: &dyn Fs, change: &Recorded) -> Result<(), Error> {
+    let file = change.file();
+    if let Some(dir) = work_dir_of_original(change) {
         let why = "these files belong to a change that was made when the node had a different \
             path, and can be used only with the node at that path";
-        return Err(Error::Unfit(dir.0.clone(), why));
+        return Err(Error::Unfit(dir.to_owned(), why));
     }
     let uid = fs.symlink_metadata(&file).map_err(failed("access", &file))?.owner.uid;
     match foreign_path(fs, change, uid) {
