@@ -71,7 +71,7 @@ pub struct Migrate {
     pub other_tables_to: Option<PathBuf>,
     /// Also write all data of the redb file FILE except its log into DST
     ///
-    /// FILE is not modified, but --in-place moves it to the old files if it is in the node. If it
+    /// FILE is not modified, but --in-place moves it to the old files if it is the node's. If it
     /// still contains a log, that log is left out. DST is written in the same redb file format as
     /// FILE. Requires --to redb.
     #[arg(long, value_name = "FILE", help_heading = REDB)]

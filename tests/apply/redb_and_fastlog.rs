@@ -210,7 +210,7 @@ fn a_rollback_in_place_replaces_the_redb_log_beside_the_fastlog_unless_that_is_a
     let shell = with_redb();
     shell.run(0, "raftlog migrate v/raft.redb v/raft.redb.fastlog --to fastlog && rm v/raft.redb");
     shell.run(0, "raftlog migrate later.db v/raft.redb --to redb");
-    shell.run(12, rollback);
+    shell.says(12, rollback, "later writes");
     shell.run(0, "raftlog diff later.db v/raft.redb");
 }
 
@@ -222,7 +222,8 @@ fn a_runbook_notices_a_leftover_state_machine_in_its_plan_and_accepts_one_on_ano
     shell.run(0, "raftlog migrate v v/raft.redb.fastlog --to fastlog --other-tables-to disk/state");
     shell.says(12, &runbook("STATE=../disk/state", "plan"), "trial conversion");
     shell.run(0, "rm disk/state");
-    shell.run(0, &runbook("STATE=../disk/state", "freeze convert switch backup rollback"));
+    let steps = "freeze convert switch clean backup rollback";
+    shell.says(0, &runbook("STATE=../disk/state", steps), "before the next switch");
     shell.run(0, "raftlog diff n1/log.redb v/raft.redb");
 }
 
@@ -234,4 +235,24 @@ fn a_node_can_be_switched_again_after_a_late_rollback_with_its_state_machine() {
     let steps = "freeze convert switch clean rollback freeze convert switch";
     shell.run(0, &runbook("LOG=log/log.redb STATE=sm/kv", steps));
     shell.run(0, "raftlog diff n1/log.redb v && test -f v/sm/kv");
+}
+
+#[test]
+fn a_rollback_does_not_replace_a_file_that_has_other_tables_or_cannot_be_read() {
+    let rollback = "raftlog migrate v/log.redb.fastlog --to redb --in-place";
+    let shell = Shell::new();
+    unpack("1-shared-file", shell.0.path());
+    shell.run(0, "raftlog migrate n1/log.redb bare.redb --to redb --allow-loss other-tables");
+    shell.run(0, "cp -a n1 v && raftlog migrate bare.redb v/log.redb.fastlog --to fastlog");
+    shell.says(12, rollback, "--other-tables-from");
+    shell.run(0, "cmp n1/log.redb v/log.redb && : > v/log.redb");
+    shell.says(12, rollback, "cannot be read");
+    shell.run(0, &format!("mv v/log.redb . && {rollback} v/log.redb && raftlog diff v bare.redb"));
+
+    shell.run(0, "rm -r v && cp -a n1 v");
+    shell
+        .run(0, "raftlog migrate v v/log.redb.fastlog --to fastlog --other-tables-to v/state.redb");
+    shell.run(12, rollback);
+    shell.run(0, &format!("{rollback} --other-tables-from v/state.redb"));
+    assert_eq!(shell.run(0, "ls v && raftlog diff --quiet n1 v"), "log.redb\n");
 }

@@ -18,7 +18,7 @@ fn the_old_files_are_kept_while_the_state_machine_is_damaged_or_missing() {
     for state in ["v/raft/state.redb", "v/state.redb", "v/sm/kv", "disk/state.redb"] {
         let shell = split_to(state);
         shell.run(0, &format!("raftlog verify v && cp {state} intact"));
-        for (damage, code) in [("truncate -s 5000", 1), ("truncate -s 0", 3), ("rm", 3)] {
+        for (damage, code) in [("truncate -s 5000", 1), ("truncate -s 0", 1), ("rm", 3)] {
             shell.run(0, &format!("cp intact {state} && {damage} {state}"));
             shell.says(code, "raftlog verify v --json", "R118");
             shell.run(12, "raftlog discard v");
@@ -35,7 +35,9 @@ fn a_damaged_page_is_found_without_the_journal_and_in_a_backup() {
     let shell = split_to("v/state.redb");
     shell.run(0, "raftlog discard v && sed -i s/last_applied/last_Applied/g v/state.redb");
     shell.says(1, "raftlog verify v --before-start", "R118");
+    shell.says(3, "raftlog backup v live.tar --live", "R118");
     shell.says(3, "raftlog backup v b.tar", "R118");
+    shell.run(12, "raftlog restore b.tar v --in-place --allow-loss");
     shell.says(1, "raftlog verify b.tar", "R118");
     shell.run(0, "raftlog verify v --alone && raftlog backup v c.tar --alone");
     let _application = ServerLock::on(shell.path("v/state.redb"));

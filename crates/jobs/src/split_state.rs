@@ -103,7 +103,7 @@ pub(crate) fn check_file(
         Ok(()) | Err(StoreError::Unsupported { .. }) => return Ok(None),
         Err(StoreError::Stopped) => return Err(StoreError::Stopped),
         Err(StoreError::Fault(fault)) => (format!("is damaged: {}", fault.kind), Severity::Error),
-        Err(StoreError::NotFound { .. }) => ("is not a redb file".to_owned(), Severity::Warning),
+        Err(StoreError::NotFound { .. }) => ("is not a redb file".to_owned(), Severity::Error),
         Err(error) => (format!("cannot be checked: {error}"), Severity::Warning),
     };
     Ok(Some(unusable(file, &what, severity)))

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use crate::change::{Change, Goal, Installation, Log, Node};
 use crate::commands::migrate::{Destination, Migrate, copy, open};
 use crate::gate;
-use crate::migrate::is_predecessor;
+use crate::migrate::replaces_predecessor;
 use crate::model::change::{Action, Losses};
 use crate::store::journal::resolved;
 use crate::store::releases::Releases;
@@ -49,15 +49,13 @@ pub(super) fn in_place(
     let is_place = |path: &Path| resolved(fs, path) == resolved(fs, &place);
     // The program may have gone on using the old redb file for its state machine.
     let replaces_state = arguments.other_tables_from.as_deref().is_some_and(is_place);
-    let replaces_file = replaces_state
-        || arguments.to == Format::Redb
-            && is_predecessor(
-                &session.fs,
-                &session.clock,
-                &place,
-                &session.open_options(),
-                &original.opened,
-            );
+    let mut replaces_file = replaces_state;
+    if arguments.to == Format::Redb && !replaces_state {
+        let options = session.open_options();
+        replaces_file =
+            replaces_predecessor(&session.fs, &session.clock, &place, &options, &original.opened)
+                .map_err(|error| errors::for_store(error, &session.context(path)))?;
+    }
     if !is_place(&own.store) && !replaces_file {
         require_free(session, own, arguments.to, &place)?;
     }
@@ -79,7 +77,7 @@ pub(super) fn in_place(
             installation.set_aside.push(file.clone());
         } else {
             answer.next.steps([Step::say(format!(
-                "{} is outside the node, and stays in place: if no other node uses it, move it away",
+                "{} stays in place, because it may be another node's: if it is not, move it away",
                 words::path(file)
             ))]);
         }

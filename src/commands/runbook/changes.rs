@@ -510,14 +510,7 @@ impl Member<'_> {
             let mut line = self.conversion(&self.new_log, &self.log, self.from);
             line.extend(command_line!["--in-place"].into_iter().chain(self.redb_target()));
             self.migrate(&format!("converting {}", self.new_log.display()), line)?;
-            // The conversion does not know how far the data directory reaches.
-            if let Some(state) = &self.state
-                && self.exists(state)
-                && self.is_in_data_dir(state)
-                && !self.is_same_path(state, &self.log)
-            {
-                self.move_to_backups(|_| false, std::slice::from_ref(state))?;
-            }
+            self.retire_state()?;
         }
         self.remove_converted()?;
         let is_ours = |change: &Recorded| [COMMAND, "migrate"].contains(&&*change.journal.command);
@@ -526,6 +519,24 @@ impl Member<'_> {
             self.verify()?;
         }
         self.say(&format!("{} is in {}", self.log.display(), self.from.format));
+        Ok(())
+    }
+
+    /// Moves a state machine that a rollback has merged to `BACKUPS`. The conversion may have left it,
+    /// because it does not know how far the data directory reaches.
+    fn retire_state(&self) -> Result<()> {
+        let Some(state) = &self.state else { return Ok(()) };
+        if !self.exists(state) || self.is_same_path(state, &self.log) {
+            return Ok(());
+        }
+        if self.is_in_data_dir(state) {
+            return self.move_to_backups(|_| false, std::slice::from_ref(state));
+        }
+        self.say(&format!(
+            "note: this node no longer uses {}, which is outside its data directory: move the file \
+             away before the next switch",
+            state.display()
+        ));
         Ok(())
     }
 

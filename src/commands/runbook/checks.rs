@@ -192,8 +192,8 @@ impl Member<'_> {
         };
         let text = format!("{} exists, but STATE must be a new file", state.display());
         let hint = "if the state machine already has its own file, do not set STATE";
-        let leftover = "if the file is left from a trial conversion, or from a switch that a restore \
-            has undone, move it out of the data directory";
+        let leftover = "if the file is left from a trial conversion, or from a switch that was \
+            undone, move it away";
         Err(self.failure(Kind::Refused, &text).hint(hint).hint(leftover))
     }
 

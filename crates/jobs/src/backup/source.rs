@@ -315,10 +315,6 @@ impl LockedSource {
             };
             if let Some(mut finding) = checked {
                 finding.tell(self.wording);
-                // Unlike other warnings about the store, this one makes the backup unusable.
-                if !finding.is_error() {
-                    self.findings.push(finding.clone());
-                }
                 verdicts.push(Verdict::of(Level::Full, &[finding].into_iter().collect()));
             }
         }

@@ -69,7 +69,7 @@ pub use other_tables::{OtherTables, run_with_other_tables};
 pub use plan::{Compared, Copied, GroupPlan};
 pub use plan::{Loss, Migration, Plan};
 #[doc(hidden)]
-pub use predecessor::is_predecessor;
+pub use predecessor::replaces_predecessor;
 pub use request::Request;
 pub(crate) use request::server_of;
 #[doc(hidden)]
