@@ -58,21 +58,24 @@ class Rewind:
         sources = [it.path for it in bases] + [path] * (not live)
         before, files = stamps(sources), set(self.copy.root.iterdir())
         dry = run(history.root, "rewind", path, *flags, "--dry-run", codes=(0, 12))
-        if dry["code"] == 12 and is_reachable(self.kept):
+        expected_code = dry["code"]
+        if expected_code == 12 and is_reachable(self.kept):
             # Across a gap nothing shows that a backup is of this history, but it can be rewound itself.
             named = next((it for it in bases if f"rewind {it.path}" in str(dry["error"])), None)
             if not named or named.entries.stop > node.entries.start:
                 raise Broken(f"a state and its entries can be had, but: {dry['error']['message']}")
-            path, self.node, self.is_of_base, dry["code"] = named.path, named.node, True, 0
+            path, self.node, self.is_of_base = named.path, named.node, True
+            # raftlog warns of a rewind point that leaves nothing out.
+            expected_code = 3 if self.cut == ["--before", named.entries.stop] else 0
             flags = [*self.cut, *member_flags(history, self.node), *base_flags(bases[: bases.index(named)])]
-        self.report = run(history.root, "rewind", path, *flags, "--out", self.copy.data(self.node), codes=(dry["code"],))
+        self.report = run(history.root, "rewind", path, *flags, "--out", self.copy.data(self.node), codes=(expected_code,))
         if stamps(sources) != before:
             raise Broken("a source was written")
-        if set(self.copy.root.iterdir()) - files != (set() if self.report["code"] else {self.copy.data(self.node)}):
+        if set(self.copy.root.iterdir()) - files != (set() if expected_code == 12 else {self.copy.data(self.node)}):
             raise Broken("something else than the target was written")
 
     def judge(self) -> str:
-        if self.report["code"]:
+        if self.report["code"] == 12:
             print(f"    {self.report['error']['message']}")
             return "refused"
         history, copy, node = self.history, self.copy, self.node

@@ -124,11 +124,14 @@ def skip(history: History, base: str) -> str:
             report = run(stage, *command, *chain_flags(history, base))
         if stamps([cluster.data(node)]) != before:
             raise Broken("the source was written")
-        for step in filter(lambda it: it["command"], report["next"]):
-            history.client.shell(step["command"], stage)
+        *changes, comparison = [it["command"] for it in report["next"] if it["command"]]
+        for change in changes:
+            history.client.shell(change, stage)
         shutil.rmtree(stage / f"new{node}")
         run(stage, "verify", cluster.path(node))
-        codes.append(run(stage, "compare", *map(cluster.path, cluster.nodes), codes=(0, 1, 3))["code"])
+        nodes = shlex.join(str(cluster.path(it)) for it in cluster.nodes)
+        _, *arguments = shlex.split(comparison.replace("NODE...", nodes))
+        codes.append(run(stage, *arguments, codes=(0, 1, 3))["code"])
     bring_up(cluster, cluster.nodes, "the cluster")
     expected = state_after([it for it in history.writes if it is not skipped])
     for node in cluster.nodes:
