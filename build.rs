@@ -20,7 +20,7 @@ const FIXED_ADDRESS: &str = "-no-pie";
 fn main() -> std::io::Result<()> {
     writeln!(stdout(), "cargo::rerun-if-changed=build.rs")?;
     let out_dir = PathBuf::from(var_os("OUT_DIR").unwrap_or_default());
-    for dir in ["completions", "man"] {
+    for dir in ["completions", "man", "schemas"] {
         writeln!(stdout(), "cargo::rerun-if-changed={dir}")?;
         compress_files(Path::new(dir), &out_dir.join(dir))?;
     }

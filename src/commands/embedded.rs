@@ -1,5 +1,5 @@
-//! The completion scripts and manual pages in the program. `build.rs` compresses them, because they
-//! would add almost 800 KB to it.
+//! The completion scripts, manual pages and JSON Schemas in the program. `build.rs` compresses them,
+//! because they would add about 1.5 MB to it.
 
 use std::io::read_to_string;
 

@@ -1,11 +1,27 @@
-//! `schema`: prints the JSON Schema of a command's output.
+//! `schema`: prints the JSON Schema of a command's output. A test keeps the files current, because the
+//! code that derives them would add 1 MB to the program.
 
-use crate::ui::failure::Result;
-use crate::ui::report::{Exit, document, schema};
+use crate::commands::embedded::{Embedded, embedded};
+use crate::ui::failure::{Failure, Kind, Result};
+use crate::ui::report::Exit;
 use crate::ui::session::Session;
+
+macro_rules! schemas {
+    ($($name:literal),*) => {
+        [$(($name, embedded!("schemas/", $name, ".json"))),*]
+    };
+}
+
+const SCHEMAS: &[(&str, Embedded)] = &schemas![
+    "inspect", "verify", "migrate", "compact", "backup", "restore", "diff", "compare", "recover",
+    "simulate", "repair", "formats", "bench", "summary", "rewind", "export", "apply", "revert",
+    "discard", "ls", "get", "dump"
+];
 
 pub fn run(session: &Session, command: &str) -> Result<Exit> {
     // The parser only accepts names that have a schema.
-    let text = schema::of(command).map_or_else(String::new, |schema| document(&schema));
-    session.print_text(&text)
+    let Some((_, schema)) = SCHEMAS.iter().find(|(name, _)| *name == command) else {
+        return Err(Failure::new(Kind::Internal, format!("the schema of {command} is missing")));
+    };
+    session.print_text(&schema.text()?)
 }

@@ -1,5 +1,5 @@
 //! Checks that the committed shell completions and manual pages match what the clap definitions
-//! generate. `UPDATE=1` rewrites them.
+//! generate, and that the JSON Schemas match their types. `UPDATE=1` rewrites them.
 
 mod bash;
 mod in_bash;
@@ -73,6 +73,21 @@ fn completions_are_current() {
 #[test]
 fn manual_pages_are_current() {
     assert_current("man", &pages());
+}
+
+#[test]
+fn schemas_are_current_and_the_binary_prints_them() {
+    let mut expected = BTreeMap::new();
+    for command in raftlog::cli::command().get_subcommands() {
+        if let Some(schema) = raftlog::report::schema::of(command.get_name()) {
+            expected
+                .insert(format!("{}.json", command.get_name()), raftlog::report::document(&schema));
+        }
+    }
+    assert_current("schemas", &expected);
+    for (file, text) in expected {
+        assert!(support::succeed(&["schema", file.trim_end_matches(".json")]) == text, "{file}");
+    }
 }
 
 #[test]
