@@ -24,7 +24,7 @@
 //!
 //! | to | use | or, without the command line, the crate |
 //! |---|---|---|
-//! | do what a command does | [`inspect`], [`verify`], [`assess`], [`migrate`], [`repair`], [`compare`], [`backup`] | `raftlog-jobs` |
+//! | do what a command does | [`inspect`], [`verify`], [`assess`], [`migrate`], [`in_place`], [`repair`], [`compare`], [`backup`] | `raftlog-jobs` |
 //! | read and write the entries of any format | [`store`] | `raftlog-store` |
 //! | keep the log of your own Raft node | [`fastlog`] | `raftlog-openraft`, `raftlog-raft-rs`, `raftlog-fastlog` |
 
@@ -41,7 +41,9 @@ pub use raftlog_jobs::dual;
 #[doc(hidden)]
 pub use raftlog_jobs::{archive, change, compact, decode, gate, keys, node, runbook};
 #[doc(no_inline)]
-pub use raftlog_jobs::{assess, backup, compare, inspect, live, migrate, repair, rewind, verify};
+pub use raftlog_jobs::{
+    assess, backup, compare, in_place, inspect, live, migrate, repair, rewind, verify,
+};
 use raftlog_jobs::{histogram, source};
 #[doc(no_inline)]
 pub use raftlog_model::{self as model, event};

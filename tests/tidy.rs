@@ -15,7 +15,16 @@ type Layers = &'static [&'static [&'static str]];
 const ARCHITECTURE: [(&str, Layers); 4] = [
     (
         "crates/store-core/src",
-        &[&["codec"], &["api"], &["io"], &["target"], &["salvage"], &["containers"], &["formats"]],
+        &[
+            &["codec"],
+            &["api"],
+            &["io"],
+            &["target"],
+            &["salvage"],
+            &["containers"],
+            &["formats"],
+            &["app_files"],
+        ],
     ),
     // Its lowest layer is the previous crate.
     (
@@ -34,13 +43,13 @@ const ARCHITECTURE: [(&str, Layers); 4] = [
             &["archive", "copy", "decode", "histogram"],
             &["change", "node"],
             &["compact", "compare", "dual", "inspect", "live", "migrate", "runbook"],
-            &["split_state"],
+            &["state_store"],
             &["backup"],
             &["source"],
             &["repair"],
             &["rewind", "verify"],
             &["gate", "keys"],
-            &["assess"],
+            &["assess", "in_place"],
         ],
     ),
     ("src", &[&["bench"], &["ui"], &["commands"]]),

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use crate::change::{Changed, Effect, Fingerprint, Goal, Installation, Lineage, Origin};
+use crate::change::{Change, Changed, Effect, Fingerprint, Installation, Origin};
 use crate::store::journal::Status;
 use crate::ui::failure::Result;
 use crate::ui::flags::{LossArgs, StoreArgs};
@@ -81,13 +81,8 @@ fn apply(session: &Session, arguments: &Apply, answer: &mut Answer<Changed>) -> 
         installation.change(in_place.lease.node(), &session.open_options()).and_then(|change| {
             in_place.lease.expect(*expect, result, &change, &mut session.watch()).map(|()| change)
         });
-    let mut change = change.map_err(|error| in_place.failure(error))?;
-    let own = in_place.lease.node().description().map(|found| found.format);
-    if !expect.covers_result() {
-        change.lineage = Lineage::Foreign;
-    } else if change.new_log.as_ref().map(|log| log.format) == own {
-        change.goal = Goal::NoNewError;
-    }
+    let change = change.map_err(|error| in_place.failure(error))?;
+    let mut change = Change::of_earlier_result(change, *expect, in_place.lease.node());
     change.keep_in.clone_from(&arguments.keep_in);
     in_place.carry_out(&change, arguments.loss.allowed(), answer)
 }

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use clap::{ArgGroup, Args};
 
-use crate::change::{Goal, Installation};
+use crate::change::{Change, Installation};
 use crate::commands::migrate::installing::{forget_copy, steps_to_replace};
 use crate::commands::migrate::{Destination, Migrate, Original, copy};
 use crate::compact::{self, Saving, Unfit};
@@ -138,6 +138,7 @@ fn as_migrate(arguments: &Compact, format: Format) -> Migrate {
         live: arguments.live,
         store: Default::default(),
         is_compaction: true,
+        destined: None,
     }
 }
 
@@ -233,8 +234,7 @@ fn replace_in_place(
     }
     let mut installation = Installation::of(&log);
     installation.at = Some(opened.description.store.clone());
-    let mut change = node.change_for(&installation)?;
-    (change.old_suffix, change.goal) = (Some(OLD_SUFFIX), Goal::NoNewError);
+    let change = Change::compaction(node.change_for(&installation)?, OLD_SUFFIX);
     // Scripts expect the exit code of the copy, whatever else `verify` finds in the node afterwards.
     let exit = answer.exit;
     node.carry_out(&change, Losses::NONE, answer).inspect_err(|_| forget_copy(answer))?;

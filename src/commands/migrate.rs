@@ -15,7 +15,7 @@ use clap::Args;
 use clap::builder::PossibleValuesParser;
 
 use crate::migrate::Request;
-use crate::migrate::{Error, LossName, Outcome, Plan, RealTargets, Unconfirmed};
+use crate::migrate::{Destined, Error, LossName, Outcome, Plan, RealTargets, Unconfirmed};
 use crate::model::{Durability, GroupId, TimeForm};
 use crate::store::codec::ValueCodec;
 use crate::store::embedded::{KeyRole, NamedKey};
@@ -119,6 +119,9 @@ pub struct Migrate {
     /// Whether the command is `compact`.
     #[arg(skip)]
     pub is_compaction: bool,
+    /// Where a runbook will install the new files.
+    #[arg(skip)]
+    pub destined: Option<Destined>,
 }
 
 fn named_key(text: &str) -> std::result::Result<NamedKey, String> {
@@ -162,6 +165,7 @@ pub fn run(session: &Session, arguments: &Migrate) -> Result<Exit> {
         if arguments.target_args.dry_run || original.is_backup {
             return Ok(());
         }
+        answer.next.steps(installing::step_after_rollback(session, &original.opened, target));
         let own = &original.opened.description;
         answer.next.steps(if request(session, arguments).is_replacement(own, &answer.findings) {
             installing::steps_to_replace(session, &original.opened, target)?
@@ -290,9 +294,12 @@ pub fn copy(
     original: &Original<'_>,
     destination: Destination<'_>,
     answer: &mut Answer<Migrated>,
-) -> Result<()> {
+) -> Result<Plan> {
     let Original { path, ref session, ref opened, is_backup } = *original;
     let (mut request, target_path) = (request(session, arguments), destination.log);
+    let destined =
+        Destined { log: destination.place.to_owned(), state: arguments.other_tables_to.clone() };
+    request.destined = if arguments.in_place { Some(destined) } else { arguments.destined.clone() };
     // From redb to redb, this consent would drop tables that the copy can keep, so `all` does not give
     // it. In `compact`, it would leave out the whole state machine.
     let can_keep_tables = (opened.store.format(), arguments.to) == (Format::Redb, Format::Redb)
@@ -344,6 +351,7 @@ pub fn copy(
     table_names::add_lost(plan, session.fs.as_ref(), opened);
     table_names::add_written(plan, session.fs.as_ref(), (arguments.to, &options.sink), target_path);
     destination.name_in(plan, arguments);
+    let plan = plan.clone();
     report(session, arguments, outcome, unconfirmed, None, answer);
     if arguments.target_args.dry_run {
         answer.next.steps((!arguments.in_place).then(|| session.context(path).step_after_plan()));
@@ -363,7 +371,7 @@ pub fn copy(
     if !is_backup {
         answer.next.extend(remedy::repair_command(&answer.findings));
     }
-    Ok(())
+    Ok(plan)
 }
 
 /// Refuses a format that the server of this data directory would not open.

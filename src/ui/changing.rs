@@ -429,7 +429,7 @@ fn for_consent(
     context: &Context,
 ) -> Box<Failure> {
     let (node, mut accept) = (words::path(&context.path), step_to_accept(change.losses, context));
-    let is_restore = matches!(change.lineage, Lineage::Backup { .. });
+    let is_restore = matches!(*change.lineage(), Lineage::Backup { .. });
     let (files, deed) = if is_restore { ("backup", "restore") } else { ("result", "change") };
     if let Some(why) = &forgone.stranger {
         let message =
@@ -444,10 +444,10 @@ fn for_consent(
     }
     let lost = changed::lost_words(forgone).join(", and ");
     let mut failure = loss_failure(change.losses, context);
-    if !lost.is_empty() && change.lineage != Lineage::Derived {
+    if !lost.is_empty() && *change.lineage() != Lineage::Derived {
         failure.message = format!("{node}: the {deed} loses {lost}; nothing was changed");
     }
-    if change.lineage == Lineage::Derived
+    if *change.lineage() == Lineage::Derived
         && let Some(lost) = changed::other_files_words(&forgone.other_files)
     {
         let mut all = change.losses.beyond(Losses::OTHER_FILES).names();
@@ -478,7 +478,7 @@ fn for_consent(
             .hints
             .push(Step::both("to keep those writes, convert the log back instead", convert));
     }
-    if change.lineage == Lineage::Earlier {
+    if *change.lineage() == Lineage::Earlier {
         failure.hints.extend(change.conditions.iter().map(Step::say));
     }
     failure.hints([accept])

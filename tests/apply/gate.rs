@@ -158,7 +158,10 @@ fn a_revert_removes_the_files_that_the_server_has_added_to_the_new_log() {
 fn discard_needs_consent_for_a_log_that_the_current_one_does_not_continue() {
     let machine = Machine::with_archive(RESCUED);
     machine.run(0, "mv two-logs/raft/wal .");
+    // The node then loses more than the operator has accepted.
+    machine.outcome("raftlog rewind consul --before 40 --out shorter");
     machine.outcome("raftlog rewind consul --before 50 --in-place --allow-loss");
+    machine.run(0, "rm -r consul/raft && mv shorter/raft consul");
     for node in ["two-logs", "consul"] {
         let verified = machine.json(0, &format!("raftlog verify {node}"));
         assert_eq!(commands(&verified), [""; 0]);
@@ -219,10 +222,15 @@ fn the_conversion_of_a_node_that_cannot_start_is_refused_also_in_a_dry_run() {
 }
 
 #[test]
-fn discard_needs_consent_for_tables_that_a_conversion_has_left_out() {
+fn discard_does_not_ask_again_for_a_loss_that_was_accepted() {
     let machine = Machine::with("1-shared-file");
     machine.outcome("raftlog migrate . --to fastlog --in-place --allow-loss other-tables");
-    assert_eq!(asked_for(&machine.json(12, "raftlog discard .")), "entries");
+    machine.run(0, "raftlog discard .");
+
+    let machine = Machine::with_archive(RESCUED);
+    machine.outcome("raftlog compact consul --in-place");
+    machine.outcome("raftlog rewind consul --before 50 --in-place --allow-loss");
+    machine.run(0, "raftlog discard consul && test ! -e consul/.raftlog");
 }
 
 #[test]

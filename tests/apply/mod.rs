@@ -4,6 +4,7 @@ mod crashes;
 mod gate;
 mod in_place;
 mod interrupted;
+mod library;
 mod options;
 mod placeholders;
 mod places;

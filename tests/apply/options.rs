@@ -196,7 +196,7 @@ fn a_snapshot_beyond_the_log_shows_a_loss_even_if_the_store_is_missing() {
     machine.changes_nothing(12, &format!("raftlog rewind etcd --before {cut} --in-place"), "etcd");
     machine.outcome("raftlog repair etcd --in-place --allow-loss");
     machine.run(0, "raftlog repair etcd --in-place");
-    machine.changes_nothing(12, "raftlog discard etcd", "etcd");
+    machine.run(0, "raftlog discard etcd");
 }
 
 #[test]

@@ -112,7 +112,10 @@ fn a_second_log_after_a_conversion_in_place_remains_a_fault() {
     let case = converted("raft.redb", "fastlog");
     case.remove("d/fastlog");
     case.says("migrate d/raft.redb --in-place --to fastlog", 0, &[]);
-    fs::copy(redb("redb-twins", "twin-dkron-3node-n1"), case.dir.join("d/raft.redb")).unwrap();
+    // A log with all writes of the FastLog is what a rollback leaves.
+    case.says("migrate d/raft.redb.fastlog d/raft.redb --to redb", 0, &[]);
+    case.says("verify --strict d", 0, &[]);
+    fs::copy(fixtures().join("openraft/raft.redb"), case.dir.join("d/raft.redb")).unwrap();
     assert_ne!(case.json("verify d")["exit_code"], 0);
     case.says("verify --strict d", 1, &[]);
 }

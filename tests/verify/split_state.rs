@@ -25,8 +25,7 @@ fn the_old_files_are_kept_while_the_state_machine_is_damaged_or_missing() {
             shell.run(3, "raftlog backup v - > b.tgz");
         }
         shell.run(0, &format!("cp intact {state} && raftlog discard v && raftlog verify v"));
-        let code = if state.starts_with("v/") { 1 } else { 0 };
-        shell.run(code, &format!("truncate -s 5000 {state} && raftlog verify v"));
+        shell.run(1, &format!("truncate -s 5000 {state} && raftlog verify v"));
     }
 }
 
@@ -111,4 +110,31 @@ fn the_copy_of_a_node_neither_checks_nor_takes_the_state_machine_of_the_original
     shell.says(0, &format!("raftlog migrate c {rollback}"), "stays in place");
     shell.run(0, "cmp before v/sm/kv");
     shell.run(0, &format!("raftlog migrate v {rollback} && test ! -e v/sm/kv"));
+}
+
+#[test]
+fn a_damaged_state_machine_is_noticed_while_the_application_runs() {
+    for state in ["v/state.redb", "disk/state.redb"] {
+        let shell = split_to(state);
+        shell.run(0, &format!("sed s/last_applied/last_Applied/g {state} > damaged"));
+        let _log = ServerLock::on(shell.path("v/raft/log.redb.fastlog/anchor.fastlog"));
+        let _state = ServerLock::on(shell.path(state));
+        shell.run(0, "raftlog verify v --live && raftlog discard v --dry-run");
+        shell.run(0, &format!("cat damaged > {state}"));
+        shell.says(1, "raftlog verify v --live", "R118");
+        shell.run(12, "raftlog discard v");
+    }
+}
+
+#[test]
+fn the_rollback_of_a_copy_inside_the_node_leaves_its_state_machine() {
+    for copy in ["v/raft/trial.fastlog", "v/trial.fastlog", "v/sm/log.redb.fastlog"] {
+        let shell = split_to("v/raft/state.redb");
+        shell.run(0, &format!("cp -a v/raft before && cp -a v/raft/log.redb.fastlog {copy}"));
+        let flags = "--to redb --in-place --other-tables-from v/raft/state.redb";
+        shell.run(0, &format!("raftlog migrate {copy} {flags} || test $? = 3"));
+        for name in ["state.redb", "log.redb", "log.redb.fastlog"] {
+            shell.run(0, &format!("diff -r before/{name} v/raft/{name}"));
+        }
+    }
 }

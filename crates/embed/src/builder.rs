@@ -7,7 +7,7 @@ use std::sync::Arc;
 use crate::groups::Log;
 use crate::import::files::Files;
 use crate::keys::{Declared, record_in};
-use crate::{Adapter, Error, Groups, Program, Types, import, neighbours, open_group};
+use crate::{Adapter, Error, Groups, Program, Types, import, neighbours, node_record, open_group};
 use raftlog_fastlog::policy::Strategy;
 use raftlog_fastlog::{Memory, Options, PastCache};
 use raftlog_model::LogState;
@@ -256,7 +256,7 @@ impl Settings {
         neighbours::refuse_new_log(&self)?;
         Files(&self.fs).create_parent(&self.path)?;
         let log = self.open_as_it_is()?;
-        import::own_store::refuse_lost_state(&log)?;
+        log.keep_record(node_record::for_start(&log.settings, log.engine())?);
         old_log.as_deref().map(|old| import::occupy(&log.settings, old)).transpose()?;
         Ok(log)
     }

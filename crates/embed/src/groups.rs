@@ -3,17 +3,17 @@
 use std::collections::BTreeMap;
 use std::marker::PhantomData;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use crate::builder::Settings;
 use crate::records::{Records, has_grant};
 use crate::witness::{Witness, last_index};
-use crate::{Adapter, Error, Group, open_group};
+use crate::{Adapter, Error, Group, node_record, open_group};
 use raftlog_fastlog::format::GroupNo;
 use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{Batch, Counters, FastLog};
 use raftlog_model::{GroupId, LogState};
-use raftlog_store_core::formats::embedded::{Record, RestartVote};
+use raftlog_store_core::formats::embedded::{NodeRecord, Record, RestartVote};
 
 /// How many names of groups an error lists.
 const LISTED_MAX: usize = 10;
@@ -28,6 +28,8 @@ pub(crate) struct Log {
     pub(crate) settings: Settings,
     pub(crate) witness: Option<Witness>,
     open: Mutex<OpenGroups>,
+    /// What every group records of the node. An export leaves the record as it is.
+    node_record: OnceLock<NodeRecord>,
     /// Whether the program has asked for its groups, and not for a single one.
     is_shared: AtomicBool,
     is_closed: AtomicBool,
@@ -44,7 +46,21 @@ impl Log {
     pub(crate) fn new(engine: FastLog, new_group: LogState, settings: Settings) -> Log {
         let (witness, (open, is_shared, is_closed)) =
             (Witness::open(&settings, &engine), Default::default());
-        Log { engine, new_group, settings, witness, open, is_shared, is_closed }
+        Log {
+            engine,
+            new_group,
+            settings,
+            witness,
+            open,
+            node_record: OnceLock::new(),
+            is_shared,
+            is_closed,
+        }
+    }
+
+    /// The record is written once a group has shown that this is the program's log.
+    pub(crate) fn keep_record(&self, record: NodeRecord) {
+        self.node_record.get_or_init(|| record);
     }
 
     pub(crate) fn engine(&self) -> &FastLog {
@@ -159,8 +175,12 @@ impl Log {
                 (id, number),
                 &self.new_group,
                 self.witness.as_ref(),
+                self.node_record.get(),
             )?),
         };
+        if let Some(record) = self.node_record.get().filter(|_| open.is_empty()) {
+            node_record::write(&self.engine, record, self.settings.imported_groups.is_some())?;
+        }
         open.insert(number, (id.clone(), Arc::clone(&records)));
         Ok(Group::new(Arc::clone(self), number, records))
     }

@@ -15,6 +15,7 @@ mod guessed_codec;
 mod import;
 mod keys;
 mod neighbours;
+mod node_record;
 mod open_group;
 mod program;
 mod records;

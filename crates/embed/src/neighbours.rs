@@ -6,8 +6,10 @@ use crate::Error;
 use crate::builder::Settings;
 use crate::import::files::{EXPORTED, Files, IMPORTED};
 use raftlog_store_core::api::RedbSchema;
-use raftlog_store_core::formats::redb::{holds_log, placeholder};
+use raftlog_store_core::formats::redb::holds_log;
+use raftlog_store_core::io::paths::is_same_place;
 use raftlog_store_core::io::shell::with_suffix;
+use raftlog_store_core::target::placeholder::Placeholder;
 use raftlog_vfs::{FileKind, parent_of};
 
 /// Files by which the directories of RocksDB and LevelDB, sled, fjall, LMDB and hiqlite-wal
@@ -48,11 +50,11 @@ pub(crate) fn refuse_new_log(settings: &Settings) -> Result<(), Error> {
         // A missing directory is created later, and the engine reports one that is closed.
         let mut paths = settings.fs.list(dir).unwrap_or_default();
         paths.retain(|path| !is_accounted_for(settings, path));
-        for (path, named) in paths.iter().filter_map(|path| Some((path, moved_to(settings, path)?)))
+        for Placeholder { path, fastlog: named, .. } in
+            paths.iter().filter_map(|path| Placeholder::at(settings.fs.as_ref(), path))
         {
-            let (path, real) =
-                (path.display(), |path| settings.fs.canonicalize(parent_of(path)).ok());
-            if named.file_name() == new.file_name() && real(&named) == real(new) {
+            let path = path.display();
+            if is_same_place(settings.fs.as_ref(), &named, new) {
                 return refused(format!(
                     "expected the log that has moved here from {path}, found nothing. Mount its disk or \
                      restore a backup: with an empty log the node could vote twice"
@@ -107,12 +109,6 @@ fn is_no_log(settings: &Settings, path: &Path) -> bool {
 fn size_of_file(settings: &Settings, path: &Path) -> Option<u64> {
     let found = settings.fs.metadata(path).ok();
     found.filter(|found| found.kind == FileKind::File).map(|found| found.size_bytes)
-}
-
-/// The log that `path` names, if it is a placeholder.
-fn moved_to(settings: &Settings, path: &Path) -> Option<PathBuf> {
-    size_of_file(settings, path).filter(|size| *size == placeholder::BYTES as u64)?;
-    placeholder::read(settings.fs.as_ref(), path).ok()?
 }
 
 fn has_known_names(settings: &Settings, dir: &Path) -> bool {

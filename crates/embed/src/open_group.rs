@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use crate::builder::Settings;
-use crate::import::own_store::{note_imported_groups, note_state_store};
+use crate::import::own_store::note_imported_groups;
 use crate::keys::Key;
 use crate::records::{Change, Records, has_grant};
 use crate::witness::{Witness, last_index};
@@ -14,7 +14,7 @@ use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{Batch, FastLog, REDB_LAYOUT_KEY};
 use raftlog_model::{GroupId, HardState, IndexRange, LogState, StableValue};
 use raftlog_store_core::codec::ValueCodec;
-use raftlog_store_core::formats::embedded::{GroupLayout, Record, RestartVote};
+use raftlog_store_core::formats::embedded::{GroupLayout, NodeRecord, Record, RestartVote};
 use raftlog_store_core::formats::redb::described::RecordedLayout;
 
 /// A group while it is being opened. Nothing is written before every check has passed.
@@ -33,6 +33,7 @@ pub(crate) fn open(
     (id, number): (&GroupId, GroupNo),
     new_group: &LogState,
     witness: Option<&Witness>,
+    node_record: Option<&NodeRecord>,
 ) -> Result<Records, Error> {
     let mut stored = engine.state(number).unwrap_or_default();
     // The checks below must not take the layout for one of the program's records.
@@ -47,7 +48,9 @@ pub(crate) fn open(
     if stored.schema.is_none() {
         (group.state.schema, group.state.note) = (new_group.schema.clone(), new_group.note.clone());
     }
-    note_state_store(settings, &mut group.state);
+    if let Some(record) = node_record {
+        record.write(&mut group.state);
+    }
     note_imported_groups(settings, &mut group.state);
     let was_examined = group.layout()?.is_opaque();
     let mut keys = Vec::new();

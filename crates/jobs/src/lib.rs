@@ -20,6 +20,7 @@ pub mod dual;
 pub mod gate;
 #[doc(hidden)]
 pub mod histogram;
+pub mod in_place;
 pub mod inspect;
 #[doc(hidden)]
 pub mod keys;
@@ -33,7 +34,7 @@ pub mod rewind;
 pub mod runbook;
 #[doc(hidden)]
 pub mod source;
-mod split_state;
+mod state_store;
 pub mod verify;
 
 #[doc(no_inline)]

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use crate::backup::{self, Innermost, Mounted};
 use crate::event::Observer;
 use crate::live;
+use crate::state_store::LiveCopy;
 use crate::store::open::recognise;
 use crate::store::{Found, Level, OpenError, OpenOptions};
 use crate::vfs::{Clock, Fs};
@@ -74,5 +75,23 @@ impl NamedSource {
             return Ok(Unpacked::Snapshot(Box::new(file)));
         }
         Ok(Unpacked::Node(Box::new(backup::mount_innermost(file, scratch, observer)?)))
+    }
+}
+
+/// How the files of a running application are copied.
+pub(crate) struct Running<'r> {
+    pub clock: &'r dyn Clock,
+    pub options: &'r live::Options,
+}
+
+impl LiveCopy for Running<'_> {
+    fn copy(
+        &self,
+        fs: &Arc<dyn Fs>,
+        store: &Path,
+        observer: &mut dyn Observer,
+    ) -> Result<Arc<dyn Fs>, live::Error> {
+        let options = OpenOptions::default();
+        Ok(NamedSource::open(fs, self.clock, store, &options, Some(self.options), observer)?.fs)
     }
 }

@@ -23,6 +23,7 @@
 )]
 
 pub mod api;
+pub mod app_files;
 pub mod codec;
 mod compat;
 pub mod containers;

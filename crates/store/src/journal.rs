@@ -16,6 +16,8 @@ use crate::target::CHANGES_FOLDER;
 use raftlog_model::Order;
 use raftlog_vfs::{Fs, OpenMode, parent_of, read_exact_at};
 
+pub use crate::io::paths::resolved;
+
 /// The version of the journals that this release writes, and the only one that it reads.
 pub const VERSION: u32 = 1;
 /// Enough for a change of about 100,000 files.
@@ -178,9 +180,21 @@ pub struct Journal {
     /// The watched files and symbolic links that the change has left alone.
     #[serde(default)]
     pub untouched: Option<Vec<JournalPath>>,
+    /// Whether all new files are copies that raftlog has made of the node's sound files. Releases up to
+    /// 0.5.0 record neither this nor the next; see [`Journal::is_conversion`].
+    #[serde(default)]
+    pub converts: Option<bool>,
+    /// The highest last index of the node's logs after the change.
+    #[serde(default)]
+    pub last_index: Option<u64>,
 }
 
 impl Journal {
+    /// Whether the change has converted or compacted the log.
+    pub fn is_conversion(&self) -> bool {
+        self.converts.unwrap_or(["compact", "migrate", "runbook"].contains(&self.command.as_str()))
+    }
+
     /// All its swaps, in order.
     pub fn swaps(&self) -> impl Iterator<Item = &Swap> {
         self.close.iter().chain(&self.switch).chain(&self.open)
@@ -288,15 +302,6 @@ pub fn concerning(fs: &dyn Fs, path: &Path) -> Result<Vec<Recorded>, StoreError>
         changes.extend(all.filter(|it| home == real || it.journal.watched.iter().any(overlaps)));
     }
     Ok(changes)
-}
-
-/// The absolute path without links, as far as it exists.
-pub fn resolved(fs: &dyn Fs, path: &Path) -> PathBuf {
-    match (fs.canonicalize(path), path.file_name()) {
-        (Ok(real), _) => real,
-        (Err(_), Some(name)) => resolved(fs, parent_of(path)).join(name),
-        (Err(_), None) => path.to_owned(),
-    }
 }
 
 /// The number and the status in the name of a journal's file.

@@ -1,22 +1,20 @@
 //! How the copy gets into the node: with `--in-place`, or later with the printed `raftlog apply`.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use crate::change::{Change, Goal, Installation, Log, Node};
-use crate::commands::migrate::{Destination, Migrate, copy, open};
-use crate::gate;
-use crate::migrate::replaces_predecessor;
-use crate::model::change::{Action, Losses};
+use crate::change::{Installation, Node};
+use crate::commands::migrate::{Destination, Migrate, copy, open, request};
+use crate::in_place::{Conversion, conditions};
+use crate::model::change::Losses;
 use crate::store::journal::resolved;
-use crate::store::releases::Releases;
-use crate::store::target::{CHANGES_FOLDER, LOST_AND_FOUND, placeholder};
-use crate::store::{Format, OpenStore, Recognised, unused_name};
+use crate::store::open::app_files::is_same_place;
+use crate::store::{Format, Input, OpenStore, Recognised};
 use crate::ui::failure::Result;
+use crate::ui::location;
 use crate::ui::report::migration::Migrated;
 use crate::ui::report::words;
 use crate::ui::session::{Answer, Session};
 use crate::ui::step::Step;
-use crate::ui::{errors, location};
 use crate::vfs::parent_of;
 
 /// `migrate --in-place`.
@@ -26,12 +24,13 @@ pub(super) fn in_place(
     path: &Path,
     answer: &mut Answer<Migrated>,
 ) -> Result<()> {
-    let (fs, dry_run) = (session.fs.as_ref(), arguments.target_args.dry_run);
-    // A directory that is replaced by a log of another format cannot keep the old files itself.
-    let prepare = |node: Node| match node.description() {
-        Some(found) if found.format != arguments.to => node.housed_beside_log(),
-        _ => node,
-    };
+    let dry_run = arguments.target_args.dry_run;
+    let mut conversion = Conversion::to(arguments.to);
+    conversion.request = request(session, arguments);
+    conversion.target.clone_from(&arguments.target);
+    conversion.other_tables_to.clone_from(&arguments.other_tables_to);
+    conversion.other_tables_from.clone_from(&arguments.other_tables_from);
+    let prepare = |node| conversion.prepare(node);
     let Some(mut node) = session.in_place_with("migrate", path, &prepare, dry_run, answer)? else {
         return Ok(());
     };
@@ -39,66 +38,26 @@ pub(super) fn in_place(
         return Ok(());
     }
     let original = open(session, arguments, path, answer)?;
-    let own = &original.opened.description;
-    let mut installation = Installation::default();
-    installation.at.clone_from(&arguments.target);
-    let place = installation.place(node.lease.node(), own, arguments.to);
-    // A format that the server cannot read is refused before anything is copied.
-    let format = arguments.to;
-    node.at_gate(Losses::NONE, |_, _, _| gate::refuse_format(own.server(), format))?;
-    let is_place = |path: &Path| resolved(fs, path) == resolved(fs, &place);
-    // The program may have gone on using the old redb file for its state machine.
-    let replaces_state = arguments.other_tables_from.as_deref().is_some_and(is_place);
-    let mut replaces_file = replaces_state;
-    if arguments.to == Format::Redb && !replaces_state {
-        let options = session.open_options();
-        replaces_file =
-            replaces_predecessor(&session.fs, &session.clock, &place, &options, &original.opened)
-                .map_err(|error| errors::for_store(error, &session.context(path)))?;
-    }
-    if !is_place(&own.store) && !replaces_file {
-        require_free(session, own, arguments.to, &place)?;
-    }
     if let Some(file) = &arguments.other_tables_to {
         session.target(file, arguments.target_args.yes)?;
     }
-    let (log, other_tables) = scratch_paths(session, arguments, node.scratch()?)?;
-    let destination =
-        Destination { log: &log, other_tables: other_tables.as_deref(), place: &place };
-    copy(arguments, &original, destination, answer)?;
-    installation.result = log;
-    installation.at = Some(place.clone());
-    installation.also.extend(other_tables.zip(arguments.other_tables_to.clone()));
-    if let Some(file) = &arguments.other_tables_from
-        && !replaces_state
-    {
-        // In a rehearsal on a copy of the node, it may be the file of the original.
-        if node.lease.node().has_file(file) {
-            installation.set_aside.push(file.clone());
-        } else {
-            answer.next.steps([Step::say(format!(
-                "{} stays in place, because it may be another node's: if it is not, move it away",
-                words::path(file)
-            ))]);
-        }
-    }
-    let mut change = if dry_run || replaces_file {
-        let files = [(installation.result, place.clone())].into_iter().chain(installation.also);
-        let old = Some(own.store.clone()).filter(|log| !is_place(log));
-        let gone = old.into_iter().chain(installation.set_aside).map(Action::SetAside);
-        let mut change = Change::of(files.map(|(new, at)| Action::Install { new, at }).chain(gone));
-        change.new_log = Some(Log::new(place, arguments.to));
-        change
-    } else {
-        node.change_for(&installation)?
+    let planned = node
+        .at_gate(Losses::NONE, |gate, lease, _| conversion.plan(&gate, lease, &original.opened))?;
+    let destination = Destination {
+        log: &planned.log,
+        other_tables: planned.other_tables.as_deref(),
+        place: &planned.destined.log,
     };
-    change.conditions = conditions(own, arguments.to);
-    if own.format == arguments.to || !arguments.consent.accept.is_empty() {
-        change.goal = Goal::NoNewError;
+    let copied = copy(arguments, &original, destination, answer)?;
+    if let Some(file) = &planned.left_in_place {
+        answer.next.steps([Step::say(format!(
+            "{} stays in place, because it may be another node's: if it is not, move it away",
+            words::path(file)
+        ))]);
     }
-    // The operator has allowed these by the names that `migrate` has for them.
-    change.losses =
-        answer.result.as_ref().map_or(Losses::NONE, |it| it.migration.plan.losses_of_node());
+    let change =
+        conversion.change(planned, node.lease.node(), &original.opened.description, &copied);
+    let change = change.map_err(|error| node.failure(error))?;
     let allowed = change.losses.and(arguments.consent.loss.allowed_beside_copy());
     let carried_out = node.carry_out(&change, allowed, answer);
     carried_out.inspect_err(|_| forget_copy(answer))
@@ -107,61 +66,6 @@ pub(super) fn in_place(
 /// Drops the report of a copy that was made, but could not be installed.
 pub fn forget_copy(answer: &mut Answer<Migrated>) {
     *answer = Answer::new(std::mem::take(&mut answer.sources));
-}
-
-/// Refuses a `place` for the new log that holds anything but the placeholder of the old log.
-fn require_free(session: &Session, own: &Recognised, to: Format, place: &Path) -> Result<()> {
-    let is_no_data =
-        |name: &PathBuf| name.ends_with(CHANGES_FOLDER) || name.ends_with(LOST_AND_FOUND);
-    let is_empty_dir = session.fs.list(place).is_ok_and(|names| names.iter().all(is_no_data));
-    // Unlike a plain target, a change in place follows a link to the placeholder.
-    let fs = session.fs.as_ref();
-    let moved_to = placeholder::read(fs, place).ok().flatten();
-    let is_own_placeholder = to == Format::Redb
-        && moved_to.is_some_and(|log| resolved(fs, &log) == resolved(fs, &own.store));
-    if is_empty_dir || is_own_placeholder || session.fs.metadata(place).is_err() {
-        return Ok(());
-    }
-    let refused = session.log_target(place, to, true)?.refuse_placeholder_of_other(&own.store);
-    refused.map_err(|error| errors::for_target(error, session, place))
-}
-
-/// Where the log and the file of `--other-tables-to` are written before they are installed.
-fn scratch_paths(
-    session: &Session,
-    arguments: &Migrate,
-    scratch: PathBuf,
-) -> Result<(PathBuf, Option<PathBuf>)> {
-    let Some(file) = arguments.other_tables_to.as_ref().filter(|_| !arguments.target_args.dry_run)
-    else {
-        return Ok((scratch, arguments.other_tables_to.clone()));
-    };
-    // The log records the name of this file, so the file needs its final name already.
-    session.fs.create_dir(&scratch).map_err(session.io_failure("create", &scratch))?;
-    let file = scratch.join(file.file_name().unwrap_or_default());
-    Ok((unused_name(session.fs.as_ref(), &file, ".fastlog"), Some(file)))
-}
-
-/// What the server needs before it starts on a log in the format `to`.
-fn conditions(own: &Recognised, to: Format) -> Vec<String> {
-    if own.format == to {
-        return Vec::new();
-    }
-    let server = own.ownership.as_ref().map(|it| it.server);
-    let Some((server, store)) = server.and_then(|it| Some((it, it.store(to)?))) else {
-        return vec![format!(
-            "start only an application that opens a {to} log at this path: any other application \
-             may create an empty log"
-        )];
-    };
-    let name = server.name;
-    let release = (store.releases != Releases::All).then(|| {
-        let releases = server.in_words(store.releases);
-        format!("check the release: only {releases} opens {to}")
-    });
-    let configure =
-        format!("before {name} starts on the new log, its configuration needs {}", store.configure);
-    release.into_iter().chain([configure]).collect()
 }
 
 /// The steps that replace the log with its copy `new`. Empty if `new` is already where the server
@@ -220,4 +124,20 @@ fn step_to_apply(
     let finds_log = |node: Node| node.description().is_some_and(|it| it.store == own.store);
     let node = if session.node(&own.path).is_ok_and(finds_log) { &own.path } else { &own.store };
     Ok(Step { say: Some(say), ..session.step_to_apply(node, installation)? })
+}
+
+/// The step that follows a rollback to the path `new` of the old log, which leaves its source in the node.
+pub(super) fn step_after_rollback(
+    session: &Session,
+    opened: &OpenStore,
+    new: &Path,
+) -> Option<Step> {
+    let fs = session.fs.as_ref();
+    let files = Input::from(opened).app_files(fs)?;
+    if !is_same_place(fs, files.old_log.as_ref()?, new) {
+        return None;
+    }
+    let unused = [files.fastlog.as_path()].into_iter().chain(files.own_split_state());
+    let unused = Vec::from_iter(unused.map(words::path)).join(" and ");
+    Some(Step::say(format!("once the old application runs, move {unused} out of the node")))
 }

@@ -1,17 +1,16 @@
 //! `migrate --other-tables-to` and `--other-tables-from`, and the hints that lead to them.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use crate::commands::migrate::{Migrate, Original};
-use crate::migrate::{Error, LossName, OtherTables, Plan};
-use crate::store::redb::other_tables::file_of_other_tables;
-use crate::store::{Format, OpenStore, StoreError};
+use crate::migrate::{Error, LossName, OtherTables, OtherTablesHint, Plan, other_tables_hint};
+use crate::ui::report::words;
+
+use crate::store::{Format, StoreError};
 use crate::ui::failure::{Context, Result};
 use crate::ui::quote::{new_path, quoted_path};
 use crate::ui::session::Session;
 use crate::ui::step::Step;
-
-const USUAL_NAME: &str = "state.redb";
 
 /// The file for the other tables, if the operator named one. `target` is where a new one is written.
 pub(super) fn chosen<'a>(
@@ -48,22 +47,28 @@ pub(super) fn hints(
     plan: &Plan,
 ) -> Vec<Step> {
     let is_refused = |name| plan.losses.iter().any(|loss| loss.name == name && !loss.accepted);
-    let store = &opened.description.store;
-    let can_split = (opened.store.format(), arguments.to) == (Format::Redb, Format::FastLog)
-        && matches!(opened.store.files(), [file] if file.path == *store);
+    let hint = other_tables_hint(context.fs.as_ref(), opened.into());
+    let needs_split = is_refused(LossName::OtherTables) && arguments.to == Format::FastLog;
+    let split_to = |file: String| context.rerun_with(&format!("--other-tables-to {file}"));
     if arguments.group.chosen().is_some() {
         Vec::new()
-    } else if is_refused(LossName::OtherTables) && can_split {
-        let usual = if *is_backup { USUAL_NAME.into() } else { store.with_file_name(USUAL_NAME) };
-        let file = new_path(&usual, "");
-        vec![Step::run(context.rerun_with(&format!("--other-tables-to {file}")))]
+    } else if needs_split && let Some(OtherTablesHint::Leftover(file)) = &hint {
+        let say = format!(
+            "{} already exists. If it is left from an earlier conversion, move it out of the directory \
+             first, because the application would open that outdated file",
+            words::path(file)
+        );
+        vec![Step::both(say, split_to(quoted_path(file)))]
+    } else if needs_split && let Some(OtherTablesHint::Free(file)) = &hint {
+        let name = file.file_name().filter(|_| *is_backup).map(Path::new);
+        vec![Step::run(split_to(new_path(name.unwrap_or(file), "")))]
     } else if !is_refused(LossName::StateMachine) && !is_refused(LossName::StaleStateMachine) {
         Vec::new()
     } else if arguments.other_tables_from.is_some() {
         vec![Step::say(
             "set --other-tables-from to the redb file that this node's state machine used last",
         )]
-    } else if let Some(file) = recorded_file(context, opened) {
+    } else if let Some(OtherTablesHint::Existing(file)) = hint {
         let command = context.rerun_with(&format!("--other-tables-from {}", quoted_path(&file)));
         vec![Step::both("if this is the file that this node's state machine used last", command)]
     } else {
@@ -71,15 +76,6 @@ pub(super) fn hints(
             "add --other-tables-from, with the redb file that this node's state machine used last",
         )]
     }
-}
-
-/// The file that had the other tables when the log was converted, if it still exists.
-fn recorded_file(context: &Context, opened: &OpenStore) -> Option<PathBuf> {
-    let state = opened.store.state(opened.store.groups().ok()?.first()?).ok()?;
-    let beside = opened.description.store.with_file_name("");
-    // An import leaves no record, and a hint of `migrate` proposes this name.
-    let file = beside.join(file_of_other_tables(&state).as_deref().unwrap_or(USUAL_NAME));
-    context.fs.metadata(&file).is_ok().then_some(file)
 }
 
 /// The `chown` command for everything that was written, if raftlog could not set the owner.

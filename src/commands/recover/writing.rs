@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use crate::change::{Change, Changed, Goal, Origin};
+use crate::change::{Change, Changed, Origin};
 use crate::compare::recover::Peers;
 use crate::model::change::{Action, Losses};
 use crate::node::NodeState;
@@ -40,10 +40,9 @@ pub(super) fn write(session: &Session, nodes: &[Given], files: &[(PathBuf, Strin
         let store = &opened.description.store;
         let own =
             files.iter().filter(|(file, _)| [store, parent_of(store)].contains(&parent_of(file)));
-        let mut change =
-            Change::of(own.cloned().map(|(file, text)| Action::Write { file, bytes: text.into() }));
-        // The later steps of the recovery complete the change.
-        change.goal = Goal::Any;
+        let change = Change::step_of_procedure(
+            own.cloned().map(|(file, text)| Action::Write { file, bytes: text.into() }),
+        );
         changes.extend((!change.actions.is_empty()).then_some((node, change)));
     }
     execute(session, "--write", &changes).map(drop)
@@ -90,8 +89,8 @@ pub(super) fn copy_log<R>(
     let mut changes = Vec::new();
     for node in others {
         let actions = copy_reconfigured_log(log, &source.description, &open(node)?.description);
-        let mut change = Change::of(actions.map_err(|why| refused(node, why))?);
-        (change.losses, change.goal) = (Losses::ALL, Goal::NoNewError);
+        let change = Change::adoption_of_log(actions.map_err(|why| refused(node, why))?);
+
         changes.push((node, change));
     }
     if Losses::ALL.beyond(allowed) != Losses::NONE {

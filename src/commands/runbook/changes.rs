@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 
-use crate::change::{self, Change, Changed, Fingerprint, Goal, Installation, Lease, Origin};
+use crate::change::{self, Change, Changed, Fingerprint, Installation, Lease, Origin};
 use crate::commands::runbook::parts::{COMMAND, Member, Outcome, SWITCH, Stop, command_line};
 use crate::commands::runbook::undecided;
 use crate::compare;
@@ -16,7 +16,7 @@ use crate::node::NodeState;
 use crate::runbook::ServerLog;
 use crate::runbook::strays::{self, Places, Verdict};
 use crate::store::journal::{Recorded, resolved};
-use crate::store::target::{placeholder, remove_tree};
+use crate::store::target::remove_tree;
 use crate::store::{Format, Level, unused_name, with_suffix};
 use crate::ui::changing::refusal;
 use crate::ui::errors;
@@ -76,15 +76,15 @@ impl Member<'_> {
                     Action::SetAside(path)
                 }
             };
-            self.change(Change::of(strays.into_iter().map(remove)))?;
+            self.change(strays.into_iter().map(remove))?;
         }
         if self.needs_kept_log() {
             let (kept, at) = (self.kept_log(), self.log.clone());
             self.say(&format!("restoring {}", kept.display()));
-            self.change(Change::of([match self.last_switch() {
+            self.change([match self.last_switch() {
                 Some(_) => Action::Install { new: kept, at },
                 None => Action::Move { from: kept, to: at },
-            }]))?;
+            }])?;
         }
         self.place_state()?;
         if !self.has_log_at(self.current_log()) {
@@ -168,10 +168,10 @@ impl Member<'_> {
     }
 
     /// Makes a change that is no switch, and moves what it replaces to `BACKUPS`.
-    fn change(&self, mut change: Change) -> Result<()> {
+    fn change(&self, actions: impl IntoIterator<Item = Action>) -> Result<()> {
         let origin = Origin::new(COMMAND, "tidy");
         // The script has compared the files that it moves, and its next steps complete the node.
-        change.goal = Goal::Any;
+        let change = Change::step_of_procedure(actions);
         let number = self.execute(&mut self.lease()?, &origin, &change, Losses::ALL)?.number;
         self.move_to_backups(|change| Some(change.number) == number, &[])
     }
@@ -232,7 +232,7 @@ impl Member<'_> {
             );
             return Err(self.failure(Kind::Refused, &text).hint(hint));
         }
-        self.change(Change::of([Action::Move { from, to }]))
+        self.change([Action::Move { from, to }])
     }
 
     fn is_in_data_dir(&self, path: &Path) -> bool {
@@ -363,7 +363,10 @@ impl Member<'_> {
     }
 
     fn change_of(&self, installation: &Installation, lease: &Lease<'_>) -> Result<Change> {
-        installation.change(lease.node(), &self.session.open_options()).map_err(self.refusal())
+        installation
+            .change(lease.node(), &self.session.open_options())
+            .map(Change::conversion)
+            .map_err(self.refusal())
     }
 
     pub(super) fn convert(&self) -> Outcome {
@@ -455,14 +458,12 @@ impl Member<'_> {
         {
             return Ok(());
         }
-        self.change(Change::of([self.placeholder()]))
+        self.change([self.placeholder()])
     }
 
     /// Keeps an old release of the server from creating an empty redb log.
     fn placeholder(&self) -> Action {
-        let [dir, fastlog] =
-            [parent_of(&self.log), &self.new_log].map(|it| resolved(self.fs(), it));
-        Action::Write { file: self.log.clone(), bytes: placeholder::bytes_in(&dir, &fastlog) }
+        change::replace_with_placeholder(self.fs(), &self.log, &self.new_log)
     }
 
     /// The old logs and copies that earlier scripts and imports keep beside the log.

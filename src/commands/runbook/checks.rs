@@ -7,16 +7,16 @@ use std::path::{Path, PathBuf};
 use crate::commands::runbook::parts::{Member, command_line};
 use crate::runbook::is_usual_place;
 use crate::store::journal::resolved;
-use crate::store::redb::other_tables::{Whereabouts, whereabouts};
-use crate::store::redb::placeholder;
+use crate::store::open::app_files::app_files_at;
+use crate::store::target::placeholder::{self, Placeholder};
 use crate::store::target::remove_tree;
-use crate::store::{Format, OpenOptions, unused_name};
+use crate::store::{Format, unused_name};
 use crate::ui::failure::{Kind, Result};
 use crate::ui::quote::quoted_path;
 use crate::ui::report::output::tell;
 use crate::ui::report::{Exit, words};
 use crate::ui::session::Session;
-use crate::vfs::{FileKind, Fs, parent_of};
+use crate::vfs::{FileKind, Fs};
 
 const FORWARD_STEPS: [&str; 5] = ["plan", "convert", "switch", "roll", "turn"];
 const BACKWARD_STEPS: [&str; 4] = ["rollback", "plan-back", "back", "turn-back"];
@@ -137,13 +137,7 @@ impl Member<'_> {
 
     /// The placeholder that leads to the FastLog at `fastlog`.
     fn placeholder_of(&self, fastlog: &Path) -> Option<PathBuf> {
-        let dirs = [parent_of(fastlog), self.data].into_iter();
-        let is_file =
-            |path: &PathBuf| self.fs().metadata(path).is_ok_and(|it| it.kind == FileKind::File);
-        dirs.flat_map(|dir| self.fs().list(dir).unwrap_or_default()).filter(is_file).find(|path| {
-            let moved = placeholder::read(self.fs(), path).ok().flatten();
-            moved.is_some_and(|moved| self.is_same_path(&moved, fastlog))
-        })
+        Placeholder::near(self.fs(), fastlog, self.data).map(|found| found.path)
     }
 
     /// What to set, judging by the log that raftlog finds in the data directory.
@@ -216,18 +210,11 @@ impl Member<'_> {
     }
 
     fn was_split(&self) -> bool {
-        let had_tables = |old: &PathBuf| {
-            self.session
-                .open(old, &self.alone())
-                .is_ok_and(|it| !it.store.other_contents().is_empty())
-        };
-        let says_so = || {
-            let live = OpenOptions { live: true, ..self.alone() };
-            let store = self.session.open(&self.new_log, &live).ok()?.store;
-            whereabouts(&store.state(store.groups().ok()?.first()?).ok()?)
-        };
-        says_so() == Some(Whereabouts::SplitOff)
-            || [self.kept_log()].iter().chain(&self.named_after_log(".imported")).any(had_tables)
+        let files = app_files_at(&self.session.fs, &self.new_log, self.data);
+        // The runbooks of the first releases left the other tables in the old log.
+        let kept = self.session.open(&self.kept_log(), &self.alone());
+        files.and_then(|files| files.state).is_some_and(|state| state.is_split)
+            || kept.is_ok_and(|kept| !kept.store.other_contents().is_empty())
     }
 }
 

@@ -9,7 +9,9 @@ use std::path::{Path, PathBuf};
 use clap::{Args, Parser, ValueEnum};
 
 use crate::change::{self, Lease, Node};
+use crate::commands::Command;
 use crate::commands::{Arguments, dispatch};
+use crate::migrate::Destined;
 use crate::runbook::strays::process_using_log;
 use crate::runbook::{Name, ServerLog, new_log_of_node};
 use crate::store::journal::{self, Recorded, Status, resolved};
@@ -380,7 +382,13 @@ impl<'a> Member<'a> {
     /// Runs a raftlog command in this process.
     pub fn exit_of(&self, mut line: Vec<OsString>) -> Result<Exit> {
         line.push("--quiet".into());
-        let (parsed, line) = self.parse(line)?;
+        let (mut parsed, line) = self.parse(line)?;
+        // A copy that is not installed at once waits for the switch.
+        if let Command::Migrate(copy) = &mut parsed.command
+            && !copy.in_place
+        {
+            copy.destined = Some(Destined { log: self.new_log.clone(), state: self.state.clone() });
+        }
         let mut session = Session::new(line, Color::Auto);
         session.interruption = self.session.interruption.clone();
         let ended = dispatch(&session, parsed.command);

@@ -90,6 +90,9 @@ impl<'d> Diagnosis<'d> {
         let is_unchecked = verdict.recorded.as_ref().is_some_and(|it| it.sound.is_none());
         let is_archive = verdict.format.as_deref() == Some("archive");
         let what = if verdict.has_entries() { "log" } else { "snapshot or store" };
+        let mut faults = self.findings.iter().filter(|finding| finding.severity > Severity::Info);
+        let is_about_state =
+            !is_archive && faults.all(|finding| finding.code == Rule::STATE_MISMATCH);
         match Status::of(self.findings) {
             _ if self.findings.with_code(Rule::UNFINISHED_CHANGE) > 0 => {
                 "an interrupted change must be finished or reverted".to_owned()
@@ -102,6 +105,9 @@ impl<'d> Diagnosis<'d> {
             }
             Status::Damaged | Status::Unusable if verdict.error.is_some() => {
                 "the log cannot be read".to_owned()
+            }
+            Status::Damaged | Status::Warning if is_about_state && verdict.has_entries() => {
+                "the state machine is unusable, or does not fit the log".to_owned()
             }
             Status::Unusable => format!("no server can use the {what} as it is"),
             Status::Damaged => format!("the {what} is damaged or inconsistent"),

@@ -164,6 +164,10 @@ fn an_export_without_the_imported_store_says_what_is_missing() {
     let report = json(0, &["inspect", "--json", text(dir.path())]);
     assert_eq!(report["result"]["imported_stores"][0]["exists"], false, "{report:#}");
 
+    let refusal = node.roll_back().unwrap_err().to_string();
+    assert!(refusal.contains("raft.db.imported") && refusal.contains("empty file"), "{refusal}");
+    fs::write(dir.path().join("raft.db.imported"), "").unwrap();
+
     let mut export = Command::new(std::env::current_exe().unwrap());
     export.args(["--exact", std::thread::current().name().unwrap()]).env(OLD, &node.old);
     let said = String::from_utf8(export.output().unwrap().stderr).unwrap();

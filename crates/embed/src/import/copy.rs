@@ -8,7 +8,7 @@ use crate::import::redb_log::{open_checked, refuse_damage, unstopped};
 use crate::import::warn;
 use crate::keys::NAME_IT;
 use crate::records::Records;
-use crate::{Error, Types};
+use crate::{Error, Types, node_record};
 use raftlog_model::{GroupId, HardState, IndexRange, LogState, Severity, SnapshotNote};
 use raftlog_store_core::api::{LogSource, Store, StoreError};
 use raftlog_store_core::codec::ValueCodec;
@@ -184,6 +184,7 @@ impl<'s> Source<'s> {
     pub(super) fn copy_log(&self, target: Target, is_split: bool) -> Result<(), Error> {
         let (program, store) = (&self.settings.program, self.store.as_ref());
         let mut sink = Box::new(FastLogSink::create(target, None)?);
+        let record = node_record::for_import(self.settings, self.path, is_split);
         for (id, OldGroup { state, layout, range }) in &self.groups {
             let mut state = state.clone();
             if layout.codec() == ValueCodec::Raw {
@@ -202,6 +203,7 @@ impl<'s> Source<'s> {
             if self.misreads(id) {
                 state.note = GroupLayout::note_with_opaque(&state.note, true);
             }
+            record.write_at_departure(&mut state);
             sink.begin_group(id, &state)?;
             let (mut batch, mut bytes) = (Vec::new(), 0);
             for located in store.entries(id, *range)? {

@@ -12,38 +12,22 @@ use std::sync::Arc;
 
 use crate::builder::{Settings, normalised};
 use crate::groups::Log;
+use crate::import::base::{Base, is_numbered, without_keys};
 use crate::import::closed::{ClosedStore, Listing};
 use crate::import::files::{EXPORTED, Files, OldLog, failed};
-use crate::import::own_store::{Work, check_places, has_imported_groups, state_machine_of, stores};
-use crate::import::{occupy, take_over, two_logs, warn};
+use crate::import::own_store::{Work, state_machine_of, stores};
+use crate::import::{take_over, two_logs};
 use crate::neighbours::REDB;
-use crate::{Adapter, Builder, Error};
+use crate::{Adapter, Builder, Error, node_record};
 use raftlog_model::GroupId;
-use raftlog_store_core::formats::redb::other_tables::{Whereabouts, whereabouts};
 use raftlog_store_core::io::shell::with_suffix;
-use raftlog_store_core::target::{Ownership, imported};
+use raftlog_store_core::target::{Ownership, Target};
 use raftlog_vfs::parent_of;
 
 /// Ends the name of a store that is being written.
 const EXPORTING: &str = ".exporting";
 /// These end the names of files beside a closed store that have none of its data.
 const WITHOUT_DATA: [&str; 4] = ["lock", ".pid", "-shm", "-journal"];
-
-/// The store from which an export starts.
-enum Base {
-    /// The store that the import has kept.
-    Imported(PathBuf),
-    /// The store that the state machine uses.
-    Shared(PathBuf),
-    /// A new store, because this imported store no longer exists.
-    Missing(PathBuf),
-    /// A new store of another kind, because the program cannot open the imported redb file.
-    Unreadable { imported: PathBuf, why: String },
-    /// A new store, because this imported store could bring back a group that was removed.
-    OtherGroups(PathBuf),
-    /// A new store, because nothing shows that the node has ever had one.
-    New,
-}
 
 /// An export that has begun. All its functions wait for the disk.
 pub struct Export<A> {
@@ -73,17 +57,23 @@ impl<A> Drop for Export<A> {
 impl<A: Adapter> Export<A> {
     /// Looks at both places, and opens the FastLog if there is one.
     pub fn begin(builder: Builder<A>, old: PathBuf) -> Result<Export<A>, Error> {
-        let (settings, old) = (builder.settings, normalised(old));
+        let old = normalised(old);
+        let settings = Settings { old_log: Some(old.clone()), ..builder.settings };
         let (files, new) = (Files(&settings.fs), settings.path.as_path());
         if files.old_log(&old)? != OldLog::Present {
             // This finishes an import that a power cut has interrupted, and notices a log that is lost.
             take_over(&settings, &old)?;
         }
         let log = files.holds_data(new)?.then(|| settings.clone().open_for_copy()).transpose()?;
+        if let Some(log) = &log
+            && files.exists(&old)?
+        {
+            node_record::read(&settings, log.engine()).refuse_other_node(files.0.as_ref(), &old)?;
+        }
         let (work, base) = match &log {
             None => (Work::Nothing, None),
             Some(_) if files.old_log(&old)? == OldLog::Present => (Work::Compare, None),
-            Some(log) => (Work::Copy, Some(find_base(&settings, log, &old)?)),
+            Some(log) => (Work::Copy, Some(Base::find(log, &old)?)),
         };
         let store = if work == Work::Copy { with_suffix(&old, EXPORTING) } else { old.clone() };
         Ok(Export {
@@ -122,7 +112,7 @@ impl<A: Adapter> Export<A> {
         let files = Files(&self.settings.fs);
         if let (Work::Copy, Some(Base::Imported(base))) = (step, &self.base)
             && files.begins_with(base, REDB)
-            && imported::recorded_number(files.0.as_ref(), &self.old)?.is_none()
+            && !is_numbered(&self.settings, &self.old)
         {
             self.base = Some(Base::Unreadable { imported: base.clone(), why });
             return discard_copy(files, &self.old);
@@ -145,12 +135,22 @@ impl<A: Adapter> Export<A> {
                 imported.display()
             );
         }
+        if let Error::OwnStore { why, .. } = &mut error
+            && let Some(Base::Keys(seed)) = &self.base
+        {
+            *why += &format!(". {}", without_keys(seed, &self.old));
+        }
         error
     }
 
     fn copy_base(&mut self) -> Result<(), Error> {
         let files = Files(&self.settings.fs);
         discard_copy(files, &self.old)?;
+        if let Some(Base::Keys(seed)) = &self.base {
+            let written = Target::check(Arc::clone(files.0), &self.store, true)
+                .and_then(|target| seed.write(target));
+            return written.map_err(|error| self.with_way_out(self.open_error(error.to_string())));
+        }
         let Some(Base::Imported(base) | Base::Shared(base)) = &self.base else { return Ok(()) };
         let closed = self.hold(base)?;
         files.copy_tree(base, &self.store)?;
@@ -212,7 +212,7 @@ impl<A: Adapter> Export<A> {
         }
         if let Some(base) = self.base.take() {
             // After a power cut, the next export would no longer know what to say.
-            self.warn_of_gaps(&base, &log)?;
+            base.warn_of_gaps(&self.old, &log);
             self.publish(&base)?;
         }
         let (files, new) = (Files(&self.settings.fs), self.settings.path.as_path());
@@ -284,43 +284,6 @@ impl<A: Adapter> Export<A> {
             still the FastLog. Close the state machine, and export again";
         Err(Error::Import { path: state.to_owned(), what: what.to_owned() })
     }
-
-    fn warn_of_gaps(&self, base: &Base, log: &Log) -> Result<(), Error> {
-        let cause = match base {
-            Base::Missing(path) => format!("the imported store {} is missing", path.display()),
-            Base::Unreadable { why, .. } => format!("the imported store cannot be opened: {why}"),
-            Base::OtherGroups(path) => format!(
-                "the imported store {} is not used, because it may have a group that was removed",
-                path.display()
-            ),
-            Base::New => "there is no imported store, as on a node that joined on FastLog".into(),
-            Base::Imported(path) => {
-                if imported::recorded_number(self.settings.fs.as_ref(), &self.old)?.is_none() {
-                    let what = format!(
-                        "keys and tables other than the Raft log are taken from {}. The placeholder \
-                         does not name that store, so check that the node used it last",
-                        path.display()
-                    );
-                    warn(&self.old, &what);
-                }
-                return Ok(());
-            }
-            Base::Shared(_) => {
-                if !has_imported_groups(log) {
-                    let what = "a group that was removed on FastLog is still in this store, \
-                        unless the application has deleted it there too";
-                    warn(&self.old, what);
-                }
-                return Ok(());
-            }
-        };
-        let what = format!(
-            "{cause}. The exported store has the complete Raft log and the vote, but lacks any \
-             other keys and tables of the application, such as a cluster id or a snapshot table"
-        );
-        warn(&self.old, &what);
-        Ok(())
-    }
 }
 
 /// `NAME.exporting`, and the files that the store has named after it.
@@ -336,35 +299,4 @@ fn files_of_copy(files: Files<'_>, old: &Path) -> Result<Vec<PathBuf>, Error> {
 /// copy.
 fn discard_copy(files: Files<'_>, old: &Path) -> Result<(), Error> {
     files_of_copy(files, old)?.iter().try_for_each(|it| files.discard(it))
-}
-
-fn find_base(settings: &Settings, log: &Log, old: &Path) -> Result<Base, Error> {
-    let files = Files(&settings.fs);
-    check_places(settings, old)?;
-    let states =
-        log.engine().groups().into_iter().filter_map(|(_, number)| log.engine().state(number));
-    let is_split =
-        states.into_iter().any(|state| whereabouts(&state) == Some(Whereabouts::SplitOff));
-    let shared = match state_machine_of(settings, old) {
-        Some(path) if files.old_log(&path)? == OldLog::Present => Some(path),
-        None if !is_split => None,
-        Some(path) => {
-            let what = "the store of the state machine is missing. Put it back, and export again";
-            return Err(Error::Import { path, what: what.to_owned() });
-        }
-        None => {
-            let what = "expected the store of the state machine, which was stored together with \
-                the log, found none. Specify it with `other_tables_to`";
-            let path = settings.path.clone();
-            return Err(Error::Import { path, what: what.to_owned() });
-        }
-    };
-    occupy(settings, old)?;
-    Ok(match (shared, imported::store_of(settings.fs.as_ref(), old)?) {
-        (Some(path), _) => Base::Shared(path),
-        (None, Some(path)) if files.old_log(&path)? != OldLog::Present => Base::Missing(path),
-        (None, Some(path)) if has_imported_groups(log) => Base::Imported(path),
-        (None, Some(path)) => Base::OtherGroups(path),
-        (None, None) => Base::New,
-    })
 }

@@ -7,8 +7,9 @@ use std::sync::Arc;
 use crate::Error;
 use raftlog_model::IoError;
 use raftlog_store_core::api::StoreError;
-use raftlog_store_core::formats::redb::placeholder;
+use raftlog_store_core::io::files::has_bytes_at;
 use raftlog_store_core::io::shell::with_suffix;
+use raftlog_store_core::target::placeholder::{self, Placeholder};
 use raftlog_store_core::target::{Ownership, Target, imported, remove_tree};
 use raftlog_vfs::{
     FileKind, Fs, Held, LockError, LockMode, OpenMode, VfsFile, create_dirs, parent_of,
@@ -19,7 +20,7 @@ pub(crate) const IMPORTING: &str = ".importing";
 /// Ends the name of the old log after the import.
 pub(crate) const IMPORTED: &str = imported::SUFFIX;
 /// Ends the name of the FastLog after an export.
-pub(crate) const EXPORTED: &str = ".exported";
+pub(crate) const EXPORTED: &str = imported::EXPORT_SUFFIX;
 const COPIED_AT_ONCE_BYTES: usize = 1 << 20;
 
 /// What is at the path of the old log.
@@ -117,18 +118,16 @@ impl Files<'_> {
     /// Refuses a placeholder at `old` that names an existing log other than `new`. One that is gone may
     /// have been moved to `new`.
     pub(crate) fn refuse_other_log(self, old: &Path, new: &Path) -> Result<(), Error> {
-        let real = |path: &Path| self.0.canonicalize(path).ok();
-        let named = placeholder::read(self.0.as_ref(), old)?;
-        let Some(named) =
-            named.filter(|named| real(named).is_some_and(|named| Some(named) != real(new)))
-        else {
+        let fs = self.0.as_ref();
+        let Some(found) = Placeholder::at(fs, old) else { return Ok(()) };
+        if found.leads_to(fs, new) || fs.metadata(&found.fastlog).is_err() {
             return Ok(());
-        };
+        }
         let what = format!(
             "expected that this log has moved to {}, but it has moved to {}. Open that log: with \
              any other log the node could vote twice",
             new.display(),
-            named.display()
+            found.fastlog.display()
         );
         Err(Error::Import { path: old.to_owned(), what })
     }
@@ -297,17 +296,21 @@ impl Files<'_> {
         new: &Path,
         import_number: Option<u64>,
     ) -> Result<(), Error> {
-        let dir =
-            |path| self.0.canonicalize(parent_of(path)).map_err(failed("resolve", parent_of(path)));
-        let (from, to, name) =
-            (dir(old)?, dir(new)?, Path::new(new.file_name().unwrap_or_default()));
-        let new = to.join(name);
-        let new = new.strip_prefix(from).unwrap_or(&new);
-        let bytes = match import_number {
-            Some(number) => placeholder::bytes_after_import(new, number),
-            None => placeholder::bytes(new),
-        };
+        let bytes = placeholder::bytes_for(self.0.as_ref(), old, new, import_number);
         self.replace(path, |file| file.write_at(0, &bytes))
+    }
+
+    /// Writes the placeholder at `old` again, if it or its FastLog `new` has moved.
+    pub(crate) fn update_placeholder(self, old: &Path, new: &Path) -> Result<(), Error> {
+        let fs = self.0.as_ref();
+        let Some(found) = Placeholder::at(fs, old) else { return Ok(()) };
+        let bytes = placeholder::bytes_for(fs, old, new, found.import_number);
+        if fs.read_link(old).is_ok() || has_bytes_at(fs, old, 0, &bytes)? {
+            return Ok(());
+        }
+        let ownership = Ownership::of(fs, old)?;
+        self.replace(old, |file| file.write_at(0, &bytes))?;
+        Ok(ownership.apply(fs, old)?)
     }
 
     /// Keeps the old log under another name, or at `state`, and puts the placeholder in its place. There

@@ -7,6 +7,7 @@
 //! 2. A placeholder replaces the old file in one step. From now on the copies are the truth.
 //! 3. The copies get their names. If the power fails first, the next start does that.
 
+mod base;
 mod closed;
 mod copy;
 mod export;
@@ -67,7 +68,14 @@ pub(crate) fn occupy(settings: &Settings, old: &Path) -> Result<(), Error> {
             files.discard_empty_dir(old)?;
             files.write_placeholder(old, old, &settings.path, None)
         }
-        OldLog::Present | OldLog::Placeholder => Ok(()),
+        OldLog::Placeholder => {
+            // A full disk must not keep the node from starting, and the next start tries again.
+            if let Err(error) = files.update_placeholder(old, &settings.path) {
+                warn(old, &format!("cannot record the new path of the FastLog: {error}"));
+            }
+            Ok(())
+        }
+        OldLog::Present => Ok(()),
     }
 }
 

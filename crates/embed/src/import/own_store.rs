@@ -9,13 +9,17 @@ use crate::builder::{Settings, normalised};
 use crate::groups::Log;
 use crate::import::closed::ClosedStore;
 use crate::import::files::{Files, IMPORTING, ImportLock, OldLog};
+use crate::import::redb_log::unstopped;
 use crate::import::two_logs;
-use crate::{Adapter, Builder, Error};
+use crate::{Adapter, Builder, Error, node_record};
 use raftlog_model::{GroupId, LogState};
-use raftlog_store_core::formats::embedded::{GroupLayout, StateStore};
-use raftlog_store_core::formats::redb::other_tables::set_file_of_other_tables;
+use raftlog_store_core::api::RedbSchema;
+use raftlog_store_core::formats::embedded::GroupLayout;
+use raftlog_store_core::formats::redb::RedbStore;
+use raftlog_store_core::formats::redb::other_tables::Split;
 use raftlog_store_core::io::shell::with_suffix;
-use raftlog_store_core::target::{Ownership, Target, imported};
+use raftlog_store_core::target::placeholder::Placeholder;
+use raftlog_store_core::target::{Ownership, Target};
 use raftlog_vfs::{FileKind, parent_of};
 
 /// What an adapter has to do with the two logs.
@@ -45,6 +49,8 @@ pub struct Import<A> {
     settings: Settings,
     old: PathBuf,
     work: Work,
+    /// Where the old store goes, if the state machine continues with it.
+    state: Option<PathBuf>,
     lock: Mutex<Option<ImportLock>>,
     adapter: PhantomData<fn() -> A>,
 }
@@ -82,20 +88,6 @@ pub(super) fn state_machine_of(settings: &Settings, old: &Path) -> Option<PathBu
     settings.other_tables.as_deref().and_then(Path::file_name).map(|name| old.with_file_name(name))
 }
 
-/// Records where the old store has moved, so that the tool does not take the old log in it for the node's.
-pub(crate) fn note_state_store(settings: &Settings, state: &mut LogState) {
-    let Some(store) = settings.other_tables.as_deref().filter(|_| settings.has_own_store) else {
-        return;
-    };
-    let [dir, of_log] =
-        [store, &settings.path].map(|path| settings.fs.canonicalize(parent_of(path)).ok());
-    let dir = if dir == of_log { Some(PathBuf::new()) } else { dir };
-    let path = dir.zip(store.file_name()).map(|(dir, name)| dir.join(name));
-    if let Some(path) = path.as_deref().and_then(Path::to_str) {
-        set_file_of_other_tables(state, path);
-    }
-}
-
 /// Marks a group that is being imported, so that an export can tell whether any was removed since.
 pub(crate) fn note_imported_groups(settings: &Settings, state: &mut LogState) {
     if let Some(count) = settings.imported_groups {
@@ -121,34 +113,29 @@ fn refuse_state_left_behind(settings: &Settings, old: &Path) -> Result<(), Error
     {
         return Ok(());
     }
-    let Some(kept) = imported::store_of(settings.fs.as_ref(), old)? else { return Ok(()) };
+    let fs = settings.fs.as_ref();
+    let Some(kept) = Placeholder::at(fs, old).and_then(|found| found.imported_store(fs)) else {
+        return Ok(());
+    };
     if files.old_log(&kept)? != OldLog::Present {
         return Ok(());
     }
     let what = format!(
-        "expected the store of the state machine, found nothing. The log was imported without \
-         `other_tables_to`, and its store is now {}. If the state machine is in it, rename it to \
-         this path; if not, move it out of the directory",
+        "expected the store of the state machine, found nothing. If it was at this path, put it \
+         back. If the log was imported without `other_tables_to`, its store is now {}: if the state \
+         machine is in that store, rename it to this path; if not, move it out of the directory",
         kept.display()
     );
     Err(Error::Import { path: state, what })
 }
 
-/// Refuses a start without the state machine's store. The program would create an empty one, and an
-/// export would take that for the node's data.
-pub(crate) fn refuse_lost_state(log: &Log) -> Result<(), Error> {
-    let (settings, engine) = (&log.settings, log.engine());
-    let Some(path) = settings.other_tables.clone() else { return Ok(()) };
-    if !settings.has_own_store || Files(&settings.fs).exists(&path)? {
-        return Ok(());
-    }
-    let mut states = engine.groups().into_iter().filter_map(|(_, number)| engine.state(number));
-    if states.all(|state| StateStore::required_by(&state).is_none()) {
-        return Ok(());
-    }
-    let what = "the store of the state machine is missing. Put it back, or let the node rejoin with an \
-        empty directory. Only if the application can rebuild its state, create an empty store at this path";
-    Err(Error::Import { path, what: what.to_owned() })
+/// Whether the redb file `state` has exactly the other tables of the redb file `old`.
+fn is_split_into(settings: &Settings, old: &Path, state: &Path) -> bool {
+    let difference = || {
+        let log = RedbStore::open(settings.fs.as_ref(), old, &RedbSchema::default(), None)?;
+        Split::read(&settings.fs, &log, &mut unstopped)?.difference_at(state, &mut unstopped)
+    };
+    matches!(difference(), Ok(None))
 }
 
 /// The stores of the groups `ids`, which must be all that the log has, unless they are to be created.
@@ -179,9 +166,14 @@ impl<A: Adapter> Import<A> {
             check_places(&settings, &old)?;
             lock = Some(files.lock(new)?);
         }
+        let mut state = state_machine_of(&settings, &old);
         // Another process may have imported the log meanwhile.
         if lock.is_some() && files.old_log(&old)? == OldLog::Present {
-            if let Some(kept) = state_machine_of(&settings, &old)
+            // A conversion side by side has already given the state machine its own file.
+            if files.holds_data(new)? {
+                state.take_if(|state| is_split_into(&settings, &old, state));
+            }
+            if let Some(kept) = state.clone()
                 && files.old_log(&kept)? == OldLog::Present
             {
                 let what = format!(
@@ -201,7 +193,7 @@ impl<A: Adapter> Import<A> {
             }
         }
         refuse_state_left_behind(&settings, &old)?;
-        Ok(Import { settings, old, work, lock: Mutex::new(lock), adapter: PhantomData })
+        Ok(Import { settings, old, work, state, lock: Mutex::new(lock), adapter: PhantomData })
     }
 
     /// What is left to do.
@@ -220,6 +212,13 @@ impl<A: Adapter> Import<A> {
         let path = if self.work == Work::Copy { with_suffix(new, IMPORTING) } else { new.clone() };
         let imported_groups = Some(ids.len());
         let log = Settings { path, imported_groups, ..self.settings.clone() }.open_for_copy()?;
+        if self.work == Work::Copy {
+            log.keep_record(node_record::for_import(
+                &self.settings,
+                &self.old,
+                self.state.is_some(),
+            ));
+        }
         let found = stores(&log, ids, self.work == Work::Copy)?;
         found.ok_or_else(|| self.differ("their groups"))
     }
@@ -249,11 +248,10 @@ impl<A: Adapter> Import<A> {
             }
             // The state machine goes on with this store, or an export starts from it.
             files.sync_tree(&self.old)?;
-            let kept = state_machine_of(&self.settings, &self.old);
             files.retire(
                 &self.old,
                 new,
-                kept.as_deref(),
+                self.state.as_deref(),
                 self.settings.has_own_store,
                 &|path| closed.check(path),
             )?;

@@ -4,14 +4,15 @@ use std::path::{Path, PathBuf};
 
 use crate::assess::candidates::Assessor;
 use crate::assess::{Cost, Fix, Means, procedures};
-use crate::change::{Change, Lineage, Log, Node};
+use crate::change::{Change, Lineage, Log, Node, replace_with_placeholder};
 use crate::model::change::Action;
 use crate::model::remedy::Precaution;
 use crate::model::{Finding, Place, Rule, Severity};
 use crate::node::logs::{NodeLogs, ReadLog};
 use crate::store::journal::{Recorded, Status, resolved};
+use crate::store::open::app_files::{has_own_writes, is_ahead, is_source_of};
 use crate::store::servers::Voters;
-use crate::store::{Level, OpenOptions, StoreError};
+use crate::store::{Format, Input, Level, OpenOptions, StoreError};
 use crate::verify::{Report, Start};
 
 /// A conversion that the server has not followed.
@@ -46,6 +47,14 @@ impl Assessor<'_> {
         let alone = OpenOptions { alone: true, ..self.request.check.open.clone() };
         let ends = |it: &ReadLog| Vec::from_iter(it.node.logs.iter().map(|log| log.last));
         let original = self.read(&ignored.original, &alone)?;
+        let is_on_fastlog = converted.format() == Format::FastLog;
+        let is_other_format =
+            original.as_ref().is_none_or(|original| original.format() != converted.format());
+        if !is_other_format
+            || is_on_fastlog && self.was_rolled_back(&ignored, &converted, original.as_ref())?
+        {
+            return Ok(None);
+        }
         let is_unused = original.is_some_and(|original| ends(&original) == ends(&converted));
 
         let mut options = Vec::new();
@@ -62,7 +71,11 @@ impl Assessor<'_> {
                     .map(|it| ("revert", Means::Revert(ignored.change.number), it)),
             );
         }
-        let mut change = Change::of([Action::SetAside(ignored.second.clone())]);
+        let mut change = Change::of([if is_on_fastlog {
+            replace_with_placeholder(self.fs.as_ref(), &ignored.second, &ignored.converted)
+        } else {
+            Action::SetAside(ignored.second.clone())
+        }]);
         change.lineage = Lineage::Earlier;
         change.new_log = Some(Log::new(&ignored.converted, converted.format()));
         change
@@ -94,6 +107,29 @@ impl Assessor<'_> {
             ..Report::default()
         };
         Ok(Some((voters, options)))
+    }
+
+    /// A rollback that is not in place also puts a log at the old path, and leaves the `fastlog`. A later
+    /// conversion side by side may then have replaced that FastLog.
+    fn was_rolled_back(
+        &mut self,
+        ignored: &Ignored,
+        fastlog: &ReadLog,
+        original: Option<&ReadLog>,
+    ) -> Result<bool, StoreError> {
+        let log = fastlog.opened.store.as_ref();
+        let files = Input::from(&fastlog.opened).app_files(self.fs.as_ref());
+        let is_from_change = match files.and_then(|files| files.record) {
+            Some(record) => record.has_placeholder,
+            None => original.is_none_or(|original| {
+                !is_ahead(log, original.opened.store.as_ref()).unwrap_or(true)
+                    || is_source_of(original.opened.store.as_ref(), log)
+            }),
+        };
+        let alone = OpenOptions { alone: true, ..self.request.check.open.clone() };
+        let second = self.read(&ignored.second, &alone)?;
+        Ok(!is_from_change
+            || second.is_some_and(|second| !has_own_writes(log, second.opened.store.as_ref())))
     }
 
     fn ignored_conversion(&self, logs: &[PathBuf]) -> Option<Ignored> {

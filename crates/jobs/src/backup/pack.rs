@@ -221,13 +221,13 @@ impl Request {
 
 fn pack(
     request: &Request,
-    Prepared { fs, target, mut source, .. }: Prepared,
+    Prepared { fs: shared, target, mut source, .. }: Prepared,
     path: &Path,
     destination: &mut Destination<'_>,
     examiner: &mut Examiner<'_>,
     observer: &mut dyn Observer,
 ) -> Result<Packed, Error> {
-    let fs = fs.as_ref();
+    let fs = shared.as_ref();
     let dest = target.as_ref().map(Target::path);
     let level = request.options.compression.level();
     let method = dest.and_then(|dest| method_named(dest, level)).unwrap_or(Method::Gzip(level));
@@ -235,7 +235,7 @@ fn pack(
     let files = &files.collect::<Result<Vec<_>, _>>()?;
     std::thread::scope(|scope| {
         let first_pass = FirstPass::start(scope, fs, files);
-        let verdict = source.verdict(fs, examiner, observer)?;
+        let verdict = source.verdict(&shared, examiner, observer)?;
         let provenance = request.provenance_of(fs, &source, path)?;
         let (manifest, additions) =
             request.manifest_of(fs, &source, files, verdict, &provenance)?;

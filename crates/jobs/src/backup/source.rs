@@ -8,7 +8,7 @@ use std::sync::Arc;
 use crate::backup::file_list::{FileList, ListedFile};
 use crate::backup::manifest::{GroupNote, Verdict};
 use crate::backup::special_files::{OnDisk, SpecialFiles};
-use crate::backup::state::{excluded_fault, left_out_fault, split_states};
+use crate::backup::state::{excluded_fault, left_out_fault, left_out_of_application};
 use crate::backup::{Error, Examiner, io_error};
 use crate::event::{Observer, Unobserved};
 use crate::model::Remedy;
@@ -16,7 +16,7 @@ use crate::model::remedy::Wording;
 use crate::model::{Finding, Findings, GroupId, IndexRange, Place, Rule, Severity, Term};
 use crate::node::other_logs::{rivals, warn_only_of};
 use crate::node::{Identity, NodeState};
-use crate::split_state;
+use crate::state_store;
 use crate::store::open::{Opener, lock_shared, recognise};
 use crate::store::place_of;
 use crate::store::servers::{self, Advisor};
@@ -51,8 +51,8 @@ pub(super) struct LockedSource {
     left_out: Option<Finding>,
     /// The Raft state that is excluded in whole or in part.
     pub excluded: Vec<PathBuf>,
-    /// The packed files of state machines that were split from the logs.
-    split_states: Vec<PathBuf>,
+    /// Whether the files beside the logs are left unchecked.
+    is_alone: bool,
     wording: Wording,
     /// Locks on the files of stores that failed to open.
     _locks: Vec<Box<dyn Held>>,
@@ -160,7 +160,10 @@ pub(super) fn lock(
     let root = follow_link(fs.as_ref(), path)?;
     let log = root.join(description.store.strip_prefix(path).unwrap_or(Path::new("")));
     let list = list_files(fs.as_ref(), &root, &log, &stores)?;
-    check_complete(fs.as_ref(), &list, &description)?;
+    // A placeholder may lead to a FastLog on another disk, which is reported as left out.
+    if description.store.starts_with(path) || options.alone {
+        check_complete(fs.as_ref(), &list, &description)?;
+    }
     refuse_running_server(fs.as_ref(), &list)?;
     findings.extend(list.renamed().map(renamed));
     findings.extend(list.change_folders.iter().map(|folder| {
@@ -169,7 +172,9 @@ pub(super) fn lock(
     }));
     let opened = stores.first().and_then(|store| store.as_ref().ok()).filter(|_| !options.alone);
     let checked = if options.alone { Vec::new() } else { stores.iter().flatten().collect() };
-    let (split_states, lacks_split_state) = split_states(fs.as_ref(), &root, &list, &checked);
+    let lacks_split_state = checked
+        .iter()
+        .find_map(|opened| left_out_of_application(fs.as_ref(), &root, &list, opened));
     let mut left_out =
         opened.and_then(|opened| left_out_fault(fs.as_ref(), &root, opened)).or(lacks_split_state);
     if let Some(finding) = &mut left_out {
@@ -190,7 +195,7 @@ pub(super) fn lock(
         stores,
         left_out,
         excluded: Vec::new(),
-        split_states,
+        is_alone: options.alone,
         wording,
         _locks: locks,
     })
@@ -289,10 +294,11 @@ impl LockedSource {
     /// the packed directory.
     pub fn verdict(
         &mut self,
-        fs: &dyn Fs,
+        shared: &Arc<dyn Fs>,
         examiner: &mut Examiner<'_>,
         observer: &mut dyn Observer,
     ) -> Result<Verdict, Error> {
+        let fs = shared.as_ref();
         let mut verdicts = Vec::new();
         for store in std::mem::take(&mut self.stores) {
             let (store, verdict) = match store.map(|opened| examiner(opened, observer)) {
@@ -308,11 +314,12 @@ impl LockedSource {
         let excluded = if is_needed { self.warn_of_excluded(is_needed) } else { None };
         let lacks = self.left_out.clone().into_iter().chain(excluded);
         verdicts.extend(lacks.map(|lack| Verdict::of_lack(fs, lack)));
-        for file in &self.split_states {
-            let checked = match split_state::check_file(fs, file, Level::Full, observer) {
-                Err(StoreError::Stopped) => return Err(Error::Cancelled),
-                checked => checked?,
-            };
+        for opened in self.stores.iter().flatten().filter(|_| !self.is_alone) {
+            let checked =
+                match state_store::check(shared, opened.into(), Level::Full, None, observer) {
+                    Err(StoreError::Stopped) => return Err(Error::Cancelled),
+                    checked => checked?,
+                };
             if let Some(mut finding) = checked {
                 finding.tell(self.wording);
                 verdicts.push(Verdict::of(Level::Full, &[finding].into_iter().collect()));

@@ -3,11 +3,13 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use crate::backup::file_list::FileList;
+use crate::backup::file_list::{FileList, ListedFile};
 use crate::model::remedy::{Loss, Procedure};
 use crate::model::{FaultKind, Finding, IndexRange, LogIndex, Place, Remedy, Rule};
-use crate::split_state::find_among;
-use crate::store::redb::other_tables::{SplitState, Whereabouts, whereabouts};
+use crate::state_store::is_purged;
+use crate::store::Input;
+use crate::store::journal::resolved;
+use crate::store::open::app_files::is_same_place;
 use crate::store::servers::file_names::{VOTE, belongs_to_server, needed_files, state_names};
 use crate::store::{OpenStore, Recognised, Store};
 use crate::vfs::{FileKind, Fs, parent_of};
@@ -39,14 +41,9 @@ pub(super) fn left_out_fault(fs: &dyn Fs, root: &Path, opened: &OpenStore) -> Op
     let beside = fs.canonicalize(parent_of(&description.store)).ok()?;
     let top = description.data_dir.as_deref().and_then(|dir| fs.canonicalize(dir).ok());
     let top = top.unwrap_or_else(|| beside.clone());
-    let groups = store.groups().ok()?;
+
     let needs_state = is_trimmed(store.as_ref());
-    let is_split =
-        |group| store.state(group).is_ok_and(|it| whereabouts(&it) == Some(Whereabouts::SplitOff));
     let is_log_alone = fs.canonicalize(&description.store).is_ok_and(|log| log == root);
-    if needs_state && is_log_alone && groups.iter().any(is_split) {
-        return Some(cannot_restore(SPLIT_STATE, &root));
-    }
     let server = description.server();
     if let Some(state) = server.and_then(|it| it.files.state_elsewhere).filter(|_| is_log_alone)
         && store.opening_findings().iter().any(|it| it.code == Rule::UNSEEN_SNAPSHOT)
@@ -84,32 +81,46 @@ fn is_trimmed(store: &dyn Store) -> bool {
     groups.iter().any(|group| first_of(group).is_none_or(|first| first > LogIndex(1)))
 }
 
-/// The files in `list` that were split from these `logs`, and the error if one is needed but missing.
-pub(super) fn split_states(
+/// The error for an archive of `root` with the files in `list`, if it lacks a part of the application that
+/// has this FastLog.
+pub(super) fn left_out_of_application(
     fs: &dyn Fs,
     root: &Path,
     list: &FileList,
-    logs: &[&OpenStore],
-) -> (Vec<PathBuf>, Option<Finding>) {
-    let (mut found, mut missing) = (Vec::new(), None);
-    for OpenStore { store, description, .. } in logs {
-        let Some(split) = SplitState::of(store.as_ref()) else { continue };
-        // One file cannot be the state machine of two logs.
-        let files = list.files.iter().map(|file| &file.path).filter(|path| !found.contains(*path));
-        let files = Vec::from_iter(files.cloned());
-        if let Some(file) = find_among(fs, &split, root, &description.store, &files) {
-            found.push(file);
-        } else if is_trimmed(store.as_ref()) {
-            let step = "Back up a directory that also contains that file, or add --alone if the \
-                state machine is backed up separately";
-            let procedure = Procedure::sentence("back-up-state", Loss::Nothing, step);
-            missing = Some(
-                cannot_restore(SPLIT_STATE, &description.store)
-                    .with_remedy(Remedy::from(procedure)),
-            );
+    opened: &OpenStore,
+) -> Option<Finding> {
+    let files = Input::from(opened).app_files(fs)?;
+    let is_packed = |path: &Path| {
+        let real = resolved(fs, path);
+        let is_in_path = |file: &ListedFile| resolved(fs, &file.path).starts_with(&real);
+        list.files.iter().any(|file| file.path.starts_with(path))
+            || list.files.iter().any(is_in_path)
+    };
+    let is_trimmed = is_trimmed(opened.store.as_ref());
+    let is_log_alone = is_same_place(fs, root, &files.fastlog);
+    let lacks_state = files.state.as_ref().is_some_and(|state| match state.existing(fs) {
+        Some(path) => !is_packed(path) && (is_trimmed || !is_log_alone),
+        // The store of an earlier release may be in the archive, in a format that raftlog does not know.
+        None => {
+            is_trimmed
+                && state
+                    .is_needed(is_log_alone || state.is_certain && is_purged(opened.store.as_ref()))
         }
-    }
-    (found, missing)
+    });
+    let needed = if !is_packed(&files.fastlog) {
+        format!("its FastLog {}", files.fastlog.display())
+    } else if lacks_state {
+        SPLIT_STATE.to_owned()
+    } else {
+        let placeholder =
+            files.placeholder.filter(|found| !is_log_alone && !is_packed(&found.path))?;
+        format!("the files of its node in {}", parent_of(&placeholder.path).display())
+    };
+    let step = "Back up a directory that contains all files of the node, or add --alone if the rest is \
+        backed up separately";
+    let procedure = Procedure::sentence("back-up-state", Loss::Nothing, step);
+    let finding = cannot_restore(&needed, &files.fastlog);
+    Some(if is_log_alone { finding } else { finding.with_remedy(Remedy::from(procedure)) })
 }
 
 fn cannot_restore(needed: &str, file: &Path) -> Finding {

@@ -121,6 +121,8 @@ impl Lease<'_> {
             handovers: plan.handovers.clone(),
             keeps_elsewhere: change.keep_in.is_some(),
             loses_entries: change.losses.entries,
+            converts: Some(change.converts),
+            last_index: change.last_index,
             position: change.position.clone(),
             untouched: Some(untouched.cloned().map(JournalPath).collect()),
             ..Journal::default()

@@ -1,7 +1,7 @@
 //! Finds the stores that an application has kept when it imported its logs into FastLog.
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -9,8 +9,7 @@ use serde::Serialize;
 use crate::change::Node;
 use crate::change::discard::size_of;
 use crate::store::journal::resolved;
-use crate::store::target::{imported, placeholder};
-use crate::vfs::parent_of;
+use crate::store::target::placeholder::Placeholder;
 
 /// The application's old store, from a copy of which a rollback with `export_to` starts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
@@ -28,18 +27,11 @@ impl Node {
     /// The imported stores of the node's logs. No store is opened, so they may have any format.
     pub fn imported_stores(&self) -> Vec<ImportedStore> {
         let fs = self.fs.as_ref();
-        let logs: BTreeSet<PathBuf> = self.logs.iter().map(|log| resolved(fs, &log.path)).collect();
-        let dirs: BTreeSet<&Path> =
-            logs.iter().map(|log| parent_of(log)).chain([self.home.as_path()]).collect();
-        let is_placeholder = |path: &PathBuf| {
-            fs.metadata(path).is_ok_and(|it| it.size_bytes == placeholder::BYTES as u64)
-                && matches!(placeholder::read(fs, path), Ok(Some(log)) if logs.contains(&resolved(fs, &log)))
-        };
-        let names = dirs.into_iter().flat_map(|dir| fs.list(dir).unwrap_or_default());
-        let stores: BTreeSet<PathBuf> = names
-            .filter(is_placeholder)
-            .filter_map(|old| imported::store_of(fs, &old).ok()?)
-            .collect();
+        let placeholders = self
+            .logs
+            .iter()
+            .filter_map(|log| Placeholder::near(fs, &resolved(fs, &log.path), &self.home));
+        let stores = BTreeSet::from_iter(placeholders.filter_map(|found| found.imported_store(fs)));
         let describe = |path: PathBuf| ImportedStore {
             path: path.to_string_lossy().into_owned(),
             exists: fs.metadata(&path).is_ok(),

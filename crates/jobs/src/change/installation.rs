@@ -9,18 +9,25 @@ use xxhash_rust::xxh3::Xxh3;
 use crate::change::files::{children, exists, failed};
 use crate::change::inventory::Inventory;
 use crate::change::plan::targets_of;
+use crate::change::rollback_place::rollback_place;
 use crate::change::{Change, Error, Lease, Log, Node};
 use crate::event::Observer;
 use crate::model::change::{Action, Losses};
 use crate::store::journal::resolved;
+use crate::store::open::app_files::usual_fastlog;
 use crate::store::open::recognise;
-use crate::store::target::placeholder;
-use crate::store::{Format, Found, OpenOptions, Recognised, with_suffix};
-use crate::vfs::{FileKind, parent_of};
+use crate::store::target::placeholder::{self, Placeholder};
+use crate::store::{Format, Found, OpenOptions, Recognised};
+use crate::vfs::{Fs, parent_of};
 
-/// Where the FastLog goes that replaces the redb log at `log`.
-pub(crate) fn fastlog_beside(log: &Path) -> PathBuf {
-    with_suffix(log, ".fastlog")
+/// The action that takes the redb log at `log` out of use. Its path must not be left free, because the old
+/// application would start there with an empty log.
+pub fn replace_with_placeholder(fs: &dyn Fs, log: &Path, fastlog: &Path) -> Action {
+    let import_number = Placeholder::at(fs, log).and_then(|found| found.import_number);
+    Action::Write {
+        file: log.to_owned(),
+        bytes: placeholder::bytes_for(fs, log, fastlog, import_number),
+    }
 }
 
 /// A result, and how it gets into a node.
@@ -103,8 +110,14 @@ impl Installation {
     }
 
     /// Where a log in `format` is installed in the node that `own` describes.
-    pub fn place(&self, node: &Node, own: &Recognised, format: Format) -> PathBuf {
-        let (fs, log) = (node.fs.as_ref(), &own.store);
+    ///
+    /// # Errors
+    /// If the node does not show where the application looks for its redb log.
+    pub fn place(&self, node: &Node, own: &Recognised, format: Format) -> Result<PathBuf, Error> {
+        if let Some(at) = &self.at {
+            return Ok(at.clone());
+        }
+        let log = &own.store;
         let by_server = || {
             let opens = own
                 .server()
@@ -116,31 +129,18 @@ impl Installation {
                 .filter_map(|spot| Some(log.with_file_name(Path::new(spot.path).file_name()?)))
                 .next()
         };
-        let by_placeholder = || {
-            let mut beside = fs.list(parent_of(log)).ok()?.into_iter();
-            beside.find(|path| {
-                let target = placeholder::read(fs, path).ok().flatten();
-                target.is_some_and(|target| resolved(fs, &target) == resolved(fs, log))
-            })
-        };
-        // After a conversion side by side, the application on redb would still open this file.
-        let by_name = || {
-            let old = log.with_extension("");
-            let is_file = fs.metadata(&old).is_ok_and(|it| it.kind == FileKind::File);
-            (is_file && fastlog_beside(&old) == *log).then_some(old)
-        };
         let usual = match (own.format, format) {
             (old, new) if old == new => None,
-            (Format::Redb, Format::FastLog) => Some(fastlog_beside(log)),
-            (Format::FastLog, Format::Redb) => by_placeholder().or_else(by_name),
+            (Format::Redb, Format::FastLog) => Some(usual_fastlog(log)),
+            (Format::FastLog, Format::Redb) => Some(rollback_place(&node.fs, own)?),
             _ => by_server(),
         };
-        self.at.clone().or(usual).unwrap_or_else(|| log.clone())
+        Ok(usual.unwrap_or_else(|| log.clone()))
     }
 
     fn of_log(&self, node: &Node, own: &Recognised, format: Format) -> Result<Change, Error> {
         let (fs, log) = (node.fs.as_ref(), &own.store);
-        let at = self.place(node, own, format);
+        let at = self.place(node, own, format)?;
         let mut change = Change::default();
         let is_in_place = resolved(fs, &at) == resolved(fs, &self.result);
         if !is_in_place {
@@ -158,11 +158,17 @@ impl Installation {
             }
             change.actions.extend(match (own.format, format) {
                 (Format::Redb, Format::FastLog) if fs.list(log).is_err() => {
-                    let bytes =
-                        placeholder::bytes_in(&resolved(fs, parent_of(log)), &resolved(fs, &at));
                     vec![
-                        Action::Write { file: log.clone(), bytes },
+                        replace_with_placeholder(fs, log, &at),
                         Action::SetAside(placeholder::unfinished_import(&at)),
+                    ]
+                }
+                (Format::FastLog, Format::FastLog)
+                    if let Some(found) = Placeholder::near(fs, log, &own.path) =>
+                {
+                    vec![
+                        replace_with_placeholder(fs, &found.path, &at),
+                        Action::SetAside(log.clone()),
                     ]
                 }
                 _ => vec![Action::SetAside(log.clone())],

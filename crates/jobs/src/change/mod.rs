@@ -19,6 +19,7 @@ mod preview;
 mod procedures;
 mod resume;
 mod reversal;
+mod rollback_place;
 mod stage;
 mod switch;
 mod taken;
@@ -37,12 +38,11 @@ use crate::store::journal::{Recorded, Status};
 pub use discard::{Discarded, Kept, kept_at, kept_bytes, may_be_needed};
 pub use error::Error;
 pub use imported::ImportedStore;
-pub(crate) use installation::fastlog_beside;
-pub use installation::{Fingerprint, Installation};
+
+pub use installation::{Fingerprint, Installation, replace_with_placeholder};
 pub use lease::Lease;
 pub use node::{Log, Node};
 pub(crate) use preview::Preview;
-pub(crate) use resume::own_changed_paths;
 
 /// The command in the journal of a change that undoes an earlier one. Its request is the number of that
 /// change.
@@ -68,11 +68,15 @@ pub struct Change {
     #[doc(hidden)]
     pub ownership: Option<crate::store::target::Ownership>,
     /// Where the new files come from.
-    pub lineage: Lineage,
+    pub(crate) lineage: Lineage,
     /// What the node must be able to do afterwards.
-    pub goal: Goal,
+    pub(crate) goal: Goal,
     /// See [`Journal::position`](crate::store::journal::Journal::position).
     pub(crate) position: Option<String>,
+    /// See [`Journal::last_index`](crate::store::journal::Journal::last_index).
+    pub(crate) last_index: Option<u64>,
+    /// Whether all new files are copies that raftlog has made of the node's sound files.
+    pub(crate) converts: bool,
     /// The paths outside the node that it changes, and that may belong to another program.
     pub(crate) other_files: Vec<PathBuf>,
 }
@@ -98,7 +102,7 @@ pub enum Lineage {
 
 /// What a node must be able to do after a change.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Goal {
+pub(crate) enum Goal {
     /// Its server starts.
     #[default]
     Starts,
@@ -117,6 +121,47 @@ impl Change {
     /// A change that loses nothing.
     pub fn of(actions: impl IntoIterator<Item = Action>) -> Change {
         Change { actions: actions.into_iter().collect(), ..Change::default() }
+    }
+
+    /// One step of a procedure whose later steps complete the node, so that it need not start yet.
+    pub fn step_of_procedure(actions: impl IntoIterator<Item = Action>) -> Change {
+        Change { goal: Goal::Any, ..Change::of(actions) }
+    }
+
+    /// Gives the node the log of another member, for which it gives up its own entries and its vote.
+    pub fn adoption_of_log(actions: impl IntoIterator<Item = Action>) -> Change {
+        Change { losses: Losses::ALL, goal: Goal::NoNewError, ..Change::of(actions) }
+    }
+
+    /// `installing` puts a converted copy of the log in place.
+    pub fn conversion(installing: Change) -> Change {
+        Change { converts: true, ..installing }
+    }
+
+    /// `installing` puts a smaller copy of the log in place. The old file gets `old_suffix`.
+    pub fn compaction(installing: Change, old_suffix: &'static str) -> Change {
+        Change {
+            old_suffix: Some(old_suffix),
+            goal: Goal::NoNewError,
+            ..Change::conversion(installing)
+        }
+    }
+
+    /// `installing` puts a result with this `fingerprint` into `node`, some time after it was written.
+    pub fn of_earlier_result(installing: Change, fingerprint: Fingerprint, node: &Node) -> Change {
+        let old_format = node.description().map(|found| found.format);
+        if !fingerprint.covers_result() {
+            Change { lineage: Lineage::Foreign, ..installing }
+        } else if installing.new_log.as_ref().map(|log| log.format) == old_format {
+            Change { goal: Goal::NoNewError, ..installing }
+        } else {
+            installing
+        }
+    }
+
+    /// Where the new files come from.
+    pub fn lineage(&self) -> &Lineage {
+        &self.lineage
     }
 }
 

@@ -75,7 +75,7 @@ pub enum Error {
     #[error("the node has errors, so it may still need its old files")]
     Damaged,
     #[error(
-        "the file of the state machine is missing or unreadable, so the node may still need its old files"
+        "the store of the state machine is missing, damaged or outdated, so the node may still need its old files"
     )]
     NoStateMachine,
     #[error("the only log is {}, which is named like a copy, so the node may have lost its log", .0.display())]
@@ -165,6 +165,7 @@ impl Gate<'_> {
             judged.is_cure = report.start.as_ref().is_some_and(|it| it.answer == Answer::Yes);
             judged.change.position = report.node.as_ref().map(|it| undo::position([it]));
 
+            judged.change.last_index = report.node.as_ref().and_then(undo::last_index);
             let before = self.logs_at_risk(node, change, &preview, observer)?;
             judged.logs_at_risk.clone_from(&before.paths);
             if change.lineage == Lineage::Derived {

@@ -11,10 +11,6 @@ use crate::model::change::Losses;
 use crate::store::Level;
 use crate::store::journal::{Recorded, resolved};
 
-/// These commands install only files that raftlog has made for the node, such as a state file that was
-/// split from a redb log. The others may install whatever a directory holds.
-pub(super) const CONVERSIONS: [&str; 3] = ["compact", "migrate", "runbook"];
-
 impl Gate<'_> {
     /// Adds to `judged` the paths that may be another program's. `undone` is the change that it reverts.
     pub(super) fn add_other_files(
@@ -36,7 +32,8 @@ impl Gate<'_> {
         match undone {
             // The job knows the files that it names.
             None => taken.retain(|file| !file.is_named),
-            Some(earlier) if CONVERSIONS.contains(&earlier.journal.command.as_str()) => {
+            // Other changes may have installed whatever a directory held.
+            Some(earlier) if earlier.journal.is_conversion() => {
                 let installed = Node::paths_changed_by(earlier);
                 taken.retain(|file| !installed.contains(&file.path));
             }

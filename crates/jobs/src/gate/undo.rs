@@ -9,16 +9,17 @@ use xxhash_rust::xxh3::Xxh3;
 use crate::change::{self, Changed, Effect, Lease, Node, Origin, REVERT, kept_bytes};
 use crate::event::Observer;
 use crate::gate::loss::{by_group, has_reliable_extent};
-use crate::gate::other_files::CONVERSIONS;
+
 use crate::gate::overlap::Overlap;
 use crate::gate::{Error, Forgone, Gate, Judged};
 use crate::live;
+use crate::model::Severity;
 use crate::model::change::Losses;
 use crate::node::logs::{ReadLog, end_of};
 use crate::node::other_logs::rivals;
 use crate::node::{Log, NodeState, watching};
-use crate::source::NamedSource;
-use crate::split_state;
+use crate::source::{NamedSource, Running};
+use crate::state_store;
 use crate::store::journal::{Recorded, Status, resolved};
 use crate::store::{Format, Level, OpenOptions, OpenStore, StoreError};
 use crate::verify::{self, Problem, Report};
@@ -32,6 +33,17 @@ pub(super) fn position<'n>(nodes: impl IntoIterator<Item = &'n NodeState>) -> St
         (&log.group, last, end_of(log), log.payload_bytes, hard.term, &hard.vote).hash(&mut hasher);
     }
     format!("{:032x}", hasher.digest128())
+}
+
+/// The highest last index of the logs of `node`.
+pub(super) fn last_index(node: &NodeState) -> Option<u64> {
+    node.logs.iter().map(|log| end_of(log).0).max()
+}
+
+/// Whether the node has lost no more than `change` gave up, as far as the end of its `current` log shows.
+fn has_reached_result(change: &Recorded, current: Option<&ReadLog>) -> bool {
+    // A running server's log may be in a format that cannot be read live.
+    current.is_none_or(|log| last_index(&log.node) >= change.journal.last_index)
 }
 
 fn already_done(revert: &Recorded) -> (Changed, Forgone) {
@@ -140,7 +152,7 @@ impl Gate<'_> {
             && !judged.forgone.state
             && earlier.journal.position == Some(reached);
         // The source of a conversion had no errors, unlike that of a repair.
-        let is_conversion = CONVERSIONS.contains(&earlier.journal.command.as_str());
+        let is_conversion = earlier.journal.is_conversion();
         let are_kept_damaged = judged.has_errors && (are_kept_changed || is_conversion);
         if is_only_opened && !are_kept_changed && !are_kept_damaged {
             // The node goes back to exactly what it had.
@@ -167,7 +179,7 @@ impl Gate<'_> {
         live: &live::Options,
         observer: &mut dyn Observer,
     ) -> Result<(), Error> {
-        let report = self.verify_before_deletion(self.path, observer)?;
+        let report = self.verify_before_deletion(self.path, live, observer)?;
         let mut is_running = is_locked(&report);
         if let Some(chosen) = report.description() {
             // If the log is missing, an old one that was kept beside it passes for the node's log.
@@ -175,7 +187,7 @@ impl Gate<'_> {
                 return Err(Error::OnlyCopy(chosen.store.clone()));
             }
             for log in rivals(self.fs, chosen) {
-                is_running |= is_locked(&self.verify_before_deletion(&log, observer)?);
+                is_running |= is_locked(&self.verify_before_deletion(&log, live, observer)?);
             }
         }
         let has_old_files = |it: &&Recorded| {
@@ -193,11 +205,24 @@ impl Gate<'_> {
             Some(Arc::clone(self.fs))
         };
         let now = fs.map(|fs| self.read(&fs, self.path, Level::Quick, observer)).transpose()?;
-        let current = now.as_ref().and_then(|it| it.furthest());
+        let mut later = now.unwrap_or_default();
         for change in changes.iter().rev().filter(has_old_files) {
-            if !self.is_continued(node, change, current, observer)? {
+            let has_accepted_loss = change.journal.loses_entries && node.undoing(change).is_none();
+            let is_safe = if has_accepted_loss {
+                has_reached_result(change, later.furthest())
+            } else {
+                self.is_continued(node, change, later.furthest(), observer)?
+            };
+            if !is_safe {
                 let command = change.journal.command.clone();
                 return Err(Error::NotContinued { number: change.number, command });
+            }
+            // That consent covers all that the node had then, so earlier logs are compared with that.
+            if has_accepted_loss && let Some(given_up) = node.kept_logs(change, self.open).pop() {
+                later = self.read_alone(&given_up.kept, observer)?;
+                if !later.furthest().is_some_and(|log| has_reliable_extent(&log.node)) {
+                    break;
+                }
             }
         }
         Ok(())
@@ -207,6 +232,7 @@ impl Gate<'_> {
     fn verify_before_deletion(
         &self,
         path: &Path,
+        live: &live::Options,
         observer: &mut dyn Observer,
     ) -> Result<Report, Error> {
         let request = verify::Request { open: self.open.clone(), ..Default::default() };
@@ -219,25 +245,31 @@ impl Gate<'_> {
             return Err(Error::Damaged);
         }
         if report.description().is_some_and(|it| it.format == Format::FastLog) {
-            self.require_state_machine(path, observer)?;
+            self.require_state_machine(path, live, observer)?;
         }
         Ok(report)
     }
 
     /// After a split, the old files may have the only intact copy of the state machine.
-    fn require_state_machine(&self, path: &Path, observer: &mut dyn Observer) -> Result<(), Error> {
+    fn require_state_machine(
+        &self,
+        path: &Path,
+        live: &live::Options,
+        observer: &mut dyn Observer,
+    ) -> Result<(), Error> {
         // This takes no lock, because the application may be running.
         let options = OpenOptions { live: true, ..self.open.clone() };
         let opened =
             watching(observer, |it| OpenStore::open(self.fs, self.clock, path, &options, it));
         let opened = opened.map_err(StoreError::from)?;
-        let finding = split_state::check_node(
-            self.fs.as_ref(),
-            (&opened).into(),
-            Some(Level::Quick),
-            observer,
-        )?;
-        if finding.is_some() { Err(Error::NoStateMachine) } else { Ok(()) }
+        let running = Running { clock: self.clock, options: live };
+        let finding =
+            state_store::check(self.fs, (&opened).into(), Level::Full, Some(&running), observer)?;
+        if finding.is_some_and(|finding| finding.severity > Severity::Info) {
+            Err(Error::NoStateMachine)
+        } else {
+            Ok(())
+        }
     }
 
     /// Whether `current` continues each log that `change` has replaced.
@@ -248,9 +280,6 @@ impl Gate<'_> {
         current: Option<&ReadLog>,
         observer: &mut dyn Observer,
     ) -> Result<bool, StoreError> {
-        if change.journal.loses_entries && node.undoing(change).is_none() {
-            return Ok(false);
-        }
         for kept in node.kept_logs(change, self.open) {
             let old = self.read_alone(&kept.kept, observer)?.read.pop();
             let Some(old) = old.filter(|it| has_reliable_extent(&it.node)) else { continue };

@@ -34,9 +34,9 @@ mod joined;
 #[doc(hidden)]
 pub mod layout_file;
 mod loss;
+mod node_files;
 mod other_tables;
 mod plan;
-mod predecessor;
 mod prepare;
 mod request;
 mod state_machine;
@@ -64,12 +64,12 @@ pub use formats::TargetMaker;
 pub use joined::Joined;
 pub use loss::LossKind;
 #[doc(hidden)]
+pub use node_files::{Destined, OtherTablesHint, other_tables_hint};
+#[doc(hidden)]
 pub use other_tables::{OtherTables, run_with_other_tables};
 #[doc(hidden)]
 pub use plan::{Compared, Copied, GroupPlan};
 pub use plan::{Loss, Migration, Plan};
-#[doc(hidden)]
-pub use predecessor::replaces_predecessor;
 pub use request::Request;
 pub(crate) use request::server_of;
 #[doc(hidden)]
@@ -285,8 +285,17 @@ pub fn run(
     observer: &mut dyn Observer,
 ) -> Result<Outcome, Error> {
     let server = options.product.map(Owner::from);
-    Task { source, options, server, maker, clock, rollback: &options.instructions() }
-        .run(target, observer)
+    Task {
+        source,
+        options,
+        server,
+        maker,
+        clock,
+        rollback: &options.instructions(),
+        destined: None,
+        loss_in_node: None,
+    }
+    .run(target, observer)
 }
 
 /// A migration for which every choice is made.
@@ -300,6 +309,10 @@ struct Task<'t> {
     clock: &'t dyn Clock,
     /// For a FastLog that goes to redb.
     rollback: &'t Instructions,
+    /// Where the new files will be installed, if not where they are written.
+    destined: Option<&'t Destined>,
+    /// A loss that only the other files of the node show, and its reason.
+    loss_in_node: Option<&'t (LossKind, String)>,
 }
 
 impl<'t> Task<'t> {
@@ -321,7 +334,7 @@ impl<'t> Task<'t> {
 
 /// The steps of every migration. The target gets the owner and mode of the file at `owner`.
 fn run_job(
-    Task { source, options, server, maker, clock, .. }: Task<'_>,
+    task @ Task { source, options, maker, clock, .. }: Task<'_>,
     target: Target,
     owner: &Path,
     sharing: &Sharing,
@@ -332,8 +345,7 @@ fn run_job(
     let target = target.with_permissions_of(owner)?;
     let files = source.store.files().iter().map(|file| file.path.as_path());
     let source_files = SourceFiles::read(files.chain(sharing.second_source()), &target);
-    let Prepared { groups, outcome, .. } =
-        prepare((source, sharing), &target, options, server, maker, observer)?;
+    let Prepared { groups, outcome, .. } = prepare(task, sharing, &target, observer)?;
     let mut outcome = sharing.check_space(outcome)?;
     if options.dry_run {
         return Ok(outcome);

@@ -73,7 +73,16 @@ pub fn run_with_other_tables(
     let server = options.product.map(Into::into);
     let other_tables = other_tables.open((target.fs().as_ref(), clock), observer)?;
     let rollback = &Instructions { file: other_tables.state_file(), ..options.instructions() };
-    let task = Task { source, options, server, maker, clock, rollback };
+    let task = Task {
+        source,
+        options,
+        server,
+        maker,
+        clock,
+        rollback,
+        destined: None,
+        loss_in_node: None,
+    };
     split_or_join(task, target, other_tables, observer)
 }
 

@@ -8,7 +8,7 @@ use crate::migrate::append_times::AppendTimeCounts;
 use crate::migrate::group::Group;
 use crate::migrate::other_tables::Sharing;
 use crate::migrate::{
-    ACCEPTABLE, Error, Loss, LossKind, Migration, Options, Outcome, Plan, Source, TargetMaker,
+    ACCEPTABLE, Error, Loss, LossKind, Migration, Options, Outcome, Plan, Source, Task,
     state_machine, unmigrated_snapshots_note, unread,
 };
 use crate::model::{Code, Findings, IndexRange, LogState, Rule};
@@ -38,15 +38,13 @@ pub(super) struct Prepared {
 /// `Findings`, `Unfit`, `TimeForm`, `Refused` and `Space` mean that the migration must not begin.
 /// They contain the plan. Other errors mean that the source cannot be read.
 pub(super) fn prepare(
-    (source, sharing): (Source<'_>, &Sharing),
+    task @ Task { options, server, maker, .. }: Task<'_>,
+    sharing: &Sharing,
     target: &Target,
-    options: &Options,
-    server: Option<Owner>,
-    maker: &dyn TargetMaker,
     observer: &mut dyn Observer,
 ) -> Result<Prepared, Error> {
     let profile = maker.profile(options, target.path())?;
-    let mut planner = Planner::new((source, sharing), target, options, (maker, profile))?;
+    let mut planner = Planner::new(task, sharing, target, profile)?;
     if planner.groups.len() > 1 && !profile.holds.many_groups {
         let count = planner.groups.len();
         let what =
@@ -78,10 +76,10 @@ struct Planner<'p> {
 impl<'p> Planner<'p> {
     /// Starts the plan from the state of each group. Reads no entries.
     fn new(
-        (source, sharing): (Source<'p>, &Sharing),
+        task @ Task { source, options, maker, .. }: Task<'p>,
+        sharing: &Sharing,
         target: &Target,
-        options: &'p Options,
-        (maker, profile): (&dyn TargetMaker, &'static Profile),
+        profile: &'static Profile,
     ) -> Result<Planner<'p>, Error> {
         let store = source.store;
         let present = store.groups()?;
@@ -102,6 +100,10 @@ impl<'p> Planner<'p> {
             }
         };
         unread::lost_vote((store, sharing), options).into_iter().for_each(&mut lose);
+        if let Some((kind, reason)) = task.loss_in_node {
+            lose((*kind, 1, reason.clone()));
+        }
+        let record = task.node_record(sharing, target);
         for id in chosen {
             let state = match store.state(&id) {
                 Ok(mut state) => {
@@ -115,7 +117,9 @@ impl<'p> Planner<'p> {
                         (store.format(), other_tables > 0),
                         options,
                     );
-                    state_machine::record_file(&mut state, (source, sharing), target);
+                    if let Some(record) = &record {
+                        record.write_at_departure(&mut state);
+                    }
                     if let Some((name, reason)) =
                         state_machine::loss((store, sharing), (&id, &state), options)
                     {

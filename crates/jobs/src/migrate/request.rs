@@ -2,12 +2,14 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use crate::event::Observer;
+use crate::migrate::node_files::Rollback;
 use crate::migrate::other_tables::{SecondFile, split_or_join};
 use crate::migrate::{
-    Error, LossName, Options, OtherTables, Outcome, RealTargets, Source, Task, Unconfirmed,
-    layout_file,
+    Destined, Error, LossKind, LossName, Options, OtherTables, Outcome, RealTargets, Source, Task,
+    Unconfirmed, layout_file,
 };
 use crate::model::remedy::{Wording, facts_only};
 use crate::model::{Code, Durability, Finding, Findings, GroupId, Severity, TimeForm};
@@ -52,6 +54,9 @@ pub struct Request {
     pub redb_keys: Vec<NamedKey>,
     /// How the notes of the plan quote findings.
     pub wording: Wording,
+    /// Where the new files will be installed, if not where they are written.
+    #[doc(hidden)]
+    pub destined: Option<Destined>,
 }
 
 impl Request {
@@ -70,6 +75,7 @@ impl Request {
             redb_format: None,
             redb_keys: Vec::new(),
             wording: facts_only,
+            destined: None,
         }
     }
 
@@ -85,6 +91,19 @@ impl Request {
         target: &Path,
         observer: &mut dyn Observer,
     ) -> Result<Outcome, Error> {
+        let opened = self.open_source(fs, clock, source)?;
+        let check = if self.to == Format::Redb { Target::check_for_redb } else { Target::check };
+        let replace_partial = false;
+        let target = check(Arc::clone(fs), target, replace_partial)?;
+        self.run_on((&opened).into(), target, None, &RealTargets { fs, clock }, observer)
+    }
+
+    pub(crate) fn open_source(
+        &self,
+        fs: &Arc<dyn Fs>,
+        clock: &dyn Clock,
+        source: &Path,
+    ) -> Result<OpenStore, StoreError> {
         let redb = match self.to {
             Format::Redb | Format::FastLog => self.redb.clone(),
             _ => LogLayout::preferring_named(self.redb.clone()),
@@ -93,11 +112,7 @@ impl Request {
         let opened = OpenStore::open(fs, clock, source, &options, &mut unwatched)
             .map_err(StoreError::from)?;
         opened.description.refuse_set_aside()?;
-        let opened = opened.with_newest_commit(fs, clock)?;
-        let check = if self.to == Format::Redb { Target::check_for_redb } else { Target::check };
-        let replace_partial = false;
-        let target = check(Arc::clone(fs), target, replace_partial)?;
-        self.run_on((&opened).into(), target, None, &RealTargets { fs, clock }, observer)
+        opened.with_newest_commit(fs, clock)
     }
 
     /// Migrates a store that is already open. `other_tables` is the file for
@@ -145,6 +160,31 @@ impl Request {
             }
             .into());
         }
+        let fs = targets.fs.as_ref();
+        let Some(rollback) = Rollback::of(fs, self, opened, &target)? else {
+            return self.run_with(opened, target, other_tables, None, targets, observer);
+        };
+        let mut loss = rollback.loss(other_tables.as_ref());
+        if let Some(base) = rollback.base_to_merge().filter(|_| other_tables.is_none()) {
+            let from_base = Some(OtherTables::From(base, Duration::ZERO));
+            let merged = self.run_with(opened, target.clone(), from_base, None, targets, observer);
+            match merged.as_ref().err().and_then(|error| rollback.loss_after(error)) {
+                Some(unmerged) => loss = Some(unmerged),
+                None => return merged,
+            }
+        }
+        self.run_with(opened, target, other_tables, loss.as_ref(), targets, observer)
+    }
+
+    fn run_with(
+        &self,
+        opened: Input<'_>,
+        target: Target,
+        other_tables: Option<OtherTables<'_>>,
+        loss_in_node: Option<&(LossKind, String)>,
+        targets: &RealTargets<'_>,
+        observer: &mut dyn Observer,
+    ) -> Result<(Outcome, Vec<Unconfirmed>), Error> {
         let source = Source {
             store: opened.store,
             path: &opened.description.store,
@@ -155,8 +195,18 @@ impl Request {
         let file = other_tables.as_ref().and_then(SecondFile::state_file);
         let rollback = &Instructions { file, ..self.instructions(source)? };
         let (options, server) = (self.options_with(opened, rollback)?, server_of(opened));
-        let task = Task { source, options: &options, server, maker: targets, clock, rollback };
-        let unconfirmed = task.unconfirmed(targets.fs.as_ref())?;
+        let task = Task {
+            source,
+            options: &options,
+            server,
+            maker: targets,
+            clock,
+            rollback,
+            destined: self.destined.as_ref(),
+            loss_in_node,
+        };
+        let node = opened.app_files(targets.fs.as_ref());
+        let unconfirmed = task.unconfirmed(targets.fs.as_ref(), node.as_ref())?;
         let mut migrated = match other_tables {
             None => task.run(target, observer),
             Some(file) => split_or_join(task, target, file, observer),

@@ -1,17 +1,14 @@
 //! Keeps a log from returning to a redb file without the state machine that it shared the file with.
 //! A program would start on such a file, and skip entries whose effects are gone.
 
-use std::path::{Path, PathBuf};
-
 use crate::migrate::other_tables::Sharing;
-use crate::migrate::{LossKind, Options, Source};
+use crate::migrate::{LossKind, Options};
 use crate::model::{GroupId, LogIndex, LogState};
 use crate::store::redb::other_tables::{
-    Applied, Join, Whereabouts, applied, set_file_of_other_tables, set_whereabouts, whereabouts,
+    Applied, Join, Whereabouts, applied, set_whereabouts, whereabouts,
 };
-use crate::store::target::Target;
+
 use crate::store::{Format, Store};
-use crate::vfs::parent_of;
 
 /// Records in the state of a group that moves to FastLog whether it leaves other tables behind.
 pub(super) fn record_whereabouts(
@@ -26,27 +23,6 @@ pub(super) fn record_whereabouts(
         set_whereabouts(state, Whereabouts::LeftBehind);
     } else if applied(state).is_some() {
         set_whereabouts(state, Whereabouts::NoneExisted);
-    }
-}
-
-/// Records the file that has the other tables of a group that leaves them, so that the way back can name
-/// it. A file beside the new log is recorded by its name alone, because directories move.
-pub(super) fn record_file(
-    state: &mut LogState,
-    (source, sharing): (Source<'_>, &Sharing),
-    target: &Target,
-) {
-    let file = match (sharing, whereabouts(state)) {
-        (Sharing::Split { file, .. }, _) => file.path(),
-        (_, Some(Whereabouts::LeftBehind)) if source.store.format() == Format::Redb => source.path,
-        _ => return,
-    };
-    let [dir, of_log] =
-        [file, target.path()].map(|path| target.fs().canonicalize(parent_of(path)).ok());
-    let dir = if dir == of_log { Some(PathBuf::new()) } else { dir };
-    let path = dir.zip(file.file_name()).map(|(dir, name)| dir.join(name));
-    if let Some(path) = path.as_deref().and_then(Path::to_str) {
-        set_file_of_other_tables(state, path);
     }
 }
 

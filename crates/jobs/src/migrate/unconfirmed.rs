@@ -10,11 +10,11 @@ use serde::Serialize;
 use crate::migrate::Task;
 use crate::model::{GroupId, IndexRange, LogIndex, LogState};
 use crate::store::codec::ValueCodec;
-use crate::store::embedded::{GroupLayout, RedbPlace, StateStore};
-use crate::store::redb::{RedbStore, placeholder};
-use crate::store::target::imported;
+use crate::store::embedded::{GroupLayout, RedbPlace};
+use crate::store::open::app_files::AppFiles;
+use crate::store::redb::RedbStore;
 use crate::store::{LogSource, RedbSchema, StoreError};
-use crate::vfs::{FileKind, Fs, parent_of};
+use crate::vfs::{FileKind, Fs};
 
 /// A table or a record that is written as declared, because raftlog has seen no example of it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
@@ -43,7 +43,11 @@ impl Unconfirmed {
 
 impl Task<'_> {
     /// What a rollback writes without an example. Refuses one that contradicts the imported store.
-    pub(super) fn unconfirmed(&self, fs: &dyn Fs) -> Result<Vec<Unconfirmed>, StoreError> {
+    pub(super) fn unconfirmed(
+        &self,
+        fs: &dyn Fs,
+        node: Option<&AppFiles>,
+    ) -> Result<Vec<Unconfirmed>, StoreError> {
         let Some(way_back) = self.way_back() else { return Ok(Vec::new()) };
         let (mut written, mut seen, mut imported) = (BTreeSet::new(), BTreeSet::new(), None);
         let with_role = |place: &RedbPlace| (Unconfirmed::at(place), place.role.clone());
@@ -59,7 +63,7 @@ impl Task<'_> {
             let places = RedbPlace::all_of(&new);
             let mut examples = RedbPlace::seen(&own, &places);
             if examples.is_empty()
-                && let Some(store) = imported.get_or_insert_with(|| self.imported_store(fs, &own))
+                && let Some(store) = imported.get_or_insert_with(|| imported_store(fs, node?))
                 && let Ok(old) = store.state(&group)
             {
                 examples = RedbPlace::all_of(&old);
@@ -81,24 +85,6 @@ impl Task<'_> {
         let mut unconfirmed = Vec::from_iter(written.difference(&seen).map(|(it, _)| it.clone()));
         unconfirmed.dedup();
         Ok(unconfirmed)
-    }
-
-    /// The redb file that the application's own code has imported, if raftlog can read it.
-    fn imported_store(&self, fs: &dyn Fs, state: &LogState) -> Option<RedbStore> {
-        let log = fs.canonicalize(self.source.path).ok()?;
-        let dir = parent_of(&log);
-        let path = match StateStore::of(state) {
-            Some(StateStore::At(path)) => dir.join(path),
-            _ => fs.list(dir).ok()?.into_iter().map(|name| dir.join(name)).find_map(|old| {
-                let moved_to = placeholder::read(fs, &old).ok()??;
-                let kept = imported::store_of(fs, &old).ok()??;
-                (fs.canonicalize(&moved_to).ok()? == log).then_some(kept)
-            })?,
-        };
-        // A store may be a directory with its redb file in it.
-        let mut files = fs.list(&path).unwrap_or_else(|_| vec![path]);
-        files.retain(|file| fs.metadata(file).is_ok_and(|it| it.kind == FileKind::File));
-        files.iter().find_map(|file| RedbStore::open(fs, file, &RedbSchema::default(), None).ok())
     }
 
     /// Compares the last row of the `imported` store with the encoding of the FastLog.
@@ -125,6 +111,15 @@ impl Task<'_> {
         };
         differs.then(|| format!("has entry {last} in another encoding than the FastLog"))
     }
+}
+
+/// The redb file that the application's own code has imported, if raftlog can read it.
+fn imported_store(fs: &dyn Fs, node: &AppFiles) -> Option<RedbStore> {
+    let path = node.state.as_ref().and_then(|state| state.path.clone()).or(node.base.clone())?;
+    // A store may be a directory with its redb file in it.
+    let mut files = fs.list(&path).unwrap_or_else(|_| vec![path]);
+    files.retain(|file| fs.metadata(file).is_ok_and(|found| found.kind == FileKind::File));
+    files.iter().find_map(|file| RedbStore::open(fs, file, &RedbSchema::default(), None).ok())
 }
 
 /// Describes an example that the rollback would write in another place or another form.

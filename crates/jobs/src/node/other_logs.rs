@@ -38,7 +38,7 @@ pub fn passed_over(fs: &Arc<dyn Fs>, chosen: &Recognised) -> Vec<LogBelow> {
 /// Whether only the names speak for the `chosen` log, so that the application may open one that was passed
 /// over just as well.
 pub fn is_choice_a_guess(fs: &dyn Fs, chosen: &Recognised) -> bool {
-    !has_server(chosen) && chosen.store != chosen.path && !was_converted_in_place(fs, &chosen.store)
+    !has_server(chosen) && chosen.store != chosen.path && !was_converted_in_place(fs, chosen)
 }
 
 /// The logs that the application may open instead of the `chosen` one. Empty unless that choice is a guess.
@@ -58,13 +58,16 @@ pub fn warn_only_of<'f>(findings: impl Iterator<Item = &'f Finding>, logs: &[Pat
     findings.filter(|it| it.severity > Severity::Info).all(is_about_log)
 }
 
-/// Such a conversion leaves only one log, so a program has begun any other since.
-fn was_converted_in_place(fs: &dyn Fs, log: &Path) -> bool {
+/// Such a conversion leaves only one log, so a program has begun any other since. A redb log is the
+/// exception, because its placeholder prevents that, and a rollback may have replaced the placeholder.
+fn was_converted_in_place(fs: &dyn Fs, log: &Recognised) -> bool {
     let is_conversion = |change: &Recorded| {
         change.status == Status::Applied
-            && ["migrate", "runbook"].contains(&&*change.journal.command)
+            && change.journal.is_conversion()
+            && change.kept_beside().next().is_none()
     };
-    journal::concerning(fs, log).unwrap_or_default().iter().any(is_conversion)
+    log.format != Format::Redb
+        && journal::concerning(fs, &log.store).unwrap_or_default().iter().any(is_conversion)
 }
 
 fn stray_path(finding: &Finding) -> Option<&Path> {

@@ -4,8 +4,8 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::change::fastlog_beside;
 use crate::runbook::Name;
+use crate::store::open::app_files::usual_fastlog;
 use crate::store::open::recognise;
 use crate::store::redb::placeholder;
 use crate::store::{Format, Found, OpenOptions};
@@ -19,7 +19,7 @@ pub fn fastlog_of(fs: &Arc<dyn Fs>, log: &Path) -> Option<PathBuf> {
 
 /// Whether `new_log` is where a FastLog goes by default, if it replaces `log`.
 pub fn is_usual_place(log: &Path, new_log: &Path) -> bool {
-    new_log == fastlog_beside(log.components().as_path())
+    new_log == usual_fastlog(log.components().as_path())
 }
 
 /// The path of a node's new log, if the script's settings are `log` and `new_log`.

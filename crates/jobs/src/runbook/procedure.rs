@@ -5,8 +5,8 @@ mod wal;
 
 use std::path::Path;
 
-use crate::change::fastlog_beside;
 use crate::store::Format;
+use crate::store::open::app_files::usual_fastlog;
 use crate::store::raft_fastlog::{PRECAUTIONS, RISKS};
 use crate::store::releases::{Release, Releases, Trouble};
 use crate::store::servers::services::{ANY_REDB_PROGRAM, DKRON, Program};
@@ -162,7 +162,7 @@ impl Procedure {
     pub(super) fn placeholders(&self) -> Vec<(&'static str, String)> {
         let Procedure { from, to, .. } = self;
         let new_log = if to.format == Format::FastLog {
-            format!("\"{}\"", fastlog_beside(Path::new("${LOG%/}")).display())
+            format!("\"{}\"", usual_fastlog(Path::new("${LOG%/}")).display())
         } else if from.path == to.path {
             "\"$LOG\"".to_owned()
         } else {

@@ -21,7 +21,8 @@ use crate::model::{
     AppendInstant, Entry, EntryKind, GroupId, IndexRange, IoError, LogId, LogIndex,
 };
 use crate::runbook::Name;
-use crate::store::open::{Cause, Found, is_ahead};
+use crate::store::open::app_files::is_ahead;
+use crate::store::open::{Cause, Found};
 use crate::store::redb::placeholder;
 use crate::store::target::CHANGES_FOLDER;
 use crate::store::{Entries, OpenError, OpenStore, Snapshot, StoreError};

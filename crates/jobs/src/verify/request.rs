@@ -11,7 +11,7 @@ use crate::model::GroupId;
 use crate::model::remedy::Advice;
 use crate::model::{AppendInstant, IndexRange, LogIndex};
 use crate::node::{Log, lock_note, watching};
-use crate::source::NamedSource;
+use crate::source::{NamedSource, Running};
 use crate::store::open::{Opener, recognise, snapshot_folders};
 use crate::store::servers::Advisor;
 use crate::store::{Found, Input, Level, OpenError, OpenOptions, StoreError, target};
@@ -20,7 +20,7 @@ use crate::verify::{
     Answer, Error, Problem, Report, Sizes, Start, access, read, verify_state_file,
 };
 use crate::vfs::{Clock, Fs};
-use crate::{compact, live, split_state};
+use crate::{compact, live, state_store};
 
 /// A check as an operator asks for it.
 #[derive(Clone, Debug)]
@@ -240,9 +240,10 @@ impl Check<'_> {
             node.broken.push(finding);
         }
         if !open.alone && !self.request.is_preview {
-            // A live copy need not include that file.
-            let level = self.request.live.is_none().then_some(*level);
-            let finding = split_state::check_node(fs, source, level, self.observer)
+            let running =
+                self.request.live.as_ref().map(|options| Running { clock: self.clock, options });
+            let running = running.as_ref().map(|running| running as &dyn state_store::LiveCopy);
+            let finding = state_store::check(self.fs, source, *level, running, self.observer)
                 .map_err(|error| self.problem(Error::Store(error), report.found.clone()))?;
             outcome.add(finding.into_iter().collect());
         }

@@ -5,6 +5,7 @@ pub mod handover;
 pub mod lock;
 mod next_pieces;
 pub mod packing;
+pub mod paths;
 pub mod prefetch;
 pub(crate) mod reader_lock;
 pub mod shell;

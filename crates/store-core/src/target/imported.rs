@@ -3,14 +3,23 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::api::{StoreError, io_error};
-use crate::io::files::bytes_at;
 use crate::io::shell::with_suffix;
-use crate::target::placeholder;
+use crate::target::placeholder::Placeholder;
 use raftlog_vfs::{Fs, parent_of};
 
 /// Follows the name of the old store.
 pub const SUFFIX: &str = ".imported";
+
+/// Follows the name of the FastLog after an export.
+pub const EXPORT_SUFFIX: &str = ".exported";
+
+/// 1 for `NAME.exported`, 2 for `NAME.exported.2` and so on.
+pub fn export_number(fastlog: &Path) -> Option<u64> {
+    match fastlog.file_name()?.to_string_lossy().rsplit_once(EXPORT_SUFFIX)?.1 {
+        "" => Some(1),
+        rest => rest.strip_prefix('.')?.parse().ok(),
+    }
+}
 
 /// 1 for `OLD.imported`, 2 for `OLD.imported.2` and so on.
 pub fn number(old: &Path, kept: &Path) -> Option<u64> {
@@ -21,31 +30,21 @@ pub fn number(old: &Path, kept: &Path) -> Option<u64> {
     }
 }
 
-/// The number that `import_from` has recorded in the placeholder at `old`. `import_redb` records none,
-/// because its file has only the log, and neither did earlier releases.
-///
-/// # Errors
-/// When the placeholder cannot be read.
-pub fn recorded_number(fs: &dyn Fs, old: &Path) -> Result<Option<u64>, StoreError> {
-    Ok(bytes_at(fs, old, 0, placeholder::BYTES)?.and_then(|head| placeholder::import_number(&head)))
-}
-
-/// The imported store that belongs to the placeholder at `old`. The store may have been deleted.
-/// `None` if nothing shows that there was one.
-///
-/// # Errors
-/// When the placeholder or its directory cannot be read.
-pub fn store_of(fs: &dyn Fs, old: &Path) -> Result<Option<PathBuf>, StoreError> {
-    let names = fs.list(parent_of(old)).map_err(io_error("list", parent_of(old)))?;
-    // An import takes the lowest free number, so the numbers do not show which store was used last.
-    let newest = || {
-        let numbered = names.iter().filter_map(|kept| Some((kept, number(old, kept)?)));
-        numbered.max_by_key(|(kept, number)| (last_write(fs, kept), *number)).map(|(_, it)| it)
-    };
-    Ok(recorded_number(fs, old)?.or_else(newest).map(|number| match number {
-        1 => with_suffix(old, SUFFIX),
-        _ => with_suffix(old, &format!("{SUFFIX}.{number}")),
-    }))
+impl Placeholder {
+    /// The imported store, which may have been deleted. `None` if nothing shows that there was one.
+    pub fn imported_store(&self, fs: &dyn Fs) -> Option<PathBuf> {
+        // An import takes the lowest free number, so the numbers do not show which store was used last.
+        let newest = || {
+            let names = fs.list(parent_of(&self.path)).ok()?;
+            let numbered = names.iter().filter_map(|kept| Some((kept, number(&self.path, kept)?)));
+            let newest = numbered.max_by_key(|(kept, number)| (last_write(fs, kept), *number));
+            newest.map(|(_, number)| number)
+        };
+        Some(match self.import_number.or_else(newest)? {
+            1 => with_suffix(&self.path, SUFFIX),
+            number => with_suffix(&self.path, &format!("{SUFFIX}.{number}")),
+        })
+    }
 }
 
 /// When the file `store`, or a file directly in that directory, was last written.

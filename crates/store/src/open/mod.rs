@@ -1,6 +1,8 @@
 //! Opens a store of any format. The format's driver does the work.
 
 #[doc(hidden)]
+pub mod app_files;
+#[doc(hidden)]
 pub mod detect;
 mod error;
 mod formats;
@@ -8,7 +10,7 @@ mod kept_logs;
 mod later_conversion;
 #[doc(hidden)]
 pub mod live;
-mod lost_state;
+
 mod newer_log;
 
 use std::collections::BTreeSet;
@@ -23,7 +25,7 @@ use crate::formats::driver::Opening;
 use crate::formats::driver_of;
 use crate::open::kept_logs::{note_journaled_files, note_kept_logs};
 use crate::open::later_conversion::note_later_conversion;
-use crate::open::lost_state::lost_state_store;
+
 use crate::open::newer_log::report_newer_logs;
 use crate::salvage::Salvage;
 use crate::servers::snapshots::Snapshots;
@@ -37,8 +39,6 @@ pub use detect::{Found, recognise};
 pub use error::{Cause, OpenError};
 #[doc(hidden)]
 pub use kept_logs::{kept_beside, kept_log};
-#[doc(hidden)]
-pub use later_conversion::{is_ahead, may_be_ahead};
 
 #[doc(hidden)]
 pub use {
@@ -239,11 +239,6 @@ impl Opener<'_> {
         let mut snapshots = None;
         if !options.alone {
             add_server(fs.as_ref(), store.as_ref(), &mut description);
-            description.findings.extend(lost_state_store(
-                fs.as_ref(),
-                store.as_ref(),
-                &description.store,
-            ));
             snapshots = Snapshots::of(fs, &description)?;
         }
         if let Some(snapshots) = &mut snapshots {

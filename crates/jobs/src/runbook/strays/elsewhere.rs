@@ -8,11 +8,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::runbook::places::is_fastlog;
-use crate::runbook::strays::{FoundLog, count_unique_commands};
+
 use crate::store::journal::resolved;
-use crate::store::open::may_be_ahead;
+use crate::store::open::app_files::{has_own_writes, is_same_place};
 use crate::store::redb::placeholder;
-use crate::store::{OpenError, OpenStore, StoreError};
+use crate::store::{Input, OpenError, OpenStore};
 use crate::vfs::{FileKind, Fs, parent_of};
 
 /// A FastLog other than `new_log` that may have later writes than the redb file `log`. It is searched
@@ -42,31 +42,22 @@ pub fn later_fastlog(
     if fastlogs.is_empty() {
         return Ok(None);
     }
-    let own = FoundLog::new(log, open(log)?)?;
+    let own = open(log)?;
     for path in fastlogs {
-        let is_later = open(&path)
-            .and_then(|opened| Ok(has_later_writes(&FoundLog::new(&path, opened)?, &own)?));
+        let is_later = open(&path).map(|other| {
+            let source = Input::from(&other).app_files(fs.as_ref()).and_then(|files| files.old_log);
+            let is_other_log = |source: PathBuf| {
+                is_file(&source)
+                    && parent_of(&source) == parent_of(log)
+                    && !is_same_place(fs.as_ref(), &source, log)
+            };
+            !source.is_some_and(is_other_log)
+                && has_own_writes(other.store.as_ref(), own.store.as_ref())
+        });
         // An unreadable log may have them too.
         if is_later.unwrap_or(true) {
             return Ok(Some(path));
         }
     }
     Ok(None)
-}
-
-fn has_later_writes(copy: &FoundLog, log: &FoundLog) -> Result<bool, StoreError> {
-    if may_be_ahead(copy.opened.store.as_ref(), log.opened.store.as_ref()) {
-        return Ok(true);
-    }
-    for group in &copy.groups {
-        // If the logs have no index in common, the commands of the copy are older.
-        let bounds = copy.bounds_of(group)?.zip(log.bounds_of(group)?);
-        if bounds.is_some_and(|(copy, log)| copy.intersection(log).is_some()) {
-            let [only_in_copy, _] = count_unique_commands(copy, log, group)?;
-            if only_in_copy > 0 {
-                return Ok(true);
-            }
-        }
-    }
-    Ok(false)
 }

@@ -11,11 +11,12 @@ mod gaps;
 mod guesses;
 mod keys;
 mod layout;
+mod node_record;
 mod places;
 mod records;
 mod restart;
 mod rows;
-mod state_store;
+
 mod way_back;
 
 #[doc(hidden)]
@@ -24,6 +25,8 @@ pub use crate::formats::redb::note::KeyNote;
 pub use gaps::{RollbackGap, rollback_gaps};
 pub use keys::{KeyRole, NamedKey};
 pub use layout::{GroupLayout, Record, RedbTables};
+#[doc(hidden)]
+pub use node_record::{NodeRecord, StoreKind, last_index};
 #[doc(hidden)]
 pub use places::RedbPlace;
 pub(crate) use records::current_candidate;
@@ -36,8 +39,7 @@ pub(crate) use rows::entry_at;
 pub use rows::sample_rows;
 #[doc(hidden)]
 pub use rows::sample_vote;
-#[doc(hidden)]
-pub use state_store::StateStore;
+
 pub use way_back::WayBack;
 #[doc(hidden)]
 pub use way_back::{Instructions, with_hashicorp_keys};

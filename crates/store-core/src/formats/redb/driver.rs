@@ -82,9 +82,8 @@ impl Driver for RedbDriver {
     }
 
     fn recognise_file(&self, file: &FileStart<'_>) -> Result<Option<Content>, StoreError> {
-        if let Some(written) = placeholder::moved_to(file.head) {
-            let fastlog = placeholder::locate(file.fs, file.path, &written);
-            return Ok(Some(Content::Placeholder(fastlog)));
+        if let Some(found) = placeholder::Placeholder::parse(file.fs, file.path, file.head) {
+            return Ok(Some(Content::Placeholder(found.fastlog)));
         }
         Ok(recognise(file.head).map(|evidence| Content::Store(Format::Redb, evidence)))
     }

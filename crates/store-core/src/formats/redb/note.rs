@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::api::{Names, RedbFormat};
-use crate::formats::embedded::RedbPlace;
+use crate::formats::embedded::{NodeRecord, RedbPlace};
 use crate::formats::redb::described::{Obstacle, RecordedLayout};
 use crate::formats::redb::layout::{KeyForm, Layout, RecordTables};
 use crate::formats::redb::map_style::MapStyle;
@@ -83,9 +83,16 @@ pub struct RedbNote {
     /// How the program writes hashicorp/raft's entries, if not as Go does.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub map_style: Option<MapStyle>,
-    /// The file that had the other tables when the log left them.
+    /// The file that had the other tables when the log left them. Releases up to 0.5.0 know only this
+    /// path, and their adapters drop the next two fields.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub other_tables_file: Option<String>,
+    /// The files of the node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub node: Option<NodeRecord>,
+    /// The last index that the group had in the old log. If that log ends elsewhere, it was used since.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source_end: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -158,6 +165,8 @@ impl RedbNote {
         (self.split_tables, self.split_was_empty, self.run) = (Vec::new(), false, None);
         self.seen.clear();
         self.imported_groups = None;
+        self.node = None;
+        self.source_end = None;
         self = self.with_facts_of(RedbNote::default());
         if let Some(description) = self.described.take() {
             return RedbNote { described: Some(description.into_redb()), ..self };

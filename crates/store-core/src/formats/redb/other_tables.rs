@@ -16,8 +16,8 @@ mod join;
 mod keep;
 mod kept;
 mod keys;
+mod seed;
 mod split;
-mod split_state;
 pub(crate) mod stale;
 mod state_file;
 mod view;
@@ -35,11 +35,10 @@ pub use keys::{
 };
 #[doc(hidden)]
 pub use keys::{LAYOUT_KEY, RESTART_KEY};
+
 #[doc(hidden)]
-pub use keys::{file_of_other_tables, set_file_of_other_tables};
+pub use seed::Seed;
 pub use split::{Split, split};
-#[doc(hidden)]
-pub use split_state::SplitState;
 #[doc(hidden)]
 pub use state_file::StateFile;
 pub use view::{LogView, log_only};
@@ -47,7 +46,7 @@ pub(in crate::formats::redb) use {
     applied::fault_if_behind, intact::IntactTables, keys::record_name,
 };
 pub(crate) use {
-    applied::rows_of_small_tables,
+    applied::{AppliedKeys, rows_of_small_tables},
     file::RedbFile,
     keys::{is_key_of_raftlog, record_ends},
 };

@@ -4,22 +4,24 @@
 //! log keeps the old log under any name, and the FastLog says which.
 
 use std::io::ErrorKind::PermissionDenied;
-use std::ops::ControlFlow;
+
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::api::{Format, Level, LogSource, RedbSchema, StoreError, leftover, unwatched};
-use crate::formats::embedded::StateStore;
-use crate::formats::fastlog::FastLogStore;
-use crate::formats::redb::other_tables::SplitState;
+use crate::api::{Format, RedbSchema, leftover};
+use crate::io::paths::{is_same_place, resolved};
 use crate::io::shell::with_suffix;
+use crate::open::app_files::{
+    StateStore, app_files_at, is_damaged_redb, of_other_node, usual_fastlog,
+};
 use crate::open::detect::missing::no_log_fault;
 use crate::open::detect::not_found;
 use crate::open::detect::redb_files::{is_copy_beside, is_database};
 use crate::open::detect::walk::{Candidate, DirectoryContents, directory_store};
 use crate::open::{OpenError, reads};
 use crate::servers::Recognised;
-use crate::target::{imported, placeholder};
+use crate::target::imported;
+use crate::target::placeholder::Placeholder;
 use raftlog_model::remedy::{Precaution, Remedy};
 use raftlog_model::{Finding, Order, Rule};
 use raftlog_vfs::{Fs, parent_of};
@@ -37,12 +39,15 @@ pub(super) struct OldLogs {
     pub(super) in_state: Vec<Candidate>,
     /// The files that a split has given to state machines, if damage lets them pass for logs.
     pub(super) split_off: Vec<Candidate>,
+    /// The FastLog among the remaining candidates, if the only other log is the redb log that it came from.
+    pub(super) conversion: Option<PathBuf>,
 }
 
-/// Takes the replaced logs out of `candidates`. Each of `placeholders` is a path and its FastLog.
+/// Leaves in `candidates` only the logs that an application may open, and adds the FastLog of a placeholder
+/// that leads to another disk. Each of `placeholders` is a path and its FastLog.
 ///
 /// # Errors
-/// That of [`error`], if the FastLog of a placeholder is not among the candidates.
+/// That of [`error`], if the FastLog of a placeholder is missing, and `Refused` if it is another node's.
 pub(super) fn take_old_logs(
     shared: &Arc<dyn Fs>,
     candidates: &mut Vec<Candidate>,
@@ -50,104 +55,136 @@ pub(super) fn take_old_logs(
 ) -> Result<OldLogs, OpenError> {
     let fs = shared.as_ref();
     let mut old = OldLogs::default();
-    let is_fastlog = |one: &&Candidate| one.format == Format::FastLog;
-    let real = |path: &Path| fs.canonicalize(path).ok();
-    let fastlogs: Vec<PathBuf> =
-        candidates.iter().filter(is_fastlog).filter_map(|one| real(&one.path)).collect();
-    if !fastlogs.is_empty() {
+    for (placeholder, fastlog) in placeholders {
+        follow(fs, candidates, placeholder, fastlog)?;
+    }
+    if candidates.iter().any(|one| one.format == Format::FastLog) {
         old.imported.extend(candidates.extract_if(.., |one| is_imported(one)));
     }
     old.exported.extend(candidates.extract_if(.., |one| export_number(one).is_some()));
     old.exported.order_by_key(export_number);
-    for (placeholder, fastlog) in placeholders {
-        let Some(own) = real(fastlog).filter(|own| fastlogs.contains(own)) else {
-            return Err(error(fs, placeholder, fastlog));
-        };
-        old.split_off.extend(take_split_state(shared, candidates, fastlog));
-        let stale = stale_logs(shared, candidates, placeholder, fastlog);
-        old.in_state.extend(candidates.extract_if(.., |one| stale.contains(&one.path)));
-        old.copies.extend(candidates.extract_if(.., |one| {
-            is_copy_beside(placeholder, &one.path, &['.']) && real(&one.path).as_ref() != Some(&own)
-        }));
+    let fastlogs = candidates.iter().filter(|one| one.format == Format::FastLog);
+    for fastlog in Vec::from_iter(fastlogs.map(|one| one.path.clone())) {
+        let placeholder = placeholders.iter().find(|(_, to)| is_same_place(fs, to, &fastlog));
+        let placeholder = placeholder.map(|(path, _)| path.as_path());
+        old.take_files_of(shared, candidates, &fastlog, placeholder);
+        if let Some(placeholder) = placeholder {
+            let is_copy = |one: &Candidate| {
+                is_copy_beside(placeholder, &one.path, &['.']) && one.path != fastlog
+            };
+            old.copies.extend(candidates.extract_if(.., |one| is_copy(one)));
+        }
     }
     Ok(old)
 }
 
-/// Takes the file of the state machine that was split from `fastlog` out of `candidates`, if it is so
-/// damaged that it passes for a log.
-fn take_split_state(
-    fs: &Arc<dyn Fs>,
+/// Makes sure that the `fastlog` of this `placeholder` is among the `candidates`.
+fn follow(
+    fs: &dyn Fs,
     candidates: &mut Vec<Candidate>,
-    fastlog: &Path,
-) -> Vec<Candidate> {
-    let may_be_log = |one: &Candidate| {
-        one.format == Format::Redb
-            && !is_database(fs.as_ref(), one, &RedbSchema::default()).unwrap_or(false)
-    };
-    if !candidates.iter().any(may_be_log) {
-        return Vec::new();
-    }
-    let split = open_unlocked(fs, fastlog).ok().and_then(|log| SplitState::of(&log));
-    let Some(name) = split.as_ref().and_then(SplitState::name) else { return Vec::new() };
-    // An intact log of another group may have the same name.
-    let is_damaged = |path: &Path| {
-        SplitState::check(fs.as_ref(), path, Level::Full, &mut |_| ControlFlow::Continue(()))
-            .is_err()
-    };
-    candidates
-        .extract_if(.., |one| one.path.ends_with(name) && may_be_log(one) && is_damaged(&one.path))
-        .collect()
-}
-
-/// Opens a FastLog whose program may be running.
-fn open_unlocked(fs: &Arc<dyn Fs>, path: &Path) -> Result<FastLogStore, StoreError> {
-    FastLogStore::open_watched(fs, path, true, &mut unwatched)
-}
-
-/// The logs among `candidates` that are in the state machine's store, which is beside the `placeholder`.
-fn stale_logs(
-    fs: &Arc<dyn Fs>,
-    candidates: &[Candidate],
     placeholder: &Path,
     fastlog: &Path,
-) -> Vec<PathBuf> {
-    // A store is a file, or a directory with files.
-    let is_beside = |one: &&Candidate| {
-        one.path.ancestors().take(2).any(|it| it.parent() == placeholder.parent())
-    };
-    let is_other = |one: &&Candidate| one.format != Format::FastLog && reads(one.format);
-    let stores: Vec<&Candidate> = candidates.iter().filter(is_beside).filter(is_other).collect();
-    let holds_log =
-        |one: &&Candidate| !is_database(fs.as_ref(), one, &RedbSchema::default()).unwrap_or(false);
-    let mut logs: Vec<&Candidate> = stores.iter().copied().filter(holds_log).collect();
-    if logs.is_empty() {
-        return Vec::new();
+) -> Result<(), OpenError> {
+    let found = Placeholder::at(fs, placeholder);
+    if let Some(owner) = found.as_ref().and_then(|found| found.original(fs)) {
+        return Err(of_other_node(fastlog, &owner, placeholder).into());
     }
-    match state_store(fs, fastlog) {
-        Some(StateStore::At(path)) => {
-            // The directory may have been copied or restored since.
-            let store = placeholder.with_file_name(path.file_name().unwrap_or_default());
-            logs.retain(|one| one.path.starts_with(&store));
-        }
-        // The store must exist, so the only one that can be it is it.
-        Some(StateStore::Unnamed { has_own_code })
-            if logs.len() == 1 && (has_own_code || stores.len() == 1) => {}
-        _ => logs.clear(),
+    let is_own =
+        |one: &Candidate| one.format == Format::FastLog && is_same_place(fs, &one.path, fastlog);
+    if candidates.iter().any(is_own) {
+        return Ok(());
     }
-    logs.into_iter().map(|one| one.path.clone()).collect()
+    // Without its home, the placeholder may be a copy that leads to the FastLog of the original.
+    let has_home = found.is_some_and(|found| found.home.is_some());
+    match directory_store(fs, fastlog) {
+        Ok(Some(log)) if has_home && is_own(&log) => candidates.push(log),
+        _ => return Err(error(fs, placeholder, fastlog)),
+    }
+    Ok(())
 }
 
-/// What the FastLog at `path` says about the state machine's store.
-fn state_store(fs: &Arc<dyn Fs>, path: &Path) -> Option<StateStore> {
-    let log = open_unlocked(fs, path);
-    let groups = log.as_ref().ok().and_then(|log| log.groups().ok()).unwrap_or_default();
-    match log {
-        Ok(log) if !groups.is_empty() => {
-            groups.iter().find_map(|group| StateStore::of(&log.state(group).ok()?))
+impl OldLogs {
+    /// Takes out of `candidates` what the record of `fastlog` shows to be no log of its own.
+    fn take_files_of(
+        &mut self,
+        shared: &Arc<dyn Fs>,
+        candidates: &mut Vec<Candidate>,
+        fastlog: &Path,
+        placeholder: Option<&Path>,
+    ) {
+        let fs = shared.as_ref();
+        let may_be_log = |one: &&Candidate| {
+            one.path != fastlog
+                && reads(one.format)
+                && !is_database(fs, one, &RedbSchema::default()).unwrap_or(false)
+        };
+        let others = Vec::from_iter(candidates.iter().filter(may_be_log).cloned());
+        // Reading the record takes a pass over the log.
+        if others.iter().all(|one| usual_fastlog(&one.path) == fastlog) {
+            return;
         }
-        // The damage of the FastLog must be reported, and not a choice between it and an old log.
-        _ => Some(StateStore::Unnamed { has_own_code: true }),
+        let node = parent_of(placeholder.unwrap_or(fastlog));
+        let files = app_files_at(shared, fastlog, node);
+        let state = match &files {
+            Some(files) => {
+                files.state.as_ref().and_then(|state| state_among(fs, state, &others, placeholder))
+            }
+            // The damage of the FastLog must be reported, and not a choice between it and an old log.
+            None => only_store_beside(&others, placeholder),
+        };
+        let is_state = |one: &Candidate| {
+            state
+                .as_ref()
+                .is_some_and(|state| resolved(fs, &one.path).starts_with(resolved(fs, state)))
+        };
+        let has_no_log =
+            files.iter().flat_map(|files| &files.state).any(|state| !state.may_hold_old_log);
+        let taken = if has_no_log { &mut self.split_off } else { &mut self.in_state };
+        taken.extend(candidates.extract_if(.., |one| one.path != fastlog && is_state(one)));
+
+        let Some(files) = files else { return };
+        let is_at = |one: &Candidate, path: &Option<PathBuf>| {
+            path.as_ref().is_some_and(|path| is_same_place(fs, &one.path, path))
+        };
+        let is_original_above = |one: &Candidate| {
+            is_at(one, &files.original) && fastlog.starts_with(parent_of(&one.path))
+        };
+        if others.iter().any(is_original_above) {
+            self.copies.extend(candidates.extract_if(.., |one| one.path == fastlog));
+        } else if let [only] = Vec::from_iter(others.iter().filter(|one| !is_state(one))).as_slice()
+            && only.format == Format::Redb
+            && is_at(only, &files.old_log)
+        {
+            self.conversion = Some(fastlog.to_owned());
+        }
     }
+}
+
+/// The path of the store of the state machine, which may be one of these `logs`.
+fn state_among(
+    fs: &dyn Fs,
+    state: &StateStore,
+    logs: &[Candidate],
+    placeholder: Option<&Path>,
+) -> Option<PathBuf> {
+    match &state.path {
+        Some(path) if state.is_certain || state.may_hold_old_log => Some(path.clone()),
+        // An intact log of another group may have the same name.
+        Some(path) => is_damaged_redb(fs, path).then(|| path.clone()),
+        // The store must exist, so the only one that can be it is it.
+        None if state.may_hold_old_log => only_store_beside(logs, placeholder),
+        None => None,
+    }
+}
+
+fn only_store_beside(logs: &[Candidate], placeholder: Option<&Path>) -> Option<PathBuf> {
+    let dir = placeholder?.parent();
+    // A store is a file, or a directory with files.
+    let is_beside =
+        |one: &&Candidate| one.path.ancestors().take(2).any(|path| path.parent() == dir);
+    let mut stores = logs.iter().filter(|one| one.format != Format::FastLog).filter(is_beside);
+    let first = stores.next()?;
+    stores.next().is_none().then(|| first.path.clone())
 }
 
 /// Corrects the findings for a `store` that was named directly, if it or its neighbour is the old log
@@ -158,11 +195,7 @@ pub(super) fn note_stale_logs(shared: &Arc<dyn Fs>, store: &mut Recognised) {
         return;
     }
     let (fs, dir) = (shared.as_ref(), parent_of(&store.store));
-    let is_placeholder = |path: &PathBuf| {
-        fs.metadata(path).is_ok_and(|found| found.size_bytes == placeholder::BYTES as u64)
-            && matches!(placeholder::read(fs, path), Ok(Some(_)))
-    };
-    let has_placeholder = fs.list(dir).is_ok_and(|names| names.iter().any(is_placeholder));
+    let has_placeholder = !Placeholder::all_in(fs, dir).is_empty();
     let Some(Ok(mut contents)) = has_placeholder.then(|| DirectoryContents::below(fs, dir)) else {
         return;
     };
@@ -189,11 +222,7 @@ pub(super) fn is_imported(log: &Candidate) -> bool {
 
 /// 1 for a FastLog named `NAME.exported`, 2 for `NAME.exported.2` and so on.
 pub(super) fn export_number(log: &Candidate) -> Option<u64> {
-    let name = log.path.file_name().filter(|_| log.format == Format::FastLog)?.to_string_lossy();
-    match name.rsplit_once(".exported")?.1 {
-        "" => Some(1),
-        rest => rest.strip_prefix('.')?.parse().ok(),
-    }
+    imported::export_number(&log.path).filter(|_| log.format == Format::FastLog)
 }
 
 /// The warning for a command that reads `log`, if an export has retired that.

@@ -2,12 +2,13 @@
 
 use crate::api::{StoreError, fault_with_expected, indexes};
 use crate::codec::ValueCodec;
+use crate::formats::redb::other_tables::RedbFile;
 use crate::formats::redb::other_tables::keys::{Applied, applied, applied_in_row};
 use crate::formats::redb::page_reader::{Pages, Visit};
 use crate::formats::redb::tables::Table;
 use crate::formats::redb::types::{TableTypes, Type};
 use crate::formats::redb::words::is_for_records;
-use raftlog_model::{Code, Fault, LogState, Severity};
+use raftlog_model::{Code, Fault, GroupId, LogState, Severity};
 
 /// A table with more rows holds data, and is not searched for the last applied index.
 const ROWS_MAX: u64 = 64;
@@ -103,4 +104,32 @@ pub fn fault_if_behind(
         let fault = fault_with_expected(Code::STATE_MISMATCH, message, expected, found);
         Some(fault.at(pages.place(0, 0)).as_severity(Severity::Warning))
     }))
+}
+
+/// The keys in which the file of a state machine records how far it has applied its logs.
+pub(crate) struct AppliedKeys(Vec<(String, Applied)>);
+
+impl AppliedKeys {
+    pub(crate) fn read(file: &RedbFile, codec: ValueCodec) -> Result<AppliedKeys, StoreError> {
+        let rows = rows_of_small_tables(&file.pages, &file.tables, &|_, _| false)?;
+        let with_table = |row: Row| Some((row.table.clone(), row.applied(codec)?));
+        Ok(AppliedKeys(rows.into_iter().filter_map(with_table).collect()))
+    }
+
+    /// The highest claim. One of several groups is specified by `group`, and has only the tables that are
+    /// named after it.
+    pub(crate) fn highest(&self, group: Option<&GroupId>) -> Option<&Applied> {
+        let name = group.and_then(GroupId::name);
+        let own = self.0.iter().filter(|(table, _)| name.is_none_or(|name| has_word(table, name)));
+        own.map(|(_, applied)| applied).max_by_key(|applied| applied.index)
+    }
+}
+
+/// Whether `word` is in `name`, and not as a part of a longer word or number.
+fn has_word(name: &str, word: &str) -> bool {
+    name.match_indices(word).any(|(start, _)| {
+        let (before, rest) = name.split_at(start);
+        let (_, after) = rest.split_at(word.len());
+        !before.ends_with(char::is_alphanumeric) && !after.starts_with(char::is_alphanumeric)
+    })
 }

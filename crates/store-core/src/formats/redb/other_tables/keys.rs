@@ -183,20 +183,6 @@ pub fn set_whereabouts(state: &mut LogState, whereabouts: Whereabouts) {
     }
 }
 
-/// The file that had the other tables when the log left them, as [`set_file_of_other_tables`] got it.
-pub fn file_of_other_tables(state: &LogState) -> Option<String> {
-    RedbNote::read(&state.note).other_tables_file
-}
-
-/// Records that file, after [`set_whereabouts`].
-pub fn set_file_of_other_tables(state: &mut LogState, file: &str) {
-    let mut note = RedbNote::read(&state.note);
-    if note.other_tables.is_some() {
-        note.other_tables_file = Some(file.to_owned());
-        state.note = note.write();
-    }
-}
-
 /// Records where a log that leaves its redb file begins and ends, because other keys may say so too.
 pub(crate) fn record_ends(state: &mut LogState) {
     let mut note = RedbNote::read(&state.note);

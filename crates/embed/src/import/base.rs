@@ -1,0 +1,150 @@
+//! Chooses what an export starts from, so that the application gets its other tables and keys back.
+
+use std::path::{Path, PathBuf};
+
+use crate::builder::Settings;
+use crate::groups::Log;
+use crate::import::files::{Files, IMPORTED, OldLog};
+use crate::import::own_store::{check_places, has_imported_groups, state_machine_of};
+use crate::import::{occupy, warn};
+use crate::{Error, node_record};
+use raftlog_store_core::formats::redb::other_tables::{Seed, Whereabouts, whereabouts};
+use raftlog_store_core::io::shell::with_suffix;
+use raftlog_store_core::target::placeholder::Placeholder;
+
+/// The store from which an export starts.
+pub(super) enum Base {
+    /// The store that the import has kept.
+    Imported(PathBuf),
+    /// The store that the state machine uses.
+    Shared(PathBuf),
+    /// A new redb file with the keys that a conversion has put into the FastLog.
+    Keys(Seed),
+    /// A new store, because this imported store no longer exists.
+    Missing(PathBuf),
+    /// A new store of another kind, because the program cannot open the imported redb file.
+    Unreadable { imported: PathBuf, why: String },
+    /// A new store, because this imported store could bring back a group that was removed.
+    OtherGroups(PathBuf),
+    /// A new store, because the FastLog has all that the old log had.
+    Unneeded,
+    /// A new store, because nothing shows that the node has ever had one.
+    New,
+}
+
+impl Base {
+    /// For the export of `log` to the store at `old`.
+    pub(super) fn find(log: &Log, old: &Path) -> Result<Base, Error> {
+        let settings = &log.settings;
+        let files = Files(&settings.fs);
+        check_places(settings, old)?;
+        let shared = shared_store(log, old)?;
+        occupy(settings, old)?;
+        if let Some(path) = shared {
+            return Ok(Base::Shared(path));
+        }
+        let node = node_record::read(settings, log.engine());
+        let path = node.base.clone().unwrap_or_else(|| with_suffix(old, IMPORTED));
+        // With an empty file, the operator accepts that only the log is exported.
+        if files.exists(&path)? && files.old_log(&path)? == OldLog::Missing {
+            return Ok(Base::Missing(path));
+        }
+        let is_there = node.base.is_some() && files.old_log(&path)? == OldLog::Present;
+        if is_there && has_imported_groups(log) {
+            return Ok(Base::Imported(path));
+        }
+        if node.needs_base() {
+            let obstacle = if is_there {
+                "but it may also have a group that was removed since. Roll back with the raftlog tool"
+            } else {
+                "but it is missing. Put it back, and export again"
+            };
+            let what = format!(
+                "this imported store has tables or keys that the FastLog lacks, {obstacle}. To export \
+                 only the log and lose them, put an empty file in its place"
+            );
+            return Err(Error::Import { path, what });
+        }
+        let groups = || node_record::groups_of(log.engine()).map(|(id, _, state)| (id, state));
+        let left_tables =
+            groups().any(|(_, state)| whereabouts(&state) == Some(Whereabouts::LeftBehind));
+        Ok(match Seed::of(groups()) {
+            Some(seed) => Base::Keys(seed),
+            None if is_there => Base::OtherGroups(path),
+            None if node.base.is_some() => Base::Missing(path),
+            None if node.record.is_some_and(|record| record.is_converted) && !left_tables => {
+                Base::Unneeded
+            }
+            None => Base::New,
+        })
+    }
+
+    /// Says what the store at `old` may lack after an export of `log` from this base.
+    pub(super) fn warn_of_gaps(&self, old: &Path, log: &Log) {
+        let cause = match self {
+            Base::Missing(path) => format!("the imported store {} is missing", path.display()),
+            Base::Unreadable { why, .. } => format!("the imported store cannot be opened: {why}"),
+            Base::OtherGroups(path) => format!(
+                "the imported store {} is not used, because it may have a group that was removed",
+                path.display()
+            ),
+            Base::New => "there is no imported store, as on a node that joined on FastLog".into(),
+            Base::Imported(path) if !is_numbered(&log.settings, old) => {
+                let what = format!(
+                    "keys and tables other than the Raft log are taken from {}. The placeholder does \
+                     not name that store, so check that the node used it last",
+                    path.display()
+                );
+                return warn(old, &what);
+            }
+            Base::Shared(_) if !has_imported_groups(log) => {
+                let what = "a group that was removed on FastLog is still in this store, unless the \
+                    application has deleted it there too";
+                return warn(old, what);
+            }
+            Base::Imported(_) | Base::Shared(_) | Base::Keys(_) | Base::Unneeded => return,
+        };
+        let what = format!(
+            "{cause}. The exported store has the complete Raft log and the vote, but lacks any \
+             other keys and tables of the application, such as a cluster id or a snapshot table"
+        );
+        warn(old, &what);
+    }
+}
+
+/// The store of the state machine, if that belongs into the store at `old` too.
+fn shared_store(log: &Log, old: &Path) -> Result<Option<PathBuf>, Error> {
+    let settings = &log.settings;
+    let node = node_record::read(settings, log.engine());
+    node_record::refuse_other_state(settings, &node)?;
+    let mut groups = node_record::groups_of(log.engine());
+    let is_split = groups.any(|(.., state)| whereabouts(&state) == Some(Whereabouts::SplitOff));
+    match state_machine_of(settings, old) {
+        Some(path) if Files(&settings.fs).old_log(&path)? == OldLog::Present => Ok(Some(path)),
+        Some(path) => {
+            let what = "the store of the state machine is missing. Put it back, and export again";
+            Err(Error::Import { path, what: what.to_owned() })
+        }
+        None if is_split => {
+            let what = "expected the store of the state machine, which was stored together with \
+                the log, found none. Specify it with `other_tables_to`";
+            Err(Error::Import { path: settings.path.clone(), what: what.to_owned() })
+        }
+        None => Ok(None),
+    }
+}
+
+/// Whether the placeholder at `old` says which store was imported.
+pub(super) fn is_numbered(settings: &Settings, old: &Path) -> bool {
+    Placeholder::at(settings.fs.as_ref(), old).is_some_and(|found| found.import_number.is_some())
+}
+
+/// What to do if the store at `old` cannot start from this `seed`.
+pub(super) fn without_keys(seed: &Seed, old: &Path) -> String {
+    format!(
+        "The export starts from a redb file with the keys {}. To keep them, roll back with the raftlog \
+         tool; to export only the log and lose them, create the empty file {}",
+        seed.names().join(", "),
+        with_suffix(old, IMPORTED).display()
+    )
+}

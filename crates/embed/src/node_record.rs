@@ -1,0 +1,175 @@
+//! Compares what a FastLog records of its node with what the application declares, and completes the
+//! record. Only the application knows which files it opens.
+
+use std::path::Path;
+
+use crate::Error;
+use crate::builder::Settings;
+use crate::import::files::Files;
+use raftlog_fastlog::format::GroupNo;
+use raftlog_fastlog::policy::Ack;
+use raftlog_fastlog::{Batch, FastLog};
+use raftlog_model::{GroupId, LogState};
+use raftlog_store_core::api::{LogSource, RedbSchema};
+use raftlog_store_core::app_files::{AppFiles, has_moved_on, has_other_data, kind_of_store};
+use raftlog_store_core::formats::embedded::{NodeRecord, last_index};
+use raftlog_store_core::formats::redb::RedbStore;
+use raftlog_store_core::io::paths::is_same_place;
+use raftlog_vfs::parent_of;
+
+/// The groups of `engine` with their states, sorted.
+pub(crate) fn groups_of(engine: &FastLog) -> impl Iterator<Item = (GroupId, GroupNo, LogState)> {
+    engine.groups().into_iter().filter_map(|(id, number)| Some((id, number, engine.state(number)?)))
+}
+
+/// The files of the node, as the open log records them.
+pub(crate) fn read(settings: &Settings, engine: &FastLog) -> AppFiles {
+    let first = groups_of(engine).next().map(|(.., state)| state).unwrap_or_default();
+    let node = parent_of(settings.old_log.as_deref().unwrap_or(&settings.path));
+    AppFiles::read(settings.fs.as_ref(), &first, &settings.path, node)
+}
+
+/// The record for the import of the store at `old`, which `has_state` if the state machine gets any of it.
+pub(crate) fn for_import(settings: &Settings, old: &Path, has_state: bool) -> NodeRecord {
+    let fs = settings.fs.as_ref();
+    let state = settings.other_tables.as_deref();
+    let mut record = NodeRecord::new(fs, &settings.path, Some(old), state);
+    record.is_state_declared = state.is_some();
+    record.has_placeholder = true;
+    if has_state {
+        record.state_kind = kind_of_store(fs, old);
+    }
+    record
+}
+
+/// The record with which the node starts.
+///
+/// # Errors
+/// If the application would start on files that do not belong together.
+pub(crate) fn for_start(settings: &Settings, engine: &FastLog) -> Result<NodeRecord, Error> {
+    let fs = settings.fs.as_ref();
+    let files = read(settings, engine);
+    if let Some(old_log) = &settings.old_log {
+        files.refuse_other_node(fs, old_log)?;
+    }
+    refuse_outdated_log(settings, engine, &files)?;
+    refuse_other_state(settings, &files)?;
+    refuse_lost_state(settings, engine, &files)?;
+
+    let known_state =
+        files.state.as_ref().filter(|state| state.is_certain || state.existing(fs).is_some());
+    let state =
+        settings.other_tables.as_deref().or(known_state.and_then(|state| state.path.as_deref()));
+    let old_log = settings.old_log.as_deref().or(files.old_log.as_deref());
+    let mut record = NodeRecord::new(fs, &settings.path, old_log, state);
+    let found_kind = state.and_then(|path| kind_of_store(fs, path));
+    record.state_kind = found_kind.or(known_state.and_then(|state| state.kind));
+    record.is_state_declared = settings.other_tables.is_some();
+    record.has_placeholder = settings.old_log.is_some() || files.placeholder.is_some();
+    if let Some(earlier) = &files.record {
+        record.is_converted = earlier.is_converted;
+        record.needs_base = earlier.needs_base;
+    }
+    if settings.has_own_store && !record.needs_base && state.is_none() {
+        record.needs_base = files.base.and_then(|base| has_other_data(fs, &base)) == Some(true);
+    }
+    Ok(record)
+}
+
+/// Puts the record into every group, because a reader looks only at the first, and any may be removed.
+/// While the log `is_being_imported`, it also records where each group ends.
+pub(crate) fn write(
+    engine: &FastLog,
+    record: &NodeRecord,
+    is_being_imported: bool,
+) -> Result<(), Error> {
+    let mut last_write = None;
+    for (id, number, mut state) in groups_of(engine) {
+        let stored = state.note.clone();
+        if is_being_imported {
+            record.write_at_departure(&mut state);
+        } else {
+            record.write(&mut state);
+        }
+        if state.note != stored {
+            let mut batch = Batch::new();
+            batch.name_group(number, &id, state.schema.as_deref(), &state.note)?;
+            last_write = Some(engine.submit(batch)?);
+        }
+    }
+    // The log keeps its order, so the record is durable before any later entry.
+    if let Some(write) = last_write {
+        write.wait_for(Ack::Written)?;
+    }
+    Ok(())
+}
+
+/// Refuses a FastLog whose redb log has gone on without it. An import compares the two itself.
+fn refuse_outdated_log(
+    settings: &Settings,
+    engine: &FastLog,
+    files: &AppFiles,
+) -> Result<(), Error> {
+    let fs = settings.fs.as_ref();
+    let Some(old_log) = &files.old_log else { return Ok(()) };
+    // A conversion into another directory may be a trial, which is meant to fall behind.
+    let is_beside = is_same_place(fs, parent_of(old_log), parent_of(&settings.path));
+    if !is_beside || files.placeholder.is_some() {
+        return Ok(());
+    }
+    let Ok(old) = RedbStore::open(fs, old_log, &RedbSchema::default(), None) else { return Ok(()) };
+    for (id, _, state) in groups_of(engine) {
+        let Ok(old_state) = old.state(&id) else { continue };
+        if last_index(&old_state) > last_index(&state)
+            && has_moved_on(&old_state, &state) != Some(false)
+        {
+            let what = format!(
+                "expected the node's current log, but {} has later entries. If the node used that log \
+                 last, move this FastLog out of the directory and convert again; if not, move that \
+                 log out",
+                old_log.display()
+            );
+            return Err(Error::Import { path: settings.path.clone(), what });
+        }
+    }
+    Ok(())
+}
+
+/// Refuses a declared store while the one that belongs to the log exists at another path.
+pub(crate) fn refuse_other_state(settings: &Settings, files: &AppFiles) -> Result<(), Error> {
+    let Some((declared, state)) = settings.other_tables.as_ref().zip(files.state.as_ref()) else {
+        return Ok(());
+    };
+    // The application may have run on another store for long, without saying so.
+    let was_declared = files.record.as_ref().is_some_and(|record| record.is_state_declared);
+    if files.was_opened && !was_declared {
+        return Ok(());
+    }
+    let Some(own) = state.contradicts(settings.fs.as_ref(), declared) else { return Ok(()) };
+    let own = own.display();
+    let what = format!(
+        "expected the state machine of {}, but that log records that its state machine is in {own}. \
+         Move anything at this path out of the directory, and rename {own} to it. If {own} is an \
+         outdated copy, move that out instead",
+        settings.path.display()
+    );
+    Err(Error::Import { path: declared.clone(), what })
+}
+
+/// Refuses a start without the state machine's store. The program would create an empty one, and an
+/// export would take that for the node's data.
+fn refuse_lost_state(settings: &Settings, engine: &FastLog, files: &AppFiles) -> Result<(), Error> {
+    let Some((declared, state)) = settings.other_tables.as_ref().zip(files.state.as_ref()) else {
+        return Ok(());
+    };
+    if Files(&settings.fs).exists(declared)? {
+        return Ok(());
+    }
+    let is_purged = groups_of(engine).any(|(.., group)| group.compacted.is_some());
+    if !state.is_needed(is_purged) {
+        return Ok(());
+    }
+    let what = "the store of the state machine is missing. Put it back, or let the node rejoin with an \
+        empty directory. Only if the application can rebuild its state, create an empty store at this path";
+    Err(Error::Import { path: declared.clone(), what: what.to_owned() })
+}

@@ -1,0 +1,216 @@
+//! Converts the log of a stopped node in place, or rolls it back, as `raftlog migrate --in-place` does.
+//!
+//! The node is locked, the copy is compared with the log, and the replaced files are kept in the node's
+//! folder `.raftlog`. After a crash, the same call finishes the change.
+//!
+//! ```
+//! use std::sync::Arc;
+//!
+//! use raftlog_jobs::event::Unobserved;
+//! use raftlog_jobs::in_place::Conversion;
+//! use raftlog_jobs::store::Format;
+//! use raftlog_jobs::vfs::Fs;
+//! use raftlog_jobs::vfs::os::{OsClock, OsFs};
+//!
+//! # let temp = tempfile::tempdir()?;
+//! # let node = temp.path();
+//! # std::fs::copy("../../fixtures/dkron/raft.redb", node.join("raft.redb"))?;
+//! let fs: Arc<dyn Fs> = Arc::new(OsFs);
+//! Conversion::to(Format::FastLog).run(&fs, &OsClock, node, &mut Unobserved)?;
+//! assert!(node.join("raft.redb.fastlog").is_dir());
+//!
+//! Conversion::rollback().run(&fs, &OsClock, node, &mut Unobserved)?;
+//! assert!(!node.join("raft.redb.fastlog").exists());
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+
+mod plan;
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::change::{self, Lease, Node, Origin};
+use crate::event::Observer;
+use crate::gate::{self, Gate};
+use crate::migrate::{self, OtherTables, Outcome, RealTargets, Request};
+use crate::model::change::Losses;
+use crate::store::journal::Status;
+use crate::store::target::Target;
+use crate::store::{Format, Input, OpenOptions, OpenStore, StoreError};
+use crate::vfs::{Clock, Fs};
+
+#[doc(inline)]
+pub use crate::change::{Changed, Effect};
+#[doc(hidden)]
+pub use plan::{Planned, conditions};
+
+/// A conversion of the log of a node.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Conversion {
+    /// The new format, the accepted losses, and whether this is a dry run. It must choose no group.
+    pub request: Request,
+    /// The path of the new log, if it is not the usual or the recorded one.
+    pub target: Option<PathBuf>,
+    /// For a redb log that shares its file: the new file for the state machine.
+    pub other_tables_to: Option<PathBuf>,
+    /// For a rollback: the file of the state machine, if it is not the one that the FastLog records.
+    pub other_tables_from: Option<PathBuf>,
+}
+
+/// What [`Conversion::run`] has done.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Converted {
+    /// The changed paths, the kept files, and what to observe before the node starts.
+    pub changed: Changed,
+    /// The plan and the findings of the copy. `None` if an earlier run has made the copy.
+    pub outcome: Option<Outcome>,
+}
+
+/// Why a node was not converted.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Error {
+    /// The log cannot be opened or copied, or a loss was not accepted. The node is unchanged.
+    #[error(transparent)]
+    Copy(#[from] migrate::Error),
+    /// The node cannot be locked, or the new files cannot be installed.
+    #[error(transparent)]
+    Change(#[from] gate::Error),
+}
+
+impl From<StoreError> for Error {
+    fn from(error: StoreError) -> Error {
+        Error::Copy(error.into())
+    }
+}
+
+impl From<change::Error> for Error {
+    fn from(error: change::Error) -> Error {
+        Error::Change(error.into())
+    }
+}
+
+impl Conversion {
+    /// Converts the log to `format`, and accepts no loss.
+    pub fn to(format: Format) -> Conversion {
+        Conversion {
+            request: Request::to(format),
+            target: None,
+            other_tables_to: None,
+            other_tables_from: None,
+        }
+    }
+
+    /// Converts a FastLog back to the redb log that it has replaced, with every later write, the state
+    /// machine, and the application's other tables and keys.
+    pub fn rollback() -> Conversion {
+        Conversion::to(Format::Redb)
+    }
+
+    /// Converts the node at `path`, which is its data directory or its log.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub fn run(
+        &self,
+        fs: &Arc<dyn Fs>,
+        clock: &dyn Clock,
+        path: &Path,
+        observer: &mut dyn Observer,
+    ) -> Result<Converted, Error> {
+        if self.request.group.is_some() {
+            return Err(change::Error::Unfit(
+                path.to_owned(),
+                "one group cannot replace the whole log",
+            )
+            .into());
+        }
+        let dry_run = self.request.dry_run;
+        let open = &self.open_options();
+        let mut lease = Lease::take(self.prepare(Node::at(fs, path, open)?), clock)?;
+        let origin = self.origin();
+        let unfinished = lease.node().unfinished();
+        if unfinished
+            .is_some_and(|change| origin.has_made(change) && change.status == Status::Applying)
+        {
+            return Ok(Converted { changed: lease.finish(dry_run, observer)?, outcome: None });
+        }
+        lease.refuse_unfinished()?;
+        if let Some(changed) = lease.repetition(&origin, observer)? {
+            return Ok(Converted { changed, outcome: None });
+        }
+
+        let source = self.request.open_source(fs, clock, path)?;
+        let conversion = self.with_recorded_state(fs.as_ref(), &source);
+        let gate = Gate { fs, clock, open, path, allowed: Losses::NONE, dry_run };
+        let planned = conversion.plan(&gate, &mut lease, &source)?;
+        let outcome = conversion.copy(&RealTargets { fs, clock }, &source, &planned, observer)?;
+        let change = conversion.change(
+            planned,
+            lease.node(),
+            &source.description,
+            &outcome.migration.plan,
+        )?;
+        let gate = Gate { allowed: change.losses, ..gate };
+        let (changed, _) = gate.execute(&mut lease, &origin, &change, observer)?;
+        Ok(Converted { changed, outcome: Some(outcome) })
+    }
+
+    fn open_options(&self) -> OpenOptions {
+        OpenOptions { redb: self.request.redb.clone(), ..OpenOptions::default() }
+    }
+
+    fn origin(&self) -> Origin {
+        let Request { to, durability, time_form, to_redb_schema, redb_format, .. } = &self.request;
+        let settings = (durability, time_form, to_redb_schema, redb_format);
+        let paths = [&self.target, &self.other_tables_to, &self.other_tables_from];
+        Origin::new("migrate", format!("{to} {paths:?} {settings:?}"))
+    }
+
+    /// Adds the state machine to a rollback. A path that is only inferred is left to the caller.
+    fn with_recorded_state(&self, fs: &dyn Fs, source: &OpenStore) -> Conversion {
+        let mut conversion = self.clone();
+        if self.request.to == Format::Redb && self.other_tables_from.is_none() {
+            let state = Input::from(source).app_files(fs).and_then(|files| files.state);
+            let state = state.filter(|state| state.is_split && state.is_certain);
+            conversion.other_tables_from =
+                state.and_then(|state| state.existing(fs).map(Path::to_owned));
+        }
+        conversion
+    }
+
+    fn copy(
+        &self,
+        targets: &RealTargets<'_>,
+        source: &OpenStore,
+        planned: &Planned,
+        observer: &mut dyn Observer,
+    ) -> Result<Outcome, migrate::Error> {
+        let target_at = |path: &Path| Target::check(Arc::clone(targets.fs), path, true);
+        let other_tables = match (&planned.other_tables, &self.other_tables_from) {
+            (Some(file), _) => Some(OtherTables::To(target_at(file)?)),
+            (None, Some(file)) => Some(OtherTables::From(file, Duration::ZERO)),
+            (None, None) => None,
+        };
+        let request = Request { destined: Some(planned.destined.clone()), ..self.request.clone() };
+        let mut outcome = request.run_on(
+            source.into(),
+            target_at(&planned.log)?,
+            other_tables,
+            targets,
+            observer,
+        )?;
+        let plan = &mut outcome.migration.plan;
+        plan.target = planned.destined.log.to_string_lossy().into_owned();
+        if let Some(file) = &planned.left_in_place {
+            plan.notes.push(format!(
+                "{} stays in place, because it may be another node's",
+                file.display()
+            ));
+        }
+        Ok(outcome)
+    }
+}

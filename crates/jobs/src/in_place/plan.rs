@@ -1,0 +1,269 @@
+//! Plans the change that installs a converted log: its place, the files that leave with the old log, and
+//! what the operator must observe afterwards.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::change::{Change, Error, Goal, Installation, Lease, Log, Node};
+use crate::gate::{self, Gate};
+use crate::in_place::Conversion;
+use crate::migrate::{self, Destined};
+use crate::model::IoError;
+use crate::model::change::Action;
+use crate::store::embedded::StoreKind;
+use crate::store::open::app_files::{
+    AppFiles, has_own_writes, is_same_place, is_source_of, kind_of_store, namesake,
+};
+use crate::store::releases::Releases;
+use crate::store::target::placeholder::Placeholder;
+use crate::store::target::{CHANGES_FOLDER, LOST_AND_FOUND, Target};
+use crate::store::{
+    Format, Input, OpenError, OpenOptions, OpenStore, Recognised, StoreError, unused_name,
+    unwatched,
+};
+use crate::vfs::{FileKind, Fs, parent_of};
+
+/// A conversion in place whose files are yet to be written.
+#[derive(Debug)]
+pub struct Planned {
+    /// Where the files will be in the end.
+    pub destined: Destined,
+    /// Where the log is written first.
+    pub log: PathBuf,
+    /// Where the file for the other tables is written first.
+    pub other_tables: Option<PathBuf>,
+    /// A merged state machine that stays in place, because it may be another node's.
+    pub left_in_place: Option<PathBuf>,
+    /// Whether the new log gets the path of the source.
+    takes_old_path: bool,
+    /// Whether the new log replaces a redb file that is not the source.
+    replaces_file: bool,
+    /// The files that leave the node together with the old log.
+    retired: Vec<PathBuf>,
+}
+
+#[doc(hidden)]
+impl Conversion {
+    /// A directory that is replaced by a log of another format cannot keep the old files itself.
+    pub fn prepare(&self, node: Node) -> Node {
+        match node.description() {
+            Some(found) if found.format != self.request.to => node.housed_beside_log(),
+            _ => node,
+        }
+    }
+
+    /// Chooses the paths for the conversion of `source`, and refuses what needs no copy to be refused.
+    ///
+    /// # Errors
+    /// If the server cannot read the format, or a path is unknown or taken.
+    pub fn plan(
+        &self,
+        gate: &Gate<'_>,
+        lease: &mut Lease<'_>,
+        source: &OpenStore,
+    ) -> Result<Planned, gate::Error> {
+        let fs = gate.fs.as_ref();
+        let own = &source.description;
+        let to = self.request.to;
+        gate::refuse_format(own.server(), to)?;
+        let installation = Installation { at: self.target.clone(), ..Installation::default() };
+        let place = installation.place(lease.node(), own, to)?;
+        let rolled_back = Input::from(source).app_files(fs).filter(|_| to == Format::Redb);
+        // The application may have gone on using the old redb file for its state machine.
+        let merges_place =
+            self.other_tables_from.as_ref().is_some_and(|file| is_same_place(fs, file, &place));
+        let mut replaces_file = merges_place;
+        if let Some(files) = &rolled_back {
+            files.refuse_other_node(fs, &place)?;
+            replaces_file |= is_old_log(gate, files, source, &place);
+            if replaces_file {
+                refuse_loss_of_old_log(gate, files, source, &place, merges_place)?;
+            }
+        }
+        let takes_old_path = is_same_place(fs, &place, &own.store);
+        if !takes_old_path && !replaces_file {
+            require_free(gate.fs, own, to, &place)?;
+        }
+        let mut planned = Planned {
+            destined: Destined { log: place, state: self.other_tables_to.clone() },
+            log: lease.scratch(gate.dry_run)?,
+            other_tables: self.other_tables_to.clone(),
+            left_in_place: None,
+            takes_old_path,
+            replaces_file,
+            retired: Vec::new(),
+        };
+        if let Some(file) = &self.other_tables_to {
+            Target::check(Arc::clone(gate.fs), file, true)?;
+            if !gate.dry_run {
+                let scratch = planned.log;
+                fs.create_dir(&scratch)
+                    .map_err(|error| StoreError::from(IoError::new("create", &scratch, error)))?;
+                let file = scratch.join(file.file_name().unwrap_or_default());
+                planned.log = unused_name(fs, &file, ".fastlog");
+                planned.other_tables = Some(file);
+            }
+        }
+        if let Some(file) = self.other_tables_from.clone().filter(|_| !merges_place) {
+            if is_own_state(fs, lease.node(), rolled_back.as_ref(), &file) {
+                planned.retired.push(file);
+            } else {
+                planned.left_in_place = Some(file);
+            }
+        }
+        // The result has the other tables of this store, or the operator has accepted their loss.
+        if let Some(base) = rolled_back.and_then(|files| files.base)
+            && kind_of_store(fs, &base) == Some(StoreKind::Redb)
+            && !planned.retired.iter().any(|file| is_same_place(fs, file, &base))
+        {
+            planned.retired.push(base);
+        }
+        Ok(planned)
+    }
+
+    /// The change that installs the files of `planned`, once they are `copied` from the log `own`. Its
+    /// losses are those that the operator has allowed for the copy.
+    ///
+    /// # Errors
+    /// If the copy has no place in the node.
+    pub fn change(
+        &self,
+        planned: Planned,
+        node: &Node,
+        own: &Recognised,
+        copied: &migrate::Plan,
+    ) -> Result<Change, Error> {
+        let to = self.request.to;
+        let place = planned.destined.log;
+        let also = Vec::from_iter(planned.other_tables.zip(planned.destined.state));
+        let mut change = if self.request.dry_run || planned.replaces_file {
+            let files = [(planned.log, place.clone())].into_iter().chain(also);
+            let mut change = Change::of(files.map(|(new, at)| Action::Install { new, at }));
+            if !planned.takes_old_path {
+                change.actions.push(Action::SetAside(own.store.clone()));
+            }
+            change.actions.extend(planned.retired.into_iter().map(Action::SetAside));
+            change.new_log = Some(Log::new(place, to));
+            change
+        } else {
+            let installation = Installation {
+                at: Some(place),
+                also,
+                set_aside: planned.retired,
+                ..Installation::of(planned.log)
+            };
+            installation.change(node, &self.open_options())?
+        };
+        change.conditions = conditions(own, to);
+        change.losses = copied.losses_of_node();
+        if own.format == to || !self.request.accept.is_empty() {
+            change.goal = Goal::NoNewError;
+        }
+        Ok(Change::conversion(change))
+    }
+}
+
+/// Whether `path` still has the redb log from which `fastlog` was converted.
+fn is_old_log(gate: &Gate<'_>, files: &AppFiles, fastlog: &OpenStore, path: &Path) -> bool {
+    let fs = gate.fs.as_ref();
+    let is_file = fs.metadata(path).is_ok_and(|found| found.kind == FileKind::File);
+    if !is_file || Placeholder::at(fs, path).is_some() {
+        return false;
+    }
+    if files.old_log.is_none() && is_same_place(fs, parent_of(path), parent_of(&files.fastlog)) {
+        // An earlier release has recorded only where that log ended.
+        return open_redb(gate, path)
+            .is_ok_and(|old| is_source_of(old.store.as_ref(), fastlog.store.as_ref()));
+    }
+    let mut known = files.old_log.clone().into_iter().chain(namesake(&files.fastlog));
+    known.any(|old_log| is_same_place(fs, &old_log, path))
+}
+
+fn open_redb(gate: &Gate<'_>, path: &Path) -> Result<OpenStore, OpenError> {
+    let options = OpenOptions { alone: true, format: Some(Format::Redb), ..gate.open.clone() };
+    OpenStore::open(gate.fs, gate.clock, path, &options, &mut unwatched)
+}
+
+/// Refuses to replace the redb file at `path` if it may have data that the rollback of `fastlog` lacks.
+fn refuse_loss_of_old_log(
+    gate: &Gate<'_>,
+    files: &AppFiles,
+    fastlog: &OpenStore,
+    path: &Path,
+    is_merged: bool,
+) -> Result<(), StoreError> {
+    let keeps_tables = is_merged || files.state.as_ref().is_some_and(|state| state.is_split);
+    let obstacle = match open_redb(gate, path) {
+        Err(error) if error.is_locked() => return Err(error.into()),
+        // Such a file need not have a log, and the merge checks its pages.
+        Err(_) if is_merged => return Ok(()),
+        Err(_) => "cannot be read",
+        Ok(old) if has_own_writes(old.store.as_ref(), fastlog.store.as_ref()) => {
+            "may have later writes than the FastLog"
+        }
+        Ok(old) if !old.store.other_contents().is_empty() && !keeps_tables => {
+            "has other tables, which --other-tables-from would keep"
+        }
+        Ok(_) => return Ok(()),
+    };
+    Err(StoreError::Refused {
+        path: path.to_owned(),
+        what: format!("the rollback would replace this file, but it {obstacle}"),
+        way_out: "if nothing in the file is needed, move it out of the directory, and specify its \
+            old path as the target"
+            .to_owned(),
+    })
+}
+
+/// Whether the merged `file` belongs to this node. In a trial on a copy, it may be that of the original.
+fn is_own_state(fs: &dyn Fs, node: &Node, files: Option<&AppFiles>, file: &Path) -> bool {
+    let Some(files) = files else { return node.has_file(file) };
+    let recorded = files.state.as_ref().filter(|_| files.record.is_some());
+    match recorded.and_then(|state| Some((state, state.existing(fs)?))) {
+        Some((state, path)) => !state.is_of_original && is_same_place(fs, path, file),
+        None => !files.is_beside_original && node.has_file(file),
+    }
+}
+
+/// Refuses a `place` for the new log that holds anything but the placeholder of the old log.
+fn require_free(
+    shared: &Arc<dyn Fs>,
+    own: &Recognised,
+    to: Format,
+    place: &Path,
+) -> Result<(), StoreError> {
+    let fs = shared.as_ref();
+    let is_no_data =
+        |name: &PathBuf| name.ends_with(CHANGES_FOLDER) || name.ends_with(LOST_AND_FOUND);
+    let is_empty_dir = fs.list(place).is_ok_and(|names| names.iter().all(is_no_data));
+    // Unlike a plain target, a change in place follows a link to the placeholder.
+    let is_own_placeholder = to == Format::Redb
+        && Placeholder::at(fs, place).is_some_and(|found| found.leads_to(fs, &own.store));
+    if is_empty_dir || is_own_placeholder || fs.metadata(place).is_err() {
+        return Ok(());
+    }
+    let check = if to == Format::Redb { Target::check_for_redb } else { Target::check };
+    check(Arc::clone(shared), place, true)?.refuse_placeholder_of_other(&own.store)
+}
+
+/// What the server needs before it starts on a log in the format `to`.
+pub fn conditions(own: &Recognised, to: Format) -> Vec<String> {
+    if own.format == to {
+        return Vec::new();
+    }
+    let server = own.ownership.as_ref().map(|ownership| ownership.server);
+    let Some((server, store)) = server.and_then(|server| Some((server, server.store(to)?))) else {
+        return vec![format!(
+            "start only an application that opens a {to} log at this path: any other application \
+             may create an empty log"
+        )];
+    };
+    let name = server.name;
+    let release = (store.releases != Releases::All).then(|| {
+        let releases = server.in_words(store.releases);
+        format!("check the release: only {releases} opens {to}")
+    });
+    let configure =
+        format!("before {name} starts on the new log, its configuration needs {}", store.configure);
+    release.into_iter().chain([configure]).collect()
+}

@@ -1,0 +1,191 @@
+//! The files that an application has around its FastLog. The tool and the adapters both read them here.
+//!
+//! The FastLog has the [`NodeRecord`], and the [`Placeholder`] leads back to the FastLog. `relocation`
+//! finds the recorded paths in a node that was moved or copied, and `earlier` stands in for the record
+//! in a FastLog of an earlier release. `state` checks the store of the state machine, and `succession`
+//! compares a FastLog with an old log that still exists.
+
+mod earlier;
+mod relocation;
+mod state;
+mod succession;
+
+use std::path::{Path, PathBuf};
+
+use crate::api::{Format, RedbFormat, RedbSchema, Store, StoreError};
+use crate::app_files::relocation::Relocation;
+use crate::formats::embedded::NodeRecord;
+use crate::formats::redb::RedbStore;
+use crate::formats::redb::note::RedbNote;
+use crate::formats::redb::other_tables::{RedbFile, Whereabouts, has_other_tables};
+use crate::io::paths::is_same_place;
+use crate::io::shell::with_suffix;
+use crate::target::placeholder::Placeholder;
+use raftlog_model::LogState;
+use raftlog_vfs::{Fs, parent_of};
+
+pub use state::{StateFault, StateStore, is_damaged_redb, kind_of_store};
+pub use succession::{has_moved_on, has_own_writes, is_ahead, is_source_of};
+
+/// The default path of the FastLog that replaces the redb log at `old_log`.
+pub fn usual_fastlog(old_log: &Path) -> PathBuf {
+    with_suffix(old_log, ".fastlog")
+}
+
+/// The reverse of [`usual_fastlog`].
+pub fn namesake(fastlog: &Path) -> Option<PathBuf> {
+    Some(fastlog.with_extension("")).filter(|old_log| usual_fastlog(old_log) == fastlog)
+}
+
+/// Where the files are now. Any of them may be missing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AppFiles {
+    /// The FastLog.
+    pub fastlog: PathBuf,
+    /// Where the application had its log before, and looks for it after a rollback.
+    pub old_log: Option<PathBuf>,
+    /// The placeholder at that path.
+    pub placeholder: Option<Placeholder>,
+    /// The store of the state machine.
+    pub state: Option<StateStore>,
+    /// The store that an import has kept, from which a rollback takes the other tables and keys.
+    pub base: Option<PathBuf>,
+    /// The FastLog of which this is a copy, if it still exists.
+    pub original: Option<PathBuf>,
+    /// Whether the files around this FastLog belong to that original.
+    pub is_beside_original: bool,
+    /// Whether the FastLog was taken out of its node, so that no other file is expected near it.
+    pub is_detached: bool,
+    /// Whether an adapter has opened the FastLog.
+    pub was_opened: bool,
+
+    /// `None` if the paths are inferred.
+    pub record: Option<NodeRecord>,
+}
+
+impl AppFiles {
+    /// The files of the open `log` at `fastlog`. `None` for other formats.
+    pub fn of(fs: &dyn Fs, log: &dyn Store, fastlog: &Path, node: &Path) -> Option<AppFiles> {
+        if log.format() != Format::FastLog {
+            return None;
+        }
+        let groups = log.groups().unwrap_or_default();
+        let first = groups.first().and_then(|group| log.state(group).ok());
+        Some(AppFiles::read(fs, &first.unwrap_or_default(), fastlog, node))
+    }
+
+    /// The files of the FastLog that has this first `group`. `node` is the directory that the caller takes
+    /// for the node, or else the FastLog itself.
+    pub fn read(fs: &dyn Fs, group: &LogState, fastlog: &Path, node: &Path) -> AppFiles {
+        let note = RedbNote::read(&group.note);
+        let mut files = AppFiles {
+            fastlog: fastlog.to_owned(),
+            old_log: None,
+            placeholder: None,
+            state: None,
+            base: None,
+            original: None,
+            is_beside_original: false,
+            is_detached: node == fastlog,
+            was_opened: note.opaque.is_some(),
+
+            record: note.node.clone(),
+        };
+        match &note.node {
+            Some(record) => files.locate(fs, record, &note, node),
+            None => files.infer(fs, &note, node),
+        }
+        if let Some(placeholder) = &files.placeholder {
+            files.old_log = Some(placeholder.path.clone());
+            let is_converted = note.node.is_some_and(|record| record.is_converted);
+            if placeholder.import_number.is_some() || !is_converted {
+                files.base = placeholder.imported_store(fs);
+            }
+        }
+        if files.old_log.as_ref().is_some_and(|old_log| fs.metadata(old_log).is_ok()) {
+            files.is_detached = false;
+        }
+        if let Some(state) = &mut files.state {
+            state.is_of_original |= files.is_beside_original;
+        }
+        files
+    }
+
+    fn locate(&mut self, fs: &dyn Fs, record: &NodeRecord, note: &RedbNote, node: &Path) {
+        let moved = Relocation::of(fs, record, &self.fastlog, node);
+        self.old_log = record.old_log.as_deref().map(|recorded| moved.find(recorded));
+        if let Some(recorded) = &record.state {
+            let path = moved.find(recorded);
+            self.state = Some(StateStore {
+                is_of_original: moved.original.is_some() && is_same_place(fs, &path, recorded),
+                path: Some(path),
+                is_certain: true,
+                kind: record.state_kind,
+                ..StateStore::described_by(note)
+            });
+        } else if note.other_tables == Some(Whereabouts::SplitOff) {
+            self.state =
+                Some(earlier::state_store(fs, note, &self.fastlog, moved.placeholder.as_ref()));
+        }
+        let is_beside =
+            |other: &PathBuf| is_same_place(fs, parent_of(other), parent_of(&self.fastlog));
+        self.is_beside_original =
+            moved.placeholder.is_none() && moved.original.iter().any(is_beside);
+        self.is_detached &= !moved.is_at_home;
+        self.placeholder = moved.placeholder;
+        self.original = moved.original;
+    }
+
+    /// Whether the imported store is known to have had tables or keys that the FastLog lacks.
+    pub fn needs_base(&self) -> bool {
+        self.record.as_ref().is_some_and(|record| record.needs_base)
+    }
+
+    /// The store of the state machine, if it shared the old log's store and is this node's own.
+    pub fn own_split_state(&self) -> Option<&Path> {
+        let state = self.state.as_ref().filter(|state| state.is_split && !state.is_of_original)?;
+        state.path.as_deref()
+    }
+
+    /// Refuses to treat the FastLog as the successor of the log at `old_log`, if it belongs to another node.
+    ///
+    /// # Errors
+    /// `Refused`.
+    pub fn refuse_other_node(&self, fs: &dyn Fs, old_log: &Path) -> Result<(), StoreError> {
+        let recorded = self.placeholder.as_ref().filter(|_| self.record.is_some());
+        let recorded = recorded.map(|placeholder| placeholder.path.clone());
+        let is_elsewhere = |owner: &PathBuf| {
+            !is_same_place(fs, owner, old_log)
+                && !is_same_place(fs, parent_of(owner), parent_of(old_log))
+        };
+        let copied = || Placeholder::at(fs, old_log)?.original(fs);
+        match recorded.filter(is_elsewhere).or_else(copied) {
+            Some(owner) => Err(of_other_node(&self.fastlog, &owner, old_log)),
+            None => Ok(()),
+        }
+    }
+}
+
+/// The error for a `fastlog` that was reached from `old_log`, but whose placeholder is `owner`.
+pub fn of_other_node(fastlog: &Path, owner: &Path, old_log: &Path) -> StoreError {
+    let own_dir = parent_of(owner).display();
+    let other_dir = parent_of(old_log).display();
+    StoreError::Refused {
+        path: fastlog.to_owned(),
+        what: format!("this FastLog belongs to the node in {own_dir}, not to {other_dir}"),
+        way_out: format!(
+            "for a trial, copy the FastLog into {other_dir} too, and use that copy. If the node has \
+             moved there for good, rename the directory {own_dir}"
+        ),
+    }
+}
+
+/// Whether the old store at `path` has tables or keys besides its log. `None` if raftlog cannot read it.
+pub fn has_other_data(fs: &dyn Fs, path: &Path) -> Option<bool> {
+    has_other_tables(&RedbStore::open(fs, path, &RedbSchema::default(), None).ok()?).ok()
+}
+
+/// The file format of the redb file at `path`, if it can be opened.
+pub fn file_format(fs: &dyn Fs, path: &Path) -> Option<RedbFormat> {
+    RedbFile::open(fs, path).ok().map(|file| file.format())
+}

@@ -1,0 +1,207 @@
+//! The store of an application's state machine, and whether it fits the FastLog.
+
+use std::ops::ControlFlow;
+use std::path::{Path, PathBuf};
+
+use crate::api::{Level, RedbSchema, Store, StoreError};
+use crate::codec::ValueCodec;
+use crate::formats::embedded::{GroupLayout, StoreKind};
+use crate::formats::redb::holds_log;
+use crate::formats::redb::note::RedbNote;
+use crate::formats::redb::other_tables::{Applied, AppliedKeys, Progress, RedbFile, Whereabouts};
+use crate::io::files::{bytes_at, has_bytes_at};
+use crate::io::paths::is_same_place;
+use crate::target::placeholder::MAGIC;
+use raftlog_model::{GroupId, LogIndex};
+use raftlog_vfs::{FileKind, Fs};
+
+/// What is known of the store.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StateStore {
+    /// `None` if an earlier release has recorded only that there is one.
+    pub path: Option<PathBuf>,
+    /// Whether the store was at that path. Otherwise at most its name is known.
+    pub is_certain: bool,
+    /// `None` if it may not have been created yet, as on a node that has just joined.
+    pub kind: Option<StoreKind>,
+    /// Whether the old application keeps the state machine in the store of its log.
+    pub is_split: bool,
+    /// Whether it may be the old store as a whole, with the log as it was at the import.
+    pub may_hold_old_log: bool,
+    /// Whether the FastLog is a copy, and the store belongs to the original.
+    pub is_of_original: bool,
+    /// Some of the tables that had rows at the split.
+    pub(super) tables: Vec<String>,
+}
+
+/// Why an existing store is not known to fit its log.
+#[derive(Debug)]
+pub enum StateFault {
+    /// It was a redb file, and is none now.
+    NotRedb,
+    /// It has no data, although the log is purged up to this index.
+    Empty(LogIndex),
+    /// It has not applied the log up to this purged index.
+    Outdated(Applied, LogIndex),
+    /// raftlog does not read its format.
+    Unchecked,
+}
+
+/// What is at `path`. `None` for nothing, and for an empty file.
+pub fn kind_of_store(fs: &dyn Fs, path: &Path) -> Option<StoreKind> {
+    let found = fs.metadata(path).ok()?;
+    if found.kind != FileKind::File {
+        return Some(StoreKind::Other);
+    }
+    match has_bytes_at(fs, path, 0, &MAGIC) {
+        Ok(true) => Some(StoreKind::Redb),
+        _ => (found.size_bytes > 0).then_some(StoreKind::Other),
+    }
+}
+
+/// Whether `path` is anything but an intact redb file.
+pub fn is_damaged_redb(fs: &dyn Fs, path: &Path) -> bool {
+    RedbFile::open(fs, path)
+        .and_then(|file| file.check(&mut |_| ControlFlow::Continue(())))
+        .is_err()
+}
+
+impl StateStore {
+    pub(super) fn described_by(note: &RedbNote) -> StateStore {
+        StateStore {
+            path: None,
+            is_certain: false,
+            kind: None,
+            is_split: note.other_tables == Some(Whereabouts::SplitOff),
+            may_hold_old_log: note.split_tables.is_empty() && !note.split_was_empty,
+            is_of_original: false,
+            tables: note.split_tables.clone(),
+        }
+    }
+
+    /// The path, if there is something.
+    pub fn existing(&self, fs: &dyn Fs) -> Option<&Path> {
+        self.path.as_deref().filter(|path| fs.metadata(path).is_ok())
+    }
+
+    /// Whether the node lacks data without the store.
+    pub fn is_needed(&self, is_log_purged: bool) -> bool {
+        self.kind.is_some() || (self.is_split && is_log_purged)
+    }
+
+    /// Whether the redb file at `path` has a table that was split off, and no log.
+    pub fn has_its_tables(&self, fs: &dyn Fs, path: &Path) -> bool {
+        let Ok(file) = RedbFile::open(fs, path) else { return false };
+        self.tables.iter().any(|name| file.table(name).is_some())
+            && matches!(holds_log(fs, path, &RedbSchema::default()), Ok(false))
+    }
+
+    /// The node's own store, if it exists, and `claimed` is neither that store nor an exact copy.
+    pub fn contradicts(&self, fs: &dyn Fs, claimed: &Path) -> Option<&Path> {
+        let own = self.existing(fs).filter(|_| !self.is_of_original)?;
+        let is_same =
+            is_same_place(fs, own, claimed) || has_same_bytes(fs, own, claimed) == Some(true);
+        (!is_same).then_some(own)
+    }
+
+    /// Checks the existing store at `path` against its `log`. Only the full `level` reads every page. No
+    /// lock is taken.
+    ///
+    /// # Errors
+    /// `Fault` if the store is damaged, `Io`, and `Stopped`.
+    pub fn check(
+        &self,
+        fs: &dyn Fs,
+        path: &Path,
+        log: &dyn Store,
+        level: Level,
+        progress: &mut Progress<'_>,
+    ) -> Result<Option<StateFault>, StoreError> {
+        let is_redb = |file: &Path| kind_of_store(fs, file) == Some(StoreKind::Redb);
+        let listed = fs.list(path).ok();
+        let was_redb = self.kind == Some(StoreKind::Redb)
+            || path.extension().is_some_and(|ending| ending == "redb");
+        let is_empty = listed.as_ref().map_or(kind_of_store(fs, path).is_none(), Vec::is_empty);
+        let file = match &listed {
+            // A store may be a directory with its redb file in it.
+            Some(files) => files.iter().map(PathBuf::as_path).find(|file| is_redb(file)),
+            None if is_empty && self.kind.is_none() => None,
+            None => Some(path).filter(|path| was_redb || is_redb(path)),
+        };
+        let Some(file) = file else {
+            let purged = purge_marks(log).into_iter().map(|group| group.purged).max();
+            return Ok(if is_empty {
+                purged.map(StateFault::Empty)
+            } else {
+                Some(StateFault::Unchecked)
+            });
+        };
+        let file = match RedbFile::open(fs, file) {
+            Err(StoreError::NotFound { .. }) => return Ok(Some(StateFault::NotRedb)),
+            // A later release of redb may have upgraded the file.
+            Err(StoreError::Unsupported { .. }) => return Ok(Some(StateFault::Unchecked)),
+            opened => opened?,
+        };
+        if level == Level::Full {
+            file.check(progress)?;
+        }
+        compare_positions(&file, log)
+    }
+}
+
+/// A group whose first entries only the state machine still has.
+struct PurgedGroup {
+    id: GroupId,
+    purged: LogIndex,
+    codec: ValueCodec,
+}
+
+fn purge_marks(log: &dyn Store) -> Vec<PurgedGroup> {
+    let of_group = |id: GroupId| {
+        let state = log.state(&id).ok()?;
+        let purged = state.compacted?.index;
+        let codec = GroupLayout::of(&state).map_or(ValueCodec::Raw, |layout| layout.codec());
+        (purged.0 > 0).then_some(PurgedGroup { id, purged, codec })
+    };
+    log.groups().unwrap_or_default().into_iter().filter_map(of_group).collect()
+}
+
+fn compare_positions(file: &RedbFile, log: &dyn Store) -> Result<Option<StateFault>, StoreError> {
+    let groups = purge_marks(log);
+    let Some(first) = groups.first() else { return Ok(None) };
+    if file.tables.iter().all(|table| table.definition.rows == 0) {
+        return Ok(Some(StateFault::Empty(first.purged)));
+    }
+    let keys = AppliedKeys::read(file, first.codec)?;
+    let has_several = log.groups()?.len() > 1;
+    for group in &groups {
+        if let Some(applied) = keys.highest(has_several.then_some(&group.id))
+            && applied.index.is_some_and(|index| index < group.purged)
+        {
+            return Ok(Some(StateFault::Outdated(applied.clone(), group.purged)));
+        }
+    }
+    Ok(None)
+}
+
+/// `None` unless both are files that can be read.
+fn has_same_bytes(fs: &dyn Fs, one: &Path, other: &Path) -> Option<bool> {
+    const BLOCK_BYTES: usize = 1 << 20;
+    let size_of = |path| {
+        fs.metadata(path)
+            .ok()
+            .filter(|found| found.kind == FileKind::File)
+            .map(|found| found.size_bytes)
+    };
+    let size_bytes = size_of(one)?;
+    if size_of(other)? != size_bytes {
+        return Some(false);
+    }
+    for offset in (0..size_bytes).step_by(BLOCK_BYTES) {
+        let len = usize::try_from(size_bytes - offset).unwrap_or(BLOCK_BYTES).min(BLOCK_BYTES);
+        if bytes_at(fs, one, offset, len).ok()?? != bytes_at(fs, other, offset, len).ok()?? {
+            return Some(false);
+        }
+    }
+    Some(true)
+}

@@ -1,0 +1,109 @@
+//! The files that an application has around its FastLog, with what only the tool can add: the search for
+//! a state machine whose path the application has never declared.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::api::{LogSource, unwatched};
+use crate::formats::embedded::StoreKind;
+use crate::formats::fastlog::{ANCHOR_FILE, FastLogStore};
+use crate::journal::{self, Status};
+use crate::open::Input;
+use crate::servers::has_word_for_copy;
+use crate::target::CHANGES_FOLDER;
+use crate::target::imported::export_number;
+use raftlog_model::Order;
+use raftlog_vfs::{FileKind, Fs, parent_of};
+
+pub use crate::io::paths::is_same_place;
+pub use raftlog_store_core::app_files::*;
+
+/// In a directory with more files than this, only the directory of the FastLog is searched.
+const PATHS_MAX: usize = 100_000;
+
+impl Input<'_> {
+    /// `None` unless the store is a FastLog.
+    #[doc(hidden)]
+    pub fn app_files(&self, fs: &dyn Fs) -> Option<AppFiles> {
+        let node = &self.description.path;
+        let files = AppFiles::of(fs, self.store, &self.description.store, node)?;
+        Some(with_searched_state(fs, files, node))
+    }
+}
+
+/// The files of the FastLog at `fastlog`, whose application may be running. This reads the whole log.
+/// `None` if it cannot be opened.
+pub fn app_files_at(fs: &Arc<dyn Fs>, fastlog: &Path, node: &Path) -> Option<AppFiles> {
+    let log = FastLogStore::open_watched(fs, fastlog, true, &mut unwatched).ok()?;
+    log.state(log.groups().ok()?.first()?).ok()?;
+    let files = AppFiles::of(fs.as_ref(), &log, fastlog, node)?;
+    Some(with_searched_state(fs.as_ref(), files, node))
+}
+
+fn with_searched_state(fs: &dyn Fs, mut files: AppFiles, node: &Path) -> AppFiles {
+    if export_number(&files.fastlog).is_some() {
+        files.is_detached = true;
+        return files;
+    }
+    let is_declared = files.record.as_ref().is_some_and(|record| record.is_state_declared);
+    let Some(state) = files.state.as_mut().filter(|_| !is_declared) else { return files };
+    if !state.is_certain
+        && let Some(path) = installed_at(fs, state, &files.fastlog)
+    {
+        state.path = Some(path);
+        state.is_certain = true;
+    }
+    if state.existing(fs).is_none()
+        && let Some(path) = search(fs, state, &files.fastlog, node)
+    {
+        state.path = Some(path);
+        state.is_certain = false;
+    }
+    files
+}
+
+/// Where a conversion in place has put the file, as long as its journal is kept.
+fn installed_at(fs: &dyn Fs, state: &StateStore, fastlog: &Path) -> Option<PathBuf> {
+    let name = state.path.as_ref()?.file_name()?;
+    let changes = journal::concerning(fs, fastlog).ok()?;
+    let applied = changes.iter().rev().filter(|change| change.status == Status::Applied);
+    let mut swaps = applied.flat_map(|change| change.journal.swaps());
+    swaps
+        .find(|swap| swap.incoming.is_some() && swap.path.ends_with(name))
+        .map(|swap| swap.path.0.clone())
+}
+
+/// The redb file in `node` that has the recorded name, or else the only one with the recorded tables.
+fn search(fs: &dyn Fs, state: &StateStore, fastlog: &Path, node: &Path) -> Option<PathBuf> {
+    let dir = if node == fastlog { parent_of(fastlog) } else { node };
+    let mut files = match fs.walk(node, PATHS_MAX) {
+        Ok(found) if node != fastlog => found.into_iter().map(|(path, _)| path).collect(),
+        _ => fs.list(parent_of(fastlog)).ok()?,
+    };
+    files.retain(|file| {
+        let is_kept = file.iter().skip(dir.iter().count()).any(|name| name == CHANGES_FOLDER);
+        let is_file = fs.metadata(file).is_ok_and(|found| found.kind == FileKind::File);
+        is_file && !is_kept && !file.starts_with(fastlog) && !has_word_for_copy(dir, file)
+    });
+    // The state machine of another log may have the same name or the same tables.
+    files.retain(|file| {
+        kind_of_store(fs, file) == Some(StoreKind::Redb)
+            && !has_other_fastlog(fs, parent_of(file), fastlog)
+    });
+    files.order_by_key(|file| !fastlog.starts_with(parent_of(file)));
+    let name = state.path.as_deref().and_then(Path::file_name);
+    if let Some(named) = files.iter().find(|file| file.file_name() == name) {
+        return Some(named.clone());
+    }
+    files.retain(|file| state.has_its_tables(fs, file));
+    <[PathBuf; 1]>::try_from(files).ok().map(|[only]| only)
+}
+
+fn has_other_fastlog(fs: &dyn Fs, dir: &Path, fastlog: &Path) -> bool {
+    let is_other = |path: &PathBuf| {
+        fs.metadata(&path.join(ANCHOR_FILE)).is_ok()
+            && export_number(path).is_none()
+            && !is_same_place(fs, path, fastlog)
+    };
+    fs.list(dir).unwrap_or_default().iter().any(is_other)
+}
