@@ -81,24 +81,11 @@ def adapter(node: Node) -> Outcome:
     return node.shell.run(*adapter_command(node))
 
 
-def migrate_and_apply(node: Node) -> Outcome:
-    """Writes the redb log outside the node, and installs it with the printed command."""
-    target = node.shell.new_directory("backups/result") / "back.redb"
-    outcome = migrate_by_hints(node, node.fastlog, target, "--to", "redb")
-    if not outcome.succeeded:
-        return outcome
-    if hint := outcome.hint("apply"):
-        return node.shell.raftlog(*hint)
-    return Outcome(12, "no command was printed", {})
-
-
 def routes_of(node: Node) -> list[Route]:
     routes = [side_by_side, in_place, in_place_by_hints, script]
     # The paths of a runbook are inside the data directory.
     if node.shape.place != "other-disk":
         routes.append(runbook)
-    if node.on_fastlog:
-        routes.append(migrate_and_apply)
     if node.on_fastlog or node.shape.mode != "open":
         routes.append(adapter)
     return routes

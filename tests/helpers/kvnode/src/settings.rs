@@ -76,6 +76,8 @@ macro_rules! configure {
         } else {
             $builder.redb_tables("logs", "meta")
         };
+        // The test copies the node at each step, and the default size fills megabytes in advance.
+        builder = builder.options(|options| options.segment_bytes = Some(64 << 10));
         match $settings.machine {
             MachineKind::Shared => builder = builder.other_tables_to(&$settings.state),
             MachineKind::Separate => builder = builder.beside(&$settings.state),

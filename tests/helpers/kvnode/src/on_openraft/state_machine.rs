@@ -31,7 +31,12 @@ impl StateMachine {
         if machine.is_in_memory() && snapshot_file.exists() {
             machine.state = postcard::from_bytes(&fs::read(&snapshot_file)?)?;
         }
-        Ok(StateMachine { machine: Arc::new(Mutex::new(machine)), snapshot_file })
+        let opened = StateMachine { machine: Arc::new(Mutex::new(machine)), snapshot_file };
+        // Every backup must have this file, because a restore keeps unknown files that its backup lacks.
+        if !opened.snapshot_file.exists() {
+            opened.save_snapshot()?;
+        }
+        Ok(opened)
     }
 
     pub fn lock(&self) -> MutexGuard<'_, Machine> {

@@ -158,6 +158,8 @@ impl<L: Log> Group for Node<L> {
         let mut snapshot = Snapshot::default();
         if self.machine.is_in_memory() {
             snapshot.set_data(postcard::to_stdvec(&self.machine.state)?.into());
+        } else {
+            snapshot.set_data("see the state machine's file".into());
         }
         let metadata = snapshot.mut_metadata();
         metadata.index = last_applied(&self.machine)?;
