@@ -28,7 +28,7 @@ use crate::walk::Walk;
 use crate::writer::{Active, RotationSync, Writer, WriterOptions};
 use crate::{Error, Options};
 use raftlog_model::{Code, Fault, FaultKind, IoError};
-use raftlog_vfs::{Clock, Held, LockMode, OpenMode, Vfs, parent_of};
+use raftlog_vfs::{Clock, Held, LockMode, OpenMode, Vfs, has_file_system_name, parent_of};
 
 /// Maximum number of bytes that are zero-filled in advance at levels that do not sync each flush.
 const UNSYNCED_FILL_STEP_MAX: u64 = 64 << 10;
@@ -132,12 +132,12 @@ impl Opener<'_> {
         Ok(Arc::new(files))
     }
 
-    /// The paths of the files in the directory, except `lost+found`. `None` if the directory does
-    /// not exist.
+    /// The paths of the files in the directory, except the file system's own folders. `None` if the
+    /// directory does not exist.
     fn paths(&self) -> Result<Option<Vec<PathBuf>>, IoError> {
         match self.vfs.list(self.dir) {
             Ok(mut paths) => {
-                paths.retain(|path| !path.ends_with("lost+found"));
+                paths.retain(|path| !has_file_system_name(path));
                 Ok(Some(paths))
             }
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),

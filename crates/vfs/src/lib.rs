@@ -25,11 +25,15 @@ mod locks;
 pub mod os;
 #[doc(hidden)]
 pub mod overlay;
+mod own_folders;
 #[cfg(all(unix, any(feature = "sim", test)))]
 #[doc(hidden)]
 pub mod sim;
 #[doc(hidden)]
 pub mod view;
+
+#[doc(hidden)]
+pub use own_folders::{LOST_AND_FOUND, has_file_system_name, is_file_system_folder};
 
 /// Finds out whether a large buffer of `bytes` can be allocated now. A failed allocation would end
 /// the process at once, with its unfinished files in place.
@@ -351,25 +355,23 @@ pub trait Fs: Vfs {
     /// The absolute path without links.
     fn canonicalize(&self, path: &Path) -> io::Result<PathBuf>;
     /// Lists everything below `dir` recursively, sorted by name with parents before children. Does
-    /// not follow links or enter other file systems, and skips the contents of an unreadable
-    /// `lost+found`. Fails if there are more than `limit` names.
+    /// not follow links or enter other file systems, and skips the contents of the file system's own
+    /// folders, such as `lost+found` and `.zfs`. Fails if there are more than `limit` names.
     fn walk(&self, dir: &Path, limit: usize) -> io::Result<Vec<(PathBuf, Metadata)>> {
         let (device, _) = self.metadata(dir)?.identity;
         let mut walked = Vec::new();
         let mut waiting = vec![dir.to_owned()];
         while let Some(next) = waiting.pop() {
-            let paths = match self.list(&next) {
-                Ok(paths) => paths,
-                // Only root can read `lost+found`, where fsck puts orphaned files.
-                Err(_) if next.ends_with("lost+found") && next != dir => continue,
-                Err(error) => return Err(error),
-            };
+            let paths = self.list(&next)?;
             if walked.len() + paths.len() > limit {
                 return Err(too_many_names(dir, limit));
             }
             for path in paths {
                 let found = self.symlink_metadata(&path)?;
-                if found.kind == FileKind::Dir && found.identity.0 == device {
+                if found.kind == FileKind::Dir
+                    && found.identity.0 == device
+                    && !has_file_system_name(&path)
+                {
                     waiting.push(path.clone());
                 }
                 walked.push((path, found));

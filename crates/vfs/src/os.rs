@@ -131,25 +131,25 @@ impl Fs for OsFs {
     }
 
     fn walk(&self, dir: &Path, limit: usize) -> io::Result<Vec<(PathBuf, Metadata)>> {
+        let (device, _) = self.metadata(dir)?.identity;
         // walkdir would take a file for a tree without names.
         fs::read_dir(dir)?;
         // The last error is that of the system call, with its number.
         let cause =
             |error: walkdir::Error| error.into_io_error().unwrap_or(io::ErrorKind::Other.into());
         let mut walked = Vec::new();
-        for name in WalkDir::new(dir).min_depth(1).same_file_system(true) {
-            let name = match name {
-                Ok(name) => name,
-                // Only root can read `lost+found`, where fsck puts orphaned files.
-                Err(error) if error.path().is_some_and(|path| path.ends_with("lost+found")) => {
-                    continue;
-                }
-                Err(error) => return Err(cause(error)),
-            };
+        let mut names = WalkDir::new(dir).min_depth(1).same_file_system(true).into_iter();
+        while let Some(name) = names.next() {
+            let name = name.map_err(cause)?;
             if walked.len() == limit {
                 return Err(crate::too_many_names(dir, limit));
             }
             let found = metadata(&name.metadata().map_err(cause)?);
+            // For a mount point, which is not entered, walkdir would skip the rest of the parent.
+            let is_entered = found.kind == FileKind::Dir && found.identity.0 == device;
+            if is_entered && crate::has_file_system_name(name.path()) {
+                names.skip_current_dir();
+            }
             walked.push((name.into_path(), found));
         }
         // Sorting while walking would hold a whole directory in memory before the limit is checked.

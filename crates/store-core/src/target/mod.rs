@@ -22,7 +22,8 @@ use std::sync::Arc;
 
 use crate::api::{StoreError, io_error};
 use raftlog_vfs::{
-    FileKind, Fs, Held, LockError, LockState, Metadata, OpenMode, VfsFile, parent_of,
+    FileKind, Fs, Held, LockError, LockState, Metadata, OpenMode, VfsFile, has_file_system_name,
+    is_file_system_folder, parent_of,
 };
 
 #[doc(hidden)]
@@ -50,9 +51,8 @@ pub const INSIDE: &str = ".raftlog.partial";
 /// The folder of a node in which raftlog prepares its changes, and keeps the files that they replace.
 #[doc(hidden)]
 pub const CHANGES_FOLDER: &str = ".raftlog";
-/// The folder that a new file system has.
 #[doc(hidden)]
-pub const LOST_AND_FOUND: &str = "lost+found";
+pub use raftlog_vfs::LOST_AND_FOUND;
 
 /// A validated path for a target. Nothing has been created yet.
 #[derive(Clone)]
@@ -102,8 +102,8 @@ impl Target {
     }
 
     /// Like [`Target::check`], for a directory. It may also exist and be impossible to replace: an
-    /// empty mount point, or a directory that has only `lost+found`. The files are then written
-    /// inside it, and [`Sealed::publish`] moves them up one by one.
+    /// empty mount point, or a directory that has only folders such as `lost+found`. The files are
+    /// then written inside it, and [`Sealed::publish`] moves them up one by one.
     ///
     /// # Errors
     /// As for [`Target::check`].
@@ -112,7 +112,8 @@ impl Target {
         path: &Path,
         replace_partial: bool,
     ) -> Result<Target, StoreError> {
-        let is_kept = |name: &PathBuf| name.ends_with(LOST_AND_FOUND) || name.ends_with(INSIDE);
+        let is_kept =
+            |name: &PathBuf| is_file_system_folder(fs.as_ref(), name) || name.ends_with(INSIDE);
         let names = fs.list(path).ok().filter(|names| names.iter().all(is_kept));
         let is_filled = names.is_some_and(|names| {
             !names.is_empty()
@@ -385,7 +386,8 @@ impl Target {
         let found = fs.metadata(&partial).map_err(io_error("access", &partial))?;
         let mut names = fs.list(&partial).map_err(io_error("list", &partial))?;
         names.retain(|name| {
-            !name.ends_with(LOST_AND_FOUND) || fs.metadata(&path.join(LOST_AND_FOUND)).is_err()
+            let place = path.join(name.file_name().unwrap_or_default());
+            !has_file_system_name(name) || fs.metadata(&place).is_err()
         });
         for name in &names {
             fs.move_up(name).map_err(io_error("move", name))?;
@@ -571,6 +573,14 @@ pub fn remove_tree(fs: &dyn Fs, path: &Path) -> Result<(), StoreError> {
     }
     let names = fs.walk(path, REMOVED_FILES_MAX).map_err(io_error("list", path))?;
     for (name, metadata) in names.iter().rev() {
+        // A backup of an earlier release may have unpacked such a folder, which `walk` does not enter.
+        if has_file_system_name(name)
+            && metadata.identity.0 == found.identity.0
+            && fs.list(name).is_ok()
+        {
+            remove_tree(fs, name)?;
+            continue;
+        }
         let removed = match metadata.kind {
             FileKind::Dir => fs.remove_dir(name),
             _ => fs.remove(name),
