@@ -241,7 +241,7 @@ fn an_interrupted_write_is_only_a_warning_when_the_log_is_migrated_as_a_named_gr
 }
 
 #[test]
-fn a_linked_entry_file_is_listed_and_a_backup_without_it_is_refused() {
+fn a_linked_entry_file_is_listed_and_backed_up() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked("dgraph", "plain", dir.path());
     let (link, moved) = (path.join("00001.wal"), dir.path().join("moved"));
@@ -252,22 +252,28 @@ fn a_linked_entry_file_is_listed_and_a_backup_without_it_is_refused() {
     let files = report["source"]["files"].as_array().expect("files");
     let files: Vec<&Value> = files.iter().map(|file| &file["path"]).collect();
     assert_eq!(json!(files), json!([path.join("wal.meta"), link]));
-    let archive = dir.path().join("backup.tar.gz");
-    let (code, _, err) = result_of(&raftlog(["backup", text(&path), text(&archive)]));
-    assert!(code == 12 && err.contains("symbolic link") && !archive.exists(), "{code}: {err}");
-    assert!(err.contains("cp -aL"), "{err}");
+    fs::remove_file(path.join("unrelated")).expect("removed");
+    assert_backup_has_entry_file(&path);
 }
 
-/// The archive would have the file's bytes, but not under the name at which the server looks.
+/// The archive must have the file's bytes under the name at which the server looks.
+fn assert_backup_has_entry_file(log: &std::path::Path) {
+    let archive = log.with_file_name("backup.tar.zst");
+    let restored = log.with_file_name("restored");
+    crate::support::succeed(&["backup", text(log), text(&archive)]);
+    crate::support::succeed(&["restore", text(&archive), text(&restored)]);
+    let file = restored.join("00001.wal");
+    assert!(!file.is_symlink());
+    assert!(fs::read(file).expect("restored") == fs::read(log.join("00001.wal")).expect("read"));
+}
+
 #[test]
-fn a_backup_is_refused_even_if_the_linked_entry_file_is_inside_the_source() {
+fn a_linked_entry_file_inside_the_source_is_backed_up_under_its_own_name() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked("dgraph", "plain", dir.path());
     fs::rename(path.join("00001.wal"), path.join("moved")).expect("moved");
     symlink("moved", path.join("00001.wal")).expect("linked");
-    let archive = dir.path().join("backup.tar.gz");
-    let (code, _, err) = result_of(&raftlog(["backup", text(&path), text(&archive)]));
-    assert!(code == 12 && err.contains("cp -aL") && !archive.exists(), "{code}: {err}");
+    assert_backup_has_entry_file(&path);
 }
 
 #[test]

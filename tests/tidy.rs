@@ -34,6 +34,7 @@ const ARCHITECTURE: [(&str, Layers); 4] = [
             &["containers", "journal"],
             &["formats"],
             &["servers"],
+            &["node_files"],
             &["open"],
         ],
     ),

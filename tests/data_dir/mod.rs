@@ -3,6 +3,7 @@
 mod contradictions;
 mod layouts;
 mod missing_and_stray_files;
+mod roles;
 mod snapshots;
 
 /// The error of hashicorp/raft if all snapshots are damaged. One test requires it, another denies it.

@@ -27,6 +27,8 @@ mod containers;
 mod formats;
 #[doc(hidden)]
 pub mod journal;
+#[doc(hidden)]
+pub mod node_files;
 pub mod open;
 pub mod servers;
 

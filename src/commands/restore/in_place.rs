@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::{Restore, wal_dir_flag};
-use crate::backup::in_place::{Error, Replacement, Unpacked, require_place_of_log};
+use crate::backup::in_place::{Error, Layout, Replacement, Unpacked, require_place_of_log};
 use crate::backup::{self, Restoration, RestoreOptions, RestoreResult};
 use crate::change::{Changed, Effect};
 use crate::commands::backup::failure_of;
@@ -84,7 +84,10 @@ fn replace(
     answer: &mut Answer<RestoreResult>,
 ) -> Result<()> {
     let (node, dry_run) = (&arguments.dest, arguments.target_args.dry_run);
-    let Some(mut in_place) = session.in_place("restore", node, dry_run, answer)? else {
+    let layout = Layout::of(session.fs.as_ref(), &arguments.archive);
+    let target = |found| layout.target(session.fs.as_ref(), found, node);
+    let Some(mut in_place) = session.in_place_with("restore", node, &target, dry_run, answer)?
+    else {
         return Ok(());
     };
     let (mut done, fs, path) = if dry_run {

@@ -10,9 +10,11 @@ use crate::backup::manifest::NAMES_MAX;
 use crate::backup::names::{MemberName, member_name};
 use crate::backup::{Error, io_error, own_paths};
 use crate::model::{IoError, Order};
-use crate::store::servers::file_names::belongs_to_server;
+use crate::store::journal::resolved;
+use crate::store::node_files::{NodeFiles, Role};
+use crate::store::open::live::Habits;
 use crate::store::target::{CHANGES_FOLDER, wal_placeholder};
-use crate::vfs::{FileKind, Fs, Metadata, parent_of};
+use crate::vfs::{FileKind, Fs, Metadata, is_file_system_folder, parent_of};
 
 /// A file or directory of the source.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,13 +41,20 @@ pub(super) struct FileList {
     pub placeholders: Vec<PathBuf>,
     /// The folders with the files that changes have replaced. They are not packed either.
     pub change_folders: Vec<PathBuf>,
+    /// Folders such as `.zfs`, which are neither entered nor packed.
+    pub file_system_folders: Vec<PathBuf>,
 }
 
 impl FileList {
     /// Lists `root` and everything below it, including mounted file systems. `log` is the path of
-    /// the log. Symbolic links on that path are followed, and so are those to the server's snapshots
-    /// and state, so that the list holds what the server would open. Other links are not followed.
-    pub fn of(fs: &dyn Fs, root: &Path, log: &Path) -> Result<FileList, Error> {
+    /// the log. Symbolic links on that path are followed, and so are those to the other files of
+    /// `nodes`, so that the list holds what the server would open. Other links are not followed.
+    pub fn of(
+        fs: &dyn Fs,
+        root: &Path,
+        log: &Path,
+        nodes: &[NodeFiles],
+    ) -> Result<FileList, Error> {
         let metadata = fs.symlink_metadata(root).map_err(io_error("access", root))?;
         let mut list = FileList::default();
         if metadata.kind == FileKind::File {
@@ -71,6 +80,10 @@ impl FileList {
                     list.change_folders.push(path);
                     continue;
                 }
+                if is_file_system_folder(fs, &path) {
+                    list.file_system_folders.push(path);
+                    continue;
+                }
                 if wal_placeholder::is_at(fs, &path) {
                     list.placeholders.push(path);
                     continue;
@@ -82,7 +95,7 @@ impl FileList {
                         Err(error) if error.kind() == io::ErrorKind::NotFound => metadata,
                         found => found.map_err(io_error("follow", &path))?,
                     };
-                } else if is_link && belongs_to_server(&path, log, root) && !leads_back(fs, &path) {
+                } else if is_link && is_followed(fs, root, nodes, &path) {
                     // A link to nothing is reported as one that is not packed.
                     metadata = fs.metadata(&path).unwrap_or(metadata);
                 }
@@ -203,6 +216,27 @@ impl FileList {
     }
 }
 
+/// Whether a backup of `root`, live or not, packs what `link` leads to. `nodes` has the files of each log.
+pub(super) fn is_followed(fs: &dyn Fs, root: &Path, nodes: &[NodeFiles], link: &Path) -> bool {
+    if nodes.iter().any(|node| node.follows_link(link)) {
+        return !leads_back(fs, link);
+    }
+    // An application chooses the name of its state machine, so only the format shows it.
+    nodes.iter().any(|node| node.is_near_log(link))
+        && fs.metadata(link).is_ok_and(|found| found.kind == FileKind::File)
+        && !is_second_name(fs, root, nodes, link)
+        && Habits::of(fs, link).is_ok_and(|habits| habits.are_known())
+}
+
+/// Whether a backup of `root` reaches the target of `link` in another way too.
+fn is_second_name(fs: &dyn Fs, root: &Path, nodes: &[NodeFiles], link: &Path) -> bool {
+    let target = resolved(fs, link);
+    let own = nodes.iter().flat_map(|node| node.paths(Role::is_raft_state));
+    let mut packed =
+        own.flat_map(Path::ancestors).filter(|path| path.starts_with(root) && *path != link);
+    packed.any(|path| target.starts_with(resolved(fs, path)))
+}
+
 /// Whether the link at `path` leads to a directory on the way to it, or to one that contains it.
 fn leads_back(fs: &dyn Fs, path: &Path) -> bool {
     let Ok(target) = fs.canonicalize(path) else { return false };
@@ -221,8 +255,8 @@ fn unreadable_below(fs: &dyn Fs, top: &Path) -> PathBuf {
             .list(&dir)
             .and_then(|names| names.into_iter().map(is_dir).collect::<io::Result<Vec<_>>>());
         match below {
-            Ok(below) => waiting.extend(below.into_iter().flatten()),
-            Err(_) if dir.ends_with("lost+found") => {}
+            Ok(below) => waiting
+                .extend(below.into_iter().flatten().filter(|dir| !is_file_system_folder(fs, dir))),
             Err(_) => return dir,
         }
     }

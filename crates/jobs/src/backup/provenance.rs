@@ -50,6 +50,11 @@ impl Provenance {
     /// read.
     #[doc(hidden)]
     pub fn of_archive(fs: &dyn Fs, path: &Path) -> Option<Provenance> {
+        Provenance::with_manifest(fs, path).map(|(provenance, _)| provenance)
+    }
+
+    /// As [`Provenance::of_archive`], with the manifest itself.
+    pub(super) fn with_manifest(fs: &dyn Fs, path: &Path) -> Option<(Provenance, Manifest)> {
         let source = file_input(fs, path).ok()?.source;
         let unpacker = Unpacker::hashing(source, path, Hashing::Nothing).ok()?;
         let mut bytes = Vec::new();
@@ -60,6 +65,7 @@ impl Provenance {
             // An error is the only way to stop after the first member.
             Err(Halt::Error(Error::Cancelled))
         });
-        Some(Provenance::of(&codec::decode(&bytes).ok()?, &codec::decode_additions(&bytes).ok()?))
+        let manifest = codec::decode(&bytes).ok()?;
+        Some((Provenance::of(&manifest, &codec::decode_additions(&bytes).ok()?), manifest))
     }
 }

@@ -17,6 +17,7 @@ use crate::model::{Finding, Findings, GroupId, IndexRange, Place, Rule, Severity
 use crate::node::other_logs::{rivals, warn_only_of};
 use crate::node::{Identity, NodeState};
 use crate::state_store;
+use crate::store::node_files::NodeFiles;
 use crate::store::open::{Opener, lock_shared, recognise};
 use crate::store::place_of;
 use crate::store::servers::{self, Advisor};
@@ -42,6 +43,8 @@ pub(super) struct LockedSource {
     pub root: PathBuf,
     /// Path of the log, which is below `root`.
     log: PathBuf,
+    /// The files of each log, by their paths below `root`.
+    nodes: Vec<NodeFiles>,
     /// The paths of the logs, if the source has several.
     pub logs: Vec<PathBuf>,
     /// Every store in the source, starting with the one in `description`. An opened store holds its
@@ -159,13 +162,20 @@ pub(super) fn lock(
     }
     let root = follow_link(fs.as_ref(), path)?;
     let log = root.join(description.store.strip_prefix(path).unwrap_or(Path::new("")));
-    let list = list_files(fs.as_ref(), &root, &log, &stores)?;
+    let further = stores.iter().skip(1).flatten().map(|opened| &opened.description);
+    let files_of = |found| NodeFiles::of(fs.as_ref(), found).seen_at(path, &root);
+    let nodes = Vec::from_iter([&description].into_iter().chain(further).map(files_of));
+    let list = list_files(fs.as_ref(), &root, &log, &nodes, &stores)?;
     // A placeholder may lead to a FastLog on another disk, which is reported as left out.
     if description.store.starts_with(path) || options.alone {
         check_complete(fs.as_ref(), &list, &description)?;
     }
     refuse_running_server(fs.as_ref(), &list)?;
     findings.extend(list.renamed().map(renamed));
+    findings.extend(list.file_system_folders.iter().map(|folder| {
+        let found = "this folder belongs to the file system, and is not in the archive";
+        Finding::note(Rule::STRAY_FILES, found).at(place_of(folder)).as_severity(Severity::Info)
+    }));
     findings.extend(list.change_folders.iter().map(|folder| {
         let found = "the old files that raftlog has kept for rollback are not in the archive";
         Finding::note(Rule::STRAY_FILES, found).at(place_of(folder)).as_severity(Severity::Info)
@@ -191,6 +201,7 @@ pub(super) fn lock(
         findings,
         root,
         log,
+        nodes,
         logs,
         stores,
         left_out,
@@ -207,9 +218,10 @@ fn list_files(
     fs: &dyn Fs,
     root: &Path,
     log: &Path,
+    nodes: &[NodeFiles],
     stores: &[Result<OpenStore, Verdict>],
 ) -> Result<FileList, Error> {
-    let mut list = FileList::of(fs, root, log)?;
+    let mut list = FileList::of(fs, root, log, nodes)?;
     if let Some(Ok(OpenStore { store, description, .. })) = stores.first()
         && description.format == Format::FastLog
     {
@@ -266,8 +278,15 @@ impl LockedSource {
     /// Decides on the links and other special files. `real` is the file system without the backup's
     /// copies, and `unlisted` are the paths below the source that those copies do not show.
     pub fn add_special_files(&mut self, real: &dyn Fs, unlisted: &[PathBuf], is_live: bool) {
-        let on_disk =
-            OnDisk { fs: real, root: &self.root, log: &self.log, description: &self.description };
+        if is_live {
+            // Only the disk shows which files of the logs are links.
+            let further = self.stores.iter().skip(1).flatten().map(|opened| &opened.description);
+            for found in [&self.description].into_iter().chain(further) {
+                let files = NodeFiles::of(real, found);
+                self.nodes.push(files.seen_at(&self.description.path, &self.root));
+            }
+        }
+        let on_disk = OnDisk { fs: real, root: &self.root, log: &self.log, nodes: &self.nodes };
         if is_live {
             self.kept_as_links = on_disk.followed_in_vain(&self.list);
             self.list.keep_as_links(&self.kept_as_links);
@@ -377,7 +396,7 @@ impl LockedSource {
 
     /// Checks that no file was created, removed or changed since the source was listed.
     pub fn check_unchanged(&self, fs: &dyn Fs) -> Result<(), Error> {
-        let mut later = list_files(fs, &self.root, &self.log, &self.stores)?;
+        let mut later = list_files(fs, &self.root, &self.log, &self.nodes, &self.stores)?;
         later.keep_as_links(&self.kept_as_links);
         match self.list.difference(&later) {
             None => Ok(()),

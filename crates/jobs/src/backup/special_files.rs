@@ -12,16 +12,15 @@ use std::path::{Path, PathBuf};
 
 use crate::archive::member_place;
 use crate::backup::codec::compare_names;
-use crate::backup::file_list::FileList;
+use crate::backup::file_list::{FileList, is_followed};
 use crate::backup::links::{Link, reached_below, target_inside};
 use crate::backup::manifest::{Manifest, NotPacked};
 use crate::backup::names::member_name;
-use crate::backup::state::is_needed_by_server;
 use crate::live::relative_target;
 use crate::model::{Finding, Findings, Order, Rule, Severity};
-use crate::store::servers::file_names::belongs_to_server;
+use crate::store::node_files::NodeFiles;
+use crate::store::place_of;
 use crate::store::servers::with_known_state;
-use crate::store::{Recognised, place_of};
 use crate::vfs::{FileKind, Fs, Metadata, parent_of};
 
 /// What a backup stores and records of its special files.
@@ -42,23 +41,22 @@ pub(super) struct OnDisk<'d> {
     pub root: &'d Path,
     /// The path of the log, below `root`.
     pub log: &'d Path,
-    pub description: &'d Recognised,
+    /// The files of each log.
+    pub nodes: &'d [NodeFiles],
 }
 
 impl OnDisk<'_> {
-    /// The links that a live copy shows as files or directories, although the backup stores them as links.
+    /// The links that a live copy shows as files or directories, although the backup does not follow them.
     /// A live copy follows every link that might lead to a log.
     pub fn followed_in_vain(self, list: &FileList) -> BTreeSet<PathBuf> {
-        let is_stored_link = |path: &&PathBuf| {
-            let Ok(below) = path.strip_prefix(self.root) else { return false };
-            let Ok(written) = self.fs.read_link(path) else { return false };
-            let named = self.description.path.join(below);
-            !self.log.starts_with(path)
-                && !self.description.files.iter().any(|file| file.path.starts_with(&named))
-                && self.stored_target(below, &written).is_some()
+        let is_unfollowed = |path: &&PathBuf| {
+            path.starts_with(self.root)
+                && self.fs.read_link(path).is_ok()
+                && !self.log.starts_with(path)
+                && !is_followed(self.fs, self.root, self.nodes, path)
         };
         let listed = list.directories.iter().chain(&list.files);
-        listed.map(|file| &file.path).filter(is_stored_link).cloned().collect()
+        listed.map(|file| &file.path).filter(is_unfollowed).cloned().collect()
     }
 
     /// The paths of `list` to which a followed link leads, each with that link. If they were packed too, a
@@ -78,8 +76,7 @@ impl OnDisk<'_> {
             for (top, real_top) in &tops {
                 let Ok(below) = real.strip_prefix(real_top) else { continue };
                 let own = PathBuf::from_iter(top.iter().chain(below));
-                let must_stay = self.log.starts_with(&own)
-                    || belongs_to_server(&own, self.log, self.root)
+                let must_stay = self.nodes.iter().any(|node| node.follows_link(&own))
                     || followed.iter().any(|(link, _)| link.starts_with(&own));
                 if !must_stay && listed().any(|path| path == own) {
                     reached.insert(own, link.clone());
@@ -169,10 +166,9 @@ impl OnDisk<'_> {
     fn stored_target(self, below: &Path, written: &Path) -> Option<PathBuf> {
         let path = self.root.join(below);
         // The backup follows the links to the server's state. If that has failed, the state is missing.
-        let lacks_state = self.log.starts_with(&path)
-            || belongs_to_server(&path, self.log, self.root)
-            || (is_needed_by_server(&self.description.path.join(below), self.description)
-                && self.fs.metadata(&path).is_err());
+        let lacks_state = self.nodes.iter().any(|node| {
+            node.follows_link(&path) || (node.is_needed(&path) && self.fs.metadata(&path).is_err())
+        });
         if lacks_state || written.as_os_str().is_empty() {
             return None;
         }

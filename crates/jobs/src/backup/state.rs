@@ -10,7 +10,7 @@ use crate::state_store::is_purged;
 use crate::store::Input;
 use crate::store::journal::resolved;
 use crate::store::open::app_files::is_same_place;
-use crate::store::servers::file_names::{VOTE, belongs_to_server, needed_files, state_names};
+use crate::store::node_files::{NodeFiles, VOTE, state_names};
 use crate::store::{OpenStore, Recognised, Store};
 use crate::vfs::{FileKind, Fs, parent_of};
 
@@ -20,10 +20,7 @@ const SPLIT_STATE: &str = "the state machine that was moved to a separate file";
 /// Whether `path` is, holds or lies in something that the server of `node` is known to need: its Raft
 /// state, its id or its keys.
 pub fn is_needed_by_server(path: &Path, node: &Recognised) -> bool {
-    let others = node.server().map(|it| needed_files(it, &node.store, node.data_dir.as_deref()));
-    node.store.starts_with(path)
-        || belongs_to_server(path, &node.store, &node.path)
-        || others.iter().flatten().any(|own| own.starts_with(path) || path.starts_with(own))
+    NodeFiles::by_names(node).is_needed(path)
 }
 
 /// The snapshots and state beside the log `store`, whether the log needs them or not.
@@ -195,8 +192,7 @@ pub(super) fn linked_state(fs: &dyn Fs, root: &Path, log: &[PathBuf]) -> Vec<Pat
     let dirs: BTreeSet<&Path> = above.filter(|dir| dir.starts_with(root)).collect();
     let mut places = Vec::new();
     for path in dirs.into_iter().flat_map(|dir| fs.list(dir).unwrap_or_default()) {
-        let is_needed =
-            |file: &PathBuf| file.starts_with(&path) || belongs_to_server(&path, file, root);
+        let is_needed = |file: &PathBuf| NodeFiles::around(root, file).follows_link(&path);
         if fs.read_link(&path).is_ok()
             && log.iter().any(is_needed)
             && let Ok(real) = fs.canonicalize(&path)

@@ -8,7 +8,7 @@ use crate::change::Error;
 use crate::change::inventory::{Progress, digest_of_file, for_each_block};
 use crate::event::Observer;
 use crate::model::IoError;
-use crate::store::target::{CHANGES_FOLDER, LOST_AND_FOUND};
+use crate::store::node_files::is_reserved;
 use crate::vfs::{FileKind, Fs, OpenMode, VfsFile, parent_of};
 
 /// The executor refuses a directory with more names below it than this.
@@ -38,8 +38,7 @@ pub(super) fn exists(fs: &dyn Fs, path: &Path) -> Result<bool, Error> {
 pub(super) fn children(fs: &dyn Fs, dir: &Path) -> Result<Vec<PathBuf>, Error> {
     let listed = fs.list(dir).map_err(failed("list", dir))?;
     let names = listed.iter().filter_map(|path| path.file_name());
-    let own = names.filter(|name| *name != CHANGES_FOLDER && *name != LOST_AND_FOUND);
-    Ok(own.map(|name| dir.join(name)).collect())
+    Ok(names.map(|name| dir.join(name)).filter(|path| !is_reserved(fs, path)).collect())
 }
 
 /// `top` and everything below it, parents first. Links are not followed.

@@ -8,10 +8,10 @@ use crate::change::files::{children, files_below};
 use crate::change::resume::own_changed_paths;
 use crate::model::Rule;
 use crate::store::journal::{self, Recorded, Status, resolved};
+use crate::store::node_files::{NodeFiles, Role, is_application_file};
 use crate::store::open::recognise;
-use crate::store::servers::file_names::is_application_file;
-use crate::store::servers::{all, usual_format_at};
-use crate::store::{Format, Found, OpenError, OpenOptions, Owner, Recognised, StoreError};
+use crate::store::servers::usual_format_at;
+use crate::store::{Format, Found, OpenError, OpenOptions, Recognised, StoreError};
 use crate::vfs::{FileKind, Fs, parent_of};
 
 /// A log, which need not exist.
@@ -44,6 +44,9 @@ pub struct Node {
     /// Its changes so far, oldest first.
     pub(super) changes: Vec<Recorded>,
     description: Option<Recognised>,
+    files: Option<NodeFiles>,
+    /// Whether each log below its directory is known to be a copy.
+    has_only_copies: bool,
 }
 
 /// A path of a node, with its links resolved.
@@ -77,22 +80,70 @@ impl Node {
             }
             Err(error) => (place_of_log(fs.as_ref(), path, &error), candidates(fs, &error)),
         };
-        let mut parts = Vec::new();
+        let files = description.as_ref().map(|found| NodeFiles::of(fs.as_ref(), found));
+        let state = files.iter().flat_map(|files| files.paths(Role::is_raft_state));
+        let mut parts = Vec::from_iter(state.map(Path::to_owned));
         if let Some(found) = &description {
             let places = [&found.store].into_iter().chain(&found.server_place);
             logs.extend(places.map(|place| Log::new(place, found.format)));
-            parts = other_parts(fs.as_ref(), found);
-            if changes.is_empty() {
+            if changes.is_empty() && found.copy_folder(fs.as_ref(), path).is_none() {
                 changes = journal::concerning(fs.as_ref(), &found.store)?;
             }
         }
+        parts.retain(|part| logs.iter().all(|log| log.path != *part));
         parts.extend(logs.iter().map(|log| log.path.clone()));
         let home = match changes.last() {
             Some(change) => change.home.clone(),
             None => home_of(fs.as_ref(), path, description.as_ref()),
         };
         changes.retain(|change| change.home == home);
-        Ok(Node { fs: Arc::clone(fs), home, logs, parts, changes, description })
+        Ok(Node {
+            fs: Arc::clone(fs),
+            home,
+            logs,
+            parts,
+            changes,
+            description,
+            files,
+            has_only_copies: false,
+        })
+    }
+
+    /// The directory `named` as a node without a log, because the logs that were found in it are copies.
+    pub(crate) fn without_copies(self, named: &Path) -> Node {
+        let Node { fs, mut changes, .. } = self;
+        let home = resolved(fs.as_ref(), named);
+        changes.retain(|change| change.home == home);
+        Node {
+            fs,
+            home,
+            logs: Vec::new(),
+            parts: Vec::new(),
+            changes,
+            description: None,
+            files: None,
+            has_only_copies: true,
+        }
+    }
+
+    /// Whether it is the result of [`Node::without_copies`].
+    pub(crate) fn has_only_copies(&self) -> bool {
+        self.has_only_copies
+    }
+
+    /// Refuses a node that is only a copy inside the directory that the operator has `named`.
+    pub(crate) fn refuse_copy(&self, named: &Path) -> Result<(), StoreError> {
+        self.description().map_or(Ok(()), |found| found.refuse_copy_folder(self.fs.as_ref(), named))
+    }
+
+    /// Its files, unless it has several logs or no sign of one.
+    pub(crate) fn files(&self) -> Option<&NodeFiles> {
+        self.files.as_ref()
+    }
+
+    /// The paths of its logs.
+    pub(crate) fn log_paths(&self) -> impl Iterator<Item = &Path> {
+        self.logs.iter().map(|log| log.path.as_path())
     }
 
     /// For a change that removes the log. If that is a directory, it cannot hold the folder of changes,
@@ -284,27 +335,6 @@ fn candidates(fs: &Arc<dyn Fs>, error: &OpenError) -> Vec<Log> {
         _ => None,
     };
     error.candidates().iter().filter_map(log).collect()
-}
-
-/// The paths beside a log that its server writes.
-fn other_parts(fs: &dyn Fs, found: &Recognised) -> Vec<PathBuf> {
-    let Recognised { store, format, files, other_logs, data_dir, .. } = found;
-    let is_link =
-        |path: &PathBuf| fs.symlink_metadata(path).is_ok_and(|it| it.kind == FileKind::Link);
-    let mut parts: Vec<PathBuf> = files.iter().map(|it| it.path.clone()).filter(is_link).collect();
-    parts.extend(other_logs.iter().cloned());
-    let (Some(server), Some(top)) = (found.server(), data_dir) else { return parts };
-    if !found.is_whole_node() {
-        let usual = all().flat_map(|it: Owner| it.log.opens).filter(|_| server.uses_raft_folder());
-        let logs = usual.filter(|it| it.format.is_some_and(|it| server.store(it).is_some()));
-        let names = logs.filter_map(|it| Path::new(it.path).file_name()?.to_str());
-        let names =
-            names.chain(["snapshots", "snap"]).chain(server.files.snapshot_folders.iter().copied());
-        parts.extend(names.map(|name| store.with_file_name(name)));
-    }
-    parts.extend(server.files.state_file.map(|file| top.join(file.name)));
-    parts.extend(server.stable_file(*format, store));
-    parts
 }
 
 fn home_of(fs: &dyn Fs, path: &Path, found: Option<&Recognised>) -> PathBuf {

@@ -103,6 +103,7 @@ impl Gate<'_> {
         observer: &mut dyn Observer,
     ) -> Result<(Changed, Forgone), Error> {
         lease.refuse_unfinished()?;
+        lease.node().refuse_copy(self.path)?;
         let mut judged = self.judge(lease.node(), change, observer)?;
         self.add_other_files(lease.node(), &mut judged, None, observer)?;
         self.pass(lease, origin, judged, observer)

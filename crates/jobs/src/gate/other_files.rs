@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use crate::backup::in_place::OwnFiles;
 use crate::change::{Change, Lineage, Node, Preview};
 use crate::event::Observer;
 use crate::gate::{Error, Gate, Judged};
 use crate::model::change::Losses;
 use crate::store::Level;
 use crate::store::journal::{Recorded, resolved};
+use crate::store::node_files::OwnFiles;
 
 impl Gate<'_> {
     /// Adds to `judged` the paths that may be another program's. `undone` is the change that it reverts.
@@ -86,10 +86,8 @@ impl Gate<'_> {
         let mut state = node.watched();
         state.extend(change.new_log.iter().map(|log| log.path.clone()));
         let mut own_files = OwnFiles::new(fs, &self.top_of(node), state, log_files);
-        if let Some(found) = node.description() {
-            let server = found.server().filter(|it| it.is_known);
-            let data_dir = found.data_dir.as_deref().unwrap_or(node.home());
-            own_files.add_those_of(server, &found.store, data_dir);
+        if let Some((found, files)) = node.description().zip(node.files()) {
+            own_files.add_those_of(files);
             own_files.add_by_name(fs, &found.store, found.format);
         }
         Ok(own_files.without_links(fs))

@@ -10,12 +10,12 @@ use crate::change::kept_bytes;
 use crate::event::{EntryCount, Meter, Observer, Phase};
 use crate::inspect::{Defragmentation, Error, Overview, usage_of};
 use crate::model::{Findings, Order};
+use crate::store::node_files::{NodeFiles, Role};
 use crate::store::open::snapshot_folders;
-use crate::store::servers::file_names::{SNAPSHOT_NAMES, STATE_NAMES};
 use crate::store::servers::space::{self, Segments};
 use crate::store::target::CHANGES_FOLDER;
 use crate::store::{Input, StoreFile, journal};
-use crate::vfs::{FileKind, Fs, Metadata, parent_of};
+use crate::vfs::{FileKind, Fs, Metadata, is_file_system_folder, parent_of};
 
 /// So many files are counted. The tasks of a scheduler may have millions.
 const NAMES_MAX: usize = 500_000;
@@ -251,14 +251,13 @@ fn usual_places(
     let stable = node.server().and_then(|server| server.stable_file(node.format, &node.store));
     let log = source.store.files().iter().map(of_file).chain(folder.clone()).chain(stable);
     let mut places: Vec<_> = log.map(|path| (path, Purpose::Log)).collect();
+    let files = NodeFiles::of(fs, node);
     let homes = [Some(root), folder.as_deref().map(parent_of)].into_iter().flatten();
     for path in homes.flat_map(|home| fs.list(home).unwrap_or_default()) {
-        let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        // dqlite has files such as `snapshot-1-1024-99`, and rqlite has `db.sqlite` with its journals.
-        if SNAPSHOT_NAMES.contains(&name.as_str()) || name.starts_with("snapshot-") {
-            places.push((path, Purpose::Snapshots));
-        } else if STATE_NAMES.contains(&name.as_str()) || name.starts_with("db.sqlite") {
-            places.push((path, Purpose::State));
+        match files.role(&path) {
+            Role::Snapshot => places.push((path, Purpose::Snapshots)),
+            Role::State => places.push((path, Purpose::State)),
+            _ => {}
         }
     }
     let groups = overview.groups.iter();
@@ -341,11 +340,11 @@ impl<'c> Count<'c> {
     /// What `dir` holds, sorted, without the folders of other disks than `device`.
     fn children(&mut self, dir: &Path, device: Option<u64>) -> Vec<(PathBuf, Metadata)> {
         let mut paths = self.fs.list(dir).unwrap_or_else(|error| {
-            // A running server removes files at any time, and only root can read `lost+found`.
-            self.is_complete &=
-                error.kind() == std::io::ErrorKind::NotFound || dir.ends_with("lost+found");
+            // A running server removes files at any time.
+            self.is_complete &= error.kind() == std::io::ErrorKind::NotFound;
             Vec::new()
         });
+        paths.retain(|path| !is_file_system_folder(self.fs, path));
         paths.order();
         let found = |path: PathBuf| self.fs.symlink_metadata(&path).ok().map(|it| (path, it));
         let is_here = |it: &Metadata| it.kind != FileKind::Dir || Some(it.identity.0) == device;

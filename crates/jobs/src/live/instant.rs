@@ -21,6 +21,7 @@ use crate::live::{Error, Options};
 use crate::model::{IoError, Order};
 use crate::store::StoreError;
 use crate::store::fastlog::FastLogStore;
+use crate::store::node_files::NodeFiles;
 use crate::store::open::live::{FileCopy, Habits};
 use crate::vfs::os::Pause;
 use crate::vfs::view::{Shown, View};
@@ -69,10 +70,11 @@ impl<'c> Catcher<'c> {
     pub fn new(
         (fs, clock): (&'c Arc<dyn Fs>, &'c dyn Clock),
         (path, is_whole): (&Path, bool),
+        node: Option<NodeFiles>,
         options: &'c Options,
         observer: &mut dyn Observer,
     ) -> Result<Catcher<'c>, Error> {
-        let mut lister = Lister::new(fs.as_ref(), path, is_whole);
+        let mut lister = Lister::new(fs.as_ref(), path, node, is_whole);
         let listing = lister.list(clock.wall())?;
         let caught = listing.iter().filter(|(_, (role, _))| *role == Role::Caught);
         let habits = |(path, (_, found)): (&PathBuf, &(_, Metadata))| {

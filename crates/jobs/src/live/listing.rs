@@ -6,19 +6,15 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::model::IoError;
-use crate::node::files::unrelated;
+use crate::store::node_files::{
+    self, IMMUTABLE_SNAPSHOTS, NodeFiles, VOTE, is_reserved, may_lead_to_node, unrelated,
+};
 use crate::store::open::live::{Habits, is_at_rest};
-use crate::store::servers::file_names::{OTHERS, VOTE, state_names};
-use crate::store::target::CHANGES_FOLDER;
 use crate::vfs::{FileKind, Fs, Metadata};
 
 const NAMES_MAX: usize = 100_000;
 /// Links may form a cycle.
 const DEPTH_MAX: usize = 32;
-/// The folders whose files are written once, and appear under their names when they are complete.
-const SNAPSHOTS: [&str; 2] = ["snapshots", "snap"];
-/// The folders on the way to a log.
-const WAY_TO_LOG: [&str; 4] = ["server", "raft", "member", "wal"];
 
 /// What becomes of a path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,6 +34,8 @@ pub(super) struct Lister<'f> {
     fs: &'f dyn Fs,
     /// The path that the operator named, and what a check of its log reads beside it.
     pub roots: Vec<PathBuf>,
+    /// `None` if the log was not recognised, as may happen in the middle of a write.
+    node: Option<NodeFiles>,
     unrelated: Vec<PathBuf>,
     /// Whether every file of the first root is caught, unless it is unrelated.
     is_whole: bool,
@@ -47,19 +45,30 @@ pub(super) struct Lister<'f> {
 }
 
 impl<'f> Lister<'f> {
-    pub fn new(fs: &'f dyn Fs, path: &Path, is_whole: bool) -> Lister<'f> {
+    pub fn new(fs: &'f dyn Fs, path: &Path, node: Option<NodeFiles>, is_whole: bool) -> Lister<'f> {
         let mut roots = vec![path.to_owned()];
         let is_file = fs.metadata(path).is_ok_and(|found| found.kind == FileKind::File);
         let resolved = fs.canonicalize(path).unwrap_or_default();
         let is_log = is_file || has_log_files(fs, path);
         // As the path is spelled, and without its links.
         for log in [path, &resolved].into_iter().filter(|_| is_log || resolved.ends_with("raft")) {
-            let beside =
-                SNAPSHOTS.iter().chain(&VOTE).filter(|_| is_log).map(|it| log.with_file_name(it));
+            let beside = IMMUTABLE_SNAPSHOTS
+                .iter()
+                .chain(&VOTE)
+                .filter(|_| is_log)
+                .map(|it| log.with_file_name(it));
             let raft = log.ancestors().take(2).find(|dir| dir.ends_with("raft"));
             let names = crate::store::servers::all().filter_map(|server| server.files.state_file);
             let state = names.filter_map(|file| Some(raft?.with_file_name(file.name)));
             roots.extend(beside.chain(state).filter(|path| fs.metadata(path).is_ok()));
+        }
+        if let Some(node) = &node {
+            for state in node.paths(|role| role == node_files::Role::State) {
+                let Ok(real) = fs.canonicalize(state) else { continue };
+                if !state.starts_with(path) && !real.starts_with(&resolved) {
+                    roots.push(state.to_owned());
+                }
+            }
         }
         let mut seen = Vec::new();
         roots.retain(|root| {
@@ -70,7 +79,15 @@ impl<'f> Lister<'f> {
             }
         });
         let unrelated = unrelated(fs, path);
-        Lister { fs, roots, unrelated, is_whole, known: HashMap::new(), is_server_seen: false }
+        Lister {
+            fs,
+            roots,
+            node,
+            unrelated,
+            is_whole,
+            known: HashMap::new(),
+            is_server_seen: false,
+        }
     }
 
     pub fn list(&mut self, now: Duration) -> Result<Listing, IoError> {
@@ -114,19 +131,21 @@ impl<'f> Lister<'f> {
         now: Duration,
     ) -> io::Result<Option<(Role, Metadata)>> {
         let mut found = self.fs.symlink_metadata(path)?;
-        let is_unrelated =
-            path.ends_with(CHANGES_FOLDER) || self.unrelated.iter().any(|other| other == path);
+        let is_unrelated = (depth > 0 && is_reserved(self.fs, path))
+            || self.unrelated.iter().any(|other| other == path);
         if is_unrelated || depth > DEPTH_MAX {
             return Ok(Some((Role::Other, found)));
         }
-        if found.kind == FileKind::Link && (depth == 0 || leads_to_state(self.fs, path)) {
+        let is_own = || self.node.as_ref().is_some_and(|node| node.follows_link(path));
+        if found.kind == FileKind::Link && (depth == 0 || is_own() || leads_to_state(self.fs, path))
+        {
             found = self.fs.metadata(path).unwrap_or(found);
         }
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         let is_snapshot = path
             .ancestors()
             .take(depth + 1)
-            .any(|dir| SNAPSHOTS.iter().any(|it| dir.ends_with(it)));
+            .any(|dir| IMMUTABLE_SNAPSHOTS.iter().any(|it| dir.ends_with(it)));
         let is_unfinished = [".tmp", ".shrink"].iter().any(|end| name.ends_with(end))
             || is_snapshot && (name.starts_with("tmp") || name.starts_with("db.tmp"));
         if is_unfinished && depth > 0 && (self.is_server_seen || !is_at_rest(&found, now)) {
@@ -174,7 +193,5 @@ fn has_log_files(fs: &dyn Fs, dir: &Path) -> bool {
 
 /// Whether a server would follow the link at `path` to its log or its state.
 fn leads_to_state(fs: &dyn Fs, path: &Path) -> bool {
-    let state = state_names();
-    let mut names = WAY_TO_LOG.iter().chain(&state).chain(&VOTE).chain(&OTHERS);
-    names.any(|name| path.ends_with(name)) || has_known_format(fs, path) || has_log_files(fs, path)
+    may_lead_to_node(path) || has_known_format(fs, path) || has_log_files(fs, path)
 }

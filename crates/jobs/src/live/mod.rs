@@ -42,6 +42,7 @@ use crate::event::{Event, Observer, Stopped};
 use crate::live::instant::{Catcher, failure};
 use crate::model::{FaultKind, Finding, IoError, Rule, Severity};
 use crate::node::NodeState;
+use crate::store::node_files::NodeFiles;
 use crate::store::open::{Opener, recognise};
 use crate::store::{
     Format, Found, Level, OpenError, OpenOptions, Recognised, StoreError, unwatched,
@@ -147,17 +148,20 @@ pub(crate) fn catch_files(
     observer: &mut dyn Observer,
 ) -> Result<Arc<dyn Fs>, Error> {
     // Anything else that is recognised now may be a glimpse of a write.
-    match recognise(fs, path, open) {
-        Ok(Found::Store(found)) => refuse_format(&found)?,
+    let node = match recognise(fs, path, open) {
+        Ok(Found::Store(found)) => {
+            refuse_format(&found)?;
+            Some(NodeFiles::of(fs.as_ref(), &found))
+        }
         Ok(Found::Archive(_))
             if fs.writers(path).is_ok_and(|it| !matches!(it, crate::vfs::Writers::Seen(_))) =>
         {
             return Ok(Arc::clone(fs));
         }
         _ if fs.metadata(path).is_err() => return Ok(Arc::clone(fs)),
-        _ => {}
-    }
-    let mut catcher = Catcher::new((fs, clock), (path, is_whole), options, observer)?;
+        _ => None,
+    };
+    let mut catcher = Catcher::new((fs, clock), (path, is_whole), node, options, observer)?;
     let mut earlier = None;
     for _ in 0..CATCHES_MAX {
         catcher.catch(observer)?;

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use crate::model::change::Action;
 use crate::model::remedy::{Advice, Loss, Procedure};
 use crate::model::{Finding, Rule};
+use crate::store::node_files::NodeFiles;
 use crate::store::{Input, Recognised, has_own_name, place_of};
 use crate::vfs::{FileKind, Fs, Metadata, Owner, parent_of};
 
@@ -82,20 +83,8 @@ fn needed(
     source: Option<Input<'_>>,
 ) -> Option<BTreeMap<PathBuf, u32>> {
     let (server, top) = (node.server().filter(|it| it.is_known)?, node.data_dir.as_ref()?);
-    let beside = server.files.checked_with_log.iter().map(|name| node.store.with_file_name(name));
-    let rewritten = server
-        .files
-        .written_at_start
-        .iter()
-        .map(|name| parent_of(&node.store).with_file_name(name));
-    let state = server.files.state_file.map(|file| top.join(file.name));
-    let written = source
-        .iter()
-        .flat_map(|it| it.store.files())
-        .map(|file| file.path.clone())
-        .chain(beside)
-        .chain(state)
-        .chain(rewritten);
+    let log_files = source.iter().flat_map(|log| log.store.files()).map(|file| file.path.clone());
+    let written = log_files.chain(NodeFiles::by_names(node).written_at_start());
     let mut needed: BTreeMap<PathBuf, u32> = written.map(|path| (path, READ | WRITE)).collect();
     if let Some(name) = server.files.read_beside_each_log {
         let folders: BTreeSet<PathBuf> =

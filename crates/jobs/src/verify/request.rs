@@ -158,7 +158,7 @@ fn is_unused(fs: &dyn Fs, path: &Path) -> bool {
         let is_hidden =
             path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"."));
         let is_empty = || fs.list(path).is_ok_and(|names| names.is_empty());
-        !(is_hidden || path.ends_with("lost+found") || is_empty())
+        !(is_hidden || crate::vfs::is_file_system_folder(fs, path) || is_empty())
     };
     fs.list(path).is_ok_and(|names| !names.iter().any(is_data))
 }
@@ -218,6 +218,10 @@ impl Check<'_> {
         let opener = Opener { fs: self.fs, clock: self.clock, options: open, with_archive: true };
         let opened =
             watching(self.observer, |watch| opener.open_for(*level, self.path, found, watch))?;
+        // If the server's own place is known, a finding says more.
+        if self.request.before_start && opened.description.server_place.is_none() {
+            opened.description.refuse_copy_folder(fs, self.path).map_err(OpenError::from)?;
+        }
         let source = Input::from(&opened);
         report.found = Some(Found::Store(Box::new(opened.description.clone())));
         let before_stream = false;

@@ -16,8 +16,6 @@ pub mod decoders;
 #[allow(missing_docs)]
 mod facts;
 mod families;
-#[doc(hidden)]
-pub mod file_names;
 mod gossip;
 mod identity;
 #[doc(hidden)]

@@ -1,12 +1,9 @@
-//! Tells by its name that a log was set aside, and so is not the one that its program opens.
+//! The names that people and raftlog give to a log that they set aside.
 
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
-use crate::api::StoreError;
-use crate::io::shell::quoted_path;
-use crate::servers::Recognised;
 use crate::servers::recognised::{COPY_SUFFIXES, LONGER_COPY_SUFFIXES};
 
 /// Further suffixes, which the steps that raftlog prints give to a log that they replace.
@@ -37,46 +34,9 @@ pub fn original_of(copy: &Path) -> Option<PathBuf> {
     Some(copy.with_file_name(OsStr::from_bytes(original)))
 }
 
-#[doc(hidden)]
-impl Recognised {
-    /// Whether the log was set aside, and the operator has not named it.
-    pub fn is_only_copy(&self) -> bool {
-        let Recognised { path, store, .. } = self;
-        let is_set_aside = self.is_old_copy()
-            || original_of(store).is_some()
-            || self.server_place.is_some() && has_word_for_copy(path, store);
-        store != path && is_set_aside
-    }
-
-    /// Refuses a log that raftlog has chosen in a directory, if another log there may have continued it.
-    pub fn refuse_outdated(&self) -> Result<(), StoreError> {
-        let Some(later) = &self.later_log else { return Ok(()) };
-        Err(StoreError::Refused {
-            path: self.path.clone(),
-            what: format!(
-                "there are two logs, and {} may have later writes than {}",
-                later.display(),
-                self.store.display()
-            ),
-            way_out: "specify the log that the application opens".to_owned(),
-        })
-    }
-
-    /// Refuses a log that was set aside or is outdated, unless the operator has named it. This is for
-    /// jobs whose result would pass for the node's data.
-    pub fn refuse_set_aside(&self) -> Result<(), StoreError> {
-        let Recognised { path, store, .. } = self;
-        self.refuse_outdated()?;
-        if !self.is_only_copy() {
-            return Ok(());
-        }
-        Err(StoreError::Refused {
-            path: path.clone(),
-            what: format!("expected the log in use, but found only the copy {}", store.display()),
-            way_out: format!(
-                "a copy may be missing later entries and votes; to use it anyway, specify {}",
-                quoted_path(store)
-            ),
-        })
-    }
+/// Whether the name of `folder` says only that it is a copy, as `old`, `backup-2026` or `raft.bak` do.
+pub(crate) fn is_named_as_copy(folder: &Path) -> bool {
+    let name = folder.file_name().unwrap_or_default().to_string_lossy();
+    let word = name.trim_matches(|letter: char| !letter.is_alphabetic());
+    marks_copy(word.as_bytes()) || original_of(folder).is_some()
 }

@@ -13,8 +13,8 @@ use crate::event::{Meter, Observer, Phase};
 use crate::model::bytes::set_len;
 use crate::model::change::Action;
 use crate::model::{Finding, Findings, IoError, Rule, Severity};
-use crate::node::files::is_text_log;
-use crate::store::target::{CHANGES_FOLDER, LOST_AND_FOUND, Ownership, wal_placeholder};
+use crate::store::node_files::{Role, is_reserved, is_text_log};
+use crate::store::target::{Ownership, wal_placeholder};
 use crate::store::{StoreError, place_of};
 use crate::vfs::{FileKind, Fs, OpenMode, parent_of, read_exact_at};
 
@@ -65,13 +65,14 @@ impl Actions {
         walk.restore(unpacked.path, &place.root, false)?;
         walk.skip_targets_of_links();
         // The backup of a log or of a folder must not be mixed with later state from outside it.
-        let mut outside: BTreeSet<PathBuf> = place.state.iter().cloned().collect();
-        for dir in &place.state_dirs {
+        let mut outside: BTreeSet<PathBuf> =
+            place.files.paths(Role::is_raft_state).map(Path::to_owned).collect();
+        for dir in place.files.state_dirs() {
             outside.extend(names_in(fs, dir)?.into_iter().map(|name| dir.join(name)));
         }
         outside.retain(|path| {
             let is_apart = !path.starts_with(&place.root) && !place.root.starts_with(path);
-            is_apart && place.is_state(path) && fs.symlink_metadata(path).is_ok()
+            is_apart && place.files.is_raft_state(path) && fs.symlink_metadata(path).is_ok()
         });
         outside.into_iter().for_each(|path| walk.set_aside(path));
         walk.list_other_files(node)?;
@@ -85,7 +86,7 @@ impl Walk<'_> {
     /// Gives `at` the contents of `new`. Below Raft state, nothing else remains.
     fn restore(&mut self, new: &Path, at: &Path, is_in_state: bool) -> Result<(), StoreError> {
         let (fs, place) = (self.fs, self.place);
-        let is_state = is_in_state || place.is_state(at);
+        let is_state = is_in_state || place.files.is_raft_state(at);
         if wal_placeholder::is_at(self.backup, new) {
             if fs.symlink_metadata(at).is_ok() {
                 // The executor leaves a placeholder in the place of a log.
@@ -133,7 +134,7 @@ impl Walk<'_> {
                 let is_socket = fs.metadata(&other).is_ok_and(|it| it.kind == FileKind::Other);
                 let is_unrelated =
                     || is_socket || place.is_of_application(&other) || is_text_log(fs, &other);
-                if place.is_state(&other) || (is_state && !is_unrelated()) {
+                if place.files.is_raft_state(&other) || (is_state && !is_unrelated()) {
                     self.set_aside(other);
                 }
             }
@@ -306,9 +307,6 @@ fn names_in(fs: &dyn Fs, dir: &Path) -> Result<BTreeSet<OsString>, IoError> {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Vec::new(),
         listed => listed.map_err(|error| IoError::new("list", dir, error))?,
     };
-    let names = paths.iter().filter_map(|path| path.file_name());
-    Ok(names
-        .filter(|name| *name != CHANGES_FOLDER && *name != LOST_AND_FOUND)
-        .map(Into::into)
-        .collect())
+    let own = paths.iter().filter(|path| !is_reserved(fs, path));
+    Ok(own.filter_map(|path| path.file_name()).map(Into::into).collect())
 }

@@ -1,11 +1,11 @@
 //! Plans the change that replaces the files of a node with those of its backup.
 //!
-//! `place` decides where the files of the backup belong, and `actions` lists what differs there, as far as
-//! `own_files` lets it. The gate then finds out what the node would lose.
+//! `target` decides which directory is the node, `place` where the files of the backup belong, and `actions`
+//! lists what differs there. The gate then finds out what the node would lose.
 
 mod actions;
-mod own_files;
 mod place;
+mod target;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -16,14 +16,14 @@ use crate::change::{Change, Lineage, Log, Node};
 use crate::event::Observer;
 use crate::model::{Findings, IoError};
 use crate::node::logs::NodeLogs;
-use crate::store::servers::file_names::belongs_to_server;
+use crate::store::node_files::NodeFiles;
 use crate::store::servers::usual_place_of_log;
 use crate::store::target::wal_placeholder;
 use crate::store::{Level, OpenOptions, Owner, StoreError};
 use crate::vfs::{Clock, FileKind, Fs, parent_of};
 use actions::Actions;
-pub(crate) use own_files::OwnFiles;
 use place::Place;
+pub use target::Layout;
 
 /// A backup whose files can be read.
 pub struct Unpacked<'u> {
@@ -89,7 +89,11 @@ impl Unpacked<'_> {
         let server = product.or(backup.node.server).filter(|it| it.is_known);
         // The backup may also replace the files around the log that the operator has named.
         let top = node.description().and_then(|it| it.data_dir.as_deref()).unwrap_or(path);
-        let own = NodeLogs::read(fs, clock, top, options, Level::Quick, observer)?;
+        let own = if node.has_only_copies() {
+            NodeLogs::default()
+        } else {
+            NodeLogs::read(fs, clock, top, options, Level::Quick, observer)?
+        };
         refuse_other_server(&own, server)?;
         let place = Place::of((fs.as_ref(), node, path), &own, (self, server, backup))?;
         self.refuse_links_to_state(&place)?;
@@ -114,10 +118,9 @@ impl Unpacked<'_> {
         let names = self.fs.walk(self.path, 3 * NAMES_MAX);
         let names =
             names.map_err(|error| StoreError::from(IoError::new("list", self.path, error)))?;
+        let files = NodeFiles::around(self.path, &place.unpacked_log);
         for (path, _) in names.iter().filter(|(_, found)| found.kind == FileKind::Link) {
-            let is_state = place.unpacked_log.starts_with(path)
-                || belongs_to_server(path, &place.unpacked_log, self.path);
-            if is_state && !wal_placeholder::is_at(self.fs.as_ref(), path) {
+            if files.follows_link(path) && !wal_placeholder::is_at(self.fs.as_ref(), path) {
                 let below = path.strip_prefix(self.path).unwrap_or(path);
                 return Err(Error::Unsound(format!(
                     "it has the symbolic link {below:?} in place of Raft state"

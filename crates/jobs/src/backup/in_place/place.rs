@@ -3,21 +3,15 @@
 use std::path::{Path, PathBuf};
 
 use crate::backup::Part;
-use crate::backup::in_place::own_files::OwnFiles;
 use crate::backup::in_place::{Error, Unpacked, absolute};
 use crate::change::Node;
-use crate::node::files::{log_folder, snapshot_folder};
 use crate::node::logs::{NodeLogs, ReadLog};
-use crate::store::servers::file_names::{
-    VOTE, belongs_to_server, is_application_file, state_names,
+use crate::store::node_files::{
+    LOG_DIR, LOG_FILE, NodeFiles, OwnFiles, Role, is_application_file, log_folder,
 };
 use crate::store::target::INSIDE;
 use crate::store::{Format, Owner, Recognised};
 use crate::vfs::{Fs, parent_of};
-
-/// The names under which the servers with a folder for their log keep a file, and a directory.
-const LOG_FILE: &str = "raft.db";
-const LOG_DIR: &str = "wal";
 
 /// All paths are absolute.
 pub(super) struct Place {
@@ -30,15 +24,10 @@ pub(super) struct Place {
     format: Format,
     /// The log in the unpacked backup.
     pub unpacked_log: PathBuf,
-    /// The logs before the change, and the other paths that are Raft state whatever their names are.
-    pub state: Vec<PathBuf>,
-    /// The directories in which a name can show Raft state.
-    pub state_dirs: Vec<PathBuf>,
+    /// The files of the node before and after the change.
+    pub files: NodeFiles,
     /// The files of the node's log before the change.
     log_files: Vec<PathBuf>,
-    snapshot_folders: &'static [&'static str],
-    /// The names that show Raft state in `state_dirs`, apart from those of a log.
-    state_names: Vec<&'static str>,
     pub own_files: OwnFiles,
 }
 
@@ -111,27 +100,37 @@ impl Place {
                 }
             },
         };
+        let is_whole_node = inside.parent().is_some() && Part::of(unpacked.manifest).is_none();
+        let is_lower = root != named && root.starts_with(&named);
+        if is_whole_node && is_lower && !root.ends_with(&unpacked.manifest.source) {
+            return Err(Error::Misfit(format!(
+                "the only log is in {}, which may be a copy; to restore {} itself, move that folder out of it",
+                root.display(),
+                named.display()
+            )));
+        }
         let log: PathBuf = root.iter().chain(inside).collect();
         let all_logs = if own.is_some() { all.paths.as_slice() } else { &[] };
         let all_logs = all_logs
             .iter()
             .chain(found.iter().flat_map(|it| it.other_logs.iter().chain([&it.store])));
-        let mut state: Vec<PathBuf> = found.iter().map(|it| absolute(fs, &it.store)).collect();
-        state.extend(own_log.into_iter().chain([log.clone()]));
-        state
-            .extend(server.and_then(|it| it.files.state_file).map(|file| data_dir.join(file.name)));
-        state.extend(server.and_then(|it| it.stable_file(backup.format(), &log)));
+        let mut files = NodeFiles::around(&top, &log);
+        if let Some(server) = server {
+            files.add_server(server, backup.format(), &data_dir);
+        }
+        for old_log in found.map(|found| absolute(fs, &found.store)).into_iter().chain(own_log) {
+            files.add(old_log, Role::Log);
+        }
+        // These files fit only the log that is replaced.
+        if let Some(before) = node.files() {
+            for path in
+                before.paths(|role| matches!(role, Role::State | Role::Base | Role::Placeholder))
+            {
+                files.add(absolute(fs, path), before.role(path));
+            }
+        }
         // An interrupted restore into a mount point has left this, and it keeps the server from starting.
-        state.push(top.join(INSIDE));
-        // Outside the folder of a known server, a name such as `snapshots` is the operator's.
-        let depth = if folder.is_some() { 1 } else { usize::MAX };
-        let state_dirs = log.ancestors().skip(1).take(depth).filter(|dir| dir.starts_with(&top));
-        let state_dirs = state_dirs.map(Path::to_owned).collect();
-        let snapshot_folders = server.map_or(&[][..], |it| it.files.snapshot_folders);
-        let state_names = match server.and_then(snapshot_folder) {
-            Some(own) => vec![own],
-            None => [&state_names(), &VOTE[..], snapshot_folders].concat(),
-        };
+        files.add(top.join(INSIDE), Role::Candidate);
         let log_files =
             found.iter().flat_map(|it| &it.files).map(|it| absolute(fs, &it.path)).collect();
         let in_node = |file: &Path| Some(root.join(file.strip_prefix(unpacked.path).ok()?));
@@ -139,21 +138,20 @@ impl Place {
         let of_backup = OwnFiles::of_log(backup.opened.store.as_ref()).filter_map(in_node);
         let of_node = own.iter().flat_map(|log| OwnFiles::of_log(log.opened.store.as_ref()));
         let all_log_files = of_node.map(|it| absolute(fs, it)).chain(of_backup).collect();
-        let mut own_files = OwnFiles::new(fs, &top, state.clone(), all_log_files);
+        let mut own_files = OwnFiles::new(fs, &top, Vec::new(), all_log_files);
+        own_files.add_those_of(&files);
         // A further log must not stay, but behind a link it may be another program's.
-        state.extend(all_logs.map(|it| absolute(fs, it)));
-        own_files.add_those_of(server, &log, &data_dir);
+        for further in all_logs {
+            files.add(absolute(fs, further), Role::Log);
+        }
         Ok(Place {
             top,
             root,
             log,
             format: backup.format(),
             unpacked_log,
-            state,
-            state_dirs,
+            files,
             log_files,
-            snapshot_folders,
-            state_names,
             own_files,
         })
     }
@@ -161,32 +159,13 @@ impl Place {
     /// Whether the server itself follows a link at `path`, to a log or state on another disk. The files
     /// of a backup are written behind no other link.
     pub fn is_followed(&self, path: &Path) -> bool {
-        let is_for_snapshots = self.snapshot_folders.iter().any(|name| path.ends_with(name));
-        self.log.starts_with(path)
-            || self.state.iter().chain(&self.log_files).any(|it| it == path)
-            || (is_for_snapshots && self.is_state(path))
-            || belongs_to_server(path, &self.log, &self.top)
+        self.files.follows_link(path) || self.log_files.iter().any(|file| file == path)
     }
 
     /// Whether `path` is or lies in something that the application keeps in the directory of its log.
     pub fn is_of_application(&self, path: &Path) -> bool {
         let top = path.ancestors().find(|it| it.parent() == Some(&self.log));
         top.is_some_and(|top| is_application_file(self.format, top))
-    }
-
-    /// Whether `path` is a log or a leftover of one, the snapshots, a state file, a vote, or a file
-    /// that replaces the members.
-    pub fn is_state(&self, path: &Path) -> bool {
-        let is_log = |name: &str| {
-            let file = path.file_name().unwrap_or_default().to_string_lossy();
-            file.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
-        };
-        let has_state_name = || {
-            let mut names = self.state_names.iter().chain(&["peers.json"]);
-            names.any(|name| path.ends_with(name)) || is_log(LOG_FILE) || is_log(LOG_DIR)
-        };
-        self.state.iter().any(|it| it == path)
-            || (self.state_dirs.iter().any(|dir| dir == parent_of(path)) && has_state_name())
     }
 }
 

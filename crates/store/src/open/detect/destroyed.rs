@@ -8,6 +8,7 @@ use crate::api::{Format, leftover};
 use crate::formats::fastlog::ANCHOR_FILE;
 use crate::formats::format_of_remains;
 use crate::io::files::has_bytes_at;
+use crate::node_files::copy_folders;
 use crate::open::detect::is_named_like_log;
 use crate::open::detect::missing::missing_log_fault;
 use crate::open::detect::procedures::search_as_redb;
@@ -63,8 +64,13 @@ fn is_copy_of(fs: &dyn Fs, dir: &Path, log: &Path, file: &OtherFile) -> bool {
         && log.extension().is_none_or(|ending| ending != "fastlog");
     let is_alike = log.extension() == path.extension() || log.file_stem() == path.file_stem();
     let is_called_copy = is_alike && has_word_for_copy(dir, log) && !has_word_for_copy(dir, path);
+    let is_in_copy =
+        || copy_folders(&[path, log], |_, _| true).iter().any(|folder| log.starts_with(folder));
     original_of(log).as_ref() == Some(path)
-        || (is_named_after || is_called_copy) && was_database(fs, file)
+        || (is_named_after
+            || is_called_copy
+            || (path.extension() == Some("redb".as_ref()) && is_in_copy()))
+            && was_database(fs, file)
 }
 
 /// Whether a file of no format is named like a database that may hold a log.

@@ -9,6 +9,7 @@ use crate::api::{Choice, Format, OpenOptions, RedbSchema, StoreError, StoreFile}
 use crate::formats::etcd_wal::{DERIVED_NAMES_MAX, needed_names};
 use crate::formats::format_of_remains;
 use crate::journal;
+use crate::node_files::{copy_folders, is_copy_of};
 use crate::open::detect::destroyed::{destroyed_original, doubts, headless_redb};
 use crate::open::detect::missing::{
     empty_raft_db_fault, misplaced_log_fault, missing_log_fault, nested_folder_fault,
@@ -20,7 +21,7 @@ use crate::open::detect::neighbours::{
     run_leftover_fault, skipped_fault, total_bytes, unused_log_fault,
 };
 use crate::open::detect::redb_files::{
-    SortedFiles, Unrelated, common_pattern, is_copy_beside, is_database, sort_files, take_databases,
+    SortedFiles, Unrelated, common_pattern, is_database, sort_files, take_databases,
 };
 use crate::open::detect::walk::{Candidate, DirectoryContents, OtherFile, directory_store};
 use crate::open::detect::{
@@ -28,7 +29,7 @@ use crate::open::detect::{
 };
 use crate::open::{OpenError, reads};
 use crate::servers::questions::{Claim, Observation};
-use crate::servers::{self, Owner, Ownership, Recognised, Site, is_in_copied_folder};
+use crate::servers::{self, Owner, Ownership, Recognised, Site};
 use raftlog_model::remedy::Remedy;
 use raftlog_model::{Finding, Severity};
 use raftlog_vfs::{Fs, parent_of};
@@ -53,6 +54,7 @@ pub(super) fn detect_directory(
         return Ok(describe(fs, path, store, faults, options)?);
     }
     let mut contents = DirectoryContents::below(fs, path)?;
+    let copied_folders = take_copy_folders(fs, &mut contents, &options.redb);
     for home in &contents.changed_dirs {
         refuse_unfinished(journal::all_in(fs, home)?)?;
     }
@@ -148,6 +150,7 @@ pub(super) fn detect_directory(
             .chain(place_fault)
             .chain(doubts.into_iter().flatten())
             .chain(half_copies)
+            .chain(copied_folders)
             .collect();
         faults =
             faults_beside(fs, &log, place_faults, contents, other_logs, unrelated, &options.redb);
@@ -165,6 +168,52 @@ pub(super) fn detect_directory(
     let lost = lost_log.filter(is_of_sibling).map(|(_, log)| missing_log_fault(shared, &log));
     description.findings.extend(lost.map(|finding| finding.as_severity(Severity::Warning)));
     Ok(description)
+}
+
+/// Takes the copies of an application's node out of `contents`, so that nothing in them decides about the
+/// node. Returns a finding for each. For a server, the place of its log decides instead.
+fn take_copy_folders(
+    fs: &dyn Fs,
+    contents: &mut DirectoryContents,
+    schema: &RedbSchema,
+) -> Vec<Finding> {
+    let is_log = |store: &Candidate| !is_database(fs, store, schema).unwrap_or(false);
+    let stores = &contents.candidates;
+    let of_applications =
+        stores.iter().filter(|store| matches!(store.format, Format::Redb | Format::FastLog));
+    let mut paths = Vec::from_iter(of_applications.map(|store| store.path.as_path()));
+    paths.extend(contents.placeholders.iter().map(|(path, _)| path.as_path()));
+    // The log and the state machine may have the same name in different folders.
+    let has_log = |path: &Path| stores.iter().find(|store| store.path == path).is_none_or(is_log);
+    let folders = copy_folders(&paths, |original, copy| has_log(original) && has_log(copy));
+    let is_in_folder = |path: &Path| folders.iter().any(|folder| path.starts_with(folder));
+    // A FastLog is the node's wherever it lies, if the node's placeholder names it.
+    contents.placeholders.retain(|(path, _)| !is_in_folder(path));
+    let is_named = |path: &Path| {
+        let mut fastlogs = contents.placeholders.iter().map(|(_, log)| journal::resolved(fs, log));
+        fastlogs.any(|log| log == journal::resolved(fs, path))
+    };
+    let is_copy = |path: &Path| is_in_folder(path) && !is_named(path);
+    contents.changed_dirs.retain(|path| !is_copy(path));
+    contents.expected_log_paths.retain(|path| !is_copy(path));
+    contents.broken_links.retain(|(path, _)| !is_copy(path));
+    contents.other_files.retain(|file| !is_copy(&file.path));
+    contents.unreadable_path.take_if(|(path, _)| is_copy(path));
+    let copies = Vec::from_iter(contents.candidates.extract_if(.., |store| is_copy(&store.path)));
+    let has_namesake = |copy: &Candidate| {
+        is_log(copy)
+            && contents.candidates.iter().any(|own| own.path.file_name() == copy.path.file_name())
+    };
+    let finding = |folder: &PathBuf| {
+        // A copy from before or after a conversion is expected. Any other might be a shard after all.
+        let is_doubtful =
+            copies.iter().filter(|copy| copy.path.starts_with(folder)).any(has_namesake);
+        let severity = if is_doubtful { Severity::Warning } else { Severity::Info };
+        let explanation =
+            "this folder repeats the layout of the node, so it counts as a copy and is not checked";
+        leftover(folder, 0, explanation).as_severity(severity)
+    };
+    folders.iter().map(finding).collect()
 }
 
 /// The server that finds nothing at `place`, if `log` is beside that path in a format that it cannot read.
@@ -279,14 +328,11 @@ fn take_copies(logs: &mut Vec<Candidate>) -> Vec<Candidate> {
 }
 
 /// The position of the original log, if the names suggest that all other candidates are copies of
-/// it. `LOG.fastlog` next to `LOG` counts as a copy: it is either conversion output or the old log.
+/// it.
 fn position_of_original(candidates: &[Candidate]) -> Option<usize> {
-    let is_copy = |original: &Path, other: &Path| {
-        is_copy_beside(original, other, &['.']) || is_in_copied_folder(original, other)
-    };
     let is_original = |(at, log): &(usize, &Candidate)| {
         let mut others = candidates.iter().enumerate().filter(|(other, _)| other != at);
-        others.all(|(_, other)| is_copy(&log.path, &other.path))
+        others.all(|(_, other)| is_copy_of(&log.path, &other.path))
     };
     let original = candidates.iter().enumerate().find(is_original)?.0;
     (candidates.len() > 1).then_some(original)

@@ -5,6 +5,7 @@ use std::path::{Component, Path, PathBuf};
 
 use crate::api::leftover;
 use crate::api::{Format, RedbSchema, StoreError, StoreFile, io_error};
+use crate::node_files::NodeFiles;
 use crate::open::detect::is_named_like_log;
 use crate::open::detect::moved::{export_number, is_imported};
 use crate::open::detect::redb_files::{Unrelated, is_database, is_lost_group};
@@ -12,13 +13,12 @@ use crate::open::detect::walk::{Candidate, directory_store, file_candidate};
 use crate::open::reads;
 use crate::servers::content::content;
 use crate::servers::content::{is_leftover, replaced_log};
-use crate::servers::file_names::{belongs_to_server, needed_files};
 use crate::servers::questions::Observation;
 use crate::servers::snapshots::created_dir;
 use crate::servers::{self, Owner, Site, UNKNOWN_PROGRAM, path_with_data_dir};
 use raftlog_model::remedy::Precaution;
 use raftlog_model::{Finding, Severity};
-use raftlog_vfs::{FileKind, Fs, parent_of};
+use raftlog_vfs::{FileKind, Fs, is_file_system_folder, parent_of};
 
 /// The fault for an unreadable file or directory next to a store.
 pub(super) fn skipped_fault(path: &Path, error: &StoreError) -> Finding {
@@ -52,22 +52,11 @@ pub(super) fn link_fault(
     fault
 }
 
-/// Whether the program of `log` may open `path`, or create something there. The names of all servers count,
-/// because the files that would identify one may be behind `path`.
+/// Whether the program of `log` may open `path`, or create something there.
 fn may_be_needed(log: &Candidate, path: &Path) -> bool {
-    let (data_dir, folder) = (log.data_dir(), parent_of(&log.path));
-    let mut own = vec![log.path.clone()];
-    for server in servers::all() {
-        own.extend(needed_files(server, &log.path, data_dir.as_deref()));
-        own.extend(server.files.written_at_start.iter().map(|name| folder.with_file_name(name)));
-    }
-    let is_in_folder_of_log = data_dir.is_some() && path.starts_with(folder);
-    let is_conversion = path.with_extension("") == log.path;
-    is_in_folder_of_log
-        || own.iter().any(|file| file.starts_with(path))
-        || belongs_to_server(path, &log.path, data_dir.as_deref().unwrap_or(folder))
-        || is_named_like_log(path)
-        || is_conversion
+    let data_dir = log.data_dir();
+    let files = NodeFiles::around(data_dir.as_deref().unwrap_or(parent_of(&log.path)), &log.path);
+    files.may_be_needed(path, data_dir.as_deref()) || is_named_like_log(path)
 }
 
 /// Whether the server of `log` does not start without a directory at `path`. A server with a state file
@@ -157,7 +146,10 @@ pub(super) fn other_logs_beside(
     };
     let mut found_beside = Vec::new();
     for path in fs.list(parent).map_err(io_error("list", parent))? {
-        if path.file_name() == store.file_name() || is_leftover(&path) {
+        if path.file_name() == store.file_name()
+            || is_leftover(&path)
+            || is_file_system_folder(fs, &path)
+        {
             continue;
         }
         let found = store_at(fs, &path).unwrap_or_else(|error| {

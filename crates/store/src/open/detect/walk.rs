@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 
 use crate::api::{Format, StoreError, StoreFile, io_error};
 use crate::formats::driver_of;
-use crate::formats::{fastlog, raft_engine};
+use crate::formats::fastlog;
+use crate::node_files::{LOG_DIRECTORIES, STORE_DIRECTORIES};
 use crate::open::detect::second_names::links_to_stores;
 use crate::open::reads;
 use crate::servers;
@@ -14,7 +15,7 @@ use crate::servers::content::is_leftover;
 use crate::servers::content::{Content, content};
 use crate::target::{CHANGES_FOLDER, wal_placeholder};
 use raftlog_model::Order;
-use raftlog_vfs::{FileKind, Fs, Metadata};
+use raftlog_vfs::{FileKind, Fs, Metadata, is_file_system_folder};
 
 /// Maximum directory depth of the search.
 const DEPTH_MAX: usize = 5;
@@ -24,12 +25,6 @@ const NAMES_MAX: usize = 20_000;
 const SEEN_MAX: usize = 20;
 /// Linux's errno for a loop of symbolic links.
 const ELOOP: i32 = 40;
-/// Names of directories that contain a log. The search follows links with these names, because such
-/// directories are often moved to another disk.
-const LOG_DIRECTORIES: [&str; 4] = ["server", "raft", "member", "wal"];
-/// Names under which TiKV, Dgraph, SOFAJRaft and d-engine keep their logs. Other programs use some
-/// of these names for other files, so the search follows such a link only if it leads to a store.
-const STORE_DIRECTORIES: [&str; 5] = [raft_engine::DIRECTORY, "w", "zw", "log", "storage"];
 /// The description of a broken link.
 const BROKEN_LINK: &str = "a broken link";
 
@@ -141,8 +136,6 @@ impl DirectoryContents {
             for dir in level {
                 match self.search_directory(fs, &dir, &mut next) {
                     Err(error) if depth == 0 => return Err(error),
-                    // Only root can list this directory, and no server uses it.
-                    Err(error) if dir.ends_with("lost+found") => self.note(error.to_string()),
                     Err(error) => self.add_unreadable(dir, error),
                     Ok(()) => {}
                 }
@@ -226,6 +219,10 @@ impl DirectoryContents {
         metadata: &Metadata,
         next: &mut Vec<PathBuf>,
     ) {
+        if is_file_system_folder(fs, &path) {
+            self.note(format!("{}: a folder of the file system, not searched", path.display()));
+            return;
+        }
         if is_leftover(&path) {
             self.leftovers.push((path, metadata.size_bytes));
             return;

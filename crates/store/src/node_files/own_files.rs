@@ -5,20 +5,21 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::fastlog::ARCHIVE_NAMES;
-use crate::fastlog::format::{ANCHOR_FILE, RESERVE_FILE};
-use crate::node::files::snapshot_folder;
-use crate::store::journal::resolved;
-use crate::store::raft_wal::META_FILE;
-use crate::store::servers::file_names::needed_files;
-use crate::store::{Format, Owner, Store, has_own_name};
-use crate::vfs::{Fs, parent_of};
+use crate::api::{Format, Store};
+use crate::formats::has_own_name;
+use crate::formats::raft_wal::META_FILE;
+use crate::journal::resolved;
+use crate::node_files::names::snapshot_folder;
+use crate::node_files::{NodeFiles, Role};
+use raftlog_fastlog::ARCHIVE_NAMES;
+use raftlog_fastlog::format::{ANCHOR_FILE, RESERVE_FILE};
+use raftlog_vfs::{Fs, parent_of};
 
 /// The files that hashicorp/raft and its servers keep in the folder of the log.
 const BESIDE_LOG: [&str; 3] = ["raft.db", "peers.info", "peers.json"];
 
 /// The paths are absolute, and pass through the node's links.
-pub(crate) struct OwnFiles {
+pub struct OwnFiles {
     /// The node's directory, without links.
     real_top: Option<PathBuf>,
     /// These belong to the node with all that is below them.
@@ -42,26 +43,22 @@ impl OwnFiles {
         OwnFiles { real_top, files: log_files, state, is_complete: false }
     }
 
-    /// Adds what `server` keeps in `data_dir` besides its `log`.
-    pub fn add_those_of(&mut self, server: Option<Owner>, log: &Path, data_dir: &Path) {
-        let beside_log = |name: &&str| log.with_file_name(name);
-        let folder = server.and_then(snapshot_folder);
-        self.is_complete = folder.is_some();
+    /// Adds the files of `node`.
+    pub fn add_those_of(&mut self, node: &NodeFiles) {
+        let NodeFiles { log, server, .. } = node;
+        self.is_complete = server.and_then(snapshot_folder).is_some();
+        let may_be_shared = |role| matches!(role, Role::Log | Role::Snapshot);
+        self.state.extend(node.paths(may_be_shared).map(Path::to_owned));
+        let is_wholly_own = |role| matches!(role, Role::Identity | Role::Base | Role::Placeholder);
+        self.files.extend(node.paths(is_wholly_own).map(Path::to_owned));
+        self.files.extend(node.written_at_start());
         // An unknown application may use hashicorp/raft.
-        self.state.push(beside_log(&folder.unwrap_or("snapshots")));
-        if server.is_none_or(|it| it.files.peers.is_some()) {
-            self.files.extend(BESIDE_LOG.iter().map(beside_log));
+        if server.is_none_or(|server| server.files.peers.is_some()) {
+            self.state.push(log.with_file_name("snapshots"));
+            self.files.extend(BESIDE_LOG.map(|name| log.with_file_name(name)));
         }
-        let Some(server) = server else { return };
-        self.state.extend(server.files.snapshot_folders.iter().map(beside_log));
-        self.files.extend(needed_files(server, log, Some(data_dir)));
-        if let Some((name, _)) = server.files.state_copy {
+        if let Some((name, _)) = server.and_then(|server| server.files.state_copy) {
             self.files.extend([log.join(name), log.join(format!("{name}-wal"))]);
-        }
-        let written = server.files.written_at_start.iter();
-        self.files.extend(written.map(|name| parent_of(log).with_file_name(name)));
-        if self.is_complete {
-            self.files.extend(server.files.checked_with_log.iter().map(beside_log));
         }
     }
 

@@ -1,0 +1,49 @@
+//! Finds the files in the directory of a node that hold no Raft state.
+
+use std::path::{Path, PathBuf};
+
+use crate::api::Format;
+use crate::formats::is_of_application;
+use crate::servers::{all, owner_of_directory};
+use crate::target::CHANGES_FOLDER;
+use raftlog_vfs::{Fs, OpenMode, is_file_system_folder};
+
+/// Whether `path` is a folder of raftlog or of the file system, which no job takes for part of a node.
+pub fn is_reserved(fs: &dyn Fs, path: &Path) -> bool {
+    path.ends_with(CHANGES_FOLDER) || is_file_system_folder(fs, path)
+}
+
+/// The names in the directory `root` that certainly hold no Raft state: a program's text log, and
+/// whatever a known server keeps beside that state.
+pub fn unrelated(fs: &dyn Fs, root: &Path) -> Vec<PathBuf> {
+    let own = owner_of_directory(fs, root).map(|server| server.files.raft_state);
+    let is_own = |path: &Path, name: &&str| root.join(name).starts_with(path);
+    let mut paths = fs.list(root).unwrap_or_default();
+    paths.retain(|path| match own {
+        Some(own) => !own.iter().any(|name| is_own(path, name)),
+        None => is_text_log(fs, path),
+    });
+    paths
+}
+
+/// Whether `path` is a program's text log. RocksDB calls its write-ahead logs `*.log` too.
+pub fn is_text_log(fs: &dyn Fs, path: &Path) -> bool {
+    let mut head = [0; 256];
+    let mut is_text = || {
+        let read = fs.open(path, OpenMode::Read).ok()?.read_at(0, &mut head).ok()?;
+        Some(!head.iter().take(read).any(|byte| matches!(byte, 0..=6)))
+    };
+    let stem = path.file_stem().unwrap_or_default().to_string_lossy();
+    path.extension().is_some_and(|end| end == "log" || end == "out" || end == "err")
+        && stem.parse::<u64>().is_err()
+        && is_text() == Some(true)
+}
+
+/// Whether `path`, in the directory of a log of `format`, is a file of the application and no Raft state.
+pub fn is_application_file(format: Format, path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let mut state_copies = all().filter_map(|server| server.files.state_copy);
+    let is_state_copy =
+        state_copies.any(|(copy, _)| name == copy || name.strip_suffix("-wal") == Some(copy));
+    is_of_application(format, path) && !is_state_copy
+}
