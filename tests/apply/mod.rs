@@ -5,6 +5,7 @@ mod gate;
 mod in_place;
 mod interrupted;
 mod library;
+mod network_mounts;
 mod options;
 mod placeholders;
 mod places;

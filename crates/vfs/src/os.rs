@@ -8,6 +8,7 @@ mod direct;
 #[cfg(not(all(target_os = "linux", not(feature = "fallbacks"))))]
 mod fallbacks;
 mod file;
+mod hidden;
 #[cfg(all(target_os = "linux", not(feature = "fallbacks")))]
 mod linux;
 #[cfg(all(target_os = "linux", not(feature = "fallbacks")))]
@@ -91,6 +92,7 @@ impl Vfs for OsFs {
         let mut paths = fs::read_dir(dir)?
             .map(|name| name.map(|name| name.path()))
             .collect::<io::Result<Vec<PathBuf>>>()?;
+        paths.retain(|path| !hidden::is_deleted(path));
         paths.sort_unstable();
         Ok(paths)
     }
@@ -109,7 +111,7 @@ impl Vfs for OsFs {
     }
 
     fn remove_dir(&self, dir: &Path) -> io::Result<()> {
-        fs::remove_dir(dir)
+        hidden::remove_dir(dir)
     }
 
     fn lock(&self, path: &Path, mode: LockMode) -> Result<Box<dyn Held>, LockError> {
@@ -141,6 +143,9 @@ impl Fs for OsFs {
         let mut names = WalkDir::new(dir).min_depth(1).same_file_system(true).into_iter();
         while let Some(name) = names.next() {
             let name = name.map_err(cause)?;
+            if hidden::is_deleted(name.path()) {
+                continue;
+            }
             if walked.len() == limit {
                 return Err(crate::too_many_names(dir, limit));
             }

@@ -133,12 +133,28 @@ fn identity(file: &fs::Metadata) -> (u64, u64) {
 
 /// Searches for `files`, which has the position of each file by its device and inode.
 fn descriptors_of(files: &HashMap<(u64, u64), usize>) -> (Vec<Descriptor>, ProcessCounts) {
-    search(&|directory, number| {
-        let found = rustix::fs::statat(directory, number, AtFlags::empty()).ok()?;
-        #[allow(clippy::unnecessary_cast, reason = "the types depend on the system")]
-        let identity = (found.st_dev as u64, found.st_ino as u64);
-        files.get(&identity).copied()
-    })
+    search(&|directory, number| files.get(&identity_of_descriptor(directory, number)?).copied())
+}
+
+/// The device and inode of an open file. Neither can change, so the kernel's cached values are
+/// enough. Asking the file system would block on any mount that does not answer.
+fn identity_of_descriptor(directory: BorrowedFd<'_>, number: &CStr) -> Option<(u64, u64)> {
+    #[cfg(all(target_os = "linux", not(feature = "fallbacks")))]
+    {
+        use rustix::fs::{StatxFlags, makedev, statx};
+        match statx(directory, number, AtFlags::STATX_DONT_SYNC, StatxFlags::INO) {
+            Ok(found) => {
+                return Some((makedev(found.stx_dev_major, found.stx_dev_minor), found.stx_ino));
+            }
+            // Linux before 4.11 lacks the call, and some container runtimes forbid it.
+            Err(rustix::io::Errno::NOSYS | rustix::io::Errno::PERM) => {}
+            Err(_) => return None,
+        }
+    }
+    let found = rustix::fs::statat(directory, number, AtFlags::empty()).ok()?;
+    #[allow(clippy::unnecessary_cast, reason = "the types depend on the system")]
+    let identity = (found.st_dev as u64, found.st_ino as u64);
+    Some(identity)
 }
 
 /// Looks for another process that has the file open for writing.
