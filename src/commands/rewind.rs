@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{ArgGroup, Args};
 
-use crate::change::{Change, Installation};
+use crate::change::Change;
 use crate::inspect::UtcTime;
 use crate::model::{IndexRange, LogIndex, Severity};
 use crate::rewind::{Cut, Error, Refusal, Request, Rewound, WarningKind};
@@ -196,12 +196,8 @@ fn prepare(
 ) -> Result<(Rewound, Change)> {
     let scratch = in_place.scratch()?;
     let mut rewound = rewind(session, arguments, cut, Some(&scratch))?;
-    if rewound.skipped.is_none() && rewound.has_other_voters {
-        let message = format!(
-            "{}: the cluster has or may have other voters, and the rewound node would form a \
-             second, single-node cluster",
-            words::path(&arguments.node)
-        );
+    let installation = rewound.install_in(&arguments.node, scratch).map_err(|refusal| {
+        let message = format!("{}: {refusal}", words::path(&arguments.node));
         let beside =
             "to read the earlier data, write a copy, and start it isolated from the cluster";
         let copy = format!(
@@ -215,15 +211,10 @@ fn prepare(
         );
         let rejoin = "if this node is damaged, let it rejoin the cluster once the other nodes have \
                       elected a leader";
-        return Err(Failure::new(Kind::Refused, message)
-            .hint(rejoin)
-            .hints([Step::both(beside, copy)]));
-    }
-    let mut installation = Installation::of(scratch);
-    installation.losses = rewound.losses();
+        Failure::new(Kind::Refused, message).hint(rejoin).hints([Step::both(beside, copy)])
+    })?;
     let mut change = in_place.change_for(&installation)?;
     change.conditions.clone_from(&rewound.conditions);
-    rewound.installed_in(&arguments.node);
     Ok((rewound, change))
 }
 

@@ -324,18 +324,15 @@ impl Assessor<'_> {
         } else {
             request.run(&fs, self.clock, node, self.target(&result)?, self.observer)?
         };
-        if rewound.has_other_voters {
-            return Err(Error::OtherVoters);
-        }
+        let is_plain_copy = !rewound.replaces_node;
+        let installation = rewound.install_in(node, result).map_err(|_| Error::OtherVoters)?;
         // A rewind that neither has lost state nor avoids an entry would only copy the zeros.
         let has_zeros = |it: &crate::model::Finding| {
             it.code == Rule::DAMAGED_DATABASE && it.severity > Severity::Info
         };
-        if !rewound.replaces_node && rewound.findings.iter().any(has_zeros) {
+        if is_plain_copy && rewound.findings.iter().any(has_zeros) {
             return Err(Error::NoIntactCopy);
         }
-        rewound.installed_in(node);
-        let installation = Installation { losses: rewound.losses(), ..Installation::of(result) };
         fixed.rewound = Some(rewound);
         Ok(installation)
     }

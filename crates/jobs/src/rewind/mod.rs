@@ -66,6 +66,8 @@ use input::{Input, Opening};
 use plan::Plan;
 
 pub use beyond::BeyondLog;
+#[doc(hidden)]
+pub use outcome::SecondCluster;
 pub use outcome::{Error, LeftOut, Refusal, Rewound};
 #[doc(hidden)]
 pub use rescue::Rescue;

@@ -1,10 +1,11 @@
 //! The result of a rewind, and why there may be none.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use crate::change::Installation;
 use crate::decode::Joiner;
 use crate::event::{Meter, Observer, Phase, Stopped};
 use crate::inspect::UtcTime;
@@ -118,13 +119,25 @@ impl Rewound {
         if self.left_out_range.is_some() { self.hidden.and(Losses::ENTRIES) } else { self.hidden }
     }
 
-    /// Reports the result as the new contents of `node`.
+    /// Plans to replace the files of `node` with the directory `result`, and reports the result as
+    /// the new contents of `node`.
+    ///
+    /// # Errors
+    /// If the node would leave other voters behind. Skipping an entry keeps the members.
     #[doc(hidden)]
-    pub fn installed_in(&mut self, node: &std::path::Path) {
+    pub fn install_in(
+        &mut self,
+        node: &Path,
+        result: PathBuf,
+    ) -> Result<Installation, SecondCluster> {
+        if self.skipped.is_none() && self.has_other_voters {
+            return Err(SecondCluster);
+        }
         self.replaces_node = true;
         if self.out.is_some() {
             self.out = Some(node.to_string_lossy().into_owned());
         }
+        Ok(Installation { losses: self.losses(), ..Installation::of(result) })
     }
 
     pub(super) fn of(plan: &Plan<'_>, observer: &mut dyn Observer) -> Result<Rewound, Error> {
@@ -212,6 +225,16 @@ impl Rewound {
         })
     }
 }
+
+/// Why the result must not replace its node.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "the cluster has or may have other voters, and the rewound node would form a second, \
+     single-node cluster"
+)]
+#[doc(hidden)]
+#[non_exhaustive]
+pub struct SecondCluster;
 
 /// Why nothing was written.
 #[derive(Debug, thiserror::Error)]
