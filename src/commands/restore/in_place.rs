@@ -6,10 +6,8 @@ use std::sync::Arc;
 use super::{Restore, wal_dir_flag};
 use crate::backup::in_place::{Error, Layout, Replacement, Unpacked, require_place_of_log};
 use crate::backup::{self, Restoration, RestoreOptions, RestoreResult};
-use crate::change::{Changed, Effect};
+use crate::change::{Changed, Effect, Lease};
 use crate::commands::backup::failure_of;
-use crate::store::servers::{all, usual_place_of_log};
-use crate::store::target::Ownership;
 use crate::store::unused_name;
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
@@ -21,8 +19,7 @@ use crate::ui::report::table::detail;
 use crate::ui::report::{archive, findings, words};
 use crate::ui::session::{Answer, Session, exit_for_severity};
 use crate::ui::step::Step;
-use crate::vfs::overlay::Overlay;
-use crate::vfs::{Fs, parent_of};
+use crate::vfs::Fs;
 
 pub(super) fn restore(
     session: &Session,
@@ -43,38 +40,12 @@ pub(super) fn restore(
         let create = Step::both(say, format!("mkdir -m 700 {}", quoted_path(dir)));
         return Err(Failure::new(Kind::NotFound, message).hints([create]));
     }
-    // The log of --wal-dir is shown inside a folder of the node, which a wiped directory lacks.
-    let Some(folder) = missing_folder(session, node) else {
+    if session.flags.wal_dir.is_empty() {
         return replace(&session.clone().for_nodes(&[node])?, arguments, answer);
-    };
-    let with_folder = if dry_run {
-        session.with_fs(Arc::new(Overlay::new(Arc::clone(&session.fs))))
-    } else {
-        session.clone()
-    };
-    let fs = Arc::clone(&with_folder.fs);
-    fs.create_dir(&folder).map_err(session.io_failure("create", &folder))?;
-    let ownership = Ownership::of(fs.as_ref(), node).and_then(|it| it.apply(fs.as_ref(), &folder));
-    let done = ownership
-        .and_then(|()| {
-            Ok(fs
-                .sync_dir(node)
-                .map_err(|error| crate::model::IoError::new("sync", node, error))?)
-        })
-        .map_err(|error| errors::for_store(error, &session.context(node)))
-        .and_then(|()| replace(&with_folder.for_nodes(&[node])?, arguments, answer));
-    if done.is_err() {
-        let _fails_unless_empty = fs.remove_dir(&folder);
     }
-    done
-}
-
-/// The folder in which `node` usually has the log that `--wal-dir` names, if that folder is missing.
-fn missing_folder(session: &Session, node: &Path) -> Option<PathBuf> {
-    let is_missing = !session.flags.wal_dir.is_empty()
-        && usual_place_of_log(session.fs.as_ref(), node).is_none();
-    let server = all().find(|it| is_missing && it.files.state_elsewhere.is_some())?;
-    Some(node.join(parent_of(Path::new(server.files.raft_state.first()?))))
+    let change = |fs| replace(&session.with_fs(fs).for_nodes(&[node])?, arguments, answer);
+    Lease::with_log_folder(&session.fs, node, dry_run, change)
+        .map_err(|error| errors::for_store(error, &session.context(node)))?
 }
 
 /// `session` shows the node with its log.

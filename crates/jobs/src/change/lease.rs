@@ -1,5 +1,7 @@
 //! Holds a node, so that neither a server nor another raftlog uses it.
 
+mod log_folder;
+
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
