@@ -115,6 +115,9 @@ impl<'l> Listing<'l> {
         warn_of_archives(session, path, failure.as_deref());
         let verdict = verdict_of(&source, self.arguments.level, report, failure.as_deref());
         let mut exit = exit_for_severity(report.findings.worst(), self.arguments.strict);
+        if self.arguments.before_start && !report.lets_start() {
+            exit = Exit::Findings;
+        }
         if let Some(failure) = &mut failure {
             exit = failure.kind.exit();
             report.findings.extend(failure.finding.take().filter(|_| !has_finding));

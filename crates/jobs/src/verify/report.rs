@@ -94,11 +94,14 @@ pub enum Problem {
 }
 
 impl Report {
-    /// Whether a check before a server's start lets it start: there is no error, or the server is known
-    /// to start with all its data in spite of it.
+    /// Whether a check before a server's start lets it start. [`Start::answer`] decides. If that is
+    /// unknown, the server may start unless there is an error.
     pub fn lets_start(&self) -> bool {
-        let is_certain = self.start.as_ref().is_some_and(|start| start.answer == Answer::Yes);
-        is_certain || self.problem.is_none() && self.findings.errors() == 0
+        match self.start.as_ref().map(|start| start.answer) {
+            Some(Answer::Yes) => true,
+            Some(Answer::No) => false,
+            Some(Answer::Unknown) | None => self.problem.is_none() && self.findings.errors() == 0,
+        }
     }
 
     /// What was recognised, if that is a store.
