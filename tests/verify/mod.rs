@@ -1,7 +1,9 @@
 //! Tests of `verify` on data directories and archives: whether the server starts, and what to do if not.
 
 mod archives;
+mod before_start;
 mod changed_entries;
+mod directory_names;
 mod dkron;
 mod hashicorp;
 mod least_loss;

@@ -88,3 +88,10 @@ fn dgraph_warns_of_a_restore_that_repeats_and_of_a_new_log() {
     case.says("verify alpha-0", 3, &["the log was recreated"]);
     case.says("verify alpha-1", 0, &[]);
 }
+
+#[test]
+fn the_remedy_for_a_lost_log_does_not_show_who_votes() {
+    let case = Case::at("raft-engine/tikv-store");
+    case.remove("tikv-store/raft-engine");
+    assert_eq!(case.json("verify tikv-store")["result"]["stores"][0]["voters"], "unknown");
+}

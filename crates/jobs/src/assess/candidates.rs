@@ -200,18 +200,27 @@ impl<'a> Assessor<'a> {
             None => self.voters_in_snapshot().unwrap_or(Voters::Unknown),
         };
         let of_salvage = trial.and_then(|it| Some(it.repaired.as_ref().ok()?.voters));
-        // A server may know its members from other files, and has chosen its remedy accordingly.
-        let of_remedy = match plan_of(report).first().map(|it| &it.remedy) {
-            Some(Remedy::Procedure(it)) if it.loses == Loss::LaterWrites => Voters::Sole,
-            Some(Remedy::Procedure(it)) if it.loses == Loss::OwnCopy => Voters::Several,
-            _ => Voters::Unknown,
-        };
         let found = match of_check {
             Voters::Several => Voters::Several,
-            Voters::Unknown => of_salvage.unwrap_or(of_remedy),
+            Voters::Unknown => {
+                of_salvage.or_else(|| self.voters_of_server(report)).unwrap_or(of_check)
+            }
             _ => of_salvage.unwrap_or(of_check),
         };
         found.with_statement(self.request.is_sole_voter)
+    }
+
+    /// A server may know its members from other files. A log that can be read is newer than those.
+    fn voters_of_server(&self, report: &Report) -> Option<Voters> {
+        let error = report.open_error()?;
+        let (server, root) = match error.remains.as_deref() {
+            Some((server, _)) => (*server, self.path),
+            None => {
+                let found = error.description().or(report.description())?;
+                (found.server()?, found.data_dir.as_deref()?)
+            }
+        };
+        Some((server.members.voters_in_state)(self.fs.as_ref(), root))
     }
 
     fn voters_in_snapshot(&self) -> Option<Voters> {

@@ -257,7 +257,7 @@ impl Start {
         let Some(finding) = error.finding() else {
             return Start::without_log(fs.as_ref(), path, error);
         };
-        let around = || Some(Recognised::around(fs.as_ref(), finding.file()?));
+        let around = || Some(Recognised::around_in(fs.as_ref(), path, finding.file()?));
         let description = &error.description().cloned().or_else(around)?;
         let Some(server) = description.server() else { return Some(Start::of_unknown()) };
         let cases = vec![Case { is_log_damaged: true, lacks_entries: true, ..Case::new(finding) }];

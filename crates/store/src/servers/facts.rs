@@ -10,7 +10,7 @@ use crate::servers::replayed::RequestCheck;
 use crate::servers::snapshots::Snapshots;
 use crate::servers::space::SpaceFacts;
 use crate::servers::state_machine::StateMachine;
-use crate::servers::{Commands, Log, Owner, Recognised, Undo};
+use crate::servers::{Commands, Log, Owner, Recognised, Undo, Voters};
 use raftlog_model::{Finding, TimeForm};
 use raftlog_vfs::Fs;
 
@@ -157,6 +157,8 @@ pub struct StartupFacts {
 
 /// How a server names its members.
 pub struct MemberFacts {
+    /// Who votes, according to the files in a data directory whose log cannot be read.
+    pub voters_in_state: fn(&dyn Fs, &Path) -> Voters,
     /// The file `node-id`, if that gives it its id.
     pub id_file: Option<IdFile>,
     /// Where the id in a [`Claim`](super::questions::Claim) comes from.
@@ -385,6 +387,7 @@ impl Facts {
             harmless: &[],
         },
         members: MemberFacts {
+            voters_in_state: |_, _| Voters::Unknown,
             id_file: None,
             id_source: "the node-id file",
             port_folder: None,

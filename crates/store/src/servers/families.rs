@@ -17,8 +17,10 @@ use raftlog_vfs::parent_of;
 
 /// The directory `raft`, if the log lies where servers on hashicorp/raft keep it.
 pub(super) fn raft_dir(site: Site<'_>) -> Option<&Path> {
-    let root = UNKNOWN_PROGRAM.data_dir(site.format, site.store)?;
-    site.store.parent().filter(|_| root == site.root && site.format != Format::EtcdWal)
+    let suggested = UNKNOWN_PROGRAM.data_dir(site.format, site.store)?;
+    let raft = site.store.parent()?;
+    let is_in_root = suggested == site.root || raft.parent() == Some(site.root);
+    (is_in_root && site.format != Format::EtcdWal).then_some(raft)
 }
 
 /// The effect on Consul, Nomad and Dkron, and on Vault where its own file does not say otherwise.

@@ -127,6 +127,9 @@ const REQUESTS: &[(RangeInclusive<u64>, Release)] = &[
     (75..=77, Release(1, 10, 0)),
 ];
 
+/// The files in `server` that no other known server has.
+const OWN_FILES: [&str; 2] = ["raft/version", "serf/snapshot"];
+
 struct Nomad;
 
 pub(super) const SERVERS: &[Owner] = &[Owner(&Nomad)];
@@ -143,20 +146,23 @@ impl Questions for Nomad {
                 let has = |name| site.exists(&raft.with_file_name(name));
                 let has_node_file =
                     ["node-id", "raft/peers.info", "serf/snapshot"].into_iter().any(has);
-                // Each of these names alone could be any program's.
-                let evidence = match (raft.parent()?.ends_with("server"), has("raft/version")) {
-                    (true, has_version) if has_version || has_node_file => {
-                        "Nomad's files in server/raft"
-                    }
-                    (false, true) if has_node_file => {
-                        "the file raft/version, with Nomad's other files"
-                    }
-                    _ => return None,
+                // Other servers have `node-id` and `peers.info` too, so these count only if
+                // `server` is known to be a subdirectory of the data directory.
+                let has_own_file = OWN_FILES.into_iter().any(has);
+                let is_subdirectory = raft.parent()? != site.root;
+                let is_in_place = raft.ends_with("server/raft");
+                let evidence = if is_in_place && (has_own_file || is_subdirectory && has_node_file) {
+                    "Nomad's files in server/raft"
+                } else if has("raft/version") && has_node_file {
+                    "the file raft/version, with Nomad's other files"
+                } else {
+                    return None;
                 };
                 Some(Claim::of_node(evidence, node_id(site.fs, site.store, &FACTS)))
             }
             Observation::Contents(site, by_files, log) => {
-                (is_unclaimed(site, by_files) && log.has_request_of(&FACTS)).then(by_commands)
+                let claim = || Claim { node: node_id(site.fs, site.store, &FACTS), ..by_commands() };
+(is_unclaimed(site, by_files) && log.has_request_of(&FACTS)).then(claim)
             }
             _ => None,
         }

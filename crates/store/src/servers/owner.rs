@@ -1,5 +1,7 @@
 //! The server that owns a log, and how it is found among all servers.
 
+mod root;
+
 use std::fmt;
 use std::ops::Deref;
 use std::path::{Path, PathBuf};
@@ -171,7 +173,7 @@ pub(crate) fn check_also_covers(format: Format, store: &Path, path: &Path) -> bo
     all().any(|server| server.check_also_covers(format, store, path))
 }
 
-/// The data directory of a server that keeps its log at `store`.
+/// The data directory that the path of `store` suggests. [`Site::root_of`] also checks the files.
 pub(crate) fn data_dir(format: Format, store: &Path) -> Option<PathBuf> {
     all().find_map(|server| server.data_dir(format, store))
 }
@@ -187,7 +189,8 @@ pub fn owner_of_keys(state: &LogState) -> Option<Owner> {
 pub fn usual_place_of_log(fs: &dyn Fs, dir: &Path) -> Option<PathBuf> {
     all().filter(|server| server.files.state_elsewhere.is_some()).find_map(|server| {
         let log = Path::new(server.files.raft_state.first()?);
-        let is_folder = dir.ends_with(log.parent()?);
+        let folder = log.parent()?;
+        let is_folder = dir.ends_with(folder) && fs.list(&dir.join(folder)).is_err();
         let place = dir.join(if is_folder { Path::new(log.file_name()?) } else { log });
         fs.list(place.parent()?).is_ok().then_some(place)
     })

@@ -298,7 +298,9 @@ impl<'c> Case<'c> {
 
     pub(super) fn is_below(self, folder: &str) -> bool {
         let is_folder = |dir: &Path| dir.ends_with(folder);
-        self.finding.file().is_some_and(|file| file.ancestors().take(3).any(is_folder))
+        let Some(file) = self.finding.file() else { return false };
+        // The operator has chosen the names above `raft`.
+        file.ancestors().take(3).take_while(|dir| !dir.ends_with("raft")).any(is_folder)
     }
 
     /// For a finding of which the server knows nothing else: a file that a run has left behind does

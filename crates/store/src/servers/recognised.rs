@@ -146,9 +146,15 @@ impl Recognised {
 
     /// Describes the data directory of a server on hashicorp/raft that looks for its log at `log`.
     pub fn around(fs: &dyn Fs, log: &Path) -> Recognised {
+        Recognised::around_in(fs, log.ancestors().last().unwrap_or(log), log)
+    }
+
+    /// Like [`Recognised::around`], if the operator has given the path `given`.
+    pub fn around_in(fs: &dyn Fs, given: &Path, log: &Path) -> Recognised {
+        let depth = log.strip_prefix(given).map_or(0, |below| below.iter().count());
         let format = Format::BoltDb;
         let store = &path_with_data_dir(fs, format, log);
-        let data_dir = data_dir(format, store);
+        let data_dir = Site::root_of(fs, format, store, depth);
         let root = data_dir.as_deref().unwrap_or(parent_of(store));
         let ownership = Site { fs, root, store, format }.ownership();
         Recognised { ownership, data_dir, ..Recognised::of(log, format) }
@@ -307,7 +313,9 @@ impl Recognised {
 /// is a relative path too short to name the data directory, such as `raft.db`, it is made absolute
 /// by canonicalizing its parent directory.
 pub(crate) fn path_with_data_dir(fs: &dyn Fs, format: Format, store: &Path) -> PathBuf {
-    let has_whole_path = data_dir(format, store).is_some_and(|root| !root.as_os_str().is_empty());
+    let depth = 0;
+    let root = Site::root_of(fs, format, store, depth);
+    let has_whole_path = root.is_some_and(|root| !root.as_os_str().is_empty());
     let directory =
         (!has_whole_path && store.is_relative()).then(|| fs.canonicalize(parent_of(store)));
     match (directory, store.file_name()) {

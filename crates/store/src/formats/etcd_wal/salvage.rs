@@ -510,10 +510,12 @@ pub(crate) struct LoneStore {
 
 /// Like [`store_without_log`], with more of what the store records.
 pub(crate) fn lone_store(fs: &dyn Fs, path: &Path) -> Result<Option<LoneStore>, StoreError> {
-    let member = match path.ends_with("wal") {
-        true => parent_of(path).to_owned(),
-        false if fs.metadata(&path.join("member")).is_ok() => path.join("member"),
-        false => path.to_owned(),
+    let member = if fs.metadata(&path.join("member")).is_ok() {
+        path.join("member")
+    } else if path.ends_with("wal") {
+        parent_of(path).to_owned()
+    } else {
+        path.to_owned()
     };
     match db::open(fs, &member.join(start::SNAP_DIR))? {
         Some(Ok(database)) if database.applied.is_some() => {

@@ -35,7 +35,7 @@ use crate::servers::questions::{
 };
 use crate::servers::releases::{LogStore, Release};
 use crate::servers::{Commands, Facts, Owner, Questions, Recognised, Recovers, decoders};
-use crate::servers::{Saved, SavedForm};
+use crate::servers::{Saved, SavedForm, Voters};
 use procedures::{
     MOVE_AWAY, add_member_again, clear, from_store, moving_away, new_member, without_log,
 };
@@ -76,7 +76,8 @@ static FACTS: Facts = Facts {
         ],
         ..Facts::NONE.startup
     },
-    members: MemberFacts { has_hex_votes: true, ..Facts::NONE.members },
+    members: MemberFacts {
+voters_in_state: voters_in_store, has_hex_votes: true, ..Facts::NONE.members },
     entries: EntryFacts {
         refuses: REFUSALS,
         decoder: Some(&decoders::ETCD),
@@ -133,6 +134,13 @@ struct Etcd;
 
 pub(super) const SERVERS: &[Owner] = &[Owner(&Etcd)];
 
+fn voters_in_store(fs: &dyn Fs, root: &Path) -> Voters {
+    match lone_store(fs, root) {
+        Ok(Some(store)) if store.only_voter.is_some() => Voters::Sole,
+        _ => Voters::Unknown,
+    }
+}
+
 impl Questions for Etcd {
     fn facts(&self) -> &'static Facts {
         &FACTS
@@ -146,7 +154,10 @@ impl Questions for Etcd {
                 ..Claim::by("the log is in etcd's format")
             }),
             Observation::Directory(site) => {
-                site.store.ends_with(LOG).then(|| Claim::by("the log is in member/wal"))
+                // A log in another format may only happen to have this path.
+let has = |name| site.exists(&site.store.with_file_name(name));
+let has_state = has("snap/db") || has("snap") && has("wal");
+(site.store.ends_with(LOG) && has_state).then(|| Claim::by("the log is in member/wal"))
             }
             Observation::Keys(state) => {
                 state.stable.contains_key(CLUSTER_ID_KEY).then(|| Claim::by("its cluster id"))

@@ -64,7 +64,7 @@ pub(super) fn pending_recovery(
     let path = raft.join(PEERS);
     let Some(rules) = server.files.peers else { return Ok(None) };
     let Some(bytes) = bytes_at(fs, &path, 0, JSON_BYTES_MAX)? else {
-        return Ok(known.and_then(|_| misplaced(fs, raft, server.name)));
+        return Ok(known.and_then(|_| misplaced(fs, raft, server)));
     };
     let place = Place { file: Arc::from(path), offset_bytes: 0, len_bytes: bytes.len() as u64 };
     let info = raft.join(INFO);
@@ -128,9 +128,10 @@ fn rewrite_or_move(file: &Path) -> Remedy {
 }
 
 /// The warning for a `peers.json` one or two directories above `raft`, where the server never looks.
-fn misplaced(fs: &dyn Fs, raft: &Path, name: &str) -> Option<Recovery> {
+fn misplaced(fs: &dyn Fs, raft: &Path, server: Owner) -> Option<Recovery> {
+    let name = server.name;
     let node = raft.parent().filter(|_| raft.ends_with("raft"))?;
-    let above = [Some(node), node.parent().filter(|_| node.ends_with("server"))];
+    let above = [Some(node), node.parent().filter(|root| server.has_log_folder(root, raft))];
     let path = above
         .into_iter()
         .flatten()
