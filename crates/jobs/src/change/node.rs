@@ -321,7 +321,7 @@ fn place_of_log(fs: &dyn Fs, path: &Path, error: &OpenError) -> Option<Recognise
     let usual = server.and_then(|server| Some(path.join(server.files.raft_state.first()?)));
     let named = error.finding().and_then(|it| it.file()).map(Path::to_owned);
     let log = named.or(usual).or(is_file.then(|| path.to_owned()))?;
-    let mut found = Recognised::around(fs, &log);
+    let mut found = Recognised::around_in(fs, path, &log);
     found.format = usual_format_at(&log);
     found.data_dir = found.data_dir.or((!is_file && log != path).then(|| path.to_owned()));
     Some(found)

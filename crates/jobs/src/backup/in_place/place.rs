@@ -47,6 +47,7 @@ impl Place {
         let data_dir = data_dir.filter(|dir| is_dir(dir)).or(above_part).unwrap_or_else(|| {
             if is_dir(&named) { named.clone() } else { parent_of(&named).to_owned() }
         });
+        let data_dir = server.map(|server| server.root_around(fs, &data_dir)).unwrap_or(data_dir);
         let top = if data_dir.starts_with(&named) { named.clone() } else { data_dir.clone() };
         // Without files, the description only guesses at a log that is missing.
         let found =

@@ -29,7 +29,7 @@ use crate::open::detect::missing::{compressed_part_faults, missing_log_fault};
 use crate::open::detect::neighbours::{faults_for_interrupted_runs, other_logs_beside};
 use crate::open::detect::walk::{Candidate, directory_store, file_candidate};
 use crate::servers::content::{Content, content};
-use crate::servers::{self, Recognised, Site, has_usual_name, path_with_data_dir};
+use crate::servers::{Recognised, Site, has_usual_name, path_with_data_dir};
 use crate::target::wal_placeholder;
 use raftlog_model::Finding;
 use raftlog_model::remedy::{Remedy, RepairEffect};
@@ -223,10 +223,11 @@ fn describe(
         faults.extend(compressed_part_faults(fs, &store));
     }
     let place = path_with_data_dir(fs, format, &store);
+    let depth = store.strip_prefix(path).map_or(0, |below| below.iter().count());
     let data_dir = match (store == path, options.alone) {
         (true, true) => None,
-        (true, false) => servers::data_dir(format, &place),
-        (false, _) => servers::data_dir(format, &place).or_else(|| Some(path.to_owned())),
+        (true, false) => Site::root_of(fs, format, &place, depth),
+        (false, _) => Site::root_of(fs, format, &place, depth).or_else(|| Some(path.to_owned())),
     };
     let mut other_logs = Vec::new();
     if store == path && !options.alone {

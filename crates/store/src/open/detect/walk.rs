@@ -94,6 +94,8 @@ pub(super) struct DirectoryContents {
     names_checked: usize,
     /// Whether the directories of databases that raftlog only recognises are searched too.
     enters_unread: bool,
+    /// The directory that the operator gave.
+    given: PathBuf,
 }
 
 impl DirectoryContents {
@@ -122,6 +124,7 @@ impl DirectoryContents {
         enters_unread: bool,
     ) -> Result<DirectoryContents, StoreError> {
         let mut found = DirectoryContents { enters_unread, ..DirectoryContents::default() };
+        found.given = dir.to_owned();
         found.search(fs, dir)?;
         found.follow_links(fs);
         found.candidates.order_by(|a, b| a.path.cmp(&b.path));
@@ -182,7 +185,7 @@ impl DirectoryContents {
                 return Ok(());
             }
         }
-        self.expected_log_paths.extend(expected_log_path(fs, dir, &names));
+        self.expected_log_paths.extend(expected_log_path(fs, &self.given, dir, &names));
         let has_own_log = |server: &servers::Owner| {
             let is_there = |log: &str| fs.metadata(&dir.join(log)).is_ok();
             server.files.raft_state.is_empty()
@@ -323,13 +326,14 @@ impl DirectoryContents {
 }
 
 /// The path where a server expects its log, if the files in `dir` identify such a server.
-fn expected_log_path(fs: &dyn Fs, dir: &Path, names: &[PathBuf]) -> Option<PathBuf> {
+fn expected_log_path(fs: &dyn Fs, given: &Path, dir: &Path, names: &[PathBuf]) -> Option<PathBuf> {
     let absolute = std::path::absolute(dir).ok()?;
     let has = |name: &str| match name.contains('/') {
         true => fs.metadata(&dir.join(name)).is_ok(),
         false => names.iter().any(|path| path.ends_with(name)),
     };
-    let own_name = absolute.file_name()?.to_str()?;
+    let is_root = dir == given && servers::Site::is_root(fs, dir);
+    let own_name = if is_root { "" } else { absolute.file_name()?.to_str()? };
     let log = servers::all().find_map(|server| server.expected_log(own_name, &has));
     // The directory of a program on d-engine can have any name.
     log.or_else(|| has("state_machine").then_some("storage")).map(|log| dir.join(log))
