@@ -15,9 +15,9 @@ use crate::migrate::Destined;
 use crate::runbook::strays::process_using_log;
 use crate::runbook::{Name, ServerLog, new_log_of_node};
 use crate::store::journal::{self, Recorded, Status, resolved};
+use crate::store::node_files::is_reserved;
 use crate::store::open::recognise;
 use crate::store::redb::placeholder;
-use crate::store::target::{CHANGES_FOLDER, LOST_AND_FOUND};
 use crate::store::{Format, Found, OpenOptions, Recognised, with_suffix};
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::quote::quoted_path;
@@ -223,10 +223,7 @@ impl<'a> Member<'a> {
         let is_vacated = |names: Vec<PathBuf>| {
             let stays = self.fs().is_mount_point(path).unwrap_or_default()
                 || self.fs().symlink_metadata(path).ok() != self.fs().metadata(path).ok();
-            stays
-                && names
-                    .iter()
-                    .all(|it| it.ends_with(CHANGES_FOLDER) || it.ends_with(LOST_AND_FOUND))
+            stays && names.iter().all(|name| is_reserved(self.fs(), name))
         };
         self.exists(path)
             && !self.is_placeholder(path)

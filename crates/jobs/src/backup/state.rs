@@ -9,8 +9,8 @@ use crate::model::{FaultKind, Finding, IndexRange, LogIndex, Place, Remedy, Rule
 use crate::state_store::is_purged;
 use crate::store::Input;
 use crate::store::journal::resolved;
-use crate::store::open::app_files::is_same_place;
 use crate::store::node_files::{NodeFiles, VOTE, state_names};
+use crate::store::open::app_files::is_same_place;
 use crate::store::{OpenStore, Recognised, Store};
 use crate::vfs::{FileKind, Fs, parent_of};
 

@@ -12,6 +12,7 @@ use crate::model::{EntryKind, Finding, GroupId, IndexRange, LogIndex, Rule, Seve
 use crate::node::logs::{NodeLogs, ReadLog, end_of};
 use crate::node::{Log, NodeState};
 use crate::store::journal::resolved;
+use crate::store::node_files::is_reserved;
 use crate::store::snapshots::mixed_up_path;
 use crate::store::{Format, StateMark, StoreError};
 use crate::verify::Report;
@@ -268,6 +269,8 @@ fn has_data(fs: &dyn Fs, path: &Path) -> bool {
     let is_hidden = |path: &Path| {
         path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"."))
     };
-    let is_used = |path: &PathBuf| !is_hidden(path) && !fs.list(path).is_ok_and(|it| it.is_empty());
+    let is_used = |path: &PathBuf| {
+        !is_hidden(path) && !is_reserved(fs, path) && !fs.list(path).is_ok_and(|it| it.is_empty())
+    };
     fs.list(path).map_or(true, |names| names.iter().any(is_used))
 }

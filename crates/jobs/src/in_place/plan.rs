@@ -11,12 +11,13 @@ use crate::migrate::{self, Destined};
 use crate::model::IoError;
 use crate::model::change::Action;
 use crate::store::embedded::StoreKind;
+use crate::store::node_files::is_reserved;
 use crate::store::open::app_files::{
     AppFiles, has_own_writes, is_same_place, is_source_of, kind_of_store, namesake,
 };
 use crate::store::releases::Releases;
+use crate::store::target::Target;
 use crate::store::target::placeholder::Placeholder;
-use crate::store::target::{CHANGES_FOLDER, LOST_AND_FOUND, Target};
 use crate::store::{
     Format, Input, OpenError, OpenOptions, OpenStore, Recognised, StoreError, unused_name,
     unwatched,
@@ -233,9 +234,8 @@ fn require_free(
     place: &Path,
 ) -> Result<(), StoreError> {
     let fs = shared.as_ref();
-    let is_no_data =
-        |name: &PathBuf| name.ends_with(CHANGES_FOLDER) || name.ends_with(LOST_AND_FOUND);
-    let is_empty_dir = fs.list(place).is_ok_and(|names| names.iter().all(is_no_data));
+    let is_empty_dir =
+        fs.list(place).is_ok_and(|names| names.iter().all(|name| is_reserved(fs, name)));
     // Unlike a plain target, a change in place follows a link to the placeholder.
     let is_own_placeholder = to == Format::Redb
         && Placeholder::at(fs, place).is_some_and(|found| found.leads_to(fs, &own.store));

@@ -63,10 +63,12 @@ impl<'f> Lister<'f> {
             roots.extend(beside.chain(state).filter(|path| fs.metadata(path).is_ok()));
         }
         if let Some(node) = &node {
-            for state in node.paths(|role| role == node_files::Role::State) {
-                let Ok(real) = fs.canonicalize(state) else { continue };
-                if !state.starts_with(path) && !real.starts_with(&resolved) {
-                    roots.push(state.to_owned());
+            for part in
+                node.paths(|role| matches!(role, node_files::Role::Log | node_files::Role::State))
+            {
+                let Ok(real) = fs.canonicalize(part) else { continue };
+                if !part.starts_with(path) && !real.starts_with(&resolved) {
+                    roots.push(part.to_owned());
                 }
             }
         }

@@ -7,7 +7,6 @@ mod cluster;
 mod contradictions;
 mod election;
 mod entries;
-pub(crate) mod files;
 mod identity;
 mod log;
 pub(crate) mod logs;

@@ -10,8 +10,8 @@ use serde::Serialize;
 
 use crate::model::remedy::{Advice, Loss, Procedure, Remedy};
 use crate::model::{AppendInstant, Finding, Findings, LogIndex, Order, Rule};
-use crate::node::files::log_folder;
 use crate::node::{LOST_ID, Log, NodeState};
+use crate::store::node_files::log_folder;
 use crate::store::servers::is_uuid;
 use crate::store::servers::questions::{Case, Checkup, Effect};
 use crate::store::snapshots::{corrects_state, ends_mix_up, mixed_up_path};

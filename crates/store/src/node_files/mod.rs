@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 
 use crate::api::Format;
 use crate::servers::{Owner, Recognised, all};
+use raftlog_store_core::app_files::AppFiles;
 use raftlog_vfs::{Fs, parent_of};
 
 pub use copies::inserted_folder;
@@ -88,7 +89,23 @@ impl NodeFiles {
         if let (Some(server), Some(data_dir)) = (found.server(), &found.data_dir) {
             files.add_server(server, found.format, data_dir);
         }
+        if let Some(application) = &found.app_files {
+            files.add_application(application);
+        }
         files
+    }
+
+    /// Adds what an application keeps around its FastLog.
+    fn add_application(&mut self, application: &AppFiles) {
+        if let Some(placeholder) = &application.placeholder {
+            self.add(placeholder.path.clone(), Role::Placeholder);
+        }
+        if let Some(state) = application.own_split_state() {
+            self.add(state.to_owned(), Role::State);
+        }
+        if let Some(base) = &application.base {
+            self.add(base.clone(), Role::Base);
+        }
     }
 
     /// The node in `root`, of which only the path of the `log` is known.

@@ -25,6 +25,9 @@ impl Input<'_> {
     /// `None` unless the store is a FastLog.
     #[doc(hidden)]
     pub fn app_files(&self, fs: &dyn Fs) -> Option<AppFiles> {
+        if let Some(known) = &self.description.app_files {
+            return Some(AppFiles::clone(known));
+        }
         let node = &self.description.path;
         let files = AppFiles::of(fs, self.store, &self.description.store, node)?;
         Some(with_searched_state(fs, files, node))

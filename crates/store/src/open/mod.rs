@@ -250,6 +250,8 @@ impl Opener<'_> {
         }
         let mut opened = OpenStore { store, description, snapshots };
         if !options.alone {
+            opened.description.app_files =
+                Input::from(&opened).app_files(fs.as_ref()).map(Box::new);
             note_kept_logs(fs, clock, (&mut opened, options), watch)?;
         }
         if !options.alone && !options.live {

@@ -12,6 +12,7 @@ use crate::servers::snapshots::created_dir;
 use crate::servers::{Commands, Log, Owner, Site, all, data_dir, has_usual_name};
 use raftlog_model::remedy::{FileChange, Remedy};
 use raftlog_model::{Finding, Rule, Server, Severity};
+use raftlog_store_core::app_files::AppFiles;
 use raftlog_vfs::{Fs, parent_of};
 
 /// Suffixes that people use for copies.
@@ -90,6 +91,8 @@ pub struct Recognised {
     pub move_back: Option<Vec<FileChange>>,
     /// Another log in the directory that may have later writes. It is known once the store is open.
     pub(crate) later_log: Option<PathBuf>,
+    /// What a FastLog records of its node. It is known once the store is open.
+    pub(crate) app_files: Option<Box<AppFiles>>,
 }
 
 impl Recognised {
@@ -141,6 +144,7 @@ impl Recognised {
             server_place: None,
             move_back: None,
             later_log: None,
+            app_files: None,
         }
     }
 

@@ -10,6 +10,7 @@ use crate::store::node_files::{
     LOG_DIR, LOG_FILE, NodeFiles, OwnFiles, Role, is_application_file, log_folder,
 };
 use crate::store::target::INSIDE;
+use crate::store::target::placeholder::Placeholder;
 use crate::store::{Format, Owner, Recognised};
 use crate::vfs::{Fs, parent_of};
 
@@ -58,6 +59,12 @@ impl Place {
         let own = own.filter(|it| !is_other_store(&it.opened.description));
         let found = found.filter(|it| !is_other_store(it));
         let own_log = found.map(|it| absolute(fs, it.server_place.as_ref().unwrap_or(&it.store)));
+        // A log from before the move to FastLog belongs at the path of the placeholder.
+        let left_fastlog = found
+            .filter(|found| found.format == Format::FastLog && backup.format() != Format::FastLog);
+        let placeholder =
+            left_fastlog.and_then(|found| Placeholder::near(fs, &found.store, &found.path));
+        let own_log = placeholder.map(|found| absolute(fs, &found.path)).or(own_log);
         let usual_dir = folder.map(|folder| data_dir.join(folder));
         let log_dir = match (&own_log, usual_dir) {
             (Some(log), usual) if usual.as_deref().is_none_or(|dir| !is_dir(dir)) => {
@@ -122,12 +129,17 @@ impl Place {
         for old_log in found.map(|found| absolute(fs, &found.store)).into_iter().chain(own_log) {
             files.add(old_log, Role::Log);
         }
-        // These files fit only the log that is replaced.
-        if let Some(before) = node.files() {
+        // These files fit only the log that is replaced. A restored FastLog still needs those that lie
+        // outside its backup.
+        let of_logs = all.read.iter().map(|log| NodeFiles::by_names(&log.opened.description));
+        for before in of_logs.filter(|_| own.is_some()).chain(node.files().cloned()) {
             for path in
                 before.paths(|role| matches!(role, Role::State | Role::Base | Role::Placeholder))
             {
-                files.add(absolute(fs, path), before.role(path));
+                let in_node = absolute(fs, path);
+                if backup.format() != Format::FastLog || in_node.starts_with(&root) {
+                    files.add(in_node, before.role(path));
+                }
             }
         }
         // An interrupted restore into a mount point has left this, and it keeps the server from starting.

@@ -74,6 +74,10 @@ pub(super) fn detect_directory(
         }
         candidates = matching;
     }
+    if options.format.is_none() {
+        let is_conversion = |one: &Candidate| Some(&one.path) == old_logs.conversion.as_ref();
+        old_logs.copies.extend(candidates.extract_if(.., |one| is_conversion(one)));
+    }
     let mut half_copies = Vec::new();
     candidates.retain(|one| {
         let why = Owner::of(Observation::HalfCopy(fs, &one.path)).map(|(_, claim)| claim.evidence);

@@ -48,7 +48,7 @@ use crate::servers::Recognised;
 use crate::servers::content::{Content, content};
 use crate::servers::snapshots::peers::Recovery;
 use crate::servers::snapshots::state::{CheckResult, StateDescription};
-use crate::target::{CHANGES_FOLDER, LOST_AND_FOUND};
+use crate::target::CHANGES_FOLDER;
 pub use meta::{Meta, read as read_meta};
 #[doc(hidden)]
 pub use origin::mixed_up_path;
@@ -61,6 +61,7 @@ use raftlog_model::{
     FaultKind, Finding, LogId, LogIndex, LogState, Order, Place, Rule, Server, Severity,
     SharedBytes, SnapshotNote, Term,
 };
+use raftlog_vfs::has_file_system_name;
 use raftlog_vfs::{FileKind, Fs, parent_of};
 #[doc(hidden)]
 pub use wrong_byte::corrects_state;
@@ -568,7 +569,7 @@ impl Snapshots {
         for path in names {
             let metadata = fs.symlink_metadata(&path).map_err(io_error("access", &path))?;
             // The snapshots may be behind a link, or on a disk of their own.
-            let is_not_of_server = path.ends_with(CHANGES_FOLDER) || path.ends_with(LOST_AND_FOUND);
+            let is_not_of_server = path.ends_with(CHANGES_FOLDER) || has_file_system_name(&path);
             if metadata.kind != FileKind::Dir || is_not_of_server {
                 continue;
             }
