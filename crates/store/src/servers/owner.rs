@@ -175,7 +175,9 @@ pub(crate) fn check_also_covers(format: Format, store: &Path, path: &Path) -> bo
 
 /// The data directory that the path of `store` suggests. [`Site::root_of`] also checks the files.
 pub(crate) fn data_dir(format: Format, store: &Path) -> Option<PathBuf> {
-    all().find_map(|server| server.data_dir(format, store))
+    // The format outranks a path that happens to be that of another server's log.
+    let readers = all().filter(|server| server.store(format).is_some());
+    readers.chain(all()).find_map(|server| server.data_dir(format, store))
 }
 
 /// The program that wrote a log, if its stable keys show that. They survive a conversion to another
