@@ -72,6 +72,13 @@ fn with_fixed_values(line: &str) -> String {
     line.to_owned()
 }
 
+/// A FastLog records its own path, so its size depends on the directory of the test.
+fn with_fixed_size(line: &str) -> String {
+    let Some((before, after)) = line.split_once(" KiB in 2 files") else { return line.to_owned() };
+    let label = before.trim_end_matches(|letter: char| letter.is_ascii_digit() || letter == '.');
+    format!("{label}83.8 KiB in 2 files{after}")
+}
+
 #[test]
 fn the_picture_shows_what_raftlog_prints() {
     let temp = tempfile::tempdir().expect("directory");
@@ -83,7 +90,7 @@ fn the_picture_shows_what_raftlog_prints() {
         assert_eq!(exit, 0, "{command}\n{out}");
         lines.extend((!lines.is_empty()).then(String::new));
         lines.push(format!("\x1b[32m$\x1b[0m \x1b[1m{command}\x1b[0m"));
-        lines.extend(out.lines().map(with_fixed_values));
+        lines.extend(out.lines().map(|line| with_fixed_values(&with_fixed_size(line))));
     }
     let (path, drawn) =
         (Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/terminal.svg"), picture(&lines));

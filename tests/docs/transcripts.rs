@@ -109,6 +109,8 @@ fn masked(line: &str) -> Vec<&str> {
             ([.., before], [_, "free"]) if is_number && before.ends_with(';') => {
                 words[at..=at + 1].fill("*");
             }
+            // A FastLog records its own path.
+            (_, ["KiB", "in", "2", "files,", ..]) if is_number => words[at] = "*",
             ([.., "made", "at"], _) => words[at] = "*",
             _ if words[at].bytes().take_while(u8::is_ascii_hexdigit).count() >= 32 => {
                 words[at] = "*";

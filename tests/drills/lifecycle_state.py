@@ -11,7 +11,8 @@ def require_alarms(node: Node, fault: str) -> None:
     for arguments in (["verify", node.address], ["backup", node.directory, archive], ["verify", archive]):
         if shell.raftlog(*arguments).code == 0:
             raise Violation(FALSE_OK, f"the state file is {fault}, but `{arguments[0]} {arguments[1]}` exits with 0")
-    old_stores = [path for path in node.files() if node.log.name in path.name]
+    # The folder `new` has the result of a change that was reverted.
+    old_stores = [path for path in node.files() if node.log.name in path.name and path.parent.name != "new"]
     shell.raftlog("discard", node.address)
     for path in old_stores:
         if not path.exists():

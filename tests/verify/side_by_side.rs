@@ -136,7 +136,11 @@ fn other_pairs_of_formats_are_checked_too() {
 
 #[test]
 fn a_server_is_not_started_while_it_is_unknown_which_log_it_opens() {
-    converted("raft.redb", "fastlog").says("verify --before-start d", 12, &[]);
+    let case = converted("raft.redb", "fastlog");
+    case.says("verify --before-start d", 0, &[]);
+    // The FastLog does not record this log as its source.
+    fs::rename(case.dir.join("d/raft.redb"), case.dir.join("d/other.redb")).unwrap();
+    case.says("verify --before-start d", 12, &[]);
 }
 
 #[test]

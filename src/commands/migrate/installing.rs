@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use crate::change::{Installation, Node};
-use crate::commands::migrate::{Destination, Migrate, copy, open, request};
+use crate::commands::migrate::{Destination, Migrate, copy, open, other_tables, request};
 use crate::in_place::{Conversion, conditions};
 use crate::model::change::Losses;
 use crate::store::journal::resolved;
@@ -39,7 +39,7 @@ pub(super) fn in_place(
     }
     let original = open(session, arguments, path, answer)?;
     if let Some(file) = &arguments.other_tables_to {
-        session.target(file, arguments.target_args.yes)?;
+        other_tables::new_file(session, arguments, file)?;
     }
     let planned = node
         .at_gate(Losses::NONE, |gate, lease, _| conversion.plan(&gate, lease, &original.opened))?;

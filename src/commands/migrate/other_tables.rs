@@ -3,7 +3,11 @@
 use std::path::Path;
 
 use crate::commands::migrate::{Migrate, Original};
-use crate::migrate::{Error, LossName, OtherTables, OtherTablesHint, Plan, other_tables_hint};
+use crate::migrate::{
+    Error, LossName, OtherTables, OtherTablesHint, Plan, other_tables_hint, refuse_leftover_state,
+};
+use crate::store::target::Target;
+use crate::ui::errors;
 use crate::ui::report::words;
 
 use crate::store::{Format, StoreError};
@@ -19,10 +23,17 @@ pub(super) fn chosen<'a>(
     target: Option<&Path>,
 ) -> Result<Option<OtherTables<'a>>> {
     if let Some(path) = target {
-        return Ok(Some(OtherTables::To(session.target(path, arguments.target_args.yes)?)));
+        return Ok(Some(OtherTables::To(new_file(session, arguments, path)?)));
     }
     let timeout = session.open_options().lock_timeout;
     Ok(arguments.other_tables_from.as_deref().map(|path| OtherTables::From(path, timeout)))
+}
+
+/// The target of `--other-tables-to`.
+pub(super) fn new_file(session: &Session, arguments: &Migrate, path: &Path) -> Result<Target> {
+    refuse_leftover_state(session.fs.as_ref(), path)
+        .map_err(|error| errors::for_store(error, &session.context(path)))?;
+    session.target(path, arguments.target_args.yes)
 }
 
 /// The file of `--other-tables-from`, if `error` is about it and not about the source.

@@ -13,8 +13,8 @@ use crate::gate::{self, Gate};
 use crate::model::Selection;
 use crate::model::change::{Action, Losses};
 use crate::node::NodeState;
-use crate::runbook::ServerLog;
 use crate::runbook::strays::{self, Places, Verdict};
+use crate::runbook::{ServerLog, abandoned_state};
 use crate::store::journal::{Recorded, resolved};
 use crate::store::target::remove_tree;
 use crate::store::{Format, Level, unused_name, with_suffix};
@@ -37,7 +37,11 @@ impl Member<'_> {
             return Ok(());
         }
         let strays = self.strays()?;
-        if strays.contains(&self.new_log) {
+        let moves_state = self
+            .state
+            .iter()
+            .any(|state| strays.iter().any(|stray| self.is_same_path(stray, state)));
+        if strays.contains(&self.new_log) && !moves_state {
             self.require_free_state()?;
         }
         let strays: Vec<String> = strays.iter().map(|it| it.display().to_string()).collect();
@@ -105,6 +109,9 @@ impl Member<'_> {
                 paths.retain(|it| ![&self.log, &self.new_log].contains(&it) || self.has_log_at(it));
                 if !paths.contains(&self.log) {
                     self.refuse_later_fastlog()?;
+                }
+                if paths.contains(&self.new_log) {
+                    paths.extend(abandoned_state(&session.fs, &self.new_log, self.data));
                 }
                 Ok(paths)
             }

@@ -341,6 +341,10 @@ impl LockedSource {
                 };
             if let Some(mut finding) = checked {
                 finding.tell(self.wording);
+                // Only the errors of a verdict are reported with the backup.
+                if finding.severity == Severity::Warning {
+                    self.findings.push(finding.clone());
+                }
                 verdicts.push(Verdict::of(Level::Full, &[finding].into_iter().collect()));
             }
         }

@@ -95,6 +95,7 @@ impl Conversion {
             retired: Vec::new(),
         };
         if let Some(file) = &self.other_tables_to {
+            migrate::refuse_leftover_state(fs, file)?;
             Target::check(Arc::clone(gate.fs), file, true)?;
             if !gate.dry_run {
                 let scratch = planned.log;
@@ -222,7 +223,14 @@ fn is_own_state(fs: &dyn Fs, node: &Node, files: Option<&AppFiles>, file: &Path)
     let recorded = files.state.as_ref().filter(|_| files.record.is_some());
     match recorded.and_then(|state| Some((state, state.existing(fs)?))) {
         Some((state, path)) => !state.is_of_original && is_same_place(fs, path, file),
-        None => !files.is_beside_original && node.has_file(file),
+        None => {
+            let has_other_owner =
+                files.placeholder.is_none() && !Placeholder::all_in(fs, parent_of(file)).is_empty();
+            files.original.is_none()
+                && !files.is_beside_original
+                && !has_other_owner
+                && node.has_file(file)
+        }
     }
 }
 

@@ -204,3 +204,21 @@ pub fn other_tables_hint(fs: &dyn Fs, source: Input<'_>) -> Option<OtherTablesHi
         OtherTablesHint::Free(usual)
     })
 }
+
+/// Refuses a file at the `path` that a split is to write. Another name is no way out, unless the
+/// application is given that name too.
+///
+/// # Errors
+/// `Refused`.
+pub fn refuse_leftover_state(fs: &dyn Fs, path: &Path) -> Result<(), StoreError> {
+    if kind_of_store(fs, path) != Some(StoreKind::Redb) {
+        return Ok(());
+    }
+    Err(StoreError::Refused {
+        path: path.to_owned(),
+        what: "the file for the state machine already exists".to_owned(),
+        way_out: "if it is left from an earlier conversion, move it out of the directory. Specify \
+            another path only if the new application opens its state machine there"
+            .to_owned(),
+    })
+}

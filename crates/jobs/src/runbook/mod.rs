@@ -16,7 +16,7 @@ use std::collections::HashSet;
 use std::str::FromStr;
 
 #[doc(hidden)]
-pub use places::{fastlog_of, is_usual_place, new_log_of_node};
+pub use places::{abandoned_state, fastlog_of, is_usual_place, new_log_of_node};
 pub use procedure::Name;
 #[doc(hidden)]
 pub use procedure::ServerLog;

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::runbook::Name;
-use crate::store::open::app_files::usual_fastlog;
+use crate::store::open::app_files::{app_files_at, usual_fastlog};
 use crate::store::open::recognise;
 use crate::store::redb::placeholder;
 use crate::store::{Format, Found, OpenOptions};
@@ -15,6 +15,13 @@ use crate::vfs::Fs;
 pub fn fastlog_of(fs: &Arc<dyn Fs>, log: &Path) -> Option<PathBuf> {
     let moved = placeholder::read(fs.as_ref(), log).ok().flatten();
     moved.or_else(|| is_fastlog(fs, log).then(|| log.to_owned()))
+}
+
+/// The state machine that must leave the node in `data_dir` together with a `fastlog` that was rolled back.
+pub fn abandoned_state(fs: &Arc<dyn Fs>, fastlog: &Path, data_dir: &Path) -> Option<PathBuf> {
+    let files = app_files_at(fs, fastlog, data_dir)?;
+    let state = files.own_split_state().filter(|state| fs.metadata(state).is_ok())?;
+    (files.was_opened && files.placeholder.is_none()).then(|| state.to_owned())
 }
 
 /// Whether `new_log` is where a FastLog goes by default, if it replaces `log`.

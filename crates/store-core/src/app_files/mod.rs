@@ -152,7 +152,8 @@ impl AppFiles {
     /// # Errors
     /// `Refused`.
     pub fn refuse_other_node(&self, fs: &dyn Fs, old_log: &Path) -> Result<(), StoreError> {
-        let recorded = self.placeholder.as_ref().filter(|_| self.record.is_some());
+        let is_second = Placeholder::at(fs, old_log).is_some();
+        let recorded = self.placeholder.as_ref().filter(|_| self.record.is_some() || is_second);
         let recorded = recorded.map(|placeholder| placeholder.path.clone());
         let is_elsewhere = |owner: &PathBuf| {
             !is_same_place(fs, owner, old_log)

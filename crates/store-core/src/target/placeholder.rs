@@ -100,9 +100,26 @@ impl Placeholder {
 
     /// The placeholder of which this is a copy, if both lead to the same FastLog.
     pub fn original(&self, fs: &dyn Fs) -> Option<PathBuf> {
-        let original = Placeholder::at(fs, &self.home.as_ref()?.join(self.path.file_name()?))?;
-        let is_other = !is_same_place(fs, &original.path, &self.path);
-        (is_other && original.leads_to(fs, &self.fastlog)).then_some(original.path)
+        let places = match &self.home {
+            Some(home) => vec![home.join(self.path.file_name()?)],
+            None => self.possible_originals(fs),
+        };
+        let mut others = places.into_iter().filter(|place| !is_same_place(fs, place, &self.path));
+        others.find(|place| {
+            Placeholder::at(fs, place).is_some_and(|other| other.leads_to(fs, &self.fastlog))
+        })
+    }
+
+    /// Without a recorded home, a copy shows only if it has kept the name of its directory, as
+    /// `trial/node` has, and the original is in the directory that it shares with the FastLog.
+    fn possible_originals(&self, fs: &dyn Fs) -> Vec<PathBuf> {
+        let path = in_resolved_dir(fs, &self.path);
+        let fastlog = resolved(fs, &self.fastlog);
+        let Some(shared) = path.ancestors().find(|dir| fastlog.starts_with(dir)) else {
+            return Vec::new();
+        };
+        let tops = path.ancestors().skip(2).take_while(|top| top.starts_with(shared));
+        tops.filter_map(|top| Some(shared.join(path.strip_prefix(top).ok()?))).collect()
     }
 
     pub(crate) fn parse(fs: &dyn Fs, path: &Path, head: &[u8]) -> Option<Placeholder> {
