@@ -232,6 +232,32 @@ async fn truncate_conflict<T: Calls<S> + Calls<D>, K: Codec, S, D>(
     Ok(to.ends.1.clone())
 }
 
+/// The vote that takes the place of `stored`. It is never lower, because a store may refuse that.
+fn vote_to_save<T: Types>(wanted: Option<T::Vote>, stored: Option<T::Vote>) -> Option<T::Vote> {
+    let wanted = wanted?;
+    let Some(stored) = stored else { return Some(wanted) };
+    if stored == wanted || T::term_of(&stored) > T::term_of(&wanted) {
+        return None;
+    }
+    // A crash has taken the grant, so that a leader does not resume. The next term has the same effect.
+    if T::unelected(&stored).as_ref() == Some(&wanted) {
+        return T::in_next_term(&wanted);
+    }
+    Some(wanted)
+}
+
+/// Whether `copy` is `original`, or what [`vote_to_save`] makes of it.
+fn is_copy_of_vote<T: Types>(original: Option<T::Vote>, copy: Option<T::Vote>) -> bool {
+    // A crash takes the grant from the vote of a FastLog, also one between two steps of a move.
+    let unelected = |vote: T::Vote| T::unelected(&vote).unwrap_or(vote);
+    match (original, copy) {
+        (Some(original), Some(copy)) if T::term_of(&copy) > T::term_of(&original) => {
+            T::in_next_term(&original) == Some(copy)
+        }
+        (original, copy) => original.map(unelected) == copy.map(unelected),
+    }
+}
+
 /// Makes the log `to`, which is empty or an earlier state of `from`, equal to `from`. It gets the calls
 /// that openraft makes on a follower, because a store may refuse any others.
 pub(crate) async fn catch_up<T: Calls<S> + Calls<D>, K: Codec, S, D>(
@@ -239,9 +265,7 @@ pub(crate) async fn catch_up<T: Calls<S> + Calls<D>, K: Codec, S, D>(
     mut to: Side<'_, T, K, D>,
     hook: &mut impl BeforePurge<D, T::LogId>,
 ) -> Result<(), Error> {
-    if from.vote != to.vote
-        && let Some(vote) = from.vote.take()
-    {
+    if let Some(vote) = vote_to_save::<T>(from.vote.take(), to.vote.take()) {
         let saved = <T as Calls<D>>::save_vote(to.store, &vote).await;
         saved.map_err(failed(to.path, "save the vote"))?;
     }
@@ -294,9 +318,7 @@ pub(crate) async fn difference<T: Calls<S> + Calls<D>, K: Codec, S, D>(
     mut one: Side<'_, T, K, S>,
     mut other: Side<'_, T, K, D>,
 ) -> Result<Option<String>, Error> {
-    // A crash takes the grant from the vote of a FastLog, also one between two steps of a move.
-    let unelected = |vote: Option<T::Vote>| vote.map(|vote| T::unelected(&vote).unwrap_or(vote));
-    if unelected(one.vote.take()) != unelected(other.vote.take()) {
+    if !is_copy_of_vote::<T>(one.vote.take(), other.vote.take()) {
         return Ok(Some("the vote".to_owned()));
     }
     // Without entries after the purge mark, a store may name the mark as its last entry, none, or one

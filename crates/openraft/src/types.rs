@@ -25,6 +25,8 @@ pub(crate) trait Types: 'static {
     fn term_of(vote: &Self::Vote) -> Term;
     /// The vote as it was before a majority granted it. `None` if no node resumes as the leader with it.
     fn unelected(vote: &Self::Vote) -> Option<Self::Vote>;
+    /// A vote for the same node in the next term, which no majority has granted.
+    fn in_next_term(vote: &Self::Vote) -> Option<Self::Vote>;
 }
 
 fn encode<K: Codec>(value: &impl Serialize) -> Result<Vec<u8>, String> {

@@ -118,6 +118,14 @@ impl<C: RaftTypeConfig> Types for Release<C> {
         let may_resume = vote.is_committed() && resumes_as_leader::<C>(vote);
         may_resume.then(|| VoteOf::<C>::from_leader_id(vote.leader_id().clone(), false))
     }
+
+    fn in_next_term(vote: &VoteOf<C>) -> Option<VoteOf<C>> {
+        let leader = vote.leader_id();
+        // Early alphas return the node in an `Option`.
+        let node: Option<&C::NodeId> = leader.node_id().into();
+        let next = C::LeaderId::new(leader.term().next(), node?.clone());
+        Some(VoteOf::<C>::from_leader_id(next, false))
+    }
 }
 
 log_store!(Release);

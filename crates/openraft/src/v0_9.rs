@@ -49,6 +49,12 @@ impl<C: RaftTypeConfig> Types for Release<C> {
     fn unelected(vote: &Self::Vote) -> Option<Self::Vote> {
         vote.committed.then(|| Vote { committed: false, ..vote.clone() })
     }
+
+    fn in_next_term(vote: &Self::Vote) -> Option<Self::Vote> {
+        let mut next = Vote { committed: false, ..vote.clone() };
+        next.leader_id.term = vote.leader_id.term.checked_add(1)?;
+        Some(next)
+    }
 }
 
 log_store!(Release);

@@ -11,11 +11,13 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 
+use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
+use openraft::{Entry, EntryPayload, Vote};
 use raftlog_openraft::{Error, Switch};
 use raftlog_vfs::Fs;
 use redb::{ReadableDatabase, TableDefinition};
 
-use crate::support::{json, names_in, printed_by, text};
+use crate::support::{copy_tree, json, names_in, printed_by, text};
 use application::{
     Application, FIRST, LIBRARIES, Library, Open, Round, SECOND, assert_exact_rollbacks, block_on,
     mode_of,
@@ -74,6 +76,36 @@ fn an_application_on_openraft_gets_every_row_back() {
 #[test]
 fn an_application_on_raft_rs_gets_every_row_back() {
     assert_exact_rollbacks(Library::RaftRs, open_redb);
+}
+
+#[test]
+fn an_export_after_a_power_cut_neither_lowers_the_vote_nor_lets_a_leader_resume() {
+    for is_shared in [false, true] {
+        let dir = tempfile::tempdir().unwrap();
+        let data = dir.path().join("data");
+        fs::create_dir(&data).unwrap();
+        let node = Application::new(Library::Openraft, open_redb, data.join("raft.db"));
+        let node = &Application { is_shared, ..node };
+        node.run_on_old_store(&Round { commit: 40, ..FIRST });
+        node.write_other_rows(&node.old);
+        block_on(node.store(&node.old).unwrap().save_vote(&Vote::new_committed(3, 1))).unwrap();
+        let open = |path: PathBuf| async move { node.store(&path) };
+        let mut log = block_on(node.openraft().import_from(&node.old, open)).unwrap();
+        let entry = Entry { log_id: super::log_id(3, 1, 41), payload: EntryPayload::Blank };
+        block_on(log.blocking_append([entry])).unwrap();
+        block_on(log.save_committed(Some(super::log_id(3, 1, 41)))).unwrap();
+        // A copy of an open log has no witness.
+        block_on(log.sync()).unwrap();
+        copy_tree(&data, &dir.path().join("image"));
+        block_on(log.close()).unwrap();
+        fs::remove_dir_all(&data).unwrap();
+        fs::rename(dir.path().join("image"), &data).unwrap();
+
+        node.roll_back().unwrap();
+        let mut store = node.store(&node.old).unwrap();
+        assert_eq!(block_on(store.read_vote()).unwrap(), Some(Vote::new(4, 1)));
+        assert!(store.get(CLUSTER_ID).is_some());
+    }
 }
 
 #[test]

@@ -115,6 +115,7 @@ impl RaftLogStorage<Types> for OwnStore {
     }
 
     async fn save_vote(&mut self, vote: &Vote<u64>) -> Outcome<()> {
+        require(Some(*vote) >= self.read_vote().await?, "a vote never falls").map_err(refusal)?;
         self.put(VOTE, Postcard::encode(vote).unwrap());
         Ok(())
     }
@@ -223,6 +224,9 @@ impl WritableStorage for OwnStore {
 
     fn set_hardstate(&mut self, hard: &HardState) -> Result<(), String> {
         require(hard.commit <= self.last_index().unwrap(), "only stored entries are committed")?;
+        let stored: HardState = self.message(VOTE);
+        let keeps_vote = hard.term == stored.term && [0, hard.vote].contains(&stored.vote);
+        require(hard.term > stored.term || keeps_vote, "a vote never falls")?;
         self.put_message(VOTE, hard);
         Ok(())
     }

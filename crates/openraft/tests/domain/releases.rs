@@ -317,6 +317,8 @@ pub mod v0_9 {
         }
 
         async fn save_vote(&mut self, vote: &Vote<C>) -> Outcome<C, ()> {
+            let stored: Option<Vote<C>> = self.record(0);
+            assert!(!stored.is_some_and(|stored| stored > *vote), "the vote falls");
             self.0.lock().vote = Some(encoded::<K>(vote));
             Ok(())
         }
@@ -440,6 +442,9 @@ pub mod v0_10 {
         }
 
         async fn save_vote(&mut self, vote: &Vote<C>) -> io::Result<()> {
+            let order = |vote: &Vote<C>| (vote.leader_id().clone(), vote.is_committed());
+            let stored: Option<Vote<C>> = self.record(0);
+            assert!(!stored.is_some_and(|stored| order(&stored) > order(vote)), "the vote falls");
             self.0.lock().vote = Some(encoded::<K>(vote));
             Ok(())
         }
