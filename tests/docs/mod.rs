@@ -1,5 +1,6 @@
 //! Tests that the README and the pages in `docs/` are correct.
 
+mod alerts;
 mod examples;
 mod explain;
 mod picture;
