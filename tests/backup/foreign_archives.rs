@@ -260,6 +260,23 @@ fn sparse_files_are_stored_without_their_holes_and_restored_intact() {
     }
 }
 
+/// `docs/backup.md` states these limits.
+#[test]
+fn a_sparse_file_rules_out_busybox_and_an_old_sparse_format() {
+    let dir = temp_with_node();
+    let sparse = fs::File::create(dir.path().join("node/big.img")).unwrap();
+    sparse.write_all_at(b"x", 2 << 30).unwrap();
+    assert_eq!(raftlog_in(dir.path(), &["backup", "node", "a.tar"]).0, 0);
+    shell(dir.path(), "mkdir out; tar xf a.tar -C out");
+    shell(dir.path(), "tar cSf b.tar --format=pax --sparse-version=0.1 -C out .");
+    assert_eq!(raftlog_in(dir.path(), &["verify", "b.tar"]).0, 1);
+    let exit_of = |command| crate::support::run_printed(dir.path(), command).0;
+    if exit_of("command -v busybox") != 0 {
+        return skipped_tests::skip("BusyBox is not installed");
+    }
+    assert_ne!(exit_of("busybox tar xf a.tar -C out"), 0);
+}
+
 fn assert_sparse(file: &fs::File) {
     let allocated_bytes = file.metadata().unwrap().blocks() * 512;
     assert!(allocated_bytes < 64 << 20, "{file:?} occupies {allocated_bytes} bytes");
