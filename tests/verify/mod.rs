@@ -10,6 +10,7 @@ mod least_loss;
 mod messages;
 mod other_files;
 mod other_servers;
+mod owners;
 mod real_servers;
 mod repacked_snapshots;
 mod root_keys;
