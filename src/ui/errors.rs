@@ -336,7 +336,8 @@ fn not_found(mut failure: Box<Failure>, path: &Path, context: &Context) -> Box<F
         let has_files = context.fs.list(path).is_ok_and(|names| !names.is_empty());
         let may_be_node = has_files && (is_repair || context.has("verify"));
         let if_lost = [
-            "If this node has lost its log and there are other voters, let it rejoin the cluster",
+            "If this node has lost its log and there are other voters, remove it from the cluster, and \
+             let it rejoin under a new id",
             "A sole voter may still have a snapshot: start its application on a copy of the directory, \
              and restore a backup only if that has more data",
         ];

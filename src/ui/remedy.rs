@@ -12,6 +12,7 @@ use crate::model::remedy::{
     Remedy, RepairEffect, WithoutBackup, Word,
 };
 use crate::model::{FaultKind, Findings, LogIndex};
+use crate::store::servers::libraries::NewId;
 use crate::store::servers::steps_to_rejoin;
 use crate::store::{Recognised, procedure_of, unused_name};
 use crate::ui::changing::{command_to_apply_later, consent_flag};
@@ -223,7 +224,7 @@ fn words_allowing(advice: &Advice, consent: Losses) -> Words {
         }
         Remedy::Rearrange(disorder, changes) => {
             let say = rearranging(disorder, changes);
-            let (before, after) = remarks_on(disorder, changes);
+            let (before, after) = remarks_on(disorder, changes, advice.new_id);
             let ending = format!("{}. {say}{}", ending_of(&before), ending_of(&after));
             Words { before, after, ..Words::new(ending, [applying(&say)]) }
         }
@@ -262,10 +263,10 @@ fn words_allowing(advice: &Advice, consent: Losses) -> Words {
         Remedy::RestoreLog => Words::sentences(&[BACKUP_LOSES, "Restore the node's previous log"]),
         Remedy::Rejoin(how) => {
             let may_restore = how.other_log.is_none() && how.is_only_voter != Some(false);
-            Words { may_restore, ..Words::sentences(&rejoining(how)).after_backup() }
+            Words { may_restore, ..Words::sentences(&rejoining(how, advice.new_id)).after_backup() }
         }
         Remedy::KeepAndRejoin { survivor } => {
-            let rejoin = Words::sentences(&rejoining(&Rejoin::default()));
+            let rejoin = Words::sentences(&rejoining(&Rejoin::default(), advice.new_id));
             Words { may_restore: true, ..rejoin.deleting_nothing(survivor.as_ref()) }
         }
         Remedy::KeepImport(unfinished) => {
@@ -456,8 +457,8 @@ pub fn hints(advice: &Advice) -> Vec<Step> {
 }
 
 /// How a node gets a new log.
-pub fn rejoining(how: &Rejoin) -> Vec<String> {
-    let steps = steps_to_rejoin(how.is_only_voter, how.other_log.as_slice());
+pub fn rejoining(how: &Rejoin, new_id: NewId) -> Vec<String> {
+    let steps = steps_to_rejoin(how.is_only_voter, how.other_log.as_slice(), new_id);
     steps.into_iter().chain(how.afterwards.map(str::to_owned)).collect()
 }
 
@@ -507,6 +508,10 @@ pub fn repair_words(effect: RepairEffect) -> (Vec<String>, &'static str) {
         RepairEffect::Reaches(last) => {
             (format!("writes a directory with every entry up to {last}"), saves)
         }
+        RepairEffect::RaisesCommit(index) => (
+            format!("raises the commit index to {index}"),
+            "raise the commit index, which loses nothing",
+        ),
         RepairEffect::FindsSegments => ("recovers their entries".to_owned(), saves),
         RepairEffect::RebuildsList(file) => {
             let vote = format!(
@@ -522,7 +527,11 @@ pub fn repair_words(effect: RepairEffect) -> (Vec<String>, &'static str) {
 }
 
 /// The reasons for a rearrangement, and its warnings.
-fn remarks_on(disorder: &Disorder, changes: &[FileChange]) -> (Vec<String>, Vec<String>) {
+fn remarks_on(
+    disorder: &Disorder,
+    changes: &[FileChange],
+    new_id: NewId,
+) -> (Vec<String>, Vec<String>) {
     let before = match (disorder, changes.first()) {
         (Disorder::Newer(other), Some(FileChange::Move(log, _))) => {
             let (log, other) = (quoted_path(log), quoted_path(other));
@@ -531,10 +540,11 @@ fn remarks_on(disorder: &Disorder, changes: &[FileChange]) -> (Vec<String>, Vec<
         _ => Vec::new(),
     };
     let after = match disorder {
-        Disorder::Moved => {
-            [vec![NOT_A_COPY.to_owned(), BACKUP_LOSES.to_owned()], rejoining(&Rejoin::default())]
-                .concat()
-        }
+        Disorder::Moved => [
+            vec![NOT_A_COPY.to_owned(), BACKUP_LOSES.to_owned()],
+            rejoining(&Rejoin::default(), new_id),
+        ]
+        .concat(),
         Disorder::Nested(folder) => {
             vec![format!("If the data directory is {}, nothing is wrong", folder.display())]
         }

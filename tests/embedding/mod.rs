@@ -7,6 +7,7 @@ mod guessed_codec;
 mod guide;
 mod import;
 mod keys;
+mod libraries;
 mod own_raft;
 mod own_store;
 mod restart;

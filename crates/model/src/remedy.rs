@@ -141,6 +141,8 @@ pub enum RepairEffect {
     FindsSegments,
     /// It makes a new list of segments. Term and vote are in this file, or lost.
     RebuildsList(&'static str),
+    /// It raises the commit index to this entry, which a snapshot covers.
+    RaisesCommit(LogIndex),
 }
 
 /// Why files must be rearranged.
@@ -346,7 +348,7 @@ impl Remedy {
         match self {
             R::Procedure(procedure) => procedure.loses,
             R::Repair(RepairEffect::DropsRecord) | R::CutTail(..) => Loss::TornWrite,
-            R::Repair(RepairEffect::Completes) => Loss::Nothing,
+            R::Repair(RepairEffect::Completes | RepairEffect::RaisesCommit(_)) => Loss::Nothing,
             R::Repair(_) => Loss::UnprovenEntries,
             R::MoveAway(Obstacle::Vote | Obstacle::OneOfTwoVotes, _) => Loss::Vote,
             // The segment that is moved may be the one that belongs to the node.
@@ -431,6 +433,9 @@ pub struct Advice {
     pub subject: Arc<Path>,
     /// The entries that it gives up, as far as they are known by index.
     pub lost: Vec<Lost>,
+    /// If the node may rejoin its cluster only under a new id: how and why, in sentences.
+    #[doc(hidden)]
+    pub new_id: Option<&'static [&'static str]>,
     /// Whether the finding's message should still get the remedy added.
     is_untold: bool,
     /// In a released view: the procedure for which `remedy` stands.
@@ -440,7 +445,7 @@ pub struct Advice {
 /// A released view equals the advice that a caller makes of its remedy.
 impl PartialEq for Advice {
     fn eq(&self, other: &Advice) -> bool {
-        let Advice { remedy, subject, lost, is_untold, procedure: _ } = self;
+        let Advice { remedy, subject, lost, is_untold, new_id: _, procedure: _ } = self;
         (remedy, subject, lost, is_untold)
             == (&other.remedy, &other.subject, &other.lost, &other.is_untold)
     }
@@ -464,7 +469,7 @@ impl Advice {
             }
             _ => Vec::new(),
         };
-        Advice { remedy, subject, lost, is_untold: false, procedure: None }
+        Advice { remedy, subject, lost, new_id: None, is_untold: false, procedure: None }
     }
 
     /// Whether its finding's message is still to get it added.

@@ -185,7 +185,7 @@ impl RaftWalSalvage {
 /// cluster, a restored node would have forgotten newer entries and votes.
 #[doc(hidden)]
 pub const NO_LOG_LEFT: &str = "restore a backup if this is the sole voter, or let the node rejoin \
-    the cluster when the other nodes have a leader";
+    the cluster as a new member when the other nodes have a leader";
 
 /// Returns advice on getting the node a working log again. The operator is never told to delete
 /// anything, nor to move the data directory before the other nodes have a leader that can send a
@@ -193,7 +193,7 @@ pub const NO_LOG_LEFT: &str = "restore a backup if this is the sole voter, or le
 /// directory.
 #[doc(hidden)]
 pub fn rejoin(is_only_voter: Option<bool>, other_logs: &[PathBuf]) -> String {
-    crate::servers::steps_to_rejoin(is_only_voter, other_logs).join(". ")
+    crate::servers::steps_to_rejoin(is_only_voter, other_logs, None).join(". ")
 }
 
 /// The procedure for which a variant of an earlier release stands. `None` for any other remedy.

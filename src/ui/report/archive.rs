@@ -105,7 +105,7 @@ pub(crate) fn planned_text(source: &str, plan: &Planned, paint: Paint) -> String
 /// can elect a leader that lacks committed entries.
 const OLD_COPY: &str = "note  this copy does not contain any entries or votes from after the \
                         backup. If other nodes of the cluster kept running, do not start a server \
-                        on this copy: let the node rejoin the cluster\n";
+                        on this copy: let the node rejoin the cluster as a new member\n";
 
 /// A finished restore, or the plan of one, as text.
 pub fn restore_text(archive: &str, restored: &Restored, paint: Paint) -> String {

@@ -33,7 +33,7 @@ pub struct Diagnosis<'d> {
 /// What the findings mean for the server. `None` if raftlog cannot say anything about it.
 pub fn outlook(assessment: &Assessment) -> Option<String> {
     let (findings, start) = (&assessment.report.findings, assessment.report.start.as_ref());
-    let start = start.filter(|it| it.server.is_some() || it.answer == Answer::No)?;
+    let start = start.filter(|start| is_informative(start))?;
     let (server, remedy) = (start::server(start), start.advice.as_ref().map(|it| &it.remedy));
     let is_lossless = assessment.has_lossless_fix();
     Some(match (start.answer, start.starts) {
@@ -60,6 +60,11 @@ pub fn outlook(assessment: &Assessment) -> Option<String> {
         }
         _ => start::prediction(start),
     })
+}
+
+/// Whether `start` says more than that the application is unknown.
+fn is_informative(start: &Start) -> bool {
+    start.server.is_some() || !start.is_only_unchecked()
 }
 
 /// Whether a mere note could change what the operator does next.
@@ -187,7 +192,8 @@ impl<'d> Diagnosis<'d> {
     pub fn brief_lines(self, paint: Paint) -> String {
         let (verdict, shown) = (self.verdict, self.causes());
         let mut text: String = shown.iter().map(|it| causes::line(it, self.path)).collect();
-        let unexplained = self.start.filter(|it| it.server.is_some() && it.answer != Answer::Yes);
+        let unexplained =
+            self.start.filter(|start| is_informative(start) && start.answer != Answer::Yes);
         let reason = unexplained.and_then(|start| match &start.cause {
             Some(cause) => cause.meaning.map(str::to_owned),
             None => start.reason.as_ref().map(|reason| format!("reason: {reason}")),

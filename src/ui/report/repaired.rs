@@ -137,6 +137,9 @@ pub(crate) fn report(
             &format!("the new log gets term {term}, the highest term recorded in the node's files"),
         );
     }
+    for commit in &account.raised_commits {
+        line("raised", &format!("the commit index to {commit}, which the snapshot covers"));
+    }
     let lost_names = repair.lost_names();
     if let Some(first) = lost_names.first() {
         let groups = match lost_names.len() {

@@ -19,7 +19,9 @@ use crate::rules::PurgeMark;
 use crate::rules::{Checker, Surroundings};
 use crate::store::Store;
 use crate::store::open::{memberships, purge_mark, terms_may_fall};
+use crate::store::redb::described::SCHEMA_NAME;
 use crate::store::redb::{Unread, places_of_vote, was_read_without_terms};
+use crate::store::servers::libraries::{commit_before_log, reads_from_first_entry};
 use crate::store::snapshots::{Proven, is_hashicorp_format};
 use crate::store::{Examined, Format, Input, Level, Snapshots, StateMark, StoreError};
 
@@ -294,6 +296,7 @@ impl<'s> Reader<'s> {
         let newest = self.snapshots.newest.as_ref().filter(|_| group == GroupId::Unnamed);
         let log = Log { snapshot_bytes, ..log.finish(source, (group, state), newest)? };
         self.rule_findings.extend(lost_term(&log).filter(|_| has_lost_keys));
+        self.rule_findings.extend(commit_before_log(store.format(), &log));
         Ok(log)
     }
 
@@ -329,6 +332,25 @@ impl<'s> Reader<'s> {
         bytes.or(Some(of_group.size_bytes))
     }
 
+    /// A row that was not read may hold the purge mark, unless a layout shows that there is no mark.
+    fn purge_mark(&self, state: &LogState) -> PurgeMark {
+        let store = self.source.store;
+        if !self.unread.may_hold_purge_mark {
+            return purge_mark(state, store.profile());
+        }
+        let has_layout = state.schema.as_deref() == Some(SCHEMA_NAME) && state.bounds.is_some();
+        let has_other_rows = || store.other_contents().iter().any(|(_, rows)| *rows > 0);
+        let is_certain = self.unread.misfits.is_empty() && self.unread.guesses.is_empty();
+        if has_layout
+            && is_certain
+            && !self.is_for_copy
+            && reads_from_first_entry(state, has_other_rows())
+        {
+            return PurgeMark::Needed;
+        }
+        PurgeMark::Elsewhere
+    }
+
     /// The context that the rule checker needs besides the log of `group`.
     fn surroundings(&self, group: &GroupId, state: &LogState) -> Surroundings {
         let store = self.source.store;
@@ -336,10 +358,7 @@ impl<'s> Reader<'s> {
         let usual_min = LogIndex(profile.index_usual_min);
         let mut surroundings = Surroundings::of(state, usual_min, profile.entry_bytes_max);
         surroundings.terms_may_fall = terms_may_fall(state);
-        surroundings.purge_mark = match self.unread.may_hold_purge_mark {
-            true => PurgeMark::Elsewhere,
-            false => purge_mark(state, profile),
-        };
+        surroundings.purge_mark = self.purge_mark(state);
         surroundings.is_gapless = store.format().is_gapless();
         surroundings.unfinished_from = store.unfinished_from(group);
         surroundings.membership_in_snapshot |=

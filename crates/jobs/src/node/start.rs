@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
 
-use crate::model::remedy::{Advice, Remedy};
+use crate::model::remedy::{Advice, Remedy, RepairEffect};
 use crate::model::{Finding, Findings, GroupId, Rule, Severity};
 use crate::node::{Log, NodeState};
 use crate::store::servers::questions::{Case, Checkup, Effect, Outlook};
@@ -38,6 +38,12 @@ impl NodeState {
 
     /// Keeps what a comparison needs of the prediction, because a summary has no files to ask about.
     pub(super) fn record_start(&mut self, source: Input<'_>) {
+        // This may be only a warning, but a cluster must not count on such a node.
+        for finding in self.broken.iter() {
+            if matches!(finding.remedy(), Some(Remedy::Repair(RepairEffect::RaisesCommit(_)))) {
+                self.against_start.insert(finding.code);
+            }
+        }
         let Some(server) = self.server.filter(|it| it.is_known) else { return };
         let findings = self.findings();
         let fs = source.snapshots.map(Snapshots::fs);

@@ -27,6 +27,9 @@ pub struct Account {
     /// The current term that a log of hashicorp/raft was given, because its own was lost or too low.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub raised_term: Option<Term>,
+    /// The new commit index of each log of raft-rs whose own index was below its snapshot.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub raised_commits: Vec<LogIndex>,
     /// Tables with rows that share the source's file with the log, and that the new file has whole.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub kept_tables: Vec<String>,

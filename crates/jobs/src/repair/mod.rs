@@ -33,6 +33,7 @@
 
 mod account;
 mod bases;
+mod commit;
 mod outcome;
 mod request;
 mod revised;
@@ -217,6 +218,7 @@ fn run_and_examine(
     seen.account.zeroed_entries = zeroed.listed;
     seen.account.torn_end = zeros::has_torn_end(job.fs.as_ref(), job.salvage);
     seen.account.raised_term = raised;
+    seen.account.raised_commits = job.raised_commits();
     repair.rejoin |= job.has_fatal_hole(&repair, &snapshots);
     repair.holes_covered_to = job.holes_covered_to(&repair, &snapshots);
     repair.beside = seen.beside.iter().map(Fault::from).collect();

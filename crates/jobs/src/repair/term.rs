@@ -97,7 +97,7 @@ impl Job<'_> {
 
     /// The state of `group` in the new log.
     pub(super) fn new_state(&self, group: &GroupId, raised: Option<Term>) -> LogState {
-        let mut state = self.salvage.state(group);
+        let mut state = self.with_raised_commit(group).unwrap_or_else(|| self.salvage.state(group));
         if let Some(term) = raised {
             set_term(&mut state, term);
         }

@@ -9,10 +9,11 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::model::remedy::{Advice, Loss, Procedure, Remedy};
-use crate::model::{AppendInstant, Finding, Findings, LogIndex, Order, Rule};
+use crate::model::{AppendInstant, Finding, Findings, LogIndex, Order, Rule, Severity};
 use crate::node::{LOST_ID, Log, NodeState};
 use crate::store::node_files::log_folder;
 use crate::store::servers::is_uuid;
+use crate::store::servers::libraries::{needs_free_bytes, prevents_start};
 use crate::store::servers::questions::{Case, Checkup, Effect};
 use crate::store::snapshots::{corrects_state, ends_mix_up, mixed_up_path};
 use crate::store::{Format, Level, OpenError, Owner, Recognised, Snapshots};
@@ -155,15 +156,10 @@ impl Start {
         {
             return None;
         }
-        let findings = &node.findings();
         let Some(server) = known_server(description) else {
-            // Whatever the program, its library needs a snapshot that it can read.
-            let lost = findings.iter().find(|it| it.is_error() && it.code == Rule::BROKEN_SNAPSHOT);
-            return Some(Start {
-                advice: lost.and_then(|it| it.advice.clone()),
-                ..Start::of_unknown()
-            });
+            return Some(Start::of_application(fs, description, node, now_unix_s.is_some()));
         };
+        let findings = &node.findings();
         let (checkup, outlook) = node.predict_start(server, description, findings, Some(fs));
         let effects = checkup.cases.iter().zip(outlook.effects);
         let foreign = mixed_up_path(findings);
@@ -246,8 +242,44 @@ impl Start {
         {
             start.not_checked.insert(usize::from(start.is_first_the_reason), UNCHECKED_AGE);
         }
+        if start.answer == Answer::Yes && findings.with_code(Rule::NO_ACCESS) > 0 {
+            start.condition = Some("only if it runs as root".to_owned());
+        }
         let start = start.with_age_of_state(server);
         Some(if is_empty { Start { caveat: "has no data", ..start } } else { start })
+    }
+
+    /// The answer for an application of which raftlog knows at most the Raft library.
+    fn of_application(
+        fs: &dyn Fs,
+        description: &Recognised,
+        node: &NodeState,
+        is_on_disk: bool,
+    ) -> Start {
+        let findings = node.findings();
+        let errors = || findings.iter().filter(|finding| finding.is_error());
+        let fatal =
+            errors().find(|error| node.log_of(error).is_some_and(|log| prevents_start(error, log)));
+        if let Some(fatal) = fatal.filter(|_| node.damage.errors() == 0) {
+            return Start {
+                starts: Answer::No,
+                is_first_the_reason: false,
+                ..Start::prevented_by(fatal, None)
+            };
+        }
+        // Whatever the program, its library needs a snapshot that it can read.
+        let lost = errors().find(|error| error.code == Rule::BROKEN_SNAPSHOT);
+        let mut start = Start::of_unknown();
+        start.advice = lost.and_then(|error| error.advice.clone());
+        if is_on_disk && let Some(full) = full_disk(fs, description) {
+            start.reason = Some(full.reason);
+            start.is_first_the_reason = false;
+            // Free space does not replace the remedy of an error.
+            if findings.errors() == 0 {
+                start.advice = full.advice;
+            }
+        }
+        start
     }
 
     /// The answer for a directory whose log could not be opened. `None` if `path` is no directory
@@ -275,6 +307,7 @@ impl Start {
         // A server that needs no log must still open its other files.
         if effect == Effect::Harmless
             && let Some(closed) = access::finding(fs.as_ref(), description, None)
+            && closed.severity > Severity::Info
         {
             let doubt =
                 Doubt { advice: closed.advice.clone(), ..unknown(closed.facts.to_string()) };
@@ -551,24 +584,27 @@ fn is_empty(node: &NodeState) -> bool {
     node.logs.iter().all(|log| log.recency().is_none() && log.state.hard.vote.is_none())
 }
 
+/// The doubt about a disk on which the server has no room to write.
+fn full_disk(fs: &dyn Fs, node: &Recognised) -> Option<Doubt> {
+    let free = fs.free_bytes(&node.store).ok()??;
+    let needed = match known_server(node) {
+        Some(server) => server.startup.needs_free_bytes,
+        None => needs_free_bytes(node, free),
+    };
+    if free >= needed {
+        return None;
+    }
+    let text = format!("free at least {} MiB on this disk", needed.div_ceil(1 << 20));
+    let remedy = Procedure::sentence("make-room", Loss::Nothing, &text).local().into();
+    Some(Doubt {
+        advice: Some(Advice::usual(remedy, node.path.as_path().into())),
+        ..unknown(format!("the disk is full: {} KiB are free", free >> 10))
+    })
+}
+
 /// The doubts that come from the disk and the date.
 fn on_machine(fs: &dyn Fs, server: Owner, node: &Recognised, now_unix_s: u64) -> Vec<Doubt> {
-    let free = fs
-        .free_bytes(&node.store)
-        .ok()
-        .flatten()
-        .filter(|it| *it < server.startup.needs_free_bytes);
-    let full = free.map(|free| {
-        let text = format!(
-            "free at least {} MiB on this disk",
-            server.startup.needs_free_bytes.div_ceil(1 << 20)
-        );
-        let remedy = Procedure::sentence("make-room", Loss::Nothing, &text).local().into();
-        Doubt {
-            advice: Some(Advice::usual(remedy, node.path.as_path().into())),
-            ..unknown(format!("the disk is full: {} KiB are free", free >> 10))
-        }
-    });
+    let full = full_disk(fs, node);
     let end = server
         .startup
         .valid_until

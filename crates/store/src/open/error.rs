@@ -5,6 +5,7 @@ use std::path::Path;
 
 use crate::api::StoreError;
 use crate::open::detect::Found;
+use crate::servers::libraries::new_id_by_path;
 use crate::servers::questions::{Claim, Observation};
 use crate::servers::{Advisor, Owner, Recognised};
 use raftlog_model::Finding;
@@ -99,6 +100,13 @@ impl OpenError {
         let advice = match &mut *self.cause {
             Cause::Damage(finding) | Cause::Hidden(finding, _) => {
                 advise(finding, description.as_ref());
+                let new_id = match &description {
+                    Some(description) => Advisor::of(description).new_id(),
+                    None => new_id_by_path(finding.file().unwrap_or(path)),
+                };
+                if let Some(advice) = &mut finding.advice {
+                    advice.new_id = new_id;
+                }
                 &mut finding.advice
             }
             Cause::Other(error, advice) => {

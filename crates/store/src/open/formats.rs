@@ -6,6 +6,7 @@ use std::path::Path;
 use crate::api::{Format, Profile, SinkOptions, StoreError};
 use crate::formats::driver::{LogRules, unwritable_error};
 use crate::formats::driver_of;
+use crate::servers::libraries::reads_from_first_entry;
 use crate::target::{LogSink, SpaceEstimator, Target};
 use raftlog_model::rules::PurgeMark;
 use raftlog_model::{Dialect, GroupId, LogState, Memberships};
@@ -54,6 +55,10 @@ pub fn terms_may_fall(state: &LogState) -> bool {
 /// Whether a log's own record of its purged entries is enough, or a snapshot must cover them.
 /// `profile` describes the store that now holds the log.
 pub fn purge_mark(state: &LogState, profile: &Profile) -> PurgeMark {
+    let has_other_rows = true;
+    if profile.format == Format::FastLog && reads_from_first_entry(state, has_other_rows) {
+        return PurgeMark::Needed;
+    }
     let for_program = log_rules(state).map_or(PurgeMark::Nothing, |rules| rules.purge_mark);
     driver_of(profile.format).purge_mark(for_program, state)
 }

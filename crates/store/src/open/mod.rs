@@ -287,6 +287,8 @@ impl Opener<'_> {
         log.into_iter().for_each(|log| description.refine(fs.as_ref(), log));
         description.check_files(fs.as_ref(), description.server(), log);
         let snapshots = Snapshots::of(fs, &description)?;
+        description.salvaged_state =
+            salvage.groups().first().map(|group| Box::new(salvage.state(group)));
         Ok(DamagedStore { salvage, description, snapshots })
     }
 

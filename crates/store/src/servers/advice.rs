@@ -5,6 +5,7 @@ use std::path::Path;
 
 use crate::api::Format;
 use crate::formats::raft_wal::losses::{LostTail, first_in_files};
+use crate::servers::libraries::{self, NewId};
 use crate::servers::questions::{Case, Effect, Need, Problem};
 use crate::servers::snapshots::start_on_damaged_state;
 use crate::servers::{Log, Recognised, is_hashicorp_log};
@@ -73,7 +74,17 @@ impl<'a> Advisor<'a> {
                 .usual(finding)
                 .map(|(it, need)| Advice::usual(self.own(it, need, log), subject)),
         };
+        if let Some(advice) = &mut finding.advice {
+            advice.new_id = self.new_id();
+        }
         self.name_state_file(finding);
+    }
+
+    /// Whether the node needs a new id to rejoin.
+    pub(crate) fn new_id(&self) -> NewId {
+        let node = self.description;
+        let state = self.logs.first().map(|log| &log.state).or(node.salvaged_state.as_deref());
+        libraries::new_id(node.server_of_format(), node.format, state)
     }
 
     /// The reader of a log does not know that a state file has the entries of a lost segment.
@@ -88,7 +99,10 @@ impl<'a> Advisor<'a> {
 
     /// The advice for the whole node, given the `general` remedy.
     pub fn for_node(&self, general: Remedy, need: Need<'_>) -> Advice {
-        Advice::usual(self.own(general, need, None), self.description.path.as_path().into())
+        let remedy = self.own(general, need, None);
+        let mut advice = Advice::usual(remedy, self.description.path.as_path().into());
+        advice.new_id = self.new_id();
+        advice
     }
 
     fn log_of(&self, finding: &Finding) -> Option<&Log> {

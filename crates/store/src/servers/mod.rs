@@ -20,6 +20,8 @@ mod gossip;
 mod identity;
 #[doc(hidden)]
 pub mod keys;
+#[doc(hidden)]
+pub mod libraries;
 mod logs;
 mod node_id;
 mod owner;

@@ -4,12 +4,18 @@ use std::path::{Path, PathBuf};
 
 use raftlog_model::remedy::{Loss, Procedure, Remedy, Word};
 
-/// How a node gets a new log, one sentence for each step. `is_only_voter` is `None` if unknown.
-/// `other_logs` are the other logs in its data directory.
+use crate::servers::libraries::NewId;
+
+/// How a node gets a new log, one sentence for each step. `is_only_voter` is `None` if unknown, and the
+/// first step is then that of a sole voter. `other_logs` are the other logs in its data directory.
 #[doc(hidden)]
-pub fn steps_to_rejoin(is_only_voter: Option<bool>, other_logs: &[PathBuf]) -> [String; 2] {
+pub fn steps_to_rejoin(
+    is_only_voter: Option<bool>,
+    other_logs: &[PathBuf],
+    new_id: NewId,
+) -> Vec<String> {
     if let Some(other) = other_logs.first() {
-        return [
+        return vec![
             format!(
                 "The data directory has another log, {}, which its server may use",
                 other.display()
@@ -17,23 +23,31 @@ pub fn steps_to_rejoin(is_only_voter: Option<bool>, other_logs: &[PathBuf]) -> [
             "Keep both logs until you know which of them the server uses".to_owned(),
         ];
     }
-    let sentences = match is_only_voter {
-        Some(true) => [
-            "This node is the sole voter, so no other node has its data",
-            "Do not empty its directory: restore a backup",
+    let rejoin = match new_id {
+        Some(_) => {
+            "remove this member from the cluster, move the data directory aside and let the node \
+             rejoin under a new id"
+        }
+        None => "move the data directory aside and let the node rejoin the cluster",
+    };
+    let mut steps = match is_only_voter {
+        Some(true) => {
+            return vec![
+                "This node is the sole voter, so no other node has its data".to_owned(),
+                "Do not empty its directory: restore a backup".to_owned(),
+            ];
+        }
+        Some(false) => vec![
+            format!("When the other voters have a leader, {rejoin}"),
+            "Until then, leave it in place".to_owned(),
         ],
-        Some(false) => [
-            "When the other voters have a leader, move the data directory aside and let the node \
-             rejoin the cluster",
-            "Until then, leave it in place",
-        ],
-        None => [
-            "If this is the sole voter, restore a backup",
-            "If there are other voters, wait until they have a leader, then move the data \
-             directory aside and let the node rejoin the cluster",
+        None => vec![
+            "If this is the sole voter, restore a backup".to_owned(),
+            format!("If there are other voters, wait until they have a leader, then {rejoin}"),
         ],
     };
-    sentences.map(str::to_owned)
+    steps.extend(new_id.unwrap_or_default().iter().copied().map(str::to_owned));
+    steps
 }
 
 /// Saves the node at `path`, whose server would overwrite a file that may have lost data.

@@ -11,7 +11,7 @@ use crate::servers::questions::{Effect, Need, Observation, Problem};
 use crate::servers::snapshots::created_dir;
 use crate::servers::{Commands, Log, Owner, Site, all, data_dir, has_usual_name};
 use raftlog_model::remedy::{FileChange, Remedy};
-use raftlog_model::{Finding, Rule, Server, Severity};
+use raftlog_model::{Finding, LogState, Rule, Server, Severity};
 use raftlog_store_core::app_files::AppFiles;
 use raftlog_vfs::{Fs, parent_of};
 
@@ -93,6 +93,8 @@ pub struct Recognised {
     pub(crate) later_log: Option<PathBuf>,
     /// What a FastLog records of its node. It is known once the store is open.
     pub(crate) app_files: Option<Box<AppFiles>>,
+    /// The state of the first log of a damaged store, which shows its Raft library.
+    pub(crate) salvaged_state: Option<Box<LogState>>,
 }
 
 impl Recognised {
@@ -144,6 +146,7 @@ impl Recognised {
             server_place: None,
             move_back: None,
             later_log: None,
+            salvaged_state: None,
             app_files: None,
         }
     }

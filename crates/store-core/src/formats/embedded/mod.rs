@@ -11,6 +11,7 @@ mod gaps;
 mod guesses;
 mod keys;
 mod layout;
+mod marks;
 mod node_record;
 mod places;
 mod records;
@@ -25,6 +26,8 @@ pub use crate::formats::redb::note::KeyNote;
 pub use gaps::{RollbackGap, rollback_gaps};
 pub use keys::{KeyRole, NamedKey};
 pub use layout::{GroupLayout, Record, RedbTables};
+#[doc(hidden)]
+pub use marks::{Marks, RustLibrary};
 #[doc(hidden)]
 pub use node_record::{NodeRecord, StoreKind, last_index};
 #[doc(hidden)]

@@ -598,7 +598,6 @@ impl Store for RedbStore {
             let others = self.tables.iter().filter(|table| self.roles.of(&table.name).is_none());
             let (others, codec) = (others.cloned().collect::<Vec<_>>(), self.schema().codec);
             checked.faults.extend(fault_if_behind(&self.pages, &others, &state, codec)?);
-            checked.faults.extend(super::stable::commit_below_snapshot(&state, codec));
         }
         checked.checked_bytes = found.used_bytes + HEADER_BYTES as u64;
         checked.counts = vec![

@@ -1,7 +1,7 @@
 //! Reads the stable keys of a group and interprets them. Stable keys hold everything other than
 //! entries: the term, the vote and other records. A redb file keeps them in separate record tables.
 
-use crate::api::{StoreError, fault_with_message};
+use crate::api::StoreError;
 use crate::codec::{ValueCodec, hard_state, integer_fault, stable_value};
 use crate::containers::btree::PageBuffer;
 use crate::formats::redb::layout::{KeyForm, RecordTables};
@@ -271,19 +271,4 @@ pub fn interpret(state: &mut LogState, codec: ValueCodec, record_tables: &[Recor
         let (index, term, note) = (LogIndex(index), Term(term), SharedBytes::default());
         state.snapshot = Some(SnapshotNote { index, term, id: None, note });
     }
-}
-
-/// raft-rs panics in `load_state` on such a commit index. It is only a warning, because a store may
-/// raise the index when it opens.
-pub(super) fn commit_below_snapshot(state: &LogState, codec: ValueCodec) -> Option<Fault> {
-    let (commit, snapshot) = (state.hard.commit?, state.snapshot_id()?.index);
-    let is_purged = state.bounds.is_none_or(|it| it.first().previous() > Some(commit));
-    if !codec.is_of_raft_rs() || commit >= snapshot || !is_purged {
-        return None;
-    }
-    let message = format!(
-        "the commit index {commit} is below the snapshot at {snapshot}, so raft-rs starts only if \
-         the application raises the commit index"
-    );
-    Some(fault_with_message(Code::IMPOSSIBLE_STATE, message).as_severity(Severity::Warning))
 }

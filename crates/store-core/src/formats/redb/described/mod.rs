@@ -16,6 +16,7 @@ mod for_adapter;
 mod key;
 mod layout;
 mod log;
+mod marks;
 mod optional;
 mod parts;
 mod reading;

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::api::{RedbFormat, RedbSchema, StoreError, Unread, io_error};
+use crate::formats::embedded::Marks;
 use crate::formats::redb::commit::{ensure_supported_version, first_damage, header_faults};
 use crate::formats::redb::described::{DescribedSalvage, LogLayout};
 use crate::formats::redb::directory::UnrelatedFiles;
@@ -105,7 +106,8 @@ fn may_lack_newest(header: &Header) -> bool {
 /// files next to it that belong to no group.
 ///
 /// # Errors
-/// As [`RedbSalvage::open`]. A file with right checksums is refused unless a codec reads all of its log.
+/// As [`RedbSalvage::open`]. A file with right checksums is refused unless a codec reads all of its log,
+/// or its commit index must be raised.
 pub fn open_salvage(
     fs: &dyn Fs,
     path: &Path,
@@ -125,11 +127,12 @@ pub fn open_salvage(
             let is_certain = !log.has_doubts() && log.unread().places_of_vote.is_empty();
             is_certain && log.groups().into_iter().filter_map(rows).flatten().any(|it| it.is_err())
         };
-        if !is_understood && remains.is_intact(newest)? && !has_bad_row() {
+        let is_as_written = !is_understood && remains.is_intact(newest)? && !has_bad_row();
+        if is_as_written && !has_low_commit(&log, remains.format) {
             return Err(nothing_to_repair(path, log.has_doubts()));
         }
         // A guess may come from the damage. The user's layout holds for what is left.
-        let is_proven = !log.has_doubts() || LogLayout::is_in(given);
+        let is_proven = is_as_written || !log.has_doubts() || LogLayout::is_in(given);
         if let (Log::Described(log), true) = (log, is_proven) {
             return Ok(Box::new(DescribedSalvage::new(remains, *log)?));
         }
@@ -138,6 +141,13 @@ pub fn open_salvage(
     salvage.check_other_tables()?;
     beside.into_iter().for_each(|beside| salvage.set_beside(beside));
     Ok(Box::new(salvage))
+}
+
+fn has_low_commit(log: &Log, format: RedbFormat) -> bool {
+    let Log::Described(log) = log else { return false };
+    let note = log.note(format);
+    let mut states = log.found().groups.values().map(|group| log.state(group, &note));
+    states.any(|state| Marks::of(&state).is_some_and(|marks| marks.needed_commit().is_some()))
 }
 
 fn nothing_to_repair(path: &Path, has_doubts: bool) -> StoreError {

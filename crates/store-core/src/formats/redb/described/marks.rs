@@ -1,0 +1,73 @@
+//! The answers of [`Marks`](crate::formats::embedded::Marks) for a log that is read by a layout.
+
+use crate::formats::embedded::RustLibrary;
+use crate::formats::redb::described::field::{Step, Value};
+use crate::formats::redb::described::layout::{Record, Role};
+use crate::formats::redb::described::recorded::RecordedLayout;
+use crate::formats::redb::described::records::Records;
+use raftlog_model::{LogIndex, StableMap, StableValue};
+
+impl RecordedLayout {
+    /// An empty log shows no codec, but each library has its own form of the vote.
+    pub(in crate::formats) fn library(&self) -> Option<RustLibrary> {
+        let layout = &self.layout;
+        if let Some(library) = layout.codec().and_then(RustLibrary::of_codec) {
+            return Some(library);
+        }
+        if layout.has(Role::Granted) {
+            return Some(RustLibrary::Openraft);
+        }
+        layout.records.iter().any(is_protobuf_hard_state).then_some(RustLibrary::RaftRs)
+    }
+
+    /// The last entry that a record says is purged or in a snapshot, even if its term is not known.
+    pub(in crate::formats) fn covered(&self, stable: &StableMap) -> Option<LogIndex> {
+        let records = Records { description: self, stable };
+        let before_first = records.number(Role::FirstIndex).and_then(|first| first.checked_sub(1));
+        let marked = records.number(Role::Snapshot).max(records.number(Role::Purged));
+        marked.max(before_first).map(LogIndex)
+    }
+
+    /// Whether no purge is recorded. If the layout has no place for the mark, that is known only if it
+    /// explains every row of the file.
+    pub(in crate::formats) fn lacks_purge_mark(
+        &self,
+        stable: &StableMap,
+        has_other_rows: bool,
+    ) -> bool {
+        let layout = &self.layout;
+        if layout.has(Role::Purged) {
+            let records = Records { description: self, stable };
+            let mut marks = layout.fields(Role::Purged);
+            return marks.all(|(record, field)| records.read(record, field) == Some(Value::None));
+        }
+        !has_other_rows && !stable.is_empty() && layout.records.iter().all(is_vote_or_commit)
+    }
+
+    /// Writes `commit` into each record that holds the commit index. `None` if a field cannot hold it.
+    pub(in crate::formats) fn with_commit(
+        &self,
+        stable: &StableMap,
+        commit: LogIndex,
+    ) -> Option<StableMap> {
+        let records = Records { description: self, stable };
+        let change = [(Role::Commit, Value::Number(commit.0.into()))];
+        let mut changed = stable.clone();
+        for (record, _) in self.layout.fields(Role::Commit) {
+            let bytes = records.written(record, &change, None)?;
+            changed.insert(record.stable_key(), StableValue::bytes(&bytes));
+        }
+        Some(changed)
+    }
+}
+
+fn is_protobuf_hard_state(record: &Record) -> bool {
+    [Role::CurrentTerm, Role::Vote, Role::Commit].iter().all(|role| {
+        record.fields.get(role).is_some_and(|field| matches!(field.steps[..], [Step::Protobuf(_)]))
+    })
+}
+
+fn is_vote_or_commit(record: &Record) -> bool {
+    let has_only = |family| record.fields.keys().all(|role| role.family() == family);
+    !record.fields.is_empty() && (has_only(Role::CurrentTerm) || has_only(Role::Commit))
+}
