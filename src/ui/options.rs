@@ -130,7 +130,7 @@ impl<'o> Options<'o> {
             if !self.request.is_sole_voter {
                 steps.push(Step::say(
                     "This node is the sole voter according to its files: if you know of other \
-                     voters, let it rejoin the cluster instead",
+                     voters, let it rejoin the cluster as a new member instead",
                 ));
             }
             steps.push(Step::say(format!(
@@ -229,12 +229,14 @@ impl<'o> Options<'o> {
         if !rejoin.remedies.iter().all(is_plain) {
             return alone.chain(self.steps_of(rejoin, Consent::Withheld)).collect();
         }
-        let [restore, in_cluster] = crate::store::servers::steps_to_rejoin(None, &[]);
+        let new_id = rejoin.remedies.iter().find_map(|advice| advice.new_id);
+        let mut steps = crate::store::servers::steps_to_rejoin(None, &[], new_id).into_iter();
+        let restore = steps.next().unwrap_or_default();
         let restore = format!(
             "{restore} only if it has more than these commands keep: a restore destroys every write \
              made since the backup"
         );
-        [Step::say(in_cluster)].into_iter().chain(alone).chain([Step::say(restore)]).collect()
+        steps.map(Step::say).chain(alone).chain([Step::say(restore)]).collect()
     }
 
     fn steps_of(self, fix: &Fix, in_commands: Consent) -> Vec<Step> {

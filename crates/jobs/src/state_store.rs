@@ -144,7 +144,8 @@ fn remark(path: &Path, what: &str) -> Finding {
 
 fn unusable(path: &Path, what: &str, severity: Severity) -> Finding {
     let step = "If the application still uses this store, put its current copy back. Without one, let \
-        the node rejoin its cluster, or restore it from a backup or from the old files of the conversion";
+        the node rejoin its cluster under a new id, or restore it from a backup or from the old files \
+        of the conversion";
     remark(path, what).as_severity(severity).with_remedy(Remedy::from(Procedure::sentence(
         "find-state",
         Loss::Nothing,

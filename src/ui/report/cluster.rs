@@ -12,6 +12,7 @@ use crate::compare::nodes::{
 use crate::model::Fault;
 use crate::model::remedy::Rejoin;
 use crate::model::{Findings, IndexRange, LogIndex, Order};
+use crate::store::servers::libraries::new_id_by_format;
 use crate::ui::remedy::rejoining;
 use crate::ui::report::table::Grid;
 use crate::ui::report::{Paint, findings, words};
@@ -482,7 +483,8 @@ fn log_after_start(node: &NodeView, verdict: &GroupVerdict) -> String {
     // `Some(false)`: this node is not the only voter.
     let rejoin = || {
         words::escaped_except_backslashes(
-            &rejoining(&Rejoin::new(Some(false), &node.other_logs)).join(". "),
+            &rejoining(&Rejoin::new(Some(false), &node.other_logs), new_id_by_format(&node.format))
+                .join(". "),
         )
     };
     let has_leader = !verdict.may_lead.is_empty();

@@ -422,7 +422,9 @@ fn for_voters(advice: &Advice, voters: Voters) -> Advice {
         Remedy::KeepAndRejoin { survivor: None } | Remedy::StartOnSnapshot(..)
             if voters == Voters::Several =>
         {
+            let new_id = advice.new_id;
             advice = Advice::usual(Remedy::Rejoin(Rejoin::new(is_only_voter, &[])), advice.subject);
+            advice.new_id = new_id;
         }
         Remedy::KeepAndRejoin { survivor: None } if voters == Voters::Sole => {
             advice.remedy = Remedy::Rejoin(Rejoin::new(is_only_voter, &[]));

@@ -23,7 +23,7 @@ pub(super) const BASE_HAS_MORE: &str = "A base has entries that this log lacks: 
 
 pub(super) const TORN_END: &str = "Unless a crash or a power cut interrupted the last write, the log \
     may have lost acknowledged entries or a vote: if the cluster has other voters, let this node \
-    rejoin instead";
+    rejoin as a new member instead";
 
 pub(super) const ZEROED_SECTOR: [&str; 2] = [
     "An entry may have a zeroed sector, and only a backup or another node can have an intact copy",

@@ -15,11 +15,9 @@ use crate::repair::{
     Account, Bases, Error, Job, Repair, Seen, Wholeness, findings_in_log, is_state_to_move_away,
     run_and_examine,
 };
-use crate::store::codec::ValueCodec;
-use crate::store::embedded::GroupLayout;
 use crate::store::salvage::Salvage;
 use crate::store::servers::questions::Need;
-use crate::store::servers::{Advisor, Membership, Voters};
+use crate::store::servers::{Advisor, Membership, Voters, is_hashicorp_log};
 use crate::store::target::Target;
 use crate::store::{DamagedStore, Format, Level, Recognised, RedbSchema, Snapshots};
 use crate::vfs::{Clock, Fs};
@@ -276,13 +274,11 @@ impl<'d> Request<'d> {
     }
 
     /// Whether the leader assumes that a follower keeps what it has acknowledged. raft-rs and openraft
-    /// panic if it does not.
+    /// panic if it does not, and so may an unknown library.
     fn leader_remembers_position(&self) -> bool {
-        let states = self.salvage.groups().into_iter().map(|group| self.salvage.state(&group));
-        let mut codecs = states.filter_map(|state| Some(GroupLayout::of(&state)?.codec()));
-        codecs.any(|it| {
-            it.is_of_openraft() || it.is_of_raft_rs() || matches!(it, ValueCodec::Protobuf(_))
-        })
+        let format = self.salvage.format();
+        let groups = self.salvage.groups();
+        groups.iter().any(|group| !is_hashicorp_log(format, &self.salvage.state(group)))
     }
 
     /// Whether the saved term of a group is lost, or is below that of its last entry.

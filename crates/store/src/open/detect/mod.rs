@@ -251,6 +251,7 @@ fn describe(
         server_place: None,
         move_back: None,
         later_log: None,
+        salvaged_state: None,
         app_files: None,
     })
 }
