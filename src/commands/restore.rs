@@ -12,7 +12,7 @@ use crate::backup::{self, Manifest, Part, Provenance, Restoration, RestoreOption
 use crate::commands::backup::{failure_of, verify_command};
 use crate::model::Order;
 use crate::store::open::recognise;
-use crate::store::unused_name;
+use crate::store::{Owner, unused_name};
 use crate::ui::destination::{
     archives_in, refuse_false_promise_of_log, refuse_standard_output, source_in_dated_name,
 };
@@ -161,6 +161,9 @@ fn restore_archive(
                    server and run";
         let command = [command_in_place(path, "NODE")].into_iter().chain(wal_flag);
         answer.next.steps([Step::both(say, Vec::from_iter(command).join(" "))]);
+        let layout = restored.manifest.layout.as_ref();
+        let server = layout.and_then(|layout| Owner::with_id(&layout.product));
+        answer.next.steps(server.and_then(Owner::step_after_going_back).map(Step::say));
     }
     answer.result = Some(restored.result);
     answer.findings = restored.findings;

@@ -243,3 +243,12 @@ fn every_way_back_ends_with_the_step_about_revisions() {
     assert_eq!(last(&case.start(".")["remedy"]["steps"])["say"], step);
     Case::of("etcd-4-learner-3.6").says("recover .", 12, &["Kubernetes API servers"]);
 }
+
+#[test]
+fn a_restore_to_an_empty_disk_ends_with_the_step_about_revisions() {
+    let case = Case::of("etcd-old-copy");
+    case.says("backup n1 n1.tar", 0, &[]);
+    case.says("restore n1.tar new", 0, &["Kubernetes API servers"]);
+    std::fs::create_dir(case.dir.join("empty")).unwrap();
+    case.says("restore n1.tar empty --in-place", 0, &["Kubernetes API servers"]);
+}

@@ -184,8 +184,10 @@ impl Gate<'_> {
         }
         judged.forgone.other_files.clone_from(&change.other_files);
         judged.change.losses = change.losses.and(judged.forgone.losses());
-        let Change { conditions, losses, .. } = &mut judged.change;
-        procedures::end_with_step_of(server, *losses, conditions);
+        // An empty disk loses nothing to a backup, but the clients may have seen later writes.
+        let is_backup = matches!(change.lineage, Lineage::Backup { .. });
+        let losses = if is_backup { Losses::ALL } else { judged.change.losses };
+        procedures::end_with_step_of(server, losses, &mut judged.change.conditions);
         Ok(judged)
     }
 
