@@ -1,6 +1,7 @@
 //! `recover`: plans the recovery of a cluster that lost a majority of its voters, and writes the
 //! `peers.json` that gives the surviving server its new membership.
 
+mod damaged;
 mod writing;
 
 use std::collections::BTreeSet;
@@ -37,9 +38,10 @@ use crate::ui::{location, remedy};
 static SERVERS: LazyLock<Vec<Owner>> = LazyLock::new(|| listed(Facts::uses_raft_folder));
 
 #[derive(Debug, Args)]
-#[command(mut_arg("allow_loss", |flag| flag.requires("copy_log").hide_short_help(true)))]
+#[command(mut_arg("allow_loss", |flag| flag.requires("change").hide_short_help(true)))]
+#[command(group = clap::ArgGroup::new("change").args(["write", "copy_log"]))]
 pub struct Recover {
-    /// Write peers.json next to the log of the node to keep, or the YAML files of dqlite
+    /// Prepare the node to keep: repair it if necessary, and write its new membership
     #[arg(long)]
     pub write: bool,
     /// For dqlite, after .reconfigure: copy the log of the first node to the others
@@ -82,12 +84,21 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
             return Err(Failure::new(Kind::Usage, "--address lists a member twice")
                 .hint("give each id once"));
         }
-        let (comparison, nodes) = compare::open_and_compare(
+        let compare::Compared { mut comparison, nodes } = compare::open_and_compare(
             session,
             &arguments.compare,
             &mut answer.sources,
             Kind::Refused,
         )?;
+        if arguments.address.is_empty()
+            && !arguments.copy_log
+            && let Some(plan) =
+                session.plan(&nodes, comparison.as_mut(), arguments.member.as_ref())?
+            && !comparison.as_ref().is_some_and(|found| plan.is_optional_for_recovery(found))
+        {
+            return damaged::follow(session, arguments, &plan, comparison.as_ref(), &nodes, answer);
+        }
+        let Some(comparison) = comparison else { return Err(compare::none_opened(nodes, None)) };
         if let Some(node) = nodes.iter().find(|node| node.is_partly_changed()) {
             answer.advice = node.read.as_ref().err().and_then(|failure| failure.advice.clone());
             let name = words::path(&node.name);

@@ -1,0 +1,206 @@
+//! Asks for the plan of a cluster, and turns it into steps and JSON.
+
+use std::path::{Path, PathBuf};
+
+use raftlog_jobs::plan::{Backup, Member, Plan, Planner};
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::compare::nodes::Comparison;
+use crate::model::IndexRange;
+use crate::ui::failure::{Failure, Kind, Result};
+use crate::ui::flags::KnownArgs;
+use crate::ui::nodes::{Given, Stored};
+use crate::ui::options::Options;
+use crate::ui::quote::quoted_path;
+use crate::ui::report::words;
+use crate::ui::session::Session;
+use crate::ui::step::Step;
+use crate::ui::{location, remedy};
+
+/// How a cluster with damaged nodes gets a leader again.
+#[derive(Default, Serialize, JsonSchema)]
+pub struct ClusterPlan {
+    /// `repair`, `restore`, `start`, `recover` or `prepared`.
+    course: &'static str,
+    /// The node from which the cluster is recovered.
+    keep: Option<String>,
+    /// The nodes that start first, and elect the leader.
+    start: Vec<String>,
+    /// The nodes that get their data from the leader.
+    rejoin: Vec<String>,
+    /// The entries that are known to be lost.
+    lost: Vec<IndexRange>,
+    /// Whether damage may hide further entries that are lost.
+    has_open_end: bool,
+}
+
+fn text(path: impl AsRef<Path>) -> String {
+    path.as_ref().to_string_lossy().into_owned()
+}
+
+impl ClusterPlan {
+    pub fn of(plan: &Plan) -> ClusterPlan {
+        let named = |course| ClusterPlan { course, ..ClusterPlan::default() };
+        match plan {
+            Plan::Repair(_) => named("repair"),
+            Plan::Restore { .. } => ClusterPlan { has_open_end: true, ..named("restore") },
+            Plan::KeepOnly(_) => ClusterPlan { has_open_end: true, ..named("recover") },
+            Plan::Prepared { node, .. } => {
+                ClusterPlan { keep: Some(text(node)), ..named("prepared") }
+            }
+            Plan::Start { first, later } => ClusterPlan {
+                start: first.iter().map(text).collect(),
+                rejoin: later.iter().map(|member| text(&member.path)).collect(),
+                ..named("start")
+            },
+            Plan::Recover(recovery) => ClusterPlan {
+                course: "recover",
+                keep: Some(text(&recovery.keep)),
+                start: recovery.first.iter().map(text).collect(),
+                rejoin: recovery.emptied.iter().map(text).collect(),
+                lost: Vec::from_iter(recovery.lost),
+                has_open_end: recovery.has_open_end,
+            },
+        }
+    }
+}
+
+impl Session {
+    /// The plan for `nodes`. `member` is the id of the node to keep, if the operator has stated it.
+    pub fn plan(
+        &self,
+        nodes: &[Given],
+        comparison: Option<&mut Comparison>,
+        member: Option<&String>,
+    ) -> Result<Option<Plan>> {
+        // A repair needs stopped servers, and `verify --live` prints the steps for a damaged node.
+        if nodes.iter().any(|node| node.is_partly_changed() || node.is_live_copy) {
+            return Ok(None);
+        }
+        let mut request = self.assessing(&KnownArgs::default());
+        request.member = member.cloned();
+        let mut planner = Planner {
+            fs: &self.fs,
+            clock: &self.clock,
+            request,
+            nodes: Vec::new(),
+            backups: Vec::new(),
+        };
+        let mut are_all_known = true;
+        for node in nodes {
+            let path = node.name.clone();
+            match (&node.read, &node.home) {
+                (Ok(Stored::Summary(_)), _) => {}
+                (Err(failure), _)
+                    if !matches!(failure.kind, Kind::Damaged | Kind::NotFound)
+                        || self.fs.metadata(&path).is_err() =>
+                {
+                    are_all_known = false
+                }
+                (_, Some(home)) => planner.backups.push(Backup {
+                    path,
+                    origin: home.path.clone(),
+                    member: home.member.clone(),
+                }),
+                (_, None) => planner.nodes.push(path),
+            }
+        }
+        // The order of the arguments decides nothing.
+        planner.nodes.sort();
+        match (planner.plan(comparison, &mut self.watch()), self.interruption.exit()) {
+            // A node that is running, or whose path is mistyped, is not lost.
+            (Ok(plan), None) => {
+                Ok(plan.filter(|plan| are_all_known || matches!(plan, Plan::Repair(_))))
+            }
+            (_, exit) => Err(Failure::cancelled(exit)),
+        }
+    }
+}
+
+/// The steps of `plan` for the `given` paths. `flags` are those that `compare` and `recover` must repeat.
+pub fn steps(
+    plan: &Plan,
+    comparison: Option<&Comparison>,
+    given: &[PathBuf],
+    flags: &str,
+) -> Vec<Step> {
+    let again = Step::both("then compare again", location::command_on_all("compare", given, flags));
+    match plan {
+        Plan::Repair(members) => {
+            let repairs = members.iter().filter_map(|member| options_of(member).as_one_step());
+            repairs.chain([again]).collect()
+        }
+        Plan::Start { first, later } => steps_to_start(first, later, comparison),
+        Plan::Restore { backup, node, last } => {
+            let say = format!(
+                "{} extends to entry {last}, which is more than the nodes can save. Restore it into the node that it is from. \
+                 That loses every later write",
+                words::path(backup)
+            );
+            let node = node.as_deref().unwrap_or(Path::new("NODE"));
+            let restore = format!("restore {}", quoted_path(backup));
+            vec![
+                Step::both(
+                    say,
+                    location::command(&restore, node, " --in-place --allow-loss entries,vote"),
+                ),
+                again,
+            ]
+        }
+        Plan::KeepOnly(nodes) => vec![Step::both(
+            "if no other voter can start, give up the damaged nodes, and any entries that only they have",
+            location::command_on_all("recover", nodes, flags),
+        )],
+        Plan::Recover(recovery) => {
+            let member = if recovery.doubt_about_id().is_some() { " --member ID" } else { "" };
+            let reason = if recovery.is_avoidable {
+                "compare again with the other voters. Only if they are permanently lost,"
+            } else {
+                "too few voters can start to elect a leader, so keep all nodes stopped, and"
+            };
+            let say = format!(
+                "{reason} recover the cluster from {}, which keeps every entry up to {}",
+                words::path(&recovery.keep),
+                recovery.last_index
+            );
+            vec![Step::both(
+                say,
+                location::command_on_all("recover", given, &format!("{flags}{member}")),
+            )]
+        }
+        Plan::Prepared { steps, .. } => steps.iter().map(|say| Step::say(say).escaped()).collect(),
+    }
+}
+
+fn options_of(member: &Member) -> Options<'_> {
+    Options::new(&member.assessment, &member.request, &member.path)
+}
+
+fn steps_to_start(
+    first: &[PathBuf],
+    later: &[Member],
+    comparison: Option<&Comparison>,
+) -> Vec<Step> {
+    let mut steps = match comparison.and_then(|found| found.safe_start().or(found.cautious_start()))
+    {
+        Some(order) => remedy::in_words(order).steps,
+        None => {
+            let names = Vec::from_iter(first.iter().map(|path| words::path(path))).join(" and ");
+            vec![Step::say(format!("start only {names}, and wait until they have a leader"))]
+        }
+    };
+    for member in later {
+        let name = words::path(&member.path);
+        let own = options_of(member).steps_of_recommended();
+        if member.is_waiting() {
+            steps.push(Step::say(format!("then start {name}")));
+        } else if own.is_empty() {
+            steps.push(Step::run(location::command("verify", &member.path, "")));
+        } else {
+            steps.push(Step::say(format!("then, for {name}:")));
+            steps.extend(own);
+        }
+    }
+    steps
+}
