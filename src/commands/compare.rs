@@ -88,8 +88,7 @@ pub fn run(session: &Session, arguments: &Compare) -> Result<Exit> {
         }
         if let Some(steps) = planned {
             answer.next = Next(steps);
-            // The remedy of a single node assumes that the others have a leader.
-            answer.advice.take_if(|_| !matches!(plan, Some(Plan::Start { .. })));
+            answer.advice.take_if(|_| matches!(plan, Some(Plan::Repair(_))));
         }
         let status = comparison.status();
         let Comparison { outcome, compared_state, .. } = comparison;

@@ -410,6 +410,9 @@ impl<'o> Options<'o> {
                 ),
             ];
         }
+        if !fix.warnings.is_empty() {
+            return fix.warnings.iter().chain(&fix.conditions).map(Step::say).collect();
+        }
         let start = match fix.loss.loses {
             Loss::TornWrite => "start the server as it is: it drops the incomplete write by itself",
             _ if self.assessment.repaired().is_some_and(|it| !it.repair.is_needed())
@@ -481,7 +484,7 @@ impl<'o> Options<'o> {
 /// The script is written beside `node`.
 pub fn steps_for_later_writes(source: &Path, node: &Path) -> [Step; 2] {
     let script = new_path(&remedy::beside(node), ".later.sh");
-    let export = location::command("export", source, " --overwrite --output script");
+    let export = location::command("export", source, " --prefix '' --overwrite --output script");
     [
         Step::both(
             "save the intact writes after the damage in a script, which then contains your secrets",
@@ -489,7 +492,8 @@ pub fn steps_for_later_writes(source: &Path, node: &Path) -> [Step; 2] {
         ),
         Step::both(
             "when the server runs, and before clients write, repeat these writes. The script overwrites \
-             keys with their last known values, and repeats no deletion",
+             keys with their last known values, even those of a conditional write that may have failed, \
+             and repeats no deletion",
             format!("RESTORE_UNCERTAIN=yes sh {script}"),
         ).for_a_person(),
     ]

@@ -17,6 +17,7 @@ use crate::ui::report::words;
 use crate::ui::session::Session;
 use crate::ui::step::Step;
 use crate::ui::{location, remedy};
+use crate::vfs::FileKind;
 
 /// How a cluster with damaged nodes gets a leader again.
 #[derive(Default, Serialize, JsonSchema)]
@@ -67,6 +68,15 @@ impl ClusterPlan {
 }
 
 impl Session {
+    /// Whether `failure` is about the contents of `path`. A file may also be a saved snapshot.
+    fn is_known_despite(&self, failure: &Failure, path: &Path) -> bool {
+        self.fs.metadata(path).is_ok_and(|found| match failure.kind {
+            Kind::Damaged | Kind::NotFound => true,
+            Kind::Unsupported => found.kind == FileKind::File,
+            _ => false,
+        })
+    }
+
     /// The plan for `nodes`. `member` is the id of the node to keep, if the operator has stated it.
     pub fn plan(
         &self,
@@ -92,10 +102,7 @@ impl Session {
             let path = node.name.clone();
             match (&node.read, &node.home) {
                 (Ok(Stored::Summary(_)), _) => {}
-                (Err(failure), _)
-                    if !matches!(failure.kind, Kind::Damaged | Kind::NotFound)
-                        || self.fs.metadata(&path).is_err() =>
-                {
+                (Err(failure), _) if !self.is_known_despite(failure, &path) => {
                     are_all_known = false
                 }
                 (_, Some(home)) => planner.backups.push(Backup {
@@ -108,6 +115,7 @@ impl Session {
         }
         // The order of the arguments decides nothing.
         planner.nodes.sort();
+        planner.backups.sort_by(|a, b| a.path.cmp(&b.path));
         match (planner.plan(comparison, &mut self.watch()), self.interruption.exit()) {
             // A node that is running, or whose path is mistyped, is not lost.
             (Ok(plan), None) => {
@@ -125,6 +133,9 @@ pub fn steps(
     given: &[PathBuf],
     flags: &str,
 ) -> Vec<Step> {
+    let mut sorted = given.to_vec();
+    sorted.sort();
+    let given = &sorted;
     let again = Step::both("then compare again", location::command_on_all("compare", given, flags));
     match plan {
         Plan::Repair(members) => {

@@ -9,7 +9,7 @@ use crate::change::Changed;
 use crate::commands::recover::{Recover, headline, refused, text};
 use crate::commands::rewind::{self, Rewind};
 use crate::compare::nodes::{ClusterStatus, Comparison};
-use crate::compare::recover;
+use crate::compare::recover::{self, Refusal};
 use crate::ui::changing::{self, consent_flag};
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::nodes::{Given, Located};
@@ -28,7 +28,15 @@ pub(super) fn follow(
     nodes: &[Given],
     answer: &mut Answer<Located<recover::Plan>>,
 ) -> Result<()> {
+    answer.advice = nodes.iter().find_map(|node| node.read.as_ref().err()?.advice.clone());
+    let obstacle = comparison.and_then(|found| found.node_to_keep().err());
     let why = match plan {
+        Plan::Repair(_) | Plan::KeepOnly(_)
+            if let Some(why @ (Refusal::DoesNotStart { .. } | Refusal::Doubtful { .. })) =
+                obstacle =>
+        {
+            why.to_string()
+        }
         Plan::Recover(recovery) => {
             if let Some(why) = recovery.doubt_about_id() {
                 return Err(refused(&why, arguments, nodes));

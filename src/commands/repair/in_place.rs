@@ -135,6 +135,8 @@ fn report_plan(session: &Session, options: Options<'_>, fix: &Fix, answer: &mut 
                 answer.findings = findings.clone();
             }
         }
+        // The log is intact, but older than the backup.
+        (Means::None, Some(repaired)) if fix.backup.is_some() && !repaired.repair.is_needed() => {}
         (Means::Salvage | Means::None, Some(repaired)) => {
             show_repaired(session, Heading::Refused, repaired, answer);
         }

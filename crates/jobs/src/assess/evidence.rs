@@ -4,7 +4,7 @@ use std::path::Path;
 
 use crate::assess::candidates::Assessor;
 use crate::assess::rebuild::BaseKind;
-use crate::assess::{Fix, Kind, Voters};
+use crate::assess::{Fix, Kind, Voters, procedures};
 use crate::model::{Finding, Rule, Severity};
 use crate::repair::{BaseUse, UnusedKind};
 use crate::verify::{Answer, Report};
@@ -32,6 +32,9 @@ impl Assessor<'_> {
             {
                 let found = format!("{} contradicts the node: {}", base.path, unused.reason);
                 add_warning(report, Rule::CONFLICTING_ENTRIES, found);
+                if let Some(start) = options.first_mut() {
+                    start.warnings = vec![procedures::CONTRADICTED.to_owned()];
+                }
             }
         }
         if let Some(restore) = self.restoring_later_copy(report, voters, bases) {
@@ -71,7 +74,6 @@ impl Assessor<'_> {
         let found = format!("{found}, so the log of this sole voter is an older copy");
         if let Some(start) = &mut report.start {
             start.answer = Answer::No;
-            start.reason = Some(found.clone());
         }
         report.findings.extend([Finding::note(Rule::LOST_COMMIT, found)]);
         let kind = if later.is_backup { BaseKind::Backup } else { BaseKind::Files };

@@ -29,6 +29,10 @@ pub(super) const IF_ALL_PEERS: &str = "If the cluster has other voters, start th
 pub(super) const BASE_HAS_MORE: &str = "A base has entries that this log lacks: if it is a copy of this \
     node, do NOT start the node, but let it rejoin, or add --sole-voter if it has no other voters";
 
+pub(super) const CONTRADICTED: &str = "If that base is from this cluster, the server may serve a wrong \
+    value. Give a further node or backup with --base, or view both entries with `raftlog inspect`, and \
+    write the right value again after the start";
+
 pub(super) const TORN_END: &str = "Unless a crash or a power cut interrupted the last write, the log \
     may have lost acknowledged entries or a vote: if the cluster has other voters, let this node \
     rejoin as a new member instead";

@@ -418,7 +418,7 @@ impl Survivor<'_> {
             let step = format!(
                 "THE NODE WILL CONTACT ITS OLD CLUSTER at the addresses in {}, even without a join setting, and \
                  can become a voter there. If that cluster still runs, move these lists aside and block the \
-                 network between them. To test a backup, use `raftlog rewind` instead, which isolates its copy",
+                 network between them. To test a backup, use `rewind` instead, which isolates its copy",
                 undo.peer_lists.join(" and ")
             );
             steps.insert(1, RecoveryStep::new(step, Means::Person));

@@ -6,9 +6,10 @@ use crate::assess::{self, Assessment, Kind, waits_for_leader};
 use crate::change::Node;
 use crate::compare::nodes::{Comparison, NodeView, WhyNotKind};
 use crate::event::Observer;
+use crate::model::Rule;
 use crate::model::remedy::Loss;
 use crate::plan::{Plan, Planner, can_vote, is_of_other_cluster, views};
-use crate::store::StoreError;
+use crate::store::{Found, StoreError};
 
 /// A node, assessed with the other nodes and the backups as its bases.
 pub struct Member {
@@ -32,15 +33,20 @@ pub(super) enum Condition {
     Lost,
     /// It has no error, but it is empty, a copy or a non-voter.
     NoVote,
+    /// It is no member any more.
+    Removed,
     /// It has steps of its own, or may not belong to the cluster.
     Undecided,
 }
 
 impl Member {
-    pub(super) fn needs_leader(&self) -> bool {
+    pub(super) fn starts_later(&self) -> bool {
         matches!(
             self.condition,
-            Condition::RepairableForLeader | Condition::Waiting | Condition::Lost
+            Condition::Repairable
+                | Condition::RepairableForLeader
+                | Condition::Waiting
+                | Condition::Lost
         )
     }
 
@@ -49,15 +55,28 @@ impl Member {
         report.problem.is_some() || report.findings.errors() > 0
     }
 
+    /// A damaged backup or a saved snapshot serves only as a base.
+    pub(super) fn is_archive(&self) -> bool {
+        let report = &self.assessment.report;
+        report.archive.is_some() || matches!(report.found, Some(Found::Archive(_)))
+    }
+
     /// Whether it only has to start after the election.
     pub fn is_waiting(&self) -> bool {
         self.condition == Condition::Waiting
     }
 
     fn condition_by_files(&self, view: Option<&NodeView>) -> Condition {
-        let Member { assessment, .. } = self;
-        if view.is_some_and(is_of_other_cluster) {
+        let assessment = &self.assessment;
+        let is_unsupported = matches!(
+            assessment.report.open_error().and_then(|error| error.other()),
+            Some(StoreError::Unsupported { .. })
+        );
+        if is_unsupported || view.is_some_and(is_of_other_cluster) {
             return Condition::Undecided;
+        }
+        if assessment.report.findings.with_code(Rule::REMOVED_NODE) > 0 {
+            return Condition::Removed;
         }
         let fix = assessment.recommended().filter(|fix| !fix.is_tidying);
         if let Some(fix) = fix.filter(|fix| fix.changes_node() && fix.needs.is_empty()) {

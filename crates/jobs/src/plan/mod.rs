@@ -121,7 +121,8 @@ impl Planner<'_> {
         observer: &mut dyn Observer,
     ) -> Result<Cluster<'c>, StoreError> {
         let members = self.nodes.iter().map(|path| self.assess(path, comparison, observer));
-        let members = members.collect::<Result<Vec<_>, _>>()?;
+        let mut members = members.collect::<Result<Vec<_>, _>>()?;
+        members.retain(|member| !member.is_archive() && member.condition != Condition::Removed);
         let verdict = comparison.and_then(|found| found.outcome.cluster.groups.first());
         let salvaged = members.iter().filter_map(|member| member.assessment.repaired());
         let in_salvage =
@@ -145,9 +146,12 @@ impl Planner<'_> {
         observer: &mut dyn Observer,
     ) -> Result<Option<Plan>, StoreError> {
         let has_majority = cluster.has_majority();
+        // Committed entries that are at risk come first.
+        let has_safe_order =
+            has_majority && cluster.comparison.is_some_and(|found| found.lost_commit().is_some());
         let is_due = |member: &mut Member| match member.condition {
-            Condition::Repairable => true,
-            Condition::RepairableForLeader => has_majority,
+            Condition::Repairable => !has_safe_order,
+            Condition::RepairableForLeader => has_majority && !has_safe_order,
             _ => false,
         };
         let mut repairs = Vec::from_iter(cluster.members.extract_if(.., is_due));
@@ -159,14 +163,14 @@ impl Planner<'_> {
             });
             return Ok(Some(Plan::Repair(repairs)));
         }
-        if cluster.needs_decision() || !cluster.members.iter().any(Member::needs_leader) {
+        if cluster.needs_decision() || !cluster.members.iter().any(Member::starts_later) {
             return Ok(None);
         }
         if !has_majority {
             return self.recover(&cluster, observer);
         }
         let first = cluster.ready();
-        cluster.members.retain(Member::needs_leader);
+        cluster.members.retain(Member::starts_later);
         Ok(Some(Plan::Start { first, later: cluster.members }))
     }
 }

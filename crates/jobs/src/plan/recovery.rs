@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::assess::{self, Error};
 use crate::change::{Changed, Installation, Lease, Origin};
-use crate::compare::nodes::{NodeView, WhyNotKind};
+use crate::compare::nodes::NodeView;
 use crate::compare::recover::{self, Refusal};
 use crate::event::Observer;
 use crate::gate::Gate;
@@ -70,7 +70,7 @@ impl Planner<'_> {
         if (best.is_none() || is_remote_ahead) && !cluster.ready().is_empty() {
             return Ok(has_steps.then(|| Plan::KeepOnly(cluster.ready())));
         }
-        let restore = self.restore_beyond(cluster, end);
+        let restore = self.restore_beyond(cluster, end, observer);
         Ok(restore.or_else(|| Some(Plan::Recover(Box::new(Recovery::of(best?, cluster))))))
     }
 
@@ -91,11 +91,19 @@ impl Planner<'_> {
     }
 
     /// The restore of the newest intact backup, if that reaches beyond `end`.
-    fn restore_beyond(&self, cluster: &Cluster<'_>, end: Option<(Term, LogIndex)>) -> Option<Plan> {
+    fn restore_beyond(
+        &self,
+        cluster: &Cluster<'_>,
+        end: Option<(Term, LogIndex)>,
+        observer: &mut dyn Observer,
+    ) -> Option<Plan> {
         let usable = self.backups.iter().filter_map(|backup| {
             let view = views(cluster.comparison).iter().find(|view| backup.path == *view.path)?;
-            let is_damaged = view.why_not.as_ref().is_some_and(|why| why.kind == WhyNotKind::Fault);
             let reached = end_of(view).filter(|reached| Some(*reached) > end)?;
+            // `restore` refuses the backup of a damaged node.
+            let report = self.request.check.run(self.fs, self.clock, &backup.path, observer);
+            let is_damaged =
+                report.archive?.manifest?.verdict.is_damaged() || report.findings.errors() > 0;
             (!is_damaged && !is_of_other_cluster(view)).then_some((backup, reached))
         });
         let (backup, (_, last)) = usable.max_by_key(|(_, reached)| *reached)?;

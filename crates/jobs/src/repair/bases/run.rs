@@ -76,7 +76,10 @@ impl Request<'_> {
                 used.unused.take_if(|it| it.kind == UnusedKind::NotNeeded);
             }
         }
-        if repaired.repair.misses_entries() && repaired.losses().entries {
+        if repaired.repair.misses_entries()
+            && repaired.losses().entries
+            && !repaired.account.needs_bases
+        {
             let why = "it has none of the entries that are still missing";
             for used in &mut uses {
                 used.pass_over(Unused::new(UnusedKind::NoEntries, why));

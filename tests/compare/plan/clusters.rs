@@ -1,0 +1,122 @@
+//! Clusters in which a majority is damaged.
+
+use serde_json::json;
+
+use super::{PAGE, follow, last_index, next_commands, rescue, truncate};
+use crate::support::case::Case;
+
+#[test]
+fn the_snapshot_of_a_lagging_node_replaces_two_damaged_ones() {
+    let case = rescue("consul-snapshots");
+    let before = case.json("compare n1 n2 n3");
+    case.shell("for f in n[23]/raft/snapshots/4-226-*/state.bin; do dd if=/dev/zero of=$f bs=4096 seek=1 count=1 conv=notrunc; done");
+    let planned = case.json("compare n1 n2 n3");
+    assert_eq!(case.json("recover n1 n2 n3")["next"], planned["next"]);
+    let after = follow(&case, "n1 n2 n3");
+    assert_eq!(after["status"], "ok");
+    for node in 0..3 {
+        for field in ["hard_state", "member", "last_index"] {
+            assert_eq!(after["nodes"][node][field], before["result"]["nodes"][node][field]);
+        }
+    }
+}
+
+#[test]
+fn two_truncated_logs_keep_their_intact_entries() {
+    let case = rescue("consul-cluster");
+    truncate(&case, "n2/raft/raft.db", 200_704);
+    truncate(&case, "n3/raft/raft.db", 495_616);
+    for command in ["verify n3", "repair n3 --in-place"] {
+        let report = case.json(&format!("{command} --base n1 --base n2"));
+        assert_eq!(next_commands(&report)[0], "raftlog recover n1 n2 n3");
+    }
+    let result = follow(&case, "n1 n2 n3");
+    let kept = result["keep"].as_str().unwrap();
+    assert_eq!(result["plan"]["has_open_end"], true);
+    assert_eq!(last_index(&case, kept), 295);
+    assert_eq!(case.start(kept)["answer"], "yes");
+    assert_eq!(case.json("compare n1 n2 n3")["result"]["plan"]["course"], "prepared");
+    case.says("recover n1 n2 n3 --write", 12, &[]);
+    case.says(&format!("revert {kept}"), 0, &[]);
+    assert_eq!(case.json("compare n1 n2 n3")["result"]["plan"], result["plan"]);
+}
+
+#[test]
+fn every_state_file_is_rebuilt_from_a_backup_or_from_the_log() {
+    for given in ["n1 n2 n3 b.tar.gz", "n1 n2 n3"] {
+        let case = rescue("vault-cluster");
+        case.says("backup earlier/n1 b.tar.gz", 0, &[]);
+        for (node, page) in [("n1", 23), ("n2", 43), ("n3", 63)] {
+            case.zero(&format!("{node}/vault.db"), page * PAGE, 4 * PAGE);
+        }
+        follow(&case, given);
+        assert_eq!(case.start("n1")["answer"], "yes");
+        assert_eq!(last_index(&case, "n1"), 310);
+    }
+}
+
+#[test]
+fn a_node_that_must_wait_for_a_leader_is_no_part_of_the_majority() {
+    let case = rescue("consul-cluster");
+    case.zero("n3/raft/raft.db", 118 * PAGE, PAGE);
+    case.says("repair n3 --in-place --base n1 --allow-loss entries", 0, &[]);
+    let report = case.json("compare n1 n3");
+    assert_eq!(report["exit_code"], 3);
+    assert_eq!(report["result"]["groups"][0]["may_lead"], json!([]));
+    assert_eq!(case.json("recover n1 n3")["result"]["last_index"], 295);
+    assert_eq!(case.json("compare n1 n2 n3")["result"]["plan"]["start"], json!(["n1", "n2"]));
+}
+
+#[test]
+fn a_backup_is_restored_if_no_log_is_left() {
+    let case = rescue("consul-cluster");
+    case.shell("raftlog backup n2 b.tar.gz; rm n?/raft/raft.db");
+    assert_eq!(follow(&case, "n1 n2 n3 b.tar.gz")["last_index"], 296);
+}
+
+#[test]
+fn a_mistyped_node_is_not_given_up() {
+    let case = rescue("consul-cluster");
+    truncate(&case, "n3/raft/raft.db", 495_616);
+    case.says("recover n1 m2 n3 --write --allow-loss", 12, &[]);
+}
+
+#[test]
+fn an_application_on_openraft_starts_with_a_bare_majority() {
+    for is_fastlog in [false, true] {
+        let case = Case::at("repair/two-clusters");
+        if is_fastlog {
+            case.shell("for n in staging/n?; do raftlog migrate $n/log.redb $n/log.fastlog --to fastlog && rm $n/log.redb; done");
+        }
+        case.shell("mv staging/n? .; find n1 n2 -type f -exec truncate -s 100 {} +");
+        let plan = &follow(&case, "n1 n2 n3")["plan"];
+        assert_eq!(plan["start"], json!(["n3", "n1"]));
+        assert_eq!(plan["rejoin"], json!(["n1", "n2"]));
+    }
+}
+
+#[test]
+fn converted_logs_of_vault_are_one_cluster() {
+    let case = rescue("vault-cluster");
+    for format in ["redb", "fastlog"] {
+        case.shell(&format!(
+            "for n in n1 n2 n3; do raftlog migrate $n $n.{format} --to {format}; done"
+        ));
+        case.says(&format!("compare n1.{format} n2.{format} n3.{format}"), 0, &[]);
+    }
+}
+
+#[test]
+fn a_restored_copy_is_warned_of_its_old_cluster() {
+    let case = rescue("consul-cluster");
+    let command = "recover n2 --address 11111111-2222-3333-4444-555555555555=127.0.0.1:8300";
+    case.says(command, 0, &["serf/local.snapshot", "rewind", "node-id"]);
+}
+
+#[test]
+fn the_verdict_names_the_node_with_the_warning() {
+    let case = rescue("consul-cluster");
+    case.shell("raftlog migrate n3 --in-place --to raft-wal");
+    case.zero("n3/raft/wal/wal-meta.db", 0, PAGE);
+    case.says("compare n1 n2 n3", 3, &["WARNING  n3 needs attention"]);
+}
