@@ -88,7 +88,15 @@ pub fn run(session: &Session, arguments: &Compare) -> Result<Exit> {
         }
         if let Some(steps) = planned {
             answer.next = Next(steps);
-            answer.advice.take_if(|_| matches!(plan, Some(Plan::Repair(_))));
+        }
+        // The remedy of a finding does not know the bases.
+        if let Some(Plan::Repair(members)) = &plan
+            && members
+                .iter()
+                .filter_map(|member| member.assessment.recommended())
+                .any(|fix| fix.uses_bases)
+        {
+            answer.advice = None;
         }
         let status = comparison.status();
         let Comparison { outcome, compared_state, .. } = comparison;
@@ -199,7 +207,9 @@ pub fn steps_without_leader(session: &Session, options: Options<'_>) -> Option<V
         Plan::Recover(recovery) => !recovery.is_avoidable,
         Plan::Repair(members) => members.iter().all(|member| member.path != path),
         Plan::Prepared { .. } => true,
-        Plan::Start { .. } | Plan::Restore { .. } | Plan::KeepOnly(_) => false,
+        Plan::Start { .. } | Plan::Restore { .. } | Plan::KeepOnly(_) | Plan::FromStore { .. } => {
+            false
+        }
     };
     replaces_own_steps.then(|| arguments.steps_of(&plan, compared.comparison.as_ref()))
 }

@@ -141,12 +141,8 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
         let new_addresses =
             planned.as_ref().map(|(_, addresses)| addresses.clone()).unwrap_or_default();
         let planned = planned.map(|(plan, _)| plan);
-        let mut plan = planned.inspect_err(|_| {
-            let errors = comparison.outcome.findings.iter().filter(|finding| finding.is_error());
-            let unopened = unopened.iter().map(|(_, advice)| advice.as_ref());
-            answer.advice =
-                unopened.chain(errors.map(|error| error.advice.as_ref())).flatten().next().cloned();
-        })?;
+        let mut plan =
+            planned.inspect_err(|_| answer.advice = first_remedy(&nodes, Some(&comparison)))?;
         let Plan { recovery, other_peers, removed, steps, .. } = &mut plan;
         let files = writing::files(session, recovery.peers.iter().chain(&*other_peers), steps);
         let kept = node_called(&nodes, &recovery.keep);
@@ -217,6 +213,15 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
         answer.text += &session.out.folded(&located.text());
         answer.result = Some(located);
         Ok(())
+    })
+}
+
+/// The remedy of the first node that cannot be opened, or else that of the first error.
+fn first_remedy(nodes: &[Given], comparison: Option<&Comparison>) -> Option<Advice> {
+    let unopened = nodes.iter().find_map(|node| node.read.as_ref().err()?.advice.clone());
+    unopened.or_else(|| {
+        let mut errors = comparison?.outcome.findings.iter().filter(|finding| finding.is_error());
+        errors.find_map(|error| error.advice.clone())
     })
 }
 

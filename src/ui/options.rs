@@ -87,7 +87,7 @@ impl<'o> Options<'o> {
         let consent = if is_safe_to_paste { Consent::Given } else { Consent::Withheld };
         let mut own = self.steps_of(first, consent);
         // In JSON, a remedy has only the commands that need no running server.
-        if self.has_remarks && self.assessment.can_export_rest(first) {
+        if self.has_remarks && !self.wants_copy && self.assessment.can_export_rest(first) {
             let [export, repeat] = steps_for_later_writes(self.path, self.path);
             own.insert(0, export);
             own.push(repeat);

@@ -47,6 +47,9 @@ impl ClusterPlan {
             Plan::Repair(_) => named("repair"),
             Plan::Restore { .. } => ClusterPlan { has_open_end: true, ..named("restore") },
             Plan::KeepOnly(_) => ClusterPlan { has_open_end: true, ..named("recover") },
+            Plan::FromStore { node, .. } => {
+                ClusterPlan { keep: Some(text(node)), has_open_end: true, ..named("recover") }
+            }
             Plan::Prepared { node, .. } => {
                 ClusterPlan { keep: Some(text(node)), ..named("prepared") }
             }
@@ -158,6 +161,15 @@ pub fn steps(
                 ),
                 again,
             ]
+        }
+        Plan::FromStore { node, last, advice } => {
+            let say = format!(
+                "these nodes cannot elect a leader. The store of {} has the most writes, up to entry {last}, so any \
+                 new cluster must be made from that store",
+                words::path(node)
+            );
+            let own = advice.iter().flat_map(|advice| remedy::in_words(advice).steps);
+            [Step::say(say)].into_iter().chain(own).collect()
         }
         Plan::KeepOnly(nodes) => vec![Step::both(
             "if no other voter can start, give up the damaged nodes, and any entries that only they have",

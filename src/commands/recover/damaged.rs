@@ -6,7 +6,7 @@ use raftlog_jobs::plan::{Plan, Recovery};
 
 use crate::assess::Error;
 use crate::change::Changed;
-use crate::commands::recover::{Recover, headline, refused, text};
+use crate::commands::recover::{Recover, first_remedy, headline, refused, text};
 use crate::commands::rewind::{self, Rewind};
 use crate::compare::nodes::{ClusterStatus, Comparison};
 use crate::compare::recover::{self, Refusal};
@@ -28,7 +28,7 @@ pub(super) fn follow(
     nodes: &[Given],
     answer: &mut Answer<Located<recover::Plan>>,
 ) -> Result<()> {
-    answer.advice = nodes.iter().find_map(|node| node.read.as_ref().err()?.advice.clone());
+    answer.advice = first_remedy(nodes, comparison);
     let obstacle = comparison.and_then(|found| found.node_to_keep().err());
     let why = match plan {
         Plan::Repair(_) | Plan::KeepOnly(_)
@@ -56,6 +56,9 @@ pub(super) fn follow(
         }
         Plan::Restore { .. } => "a backup has more entries than a recovery would keep".to_owned(),
         Plan::KeepOnly(_) => "raftlog cannot use the damaged nodes for a recovery".to_owned(),
+        Plan::FromStore { .. } => {
+            "only the server's own tools can recover from a store without its log".to_owned()
+        }
         Plan::Prepared { node, .. } => {
             format!("{} is already prepared for the recovery", words::path(node))
         }

@@ -120,3 +120,23 @@ fn the_verdict_names_the_node_with_the_warning() {
     case.zero("n3/raft/wal/wal-meta.db", 0, PAGE);
     case.says("compare n1 n2 n3", 3, &["WARNING  n3 needs attention"]);
 }
+
+#[test]
+fn etcd_is_recovered_from_a_store_that_is_ahead_of_its_log() {
+    let case = Case::of("etcd-old-copy");
+    let member = |case: &Case| case.json("compare n3")["result"]["nodes"][0]["member"].take();
+    let own_id = member(&case);
+    case.shell("rm -r n2/member/wal; truncate -s 2000 n3/member/wal/*.wal");
+    assert_eq!(follow(&case, "n1 n2 n3")["last_index"], 54);
+    assert_eq!(member(&case), own_id);
+    assert_eq!(case.start("n3")["answer"], "yes");
+}
+
+#[test]
+fn the_newest_store_is_chosen_even_without_its_log() {
+    let case = Case::of("etcd-old-copy");
+    case.shell("rm -r n[23]/member/wal");
+    case.says("compare n1 n2 n3", 4, &["snapshot restore n3/member/snap/db"]);
+    case.remove("n1/member/wal");
+    case.says("compare n1 n2 n3", 10, &["snapshot restore n3/member/snap/db"]);
+}

@@ -19,7 +19,7 @@ fn rescue(folder: &str) -> Case {
 /// Runs a printed command, which must not be refused.
 #[track_caller]
 fn run(case: &Case, command: &str) -> Value {
-    let report = case.json(command.strip_prefix("raftlog ").unwrap());
+    let report = case.json(&command.strip_prefix("raftlog ").unwrap().replace(" --json", ""));
     assert!(report["error"].is_null(), "{command}: {}", report["error"]);
     report
 }

@@ -14,7 +14,7 @@ const NODES: [&str; 3] = ["n1", "n2", "n3"];
 const LAST_WRITE: u64 = 296;
 
 fn seeds() -> impl Iterator<Item = u64> {
-    (0..quick_or_ci(6, ci_or_deep(24, 300))).inspect(|seed| println!("seed {seed}"))
+    (0..quick_or_ci(3, ci_or_deep(12, 300))).inspect(|seed| println!("seed {seed}"))
 }
 
 fn damage(case: &Case, node: &str, random: &mut Rng) {

@@ -106,3 +106,21 @@ fn a_missing_log_is_offered_the_restore_of_its_base() {
     let report = case.json("verify consul --base b.tar.gz");
     assert_eq!(next_commands(&report)[0], "raftlog restore b.tar.gz consul --in-place");
 }
+
+#[test]
+fn a_rebuild_on_a_full_disk_gets_no_command_that_would_be_refused() {
+    let case = rescue("");
+    if !case.shell("mkdir full && unshare -rm mount -t tmpfs none full").status.success() {
+        skipped_tests::skip("this user may not mount a file system");
+        return;
+    }
+    case.zero("consul/raft/raft.db", 47 * PAGE, PAGE);
+    let done = case.shell(&format!(
+        "unshare -rm sh -c 'mount -t tmpfs -o size=2m none full; cp -a consul/. full; cat /dev/zero > full/filler
+         \"$0\" repair full --in-place --allow-loss --json' '{}'",
+        env!("CARGO_BIN_EXE_raftlog")
+    ));
+    let report: serde_json::Value = serde_json::from_slice(&done.stdout).unwrap();
+    assert_eq!(report["exit_code"], 14, "{report}");
+    assert!(report["next"][0]["command"].is_null(), "{report}");
+}

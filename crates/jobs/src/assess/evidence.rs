@@ -5,6 +5,7 @@ use std::path::Path;
 use crate::assess::candidates::Assessor;
 use crate::assess::rebuild::BaseKind;
 use crate::assess::{Fix, Kind, Voters, procedures};
+use crate::model::remedy::Advice;
 use crate::model::{Finding, Rule, Severity};
 use crate::repair::{BaseUse, UnusedKind};
 use crate::verify::{Answer, Report};
@@ -37,6 +38,7 @@ impl Assessor<'_> {
                 }
             }
         }
+        let voters = if voters == Voters::Unknown { repaired.voters } else { voters };
         if let Some(restore) = self.restoring_later_copy(report, voters, bases) {
             options.insert(0, restore);
         }
@@ -69,7 +71,8 @@ impl Assessor<'_> {
             let found =
                 format!("{found}: if that is a copy of this node, the node has lost writes");
             add_warning(report, Rule::LOST_COMMIT, found);
-            return None;
+            let remedy = procedures::if_older_copy(path);
+            return Some(Fix::by_hand(&Advice::usual(remedy, self.path.into())));
         }
         let found = format!("{found}, so the log of this sole voter is an older copy");
         if let Some(start) = &mut report.start {

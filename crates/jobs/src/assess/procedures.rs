@@ -71,6 +71,18 @@ pub(super) fn restore(base: &Path, last: LogIndex, kind: BaseKind, is_related: b
     Procedure::sentence("restore-backup", Loss::LaterWrites, &say).losing(Lost::After(last)).into()
 }
 
+/// For a node that ends before `base`, if its files do not prove a loss.
+pub(super) fn if_older_copy(base: &str) -> Remedy {
+    let text = [
+        format!("If {base} is from another node, start this node as it is"),
+        format!(
+            "Otherwise do not start it. If this is a single-node cluster, restore {base} with `raftlog \
+             restore --in-place`. If there are other voters, let the node rejoin as a new member"
+        ),
+    ];
+    Procedure::sentences("restore-backup", Loss::LaterWrites, text).into()
+}
+
 /// The condition for starting a node that goes on by itself after these `losses`.
 pub(super) fn unless_grown(losses: Losses) -> Vec<String> {
     Vec::from_iter(losses.entries.then(|| UNLESS_GROWN.to_owned()))

@@ -14,6 +14,7 @@ use crate::compare::nodes::{
     Comparison, ConflictKind, LeftOutKind, NodeView, Standing, WhyNot, WhyNotKind,
 };
 use crate::event::Observer;
+use crate::model::remedy::Advice;
 use crate::model::{Finding, LogIndex, Order, Rule, Severity, Term};
 use crate::store::StoreError;
 use crate::vfs::{Clock, Fs};
@@ -57,6 +58,12 @@ pub enum Plan {
     },
     /// Recover the cluster from these nodes as they are, and give up the others.
     KeepOnly(Vec<PathBuf>),
+    /// A node without a log has the newest store. Its `advice` has the server's own way to a new cluster.
+    FromStore {
+        node: PathBuf,
+        last: LogIndex,
+        advice: Option<Box<Advice>>,
+    },
     Recover(Box<Recovery>),
     /// A recovery has prepared this node, and its server has not run since.
     Prepared {
@@ -161,7 +168,9 @@ impl Planner<'_> {
                 let repaired = member.assessment.repaired();
                 repaired.map(|repaired| repaired.repair.first_index.unwrap_or(LogIndex(u64::MAX)))
             });
-            return Ok(Some(Plan::Repair(repairs)));
+            // The steps for a single node are those of `verify`.
+            let has_bases = self.nodes.len() + self.backups.len() > 1;
+            return Ok(has_bases.then_some(Plan::Repair(repairs)));
         }
         if cluster.needs_decision() || !cluster.members.iter().any(Member::starts_later) {
             return Ok(None);

@@ -14,7 +14,9 @@ use crate::model::change::Losses;
 use crate::model::{IndexRange, LogIndex, Term};
 use crate::plan::member::Condition;
 use crate::plan::survivor::{Survivor, Way, salvage};
-use crate::plan::{Backup, Cluster, Member, Plan, Planner, is_of_other_cluster, procedures, views};
+use crate::plan::{
+    Backup, Cluster, Member, Plan, Planner, can_vote, is_of_other_cluster, procedures, views,
+};
 use crate::rewind::Purpose;
 use crate::store::StoreError;
 use crate::store::target::Target;
@@ -64,6 +66,25 @@ impl Planner<'_> {
             && cluster.paths(Condition::Waiting).is_empty()
         {
             return Ok(None);
+        }
+        let stores = cluster
+            .members
+            .iter()
+            .filter_map(|member| Some((self.last_in_lone_store(member, observer)?, member)));
+        if let Some((last, member)) = stores.max_by_key(|(last, _)| *last)
+            && Some(last) > end.map(|(_, index)| index)
+            && views(cluster.comparison)
+                .iter()
+                .filter(|view| can_vote(view))
+                .all(|view| view.last_index < Some(last))
+        {
+            let advice =
+                member.assessment.recommended().and_then(|fix| fix.remedies.first()).cloned();
+            return Ok(Some(Plan::FromStore {
+                node: member.path.clone(),
+                last,
+                advice: advice.map(Box::new),
+            }));
         }
         let has_steps = cluster.comparison.is_some_and(|found| found.is_recovered_by_steps);
         let is_remote_ahead = cluster.remote.iter().any(|view| end_of(view) > end);

@@ -8,11 +8,12 @@ use crate::event::Observer;
 use crate::model::{LogIndex, Term};
 use crate::plan::{Member, Planner};
 use crate::repair;
+use crate::rewind::input::{Input, Opening};
 use crate::rewind::{self, Purpose, Refusal};
 use crate::store::servers::Recovers;
 use crate::store::snapshots::is_hashicorp_format;
 use crate::store::target::Target;
-use crate::store::{Format, Owner, Recognised, StoreError};
+use crate::store::{Format, Level, Owner, Recognised, StoreError, unused_name};
 use crate::verify::Report;
 use crate::vfs::overlay::Overlay;
 use crate::vfs::{Clock, Fs};
@@ -92,24 +93,24 @@ impl Planner<'_> {
         let mut servers = members.iter().filter_map(|member| member.description()?.server());
         let server = servers.find(|server| server.operation.undo.is_some());
         let mut survivors = Vec::new();
-        for member in members.iter().filter(|member| member.is_embedded()) {
-            if let Some(end) = end_of(&member.assessment.report) {
-                survivors.push(Survivor { member, end, way: Way::Unchanged });
-            }
-            if let Some(files) = self.with_salvaged_log(self.fs, member, observer)
-                && let Some(end) =
-                    end_of(&member.request.check.run(&files, self.clock, &member.path, observer))
-            {
-                survivors.push(Survivor { member, end, way: Way::NewLog });
-            }
+        // A node can supply its snapshot to another one only if its own log opens, so all are salvaged first.
+        let written: Arc<dyn Fs> = Arc::new(Overlay::new(Arc::clone(self.fs)));
+        let shown = Overlay::new(Arc::clone(&written));
+        for member in members.iter().filter(|member| server.is_some() || member.is_embedded()) {
+            self.show_salvaged_log(member, &written, &shown, observer);
         }
-        let Some(server) = server else { return Ok(survivors) };
-        // A node can supply its snapshot to another one only if its own log opens.
-        let mut salvaged = Arc::clone(self.fs);
+        let salvaged: Arc<dyn Fs> = Arc::new(shown);
         for member in members {
-            salvaged = self.with_salvaged_log(&salvaged, member, observer).unwrap_or(salvaged);
-        }
-        for member in members {
+            if member.is_embedded() {
+                let report =
+                    member.request.check.run(&salvaged, self.clock, &member.path, observer);
+                for (report, way) in
+                    [(&member.assessment.report, Way::Unchanged), (&report, Way::NewLog)]
+                {
+                    survivors.extend(end_of(report).map(|end| Survivor { member, end, way }));
+                }
+            }
+            let Some(server) = server else { continue };
             survivors.extend(self.rebuilt(member, server, &salvaged, observer)?);
             // A salvage may stop at a hole that a state covers.
             if member
@@ -122,25 +123,25 @@ impl Planner<'_> {
         Ok(survivors)
     }
 
-    /// `files`, in which `member` has a salvaged log. `None` if nothing usable can be salvaged.
-    fn with_salvaged_log(
+    /// Salvages the log of `member` into `written`, and puts the result in its place in `shown`. `None` if
+    /// nothing usable can be salvaged.
+    fn show_salvaged_log(
         &self,
-        files: &Arc<dyn Fs>,
         member: &Member,
+        written: &Arc<dyn Fs>,
+        shown: &Overlay,
         observer: &mut dyn Observer,
-    ) -> Option<Arc<dyn Fs>> {
+    ) -> Option<()> {
         let found = member.description()?;
         if found.files.iter().map(|file| file.size_bytes).fold(0, u64::saturating_add)
             > IN_MEMORY_BYTES_MAX
         {
             return None;
         }
-        let written: Arc<dyn Fs> = Arc::new(Overlay::new(Arc::clone(files)));
+        let result = unused_name(written.as_ref(), IN_MEMORY.as_ref(), "");
         let replace_partial = false;
-        let target =
-            Target::check(Arc::clone(&written), IN_MEMORY.as_ref(), replace_partial).ok()?;
-        let shown = Overlay::new(Arc::clone(&written));
-        match salvage(&member.request, &written, self.clock, &member.path, target.clone(), observer)
+        let target = Target::check(Arc::clone(written), &result, replace_partial).ok()?;
+        match salvage(&member.request, written, self.clock, &member.path, target.clone(), observer)
         {
             Ok(Trial { repaired: Ok(repaired), set_aside, .. }) => {
                 if member.is_embedded() && !repaired.replaces_source {
@@ -154,9 +155,24 @@ impl Planner<'_> {
             }
             _ => return None,
         }
-        shown.substitute(&found.store, IN_MEMORY.as_ref()).ok()?;
-        shown.hide(IN_MEMORY.as_ref()).ok()?;
-        Some(Arc::new(shown))
+        shown.substitute(&found.store, &result).ok()
+    }
+
+    /// The last entry in the intact store of a node whose log, and with it the node's id, is gone.
+    pub(super) fn last_in_lone_store(
+        &self,
+        member: &Member,
+        observer: &mut dyn Observer,
+    ) -> Option<LogIndex> {
+        let error = member.assessment.report.open_error()?;
+        let of_remains = error.remains.as_deref().map(|(server, _)| *server);
+        let server = of_remains.or_else(|| member.description()?.server())?;
+        let log = member.path.join(server.log.opens.first()?.path);
+        let store = log.with_file_name(server.operation.undo?.own_layout?.database);
+        let check = &self.request.check;
+        let opening =
+            Opening { options: &check.open, scratch: &check.scratch, database_level: Level::Full };
+        Some(Input::open(self.fs, self.clock, &store, opening, observer).ok()?.last())
     }
 
     fn rebuilt<'m>(
