@@ -140,3 +140,11 @@ fn the_newest_store_is_chosen_even_without_its_log() {
     case.remove("n1/member/wal");
     case.says("compare n1 n2 n3", 10, &["snapshot restore n3/member/snap/db"]);
 }
+
+#[test]
+fn a_damaged_node_does_not_decide_how_another_one_is_read() {
+    let case = Case::at("repair/raft-rs-lost-votes");
+    let plan = &follow(&case, "n1 n2 n3")["plan"];
+    assert_eq!(plan["keep"], "n2");
+    assert_eq!(plan["rejoin"], json!(["n1", "n3"]));
+}

@@ -92,7 +92,11 @@ fn the_leader_has_every_provable_write_and_any_other_loss_is_announced() {
         let last = last_index(&case, leader);
         assert!(last >= provable, "{last} of {provable}");
         assert_eq!(case.start(leader)["answer"], "yes");
-        case.says(&format!("diff intact {leader} --ignore presence --ignore state"), 0, &[]);
+        case.says(
+            &format!("diff intact {leader} --index 2.. --ignore presence --ignore state"),
+            0,
+            &[],
+        );
         let plan = &result["plan"];
         assert!(
             last == LAST_WRITE

@@ -10,7 +10,7 @@ use crate::plan::{Member, Planner};
 use crate::repair;
 use crate::rewind::input::{Input, Opening};
 use crate::rewind::{self, Purpose, Refusal};
-use crate::store::servers::Recovers;
+use crate::store::servers::{Recovers, all};
 use crate::store::snapshots::is_hashicorp_format;
 use crate::store::target::Target;
 use crate::store::{Format, Level, Owner, Recognised, StoreError, unused_name};
@@ -164,11 +164,14 @@ impl Planner<'_> {
         member: &Member,
         observer: &mut dyn Observer,
     ) -> Option<LogIndex> {
-        let error = member.assessment.report.open_error()?;
-        let of_remains = error.remains.as_deref().map(|(server, _)| *server);
-        let server = of_remains.or_else(|| member.description()?.server())?;
-        let log = member.path.join(server.log.opens.first()?.path);
-        let store = log.with_file_name(server.operation.undo?.own_layout?.database);
+        member.assessment.report.open_error()?;
+        let servers = all()
+            .filter(|server| server.operation.undo.is_some_and(|undo| undo.own_layout.is_some()));
+        let places =
+            servers.filter_map(|server| server.operation.keys).flat_map(|keys| keys.state_paths);
+        let store = places
+            .map(|place| member.path.join(place))
+            .find(|path| self.fs.metadata(path).is_ok())?;
         let check = &self.request.check;
         let opening =
             Opening { options: &check.open, scratch: &check.scratch, database_level: Level::Full };

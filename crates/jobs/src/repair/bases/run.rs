@@ -70,6 +70,7 @@ impl Request<'_> {
                 group.first_index.zip(group.last_index).and_then(|(a, b)| IndexRange::new(a, b));
             uses.iter_mut().for_each(|it| it.keep_only(group.group.as_deref(), kept));
         }
+        repaired.account.needs_bases |= bases.0.iter().any(|base| base.shows_encoding);
         // The result may rest on the comparison alone.
         if repaired.account.needs_bases && uses.iter().all(|it| it.unused.is_some()) {
             for used in &mut uses {
