@@ -162,14 +162,13 @@ pub fn steps(
                 again,
             ]
         }
-        Plan::FromStore { node, last, advice } => {
+        Plan::FromStore { node, last } => {
             let say = format!(
                 "these nodes cannot elect a leader. The store of {} has the most writes, up to entry {last}, so any \
-                 new cluster must be made from that store",
+                 new cluster must be made from that store. Follow the steps for members without a leader in",
                 words::path(node)
             );
-            let own = advice.iter().flat_map(|advice| remedy::in_words(advice).steps);
-            [Step::say(say)].into_iter().chain(own).collect()
+            vec![Step::both(say, location::command("verify", node, ""))]
         }
         Plan::KeepOnly(nodes) => vec![Step::both(
             "if no other voter can start, give up the damaged nodes, and any entries that only they have",

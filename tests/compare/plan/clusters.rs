@@ -136,9 +136,10 @@ fn etcd_is_recovered_from_a_store_that_is_ahead_of_its_log() {
 fn the_newest_store_is_chosen_even_without_its_log() {
     let case = Case::of("etcd-old-copy");
     case.shell("rm -r n[23]/member/wal");
-    case.says("compare n1 n2 n3", 4, &["snapshot restore n3/member/snap/db"]);
+    case.says("compare n1 n2 n3", 4, &["raftlog verify n3"]);
     case.remove("n1/member/wal");
-    case.says("compare n1 n2 n3", 10, &["snapshot restore n3/member/snap/db"]);
+    case.says("compare n1 n2 n3", 10, &["raftlog verify n3"]);
+    case.says("verify n3", 10, &["snapshot restore n3/member/snap/db"]);
 }
 
 #[test]

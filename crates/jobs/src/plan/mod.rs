@@ -14,7 +14,6 @@ use crate::compare::nodes::{
     Comparison, ConflictKind, LeftOutKind, NodeView, Standing, WhyNot, WhyNotKind,
 };
 use crate::event::Observer;
-use crate::model::remedy::Advice;
 use crate::model::{Finding, LogIndex, Order, Rule, Severity, Term};
 use crate::store::StoreError;
 use crate::vfs::{Clock, Fs};
@@ -58,11 +57,10 @@ pub enum Plan {
     },
     /// Recover the cluster from these nodes as they are, and give up the others.
     KeepOnly(Vec<PathBuf>),
-    /// A node without a log has the newest store. Its `advice` has the server's own way to a new cluster.
+    /// A node without a log has the newest store. Only the server's own tools make a cluster of it.
     FromStore {
         node: PathBuf,
         last: LogIndex,
-        advice: Option<Box<Advice>>,
     },
     Recover(Box<Recovery>),
     /// A recovery has prepared this node, and its server has not run since.

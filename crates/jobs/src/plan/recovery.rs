@@ -78,13 +78,7 @@ impl Planner<'_> {
                 .filter(|view| can_vote(view))
                 .all(|view| view.last_index < Some(last))
         {
-            let advice =
-                member.assessment.recommended().and_then(|fix| fix.remedies.first()).cloned();
-            return Ok(Some(Plan::FromStore {
-                node: member.path.clone(),
-                last,
-                advice: advice.map(Box::new),
-            }));
+            return Ok(Some(Plan::FromStore { node: member.path.clone(), last }));
         }
         let has_steps = cluster.comparison.is_some_and(|found| found.is_recovered_by_steps);
         let is_remote_ahead = cluster.remote.iter().any(|view| end_of(view) > end);
