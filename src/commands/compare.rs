@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use raftlog_jobs::plan::Plan;
+use raftlog_jobs::plan::{Member, Plan};
 
 use crate::compare::nodes::{Comparison, Standing};
 use crate::compare::nodes::{Conflict, ConflictKind};
@@ -90,11 +90,8 @@ pub fn run(session: &Session, arguments: &Compare) -> Result<Exit> {
             answer.next = Next(steps);
         }
         // The remedy of a finding does not know the bases.
-        if let Some(Plan::Repair(members)) = &plan
-            && members
-                .iter()
-                .filter_map(|member| member.assessment.recommended())
-                .any(|fix| fix.uses_bases)
+        if let Some(Plan::Repair { members, .. }) = &plan
+            && members.iter().any(Member::uses_bases)
         {
             answer.advice = None;
         }
@@ -205,7 +202,7 @@ pub fn steps_without_leader(session: &Session, options: Options<'_>) -> Option<V
     let plan = session.plan(&compared.nodes, compared.comparison.as_mut(), None).ok()??;
     let replaces_own_steps = match &plan {
         Plan::Recover(recovery) => !recovery.is_avoidable,
-        Plan::Repair(members) => members.iter().all(|member| member.path != path),
+        Plan::Repair { members, .. } => members.iter().all(|member| member.path != path),
         Plan::Prepared { .. } => true,
         Plan::Start { .. } | Plan::Restore { .. } | Plan::KeepOnly(_) | Plan::FromStore { .. } => {
             false

@@ -9,6 +9,7 @@ use serde::Serialize;
 use crate::compare::nodes::Comparison;
 use crate::model::IndexRange;
 use crate::ui::failure::{Failure, Kind, Result};
+use crate::ui::finding_parts::after_precautions;
 use crate::ui::flags::KnownArgs;
 use crate::ui::nodes::{Given, Stored};
 use crate::ui::options::Options;
@@ -44,7 +45,7 @@ impl ClusterPlan {
     pub fn of(plan: &Plan) -> ClusterPlan {
         let named = |course| ClusterPlan { course, ..ClusterPlan::default() };
         match plan {
-            Plan::Repair(_) => named("repair"),
+            Plan::Repair { .. } => named("repair"),
             Plan::Restore { .. } => ClusterPlan { has_open_end: true, ..named("restore") },
             Plan::KeepOnly(_) => ClusterPlan { has_open_end: true, ..named("recover") },
             Plan::FromStore { node, .. } => {
@@ -122,7 +123,7 @@ impl Session {
         match (planner.plan(comparison, &mut self.watch()), self.interruption.exit()) {
             // A node that is running, or whose path is mistyped, is not lost.
             (Ok(plan), None) => {
-                Ok(plan.filter(|plan| are_all_known || matches!(plan, Plan::Repair(_))))
+                Ok(plan.filter(|plan| are_all_known || matches!(plan, Plan::Repair { .. })))
             }
             (_, exit) => Err(Failure::cancelled(exit)),
         }
@@ -141,9 +142,9 @@ pub fn steps(
     let given = &sorted;
     let again = Step::both("then compare again", location::command_on_all("compare", given, flags));
     match plan {
-        Plan::Repair(members) => {
-            let repairs = members.iter().filter_map(|member| options_of(member).as_one_step());
-            repairs.chain([again]).collect()
+        Plan::Repair { members, later } => {
+            let repairs = members.iter().flat_map(steps_to_repair);
+            repairs.chain([again]).chain(later.iter().flat_map(steps_after_election)).collect()
         }
         Plan::Start { first, later } => steps_to_start(first, later, comparison),
         Plan::Restore { backup, node, last } => {
@@ -212,17 +213,32 @@ fn steps_to_start(
             vec![Step::say(format!("start only {names}, and wait until they have a leader"))]
         }
     };
-    for member in later {
-        let name = words::path(&member.path);
-        let own = options_of(member).steps_of_recommended();
-        if member.is_waiting() {
-            steps.push(Step::say(format!("then start {name}")));
-        } else if own.is_empty() {
-            steps.push(Step::run(location::command("verify", &member.path, "")));
-        } else {
-            steps.push(Step::say(format!("then, for {name}:")));
-            steps.extend(own);
-        }
+    steps.extend(later.iter().flat_map(steps_after_election));
+    steps
+}
+
+/// The steps that `verify` prints first.
+fn own_steps(member: &Member) -> Vec<Step> {
+    after_precautions(&member.assessment.report.findings, options_of(member).steps_of_recommended())
+}
+
+fn steps_to_repair(member: &Member) -> Vec<Step> {
+    if member.uses_bases() {
+        Vec::from_iter(options_of(member).as_one_step())
+    } else {
+        own_steps(member)
     }
+}
+
+fn steps_after_election(member: &Member) -> Vec<Step> {
+    let name = words::path(&member.path);
+    if member.is_waiting() {
+        return vec![Step::say(format!("then start {name}"))];
+    }
+    let mut steps = own_steps(member);
+    if steps.is_empty() {
+        steps.push(Step::run(location::command("verify", &member.path, "")));
+    }
+    steps.insert(0, Step::say(format!("then, for {name}:")));
     steps
 }

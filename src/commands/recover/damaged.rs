@@ -31,7 +31,7 @@ pub(super) fn follow(
     answer.advice = first_remedy(nodes, comparison);
     let obstacle = comparison.and_then(|found| found.node_to_keep().err());
     let why = match plan {
-        Plan::Repair(_) | Plan::KeepOnly(_)
+        Plan::Repair { .. } | Plan::KeepOnly(_)
             if let Some(why @ (Refusal::DoesNotStart { .. } | Refusal::Doubtful { .. })) =
                 obstacle =>
         {
@@ -48,7 +48,7 @@ pub(super) fn follow(
                 Some(Located { plan, ..Located::new(result, status, nodes, Vec::new()) });
             return Ok(());
         }
-        Plan::Repair(_) => {
+        Plan::Repair { .. } => {
             "nodes can be repaired, and the cluster may then need no recovery".to_owned()
         }
         Plan::Start { .. } => {

@@ -61,6 +61,11 @@ impl Member {
         report.archive.is_some() || matches!(report.found, Some(Found::Archive(_)))
     }
 
+    /// Whether its recommended fix depends on the other nodes or the backups.
+    pub fn uses_bases(&self) -> bool {
+        self.assessment.recommended().is_some_and(|fix| fix.uses_bases)
+    }
+
     /// Whether it only has to start after the election.
     pub fn is_waiting(&self) -> bool {
         self.condition == Condition::Waiting

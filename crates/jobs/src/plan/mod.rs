@@ -42,8 +42,11 @@ pub struct Backup {
 
 /// What to do next.
 pub enum Plan {
-    /// Repair these nodes in this order, and plan again.
-    Repair(Vec<Member>),
+    /// Repair these nodes in this order, and plan again. The `later` nodes will need a leader in any case.
+    Repair {
+        members: Vec<Member>,
+        later: Vec<Member>,
+    },
     /// The `first` nodes elect a leader, and the `later` ones then follow their own remedies.
     Start {
         first: Vec<PathBuf>,
@@ -73,7 +76,8 @@ pub enum Plan {
 impl Plan {
     /// Whether it repairs only nodes that a recovery from an intact node would give up anyway.
     pub fn is_optional_for_recovery(&self, comparison: &Comparison) -> bool {
-        let (Plan::Repair(members), Ok((_, intact))) = (self, comparison.survivor(None, &[]))
+        let (Plan::Repair { members, .. }, Ok((_, intact))) =
+            (self, comparison.survivor(None, &[]))
         else {
             return false;
         };
@@ -166,9 +170,15 @@ impl Planner<'_> {
                 let repaired = member.assessment.repaired();
                 repaired.map(|repaired| repaired.repair.first_index.unwrap_or(LogIndex(u64::MAX)))
             });
+            // Entries from bases may also make the other nodes repairable.
+            let is_final = !repairs.iter().any(Member::uses_bases)
+                && cluster.ready().len() + repairs.len() >= cluster.majority();
+            cluster.members.retain(|member| is_final && member.condition == Condition::Lost);
             // The steps for a single node are those of `verify`.
             let has_bases = self.nodes.len() + self.backups.len() > 1;
-            return Ok(has_bases.then_some(Plan::Repair(repairs)));
+            return Ok(
+                has_bases.then_some(Plan::Repair { members: repairs, later: cluster.members })
+            );
         }
         if cluster.needs_decision() || !cluster.members.iter().any(Member::starts_later) {
             return Ok(None);
