@@ -1,4 +1,4 @@
-"""The damage that `follow.py` does to the files of node 1."""
+"""The damage that `follow.py` does to the files of a node."""
 
 import random
 import signal
@@ -16,24 +16,28 @@ def files_in(path: Path) -> list[Path]:
     return [it for it in [path, *sorted(path.rglob("*"))] if it.is_file() and used(it)]
 
 
-def newest_log_file(scene: Scene) -> Path:
-    log = scene.cluster.data(1) / scene.cluster.log
+def newest_log_file(scene: Scene, node: int = 1) -> Path:
+    log = scene.cluster.data(node) / scene.cluster.log
     return log if log.is_file() else max(it for it in files_in(log) if it.suffix in APPENDED)
 
 
+def state_files(scene: Scene, node: int) -> list[Path]:
+    """The snapshots and the store. raftlog cannot read the state file of the examples."""
+    data = scene.cluster.data(node)
+    return [file for file in files_in(data) if file == data / scene.cluster.store or file.suffix == ".snap" or file.parent.parent.name == "snapshots"]
+
+
 def any_file(scene: Scene, chance: random.Random) -> Path:
-    """A file of the log, a snapshot or the store. raftlog cannot read the state file of the example."""
-    cluster = scene.cluster
-    node = cluster.data(1)
-    state = [it for it in files_in(node) if it == node / cluster.store or it.suffix == ".snap" or it.parent.parent.name == "snapshots"]
-    return chance.choice(state if chance.random() < 0.35 and state else files_in(node / cluster.log))
+    """A file of the log, a snapshot or the store."""
+    state = state_files(scene, 1)
+    return chance.choice(state if chance.random() < 0.35 and state else files_in(scene.cluster.data(1) / scene.cluster.log))
 
 
-def spoil(scene: Scene, kind: str, file: Path, chance: random.Random) -> str:
+def spoil(scene: Scene, kind: str, file: Path, chance: random.Random, node: int = 1) -> str:
     """Damages a file or folder, and describes the damage."""
-    trouble = Trouble(kind, str(file.relative_to(scene.cluster.data(1))))
+    trouble = Trouble(kind, str(file.relative_to(scene.cluster.data(node))))
     before = used(file) if kind == "zeroed" else b""
-    damage(scene, trouble, chance)
+    damage(scene, trouble, chance, node)
     if kind == "zeroed":
         return f"{trouble} at {differences(before, used(file), PAGE)[0]} of {len(before)}"
     return f"{trouble} to {file.stat().st_size}" if kind == "cut" else str(trouble)
@@ -47,6 +51,15 @@ def zero_needed_page(scene: Scene, chance: random.Random) -> str:
             return description
         scene.set_stage(scene.whole)
     return spoil(scene, "zeroed", newest_log_file(scene), chance)
+
+
+def zero_write(file: Path, key: str) -> str:
+    """Zeroes each page that has this write, because a database keeps old copies in its free pages."""
+    data = used(file)
+    pages = [at for at in range(0, len(data), PAGE) if key.encode() in data[at : at + PAGE + len(key) - 1]]
+    for at in pages:
+        overwrite(file, at, bytes(min(PAGE, len(data) - at)))
+    return f"zeroed {key} in {file.name}, at {pages}"
 
 
 def block(data: bytes, at: int, size: int) -> bytes:

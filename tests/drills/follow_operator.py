@@ -56,6 +56,8 @@ class Follower(Operator):
         # For each change that can be reverted, the losses that had been announced before it.
         self.changes: list[list[tuple[int, float]]] = []
         self.has_consented = False
+        # The backup that the operator passes to the first command.
+        self.base = ""
 
     def note(self, text: str) -> None:
         self.transcript.append(f"# {text}")
@@ -88,11 +90,14 @@ class Follower(Operator):
     def advice(self, report: dict) -> dict:
         return advice_of(report, self.scene.is_alone)
 
+    def first_command(self) -> str:
+        return f"raftlog verify {self.path}" + (f" --base {self.base}" if self.base else "")
+
     def rescue(self) -> End:
         """Follows `verify`, again after each change, until only the server's own steps are left."""
         self.seen.clear()
         for _ in range(MOST_CHANGES):
-            end = self.pursue(f"raftlog verify {self.path}", [])
+            end = self.pursue(self.first_command(), [])
             if end is None:
                 raise Violation("dead end", "no step is left")
             if end is not End.CHANGED:

@@ -148,9 +148,9 @@ def cause(scene: Scene, case: Case, seed: int) -> None:
             os.chmod(cluster.data(1) / trouble.file, 0o600)
 
 
-def damage(scene: Scene, trouble: Trouble, chance: random.Random) -> None:
+def damage(scene: Scene, trouble: Trouble, chance: random.Random, victim: int = 1) -> None:
     cluster = scene.cluster
-    file = cluster.data(1) / trouble.file
+    file = cluster.data(victim) / trouble.file
     match trouble.kind:
         case "no-quorum":
             for node in cluster.others(1):

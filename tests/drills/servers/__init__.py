@@ -6,6 +6,7 @@ from .dqlite import Dqlite
 from .etcd import Etcd34, Etcd35, Etcd36, Etcd37
 from .example import ExampleOnFastLog, ExampleOnRedb
 from .hashicorp import Consul, Nomad, Vault
+from .kvnode import OpenraftOnFastLog, OpenraftOnRedb, RaftRsOnFastLog, RaftRsOnRedb
 from .lxd import Lxd
 from .sofajraft import SofaJraft
 from .swarm import Swarm
@@ -25,4 +26,11 @@ SERVERS: dict[str, type[Cluster]] = {
     "swarm": Swarm,
 }
 # raftlog knows the logs of these applications, but cannot predict whether they start.
-EXAMPLES: dict[str, type[Cluster]] = {"kv-redb": ExampleOnRedb, "kv-fastlog": ExampleOnFastLog}
+EXAMPLES: dict[str, type[Cluster]] = {
+    "kv-redb": ExampleOnRedb,
+    "kv-fastlog": ExampleOnFastLog,
+    "openraft-redb": OpenraftOnRedb,
+    "openraft-fastlog": OpenraftOnFastLog,
+    "raft-rs-redb": RaftRsOnRedb,
+    "raft-rs-fastlog": RaftRsOnFastLog,
+}

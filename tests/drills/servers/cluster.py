@@ -102,7 +102,8 @@ class Cluster:
 
     def helper(self, node: int) -> int:
         """A voter that can take this node in, or remove it."""
-        return next(it for it in self.voters if it != node)
+        others = [voter for voter in self.voters if voter != node]
+        return next(filter(self.is_alive, others), others[0])
 
     def path(self, node: int) -> str:
         return str(Path(f"n{node}", self.subdirectory))
@@ -274,6 +275,14 @@ class Cluster:
         """What an operator does about the remedy `rejoin`, when the others have a leader."""
         self.set_aside(node)
         self.add(node)
+
+    def replace(self, node: int) -> None:
+        """Removes the member, and lets the node join under a new id. Most servers choose that id themselves."""
+        self.rejoin(node)
+
+    def member_id(self, node: int) -> str:
+        """The id that the configuration gives to the node."""
+        return f"n{node}"
 
     def start_as_survivor(self, node: int) -> None:
         """Starts the node that `recover` has kept."""

@@ -1,7 +1,8 @@
 //! A key-value node with one voter and no network, for `tests/drills/lifecycle.py`.
 //!
 //! Once it has applied its log, the node prints `ready CLUSTER_ID KEY...`. It then answers each line
-//! `put KEY...` or `purge` with `ok`, and stops cleanly when its input ends.
+//! `put KEY...` or `purge` with `ok`, and stops cleanly when its input ends. With `--member`, the node
+//! instead runs in a cluster, as `member.rs` describes.
 //!
 //! It uses only calls that the adapters of 0.3.0 have, because it also writes the fixtures of earlier
 //! releases.
@@ -9,6 +10,7 @@
 #![allow(clippy::print_stdout, clippy::disallowed_methods, reason = "an ordinary application")]
 
 mod machine;
+mod member;
 mod on_openraft;
 mod on_raft_rs;
 mod settings;

@@ -4,6 +4,8 @@ use std::path::PathBuf;
 
 use clap::{Parser, ValueEnum};
 
+use crate::member::ClusterSettings;
+
 #[derive(Clone, Copy, ValueEnum)]
 pub enum Library {
     Openraft,
@@ -58,6 +60,8 @@ pub struct Settings {
     /// The directory also has the log of another shard
     #[arg(long)]
     pub beside_other_logs: bool,
+    #[command(flatten)]
+    pub cluster: ClusterSettings,
 }
 
 impl Settings {

@@ -1,5 +1,6 @@
 //! The node on openraft.
 
+mod member;
 mod network;
 mod old_store;
 mod state_machine;
@@ -21,7 +22,6 @@ use crate::machine::Data;
 use crate::settings::{Mode, Settings, configure};
 use crate::tables::RedbLog;
 use crate::{Group, serve};
-use network::NoNetwork;
 use state_machine::StateMachine;
 
 openraft::declare_raft_types!(pub Types: D = String, R = (), NodeId = u64, Node = BasicNode);
@@ -105,8 +105,12 @@ fn run(
     let mut nodes = Vec::new();
     for (log, machine) in logs.into_iter().zip(data.machines) {
         let machine = StateMachine::open(machine, &settings.state)?;
+        if let Some(id) = settings.cluster.member {
+            return runtime.block_on(member::run(id, &settings.cluster, log, machine));
+        }
+        let network = settings.cluster.clone();
         let raft =
-            runtime.block_on(Raft::new(1, Arc::clone(&config), NoNetwork, log, machine.clone()))?;
+            runtime.block_on(Raft::new(1, Arc::clone(&config), network, log, machine.clone()))?;
         let node = Node { runtime, raft, machine };
         runtime.block_on(node.lead())?;
         nodes.push(node);
@@ -118,6 +122,23 @@ fn run(
     Ok(())
 }
 
+async fn wait_until(
+    raft: &Raft<Types>,
+    goal: &str,
+    is_reached: fn(&RaftMetrics<u64, BasicNode>) -> bool,
+) -> Result<()> {
+    raft.wait(Some(Duration::from_secs(30))).metrics(is_reached, goal).await?;
+    Ok(())
+}
+
+async fn purge(raft: &Raft<Types>) -> Result<()> {
+    raft.trigger().snapshot().await?;
+    wait_until(raft, "the log is purged", |metrics| {
+        metrics.purged.map(|id| id.index + KEPT) >= metrics.last_log_index
+    })
+    .await
+}
+
 struct Node<'r> {
     runtime: &'r Runtime,
     raft: Raft<Types>,
@@ -125,22 +146,13 @@ struct Node<'r> {
 }
 
 impl Node<'_> {
-    async fn wait_until(
-        &self,
-        goal: &str,
-        is_reached: fn(&RaftMetrics<u64, BasicNode>) -> bool,
-    ) -> Result<()> {
-        self.raft.wait(Some(Duration::from_secs(30))).metrics(is_reached, goal).await?;
-        Ok(())
-    }
-
     async fn lead(&self) -> Result<()> {
         if !self.raft.is_initialized().await? {
             self.raft.initialize(BTreeMap::from([(1, BasicNode::new("node-1"))])).await?;
         } else if !self.raft.with_raft_state(|state| state.server_state.is_leader()).await? {
             self.raft.trigger().elect().await?;
         }
-        self.wait_until("the leader has applied its log", |metrics| {
+        wait_until(&self.raft, "the leader has applied its log", |metrics| {
             metrics.state.is_leader()
                 && metrics.last_applied.map(|id| id.index) == metrics.last_log_index
         })
@@ -155,10 +167,7 @@ impl Group for Node<'_> {
     }
 
     fn purge(&mut self) -> Result<()> {
-        self.runtime.block_on(self.raft.trigger().snapshot())?;
-        self.runtime.block_on(self.wait_until("the log is purged", |metrics| {
-            metrics.purged.map(|id| id.index + KEPT) >= metrics.last_log_index
-        }))
+        self.runtime.block_on(purge(&self.raft))
     }
 
     fn keys(&self) -> Vec<String> {

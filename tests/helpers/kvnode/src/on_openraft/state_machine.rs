@@ -23,6 +23,8 @@ pub struct StateMachine {
     machine: Arc<Mutex<Machine>>,
     /// Only a state machine in memory uses this file.
     snapshot_file: PathBuf,
+    /// The last snapshot since the start. openraft builds one at the start if the log is purged.
+    current: Arc<Mutex<Option<Snapshot<Types>>>>,
 }
 
 impl StateMachine {
@@ -31,7 +33,11 @@ impl StateMachine {
         if machine.is_in_memory() && snapshot_file.exists() {
             machine.state = postcard::from_bytes(&fs::read(&snapshot_file)?)?;
         }
-        let opened = StateMachine { machine: Arc::new(Mutex::new(machine)), snapshot_file };
+        let opened = StateMachine {
+            machine: Arc::new(Mutex::new(machine)),
+            snapshot_file,
+            current: Arc::default(),
+        };
         // Every backup must have this file, because a restore keeps unknown files that its backup lacks.
         if !opened.snapshot_file.exists() {
             opened.save_snapshot()?;
@@ -67,7 +73,9 @@ impl RaftSnapshotBuilder<Types> for StateMachine {
         let (last_log_id, last_membership) = self.applied_state().await?;
         let meta = SnapshotMeta { last_log_id, last_membership, snapshot_id: String::new() };
         let bytes = self.save_snapshot().map_err(failed)?;
-        Ok(Snapshot { meta, snapshot: Box::new(Cursor::new(bytes)) })
+        let snapshot = Snapshot { meta, snapshot: Box::new(Cursor::new(bytes)) };
+        *self.current.lock().map_err(failed)? = Some(snapshot.clone());
+        Ok(snapshot)
     }
 }
 
@@ -112,18 +120,21 @@ impl RaftStateMachine<Types> for StateMachine {
     }
 
     async fn begin_receiving_snapshot(&mut self) -> Result<Box<Cursor<Vec<u8>>>, StorageError> {
-        unreachable!("there is no other node")
+        Ok(Box::default())
     }
 
     async fn install_snapshot(
         &mut self,
         _: &SnapshotMeta<u64, BasicNode>,
-        _: Box<Cursor<Vec<u8>>>,
+        bytes: Box<Cursor<Vec<u8>>>,
     ) -> Result<(), StorageError> {
-        unreachable!("there is no other node")
+        // No key is ever deleted, so a later state can be applied as a change.
+        let state = postcard::from_bytes(bytes.get_ref()).map_err(failed)?;
+        self.lock().apply(state).map_err(failed)?;
+        self.build_snapshot().await.map(drop)
     }
 
     async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot<Types>>, StorageError> {
-        Ok(None)
+        Ok(self.current.lock().map_err(failed)?.clone())
     }
 }

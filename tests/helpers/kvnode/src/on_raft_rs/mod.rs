@@ -1,9 +1,13 @@
 //! The node on raft-rs.
 
+mod member;
 mod old_store;
 
 use anyhow::{Result, ensure};
-use raft::prelude::{ConfState, Config, Entry, RawNode, Ready, Snapshot, Storage};
+use protobuf::Message as _;
+use raft::prelude::{
+    ConfChange, ConfState, Config, Entry, EntryType, Message, RawNode, Ready, Snapshot, Storage,
+};
 use raftlog_raft_rs::{LogStore, Switch};
 
 use crate::machine::{Data, Machine, State};
@@ -12,7 +16,7 @@ use crate::tables::RedbLog;
 use crate::{Group, serve};
 
 /// The writes of a running node.
-trait Log: Storage {
+trait Log: Storage + Send + 'static {
     fn save_members(&self, members: &ConfState) -> Result<()>;
     fn save_ready(&self, ready: &Ready) -> Result<()>;
     fn save_commit(&self, index: u64) -> Result<()>;
@@ -47,7 +51,7 @@ pub fn main(settings: &Settings) -> Result<()> {
     match settings.mode {
         Mode::Redb => {
             let logs = RedbLog::open_groups(old, &names)?;
-            run(Data::open(settings, logs.first())?, logs)?;
+            run(settings, Data::open(settings, logs.first())?, logs)?;
         }
         Mode::ExportTo if settings.groups => {
             builder.export_groups_to(old, |path, names| RedbLog::open_groups(&path, &names))?;
@@ -64,7 +68,7 @@ pub fn main(settings: &Settings) -> Result<()> {
                 let exists = groups.names().contains(name);
                 logs.push(if exists { groups.open(name)? } else { groups.create(name)? });
             }
-            run(Data::open(settings, None)?, logs)?;
+            run(settings, Data::open(settings, None)?, logs)?;
             groups.close()?;
         }
         mode => {
@@ -73,16 +77,19 @@ pub fn main(settings: &Settings) -> Result<()> {
             } else {
                 builder.open()?
             };
-            run(Data::open(settings, None)?, vec![log.clone()])?;
+            run(settings, Data::open(settings, None)?, vec![log.clone()])?;
             log.close()?;
         }
     }
     Ok(())
 }
 
-fn run(data: Data, logs: Vec<impl Log>) -> Result<()> {
+fn run(settings: &Settings, data: Data, logs: Vec<impl Log>) -> Result<()> {
     let mut nodes = Vec::new();
     for (log, machine) in logs.into_iter().zip(data.machines) {
+        if let Some(id) = settings.cluster.member {
+            return member::run(id, &settings.cluster, log, machine);
+        }
         nodes.push(Node::start(log, machine)?);
     }
     serve(&mut nodes, data.cluster_id.as_deref())
@@ -99,10 +106,17 @@ struct Node<L: Log> {
 }
 
 impl<L: Log> Node<L> {
-    fn start(log: L, mut machine: Machine) -> Result<Node<L>> {
+    fn start(log: L, machine: Machine) -> Result<Node<L>> {
         if !log.initial_state()?.initialized() {
             log.save_members(&ConfState::from((vec![1], vec![])))?;
         }
+        let mut node = Node::open(1, log, machine)?;
+        node.raft.campaign()?;
+        node.handle_readies()?;
+        Ok(node)
+    }
+
+    fn open(id: u64, log: L, mut machine: Machine) -> Result<Node<L>> {
         let purged = log.first_index()? - 1;
         if machine.is_in_memory() && purged > 0 {
             machine.state = postcard::from_bytes(&log.snapshot(0, 0)?.data)?;
@@ -114,43 +128,62 @@ impl<L: Log> Node<L> {
             "the state machine is at {applied}, but the log leads from {purged} to {last}"
         );
         let logger = slog::Logger::root(slog::Discard, slog::o!());
-        let raft = RawNode::new(&Config { applied, ..Config::new(1) }, log, &logger)?;
-        let mut node = Node { raft, machine };
-        node.raft.campaign()?;
-        node.handle_readies()?;
-        Ok(node)
+        let raft = RawNode::new(&Config { applied, ..Config::new(id) }, log, &logger)?;
+        Ok(Node { raft, machine })
     }
 
-    fn handle_readies(&mut self) -> Result<()> {
+    /// Returns the messages for other members.
+    fn handle_readies(&mut self) -> Result<Vec<Message>> {
+        let mut messages = Vec::new();
         while self.raft.has_ready() {
-            let ready = self.raft.ready();
+            let mut ready = self.raft.ready();
             self.raft.store().save_ready(&ready)?;
-            self.apply(ready.committed_entries())?;
-            let light = self.raft.advance(ready);
+            messages.extend(ready.take_messages());
+            messages.extend(ready.take_persisted_messages());
+            if !ready.snapshot().is_empty() {
+                self.machine.state = postcard::from_bytes(&ready.snapshot().data)?;
+            }
+            let mut has_new_members = self.apply(ready.committed_entries())?;
+            let mut light = self.raft.advance(ready);
             if let Some(index) = light.commit_index() {
                 self.raft.store().save_commit(index)?;
             }
-            self.apply(light.committed_entries())?;
+            messages.extend(light.take_messages());
+            has_new_members |= self.apply(light.committed_entries())?;
             self.raft.advance_apply();
+            if has_new_members {
+                // A new member can use only a snapshot that lists it.
+                self.purge()?;
+            }
         }
-        Ok(())
+        Ok(messages)
     }
 
-    fn apply(&mut self, entries: &[Entry]) -> Result<()> {
-        let Some(last) = entries.last() else { return Ok(()) };
+    /// Returns whether the membership has changed.
+    fn apply(&mut self, entries: &[Entry]) -> Result<bool> {
+        let Some(last) = entries.last() else { return Ok(false) };
+        let mut has_new_members = false;
         let mut changes = State::default();
         changes.records.insert("last_applied".into(), last.index.to_be_bytes().to_vec());
         for entry in entries.iter().filter(|entry| !entry.data.is_empty()) {
-            changes.keys.insert(String::from_utf8(entry.data.to_vec())?);
+            if entry.get_entry_type() == EntryType::EntryConfChange {
+                let members =
+                    self.raft.apply_conf_change(&ConfChange::parse_from_bytes(&entry.data)?)?;
+                self.raft.store().save_members(&members)?;
+                has_new_members = true;
+            } else {
+                changes.keys.insert(String::from_utf8(entry.data.to_vec())?);
+            }
         }
-        self.machine.apply(changes)
+        self.machine.apply(changes)?;
+        Ok(has_new_members)
     }
 }
 
 impl<L: Log> Group for Node<L> {
     fn put(&mut self, key: &str) -> Result<()> {
         self.raft.propose(Vec::new(), key.into())?;
-        self.handle_readies()
+        self.handle_readies().map(drop)
     }
 
     fn purge(&mut self) -> Result<()> {

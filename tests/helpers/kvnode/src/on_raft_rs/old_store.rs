@@ -86,6 +86,11 @@ impl Log for RedbLog {
     }
 
     fn save_ready(&self, ready: &Ready) -> Result<()> {
+        let snapshot = ready.snapshot();
+        if !snapshot.is_empty() {
+            replace_entries(self, u64::MAX, snapshot)?;
+            self.save_members(snapshot.get_metadata().get_conf_state())?;
+        }
         save(self, ready.entries(), ready.hs())
     }
 
