@@ -5,6 +5,7 @@ import re
 import shutil
 from dataclasses import dataclass
 
+from follow_faults import looks_like_crash
 from follow_operator import Violation
 from follow_orders import NEW_ID, ClusterFollower, Orders
 from follow_scene import ClusterScene, Damage
@@ -19,7 +20,7 @@ ROTATION = [*LIBRARIES, "consul", "etcd-3.4", "vault", *LIBRARIES, "consul", "et
 FAULTS = {"entry": 3, "tail": 2, "zeroed": 2, "cut": 3, "missing-log": 2, "state": 4}
 PANIC = re.compile(r"^panic: |panicked at|Raft has stopped", re.MULTILINE)
 FROM_STORE = re.compile(r"etcd[uc]tl snapshot restore .*? --data-dir NEW")
-PATIENCE = 40
+PATIENCE = 30
 
 
 @dataclass(frozen=True)
@@ -64,6 +65,7 @@ class ClusterRun:
         self.operator = ClusterFollower(scene, plan.has_backup)
         # The damaged nodes, and the backup.
         self.evidence = scene.root / "evidence"
+        self.is_undetectable = False
 
     def play(self) -> str:
         """Returns the outcome if it passes, or raises a violation."""
@@ -80,10 +82,10 @@ class ClusterRun:
             self.start(orders)
         finally:
             self.check_panics()
-        self.check_writes(provable)
+        outcome = self.check_writes(provable)
         if operator.refused:
             raise Violation("dead end", f"`{operator.refused[0]}` is printed, and then refused")
-        return "rescued"
+        return outcome
 
     def cause(self) -> list[str]:
         """Damages the nodes, and returns the writes that their files can still prove."""
@@ -94,6 +96,7 @@ class ClusterRun:
             self.stop_follower(*self.plan.faults)
         for node, fault in self.plan.faults.items():
             self.operator.note(f"n{node}: {self.damage.cause(node, fault)}")
+        self.is_undetectable = any(looks_like_crash(scene, self.moment.files, node) for node in self.plan.faults)
         for node in self.operator.stopped:
             copy(self.cluster.data(node), self.evidence / "stage")
         copy(scene.stage / BACKUP, self.evidence)
@@ -137,6 +140,9 @@ class ClusterRun:
         if orders.survivor:
             self.start_recovered(orders.survivor, orders)
             return
+        for node in orders.emptied:
+            note(f"n{node} is emptied")
+            cluster.set_aside(node)
         for nodes in (orders.first(self.operator.stopped), sorted(orders.later - set(orders.rejoining))):
             for node in nodes:
                 note(f"n{node} starts")
@@ -152,9 +158,12 @@ class ClusterRun:
         cluster.nodes = [kept]
         if from_store := FROM_STORE.search(orders.recovery):
             cluster.start_from_store(kept, from_store[0].replace("etcdutl", "etcdctl"))
-        else:
+        elif "--force-new-cluster" in orders.recovery:
             cluster.start_as_survivor(kept)
+        else:
+            cluster.start(kept)
         self.require_following([kept])
+        self.operator.run_scripts(kept)
         for node, words in orders.rejoining.items():
             cluster.nodes.append(node)
             self.rejoin(node, words)
@@ -175,7 +184,8 @@ class ClusterRun:
             if PANIC.search(self.cluster.output(node)):
                 raise Violation("panic", f"n{node}: {self.cluster.last_words(node)}")
 
-    def check_writes(self, provable: list[str]) -> None:
+    def check_writes(self, provable: list[str]) -> str:
+        outcome = "rescued"
         scene = self.scene
         announced = self.operator.lost
         for node in self.cluster.nodes:
@@ -185,4 +195,7 @@ class ClusterRun:
                 raise Violation("needless loss", f"n{node} lacks {len(needless)} writes in entries {min(needless)} to {max(needless)}, which the files prove")
             missing = [scene.index_of[key] for key in scene.acknowledged if key not in served]
             if silent := [index for index in missing if not any(first <= index <= last for first, last in announced)]:
-                raise Violation("unannounced loss", f"entries {min(silent)} to {max(silent)} are lost, and {announced} were announced")
+                if not self.is_undetectable:
+                    raise Violation("unannounced loss", f"entries {min(silent)} to {max(silent)} are lost, and {announced} were announced")
+                outcome = "undetectable loss"
+        return outcome

@@ -98,11 +98,11 @@ def tear(scene: Scene, chance: random.Random) -> str:
     return f"torn {name}: the blocks at {unwritten} were not written"
 
 
-def looks_like_crash(scene: Scene) -> bool:
+def looks_like_crash(scene: Scene, undamaged: Path, node: int) -> bool:
     """Whether the log has only lost its end to zeros, as it can when the power fails before a sync."""
-    whole = scene.whole / scene.cluster.path(1)
+    whole = undamaged / scene.cluster.path(node)
     for original in files_in(whole / scene.cluster.log):
-        file = scene.cluster.data(1) / original.relative_to(whole)
+        file = scene.cluster.data(node) / original.relative_to(whole)
         if file.suffix in APPENDED and file.exists() and file.stat().st_size == original.stat().st_size:
             old, new = used(original), used(file)
             if old != new and old.startswith(new):

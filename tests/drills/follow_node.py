@@ -101,7 +101,7 @@ class Run:
                 note(tear(scene, chance))
             case "wrong-setting":
                 self.convert_and_start()
-        self.is_undetectable = looks_like_crash(scene)
+        self.is_undetectable = looks_like_crash(scene, scene.whole, 1)
 
     def convert_and_start(self) -> None:
         operator, cluster = self.operator, self.cluster
@@ -152,6 +152,8 @@ class Run:
         works = wait(lambda: not cluster.is_alive(1) or cluster.has(1, key) or cluster.put(1, key) and cluster.has(1, key), 40)
         works = works and cluster.is_alive(1)
         self.operator.note("the server works" if works else f"the server does not work: {cluster.last_words(1)}")
+        if works:
+            self.operator.run_scripts(1)
         return works
 
     def judge_rescue(self) -> str:

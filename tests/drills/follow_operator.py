@@ -10,6 +10,7 @@ from enum import Enum
 from remedies import BACKUP, GIVING_UP, GOING_ON, Operator, advice_of
 from scene import Scene
 from tools import Broken, digests, start_of
+from undo_clients import Client
 
 # These commands decide or change something. The output of any other command has no steps to follow.
 DECIDING = ("verify", "repair", "rewind", "restore", "revert", "apply", "migrate", "compact")
@@ -18,6 +19,8 @@ PLACEHOLDER = re.compile(r" [A-Z][A-Z_]+( |\.|$)")
 IF_SOLE = re.compile(r"if this is (a single-node cluster|the sole voter)", re.IGNORECASE)
 RESTORE = re.compile(r"restore .*backup|backup.*restore it|needs a backup", re.IGNORECASE)
 CONSENT = re.compile(r"--allow-loss($| -|[ =]\S*entries)")
+# This command needs a running server, so JSON has it only at the end of a sentence.
+SCRIPT = re.compile(r": ((\w+=\w+ )*sh \S+)$")
 MOST_CHANGES = 6
 
 
@@ -58,6 +61,8 @@ class Follower(Operator):
         self.has_consented = False
         # The backup that the operator passes to the first command.
         self.base = ""
+        # The commands that repeat writes once the server runs.
+        self.scripts: list[str] = []
 
     def note(self, text: str) -> None:
         self.transcript.append(f"# {text}")
@@ -78,6 +83,7 @@ class Follower(Operator):
                 raise Violation("dead end", f"`{command}` fails: {done.stderr[-300:]}")
             return {"exit_code": 0}
         report = json.loads(done.stdout)
+        self.note_scripts([step["say"] or "" for step in steps_of(report)])
         lines = [f"{it['code']} {it['severity']}: {it['message']}" for it in report["findings"] if it["severity"] != "info"][:4]
         if report["error"]:
             lines.append(f"error: {report['error']['message']}")
@@ -86,6 +92,20 @@ class Follower(Operator):
         lines += ["next: " + ": ".join(filter(None, [it["say"], it["command"]])) for it in steps_of(report)]
         self.transcript += [f"  {it}" for it in lines]
         return report
+
+    def note_scripts(self, sentences: list[str]) -> None:
+        self.scripts += [found[1] for found in map(SCRIPT.search, sentences) if found]
+
+    def run_scripts(self, node: int) -> None:
+        """Runs the scripts that an earlier step has written."""
+        for command in dict.fromkeys(self.scripts):
+            if (self.scene.stage / command.split()[-1]).exists():
+                self.transcript.append(f"$ {command}")
+                try:
+                    Client(self.cluster, node).shell(command, self.scene.stage)
+                except Broken as broken:
+                    raise Violation("dead end", str(broken)) from broken
+        self.scripts.clear()
 
     def advice(self, report: dict) -> dict:
         return advice_of(report, self.scene.is_alone)

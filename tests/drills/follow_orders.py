@@ -1,5 +1,6 @@
 """An operator who runs the printed commands for a whole cluster, and notes what is left to do by hand."""
 
+import itertools
 import json
 import math
 import re
@@ -8,17 +9,31 @@ from dataclasses import dataclass, field
 from follow_operator import CONSENT, MOST_CHANGES, Follower, Violation, steps_of
 from remedies import BACKUP, GIVING_UP
 from scene import Scene
-from tools import digests
+from tools import commands_of, digests
 
 NODE = re.compile(r"(?<![\w.-])n([1-3])(?![\w.]\w)")
 REJOIN = re.compile(r"\brejoin|new id|new member|member add|add it again")
-NEW_ID = re.compile(r"new (\w+ )?id")
-START_FIRST = re.compile(r"^start only (.*)")
+NEW_ID = re.compile(r"new (\w+ )?id|as a new member")
+START_FIRST = re.compile(r"^start only (.*)", re.MULTILINE)
 START_LATER = re.compile(r"start .* only after")
+START_ALONE = re.compile(r"\balone\b|--force-new-cluster|snapshot restore")
+EMPTY = re.compile(r"move aside the data directories of (.*)")
+FOR_NODE = re.compile(r"^then, for n(\d)\S*:$", re.MULTILINE)
+EXPORT = re.compile(r": (\(umask .*)")
+# The steps after this sentence are for an operator whose first choice has failed.
+FALLBACK = "Only if the steps above do not succeed"
 
 
 def nodes_in(text: str) -> list[int]:
     return list(dict.fromkeys(int(number) for number in NODE.findall(text)))
+
+
+def first_choice(report: dict) -> list[dict]:
+    return list(itertools.takewhile(lambda step: FALLBACK not in (step["say"] or ""), steps_of(report)))
+
+
+def words_of(report: dict) -> str:
+    return "\n".join(step["say"] or "" for step in first_choice(report))
 
 
 @dataclass
@@ -29,7 +44,14 @@ class Orders:
     later: set[int] = field(default_factory=set)
     # The nodes that give up their files, each with the words that say how.
     rejoining: dict[int, str] = field(default_factory=dict)
-    # The node that `recover` has kept, and the steps for its start.
+    # The same for nodes whose log looks torn, and that should rejoin because no write was interrupted.
+    torn: dict[int, str] = field(default_factory=dict)
+    # The nodes that lose their files before any node starts.
+    emptied: list[int] = field(default_factory=list)
+    # The nodes for which there was any advice.
+    advised: set[int] = field(default_factory=set)
+    is_recovery: bool = False
+    # The node that `recover` starts alone, and the steps for its start.
     survivor: int | None = None
     recovery: str = ""
 
@@ -62,12 +84,26 @@ class ClusterFollower(Follower):
             self.orders = Orders()
             self.repeated.clear()
             self.seen.clear()
-            if not self.obey(self.first_command(), []) or self.orders.survivor:
+            has_changed = self.obey(self.first_command(), []) or self.verify_remaining()
+            if not has_changed or self.orders.is_recovery:
+                self.let_torn_nodes_rejoin()
                 return self.orders
             if (state := self.state()) in states:
                 raise Violation("circle", "the changes lead back to earlier files")
             states.append(state)
         raise Violation("circle", f"{MOST_CHANGES} rounds of changes do not fix the cluster")
+
+    def verify_remaining(self) -> bool:
+        """The operator starts no node without having read any advice for it."""
+        remaining = [node for node in self.stopped if node not in self.orders.advised]
+        return any(self.obey(f"raftlog verify {self.cluster.path(node)}", []) for node in remaining)
+
+    def let_torn_nodes_rejoin(self) -> None:
+        """A node can rejoin only if the other two elect a leader. Otherwise it starts as it is."""
+        orders = self.orders
+        for node, words in orders.torn.items():
+            if len(orders.first(self.cluster.others(node))) == 2:
+                orders.rejoining[node] = words
 
     def obey(self, command: str, earlier: list[dict]) -> bool:
         """Runs a command and then its steps, and returns whether a node has changed."""
@@ -81,7 +117,9 @@ class ClusterFollower(Follower):
         has_changed = self.state() != visit[1]
         if has_changed:
             self.done.append(name or command.split()[0])
-            if CONSENT.search(command) and name != "recover":
+            if name == "restore":
+                self.lost.append((self.scene.backup_end + 1, math.inf))
+            elif CONSENT.search(command) and name != "recover":
                 self.note_announced(reports, is_lossy=True)
         if name == "recover" and report["result"] and not report["error"]:
             return self.obey_recovery(command, reports) or has_changed
@@ -95,9 +133,10 @@ class ClusterFollower(Follower):
         if error := report["error"]:
             if "--member ID" in (error.get("hint") or "") and "--member" not in command:
                 return self.obey(f"{command} --member {self.cluster.member_id(nodes_in(error['message'])[0])}", reports)
-            if earlier and report["exit_name"] == "refused" and error["kind"] != "loss":
+            # After an error, raftlog can only suggest what to try.
+            if earlier and not earlier[-1]["error"] and report["exit_name"] == "refused" and error["kind"] != "loss":
                 self.refused.append(command)
-        if name == "compare":
+        if name in ("compare", "recover"):
             self.read_plan(report)
         elif name in ("verify", "repair") and nodes:
             self.read_advice(nodes[0], report)
@@ -106,36 +145,80 @@ class ClusterFollower(Follower):
     def obey_steps(self, reports: list[dict]) -> bool:
         """The commands of `compare` are a sequence, and those for one node are alternatives."""
         has_changed = False
-        for command in filter(None, map(self.command_of, steps_of(reports[-1]))):
+        for step in first_choice(reports[-1]):
+            if not (command := self.command_of(step)):
+                continue
             if has_changed and command.startswith("raftlog compare "):
                 break
             has_changed |= self.obey(command, reports)
-            if self.orders.survivor or has_changed and reports[-1]["command"] != "compare":
+            if self.orders.is_recovery or has_changed and reports[-1]["command"] != "compare":
                 break
         return has_changed
 
+    def command_of(self, step: dict) -> str | None:
+        """The operator knows the id of each node, the schema of its log, and that the backup is of node 1."""
+        command = step["command"] or ""
+        if " --out " in command:
+            # A copy of the readable entries is optional, and changes no node.
+            return None
+        if "--redb-schema" in command and self.cluster.schema not in command.split():
+            return None
+        if "--member ID" in command:
+            node = nodes_in(f"{step['say']} {command}")[0]
+            command = command.replace("--member ID", f"--member {self.cluster.member_id(node)}")
+        command = command.replace(" NODE ", f" {self.cluster.path(1)} ")
+        return super().command_of(step | {"command": command})
+
     def obey_recovery(self, command: str, reports: list[dict]) -> bool:
-        result = reports[-1]["result"]
-        if result["peers"] and "--write" not in command.split():
-            return self.obey(f"{command} --write", reports)
+        report = reports[-1]
+        result = report["result"]
+        told = "\n".join(result["steps"])
+        if "--write" not in command.split():
+            for export in EXPORT.findall(told):
+                self.run(export)
+            self.note_scripts(result["steps"])
+            for write in commands_of(report):
+                if "--write" in write.split():
+                    return self.obey(write, reports)
+            if result["peers"]:
+                return self.obey(f"{command} --write", reports)
         self.transcript += [f"  step: {step}" for step in result["steps"]]
         self.note_lost(result["lost"])
-        if result["missing_voters"]:
+        if result["missing_voters"] or (result.get("plan") or {}).get("has_open_end"):
             self.lost.append((result["last_index"] + 1, math.inf))
-        [kept] = nodes_in(result["keep"])
-        told = "\n".join(result["steps"])
-        self.orders = Orders(rejoining=dict.fromkeys(self.cluster.others(kept), told), survivor=kept, recovery=told)
+        orders = self.orders = Orders(advised=set(self.cluster.nodes), is_recovery=True, recovery=told)
+        if START_ALONE.search(told):
+            [orders.survivor] = nodes_in(result["keep"])
+            orders.rejoining = dict.fromkeys(self.cluster.others(orders.survivor), told)
+        else:
+            orders.emptied = nodes_in(" ".join(EMPTY.findall(told)))
+            self.read_start_order(told)
         return False
 
+    def read_start_order(self, words: str) -> None:
+        if found := START_FIRST.search(words):
+            self.orders.later |= set(self.cluster.nodes) - set(nodes_in(found[1]))
+            self.orders.advised.update(nodes_in(found[1]))
+
     def read_plan(self, report: dict) -> None:
-        for step in steps_of(report):
-            if found := START_FIRST.search(step["say"] or ""):
-                self.orders.later |= set(self.cluster.nodes) - set(nodes_in(found[1]))
+        common, *parts = FOR_NODE.split(words_of(report))
+        self.read_start_order(common)
+        for node, words in zip(map(int, parts[::2]), parts[1::2], strict=True):
+            self.orders.advised.add(node)
+            if REJOIN.search(words):
+                self.orders.rejoining[node] = words
 
     def read_advice(self, node: int, report: dict) -> None:
+        orders = self.orders
         advice = self.advice(report)
-        said = "\n".join(step["say"] or "" for step in steps_of(report))
-        if advice.get("kind") == "rejoin" or advice.get("name") in (*GIVING_UP, "new-member") or report["error"] and REJOIN.search(said):
-            self.orders.rejoining[node] = said
-        elif START_LATER.search(said):
-            self.orders.later.add(node)
+        words = words_of(report)
+        orders.advised.add(node)
+        if advice.get("kind") == "rejoin" or advice.get("name") in (*GIVING_UP, "new-member") or report["error"] and REJOIN.search(words):
+            orders.rejoining[node] = words
+        elif not any(self.cluster.data(node).iterdir()):
+            # raftlog can say nothing about an empty directory, so the operator follows the manual.
+            orders.rejoining[node] = "rejoin under a new id"
+        elif START_LATER.search(words):
+            orders.later.add(node)
+        elif advice.get("loses") == "torn-write" and REJOIN.search(words):
+            orders.torn[node] = words

@@ -42,6 +42,8 @@ class Cluster:
     stdin = subprocess.DEVNULL
     # The file or folder of its log, in the data directory.
     log = ""
+    # The value of --redb-schema for that log.
+    schema = ""
     # Where in `n1` the directory is that an operator gives to raftlog.
     subdirectory = ""
     # How the server says that it has started, with or without a leader.

@@ -48,7 +48,7 @@ class KvNode(Cluster):
 
     def found(self) -> None:
         for node in self.nodes:
-            self.start(node, "--force-voters", ",".join(map(self.member_id, self.nodes)))
+            self.start(node, "--founders", ",".join(map(self.member_id, self.nodes)))
         assert self.have_started(self.nodes) and self.takes_writes(1, 90), self.last_words(1)
 
     def put(self, node: int, key: str) -> bool:
@@ -62,7 +62,8 @@ class KvNode(Cluster):
         return {key: True for key in keys if value_of(key) in values}
 
     def snapshot(self) -> None:
-        for node in filter(self.is_alive, self.nodes):
+        assert wait(lambda: len({self.call(node, "keys") for node in self.nodes}) == 1, 60), "a member does not follow"
+        for node in self.nodes:
             assert self.call(node, "purge") is not None, self.last_words(node)
 
     def remove(self, node: int) -> None:
@@ -76,17 +77,15 @@ class KvNode(Cluster):
         self.start(node)
         assert wait(lambda: self.call_leader("add", self.member_id(node)), 60), f"n{node} cannot be added"
 
-    def start_as_survivor(self, node: int) -> None:
-        self.start(node, "--force-voters", self.member_id(node))
-
     def last_words(self, node: int) -> str:
         """A node prints nothing but its error, or the place and the message of its panic."""
-        return " ".join(self.output(node).split())[:400]
+        return " ".join(self.output(node).partition("stack backtrace")[0].split())[-300:]
 
 
 class OpenraftOnRedb(KvNode):
     library = "openraft"
     log = "log.redb"
+    schema = "openraft-postcard"
 
 
 class OpenraftOnFastLog(KvNode):
@@ -97,6 +96,7 @@ class OpenraftOnFastLog(KvNode):
 class RaftRsOnRedb(KvNode):
     library = "raft-rs"
     log = "log.redb"
+    schema = "eraftpb"
 
 
 class RaftRsOnFastLog(KvNode):

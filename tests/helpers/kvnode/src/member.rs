@@ -19,9 +19,9 @@ pub struct ClusterSettings {
     pub member: Option<u64>,
     #[arg(long, value_delimiter = ',')]
     pub ports: Vec<u16>,
-    /// Replace the membership without Raft's consent, to found a cluster or after a lost quorum
+    /// The voters of a new cluster, for the first start of each of them
     #[arg(long, value_delimiter = ',')]
-    pub force_voters: Vec<u64>,
+    pub founders: Vec<u64>,
 }
 
 impl ClusterSettings {

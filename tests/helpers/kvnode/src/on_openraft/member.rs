@@ -4,21 +4,19 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use anyhow::{Result, bail};
-use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
-use openraft::{
-    BasicNode, ChangeMembers, CommittedLeaderId, Config, EntryPayload, Raft, SnapshotPolicy, Vote,
-};
+use openraft::storage::RaftLogStorage;
+use openraft::{BasicNode, ChangeMembers, Config, Raft, SnapshotPolicy};
 use tokio::runtime::Handle;
 
 use super::state_machine::StateMachine;
-use super::{Entry, KEPT, LogId, Types, network, purge};
+use super::{KEPT, Types, network, purge};
 use crate::member::{ClusterSettings, Member, listen};
 
 /// Ends only with an error.
 pub async fn run(
     id: u64,
     cluster: &ClusterSettings,
-    mut log: impl RaftLogStorage<Types>,
+    log: impl RaftLogStorage<Types>,
     machine: StateMachine,
 ) -> Result<()> {
     let config = Arc::new(Config {
@@ -30,10 +28,11 @@ pub async fn run(
         max_in_snapshot_log_to_keep: KEPT,
         ..Config::default()
     });
-    if !cluster.force_voters.is_empty() {
-        force_voters(&mut log, id, &cluster.force_voters).await?;
-    }
     let raft = Raft::new(id, config, cluster.clone(), log, machine.clone()).await?;
+    if !cluster.founders.is_empty() {
+        let nodes = cluster.founders.iter().map(|&founder| (founder, node(founder)));
+        raft.initialize(BTreeMap::from_iter(nodes)).await?;
+    }
     let mut metrics = raft.metrics();
     listen(id, cluster, Arc::new(Running { runtime: Handle::current(), raft, machine }))?;
     let stopped = metrics.wait_for(|metrics| metrics.running_state.is_err()).await?;
@@ -42,20 +41,6 @@ pub async fn run(
 
 fn node(id: u64) -> BasicNode {
     BasicNode::new(format!("node-{id}"))
-}
-
-/// Appends a membership. In an empty log, this is the entry that `Raft::initialize` writes.
-async fn force_voters(log: &mut impl RaftLogStorage<Types>, id: u64, voters: &[u64]) -> Result<()> {
-    let mut log_id = LogId::default();
-    if let Some(last) = log.get_log_state().await?.last_log_id {
-        let vote = log.read_vote().await?.unwrap_or_default();
-        let term = vote.leader_id.term.max(last.leader_id.term) + 1;
-        log.save_vote(&Vote::new(term, id)).await?;
-        log_id = LogId::new(CommittedLeaderId::new(term, id), last.index + 1);
-    }
-    let nodes: BTreeMap<_, _> = voters.iter().map(|&voter| (voter, node(voter))).collect();
-    let payload = EntryPayload::Membership(nodes.into());
-    Ok(log.blocking_append([Entry { log_id, payload }]).await?)
 }
 
 struct Running {

@@ -19,8 +19,8 @@ const PATIENCE: Duration = Duration::from_secs(3);
 
 /// Ends only with an error.
 pub fn run(id: u64, cluster: &ClusterSettings, log: impl Log, machine: Machine) -> Result<()> {
-    if !cluster.force_voters.is_empty() {
-        log.save_members(&ConfState::from((cluster.force_voters.clone(), vec![])))?;
+    if !cluster.founders.is_empty() {
+        log.save_members(&ConfState::from((cluster.founders.clone(), vec![])))?;
     }
     let node = Mutex::new(Node::open(id, log, machine)?);
     let running = Arc::new(Running { node, progress: Condvar::new(), cluster: cluster.clone() });
