@@ -80,6 +80,8 @@ class ClusterRun:
             raise Violation("dead end", "no majority may start, and no step is left")
         try:
             self.start(orders)
+        except AssertionError as error:
+            raise Violation("dead end", f"the cluster refuses a step: {error}") from error
         finally:
             self.check_panics()
         outcome = self.check_writes(provable)

@@ -20,6 +20,7 @@ START_ALONE = re.compile(r"\balone\b|--force-new-cluster|snapshot restore")
 EMPTY = re.compile(r"move aside the data directories of (.*)")
 FOR_NODE = re.compile(r"^then, for n(\d)\S*:$", re.MULTILINE)
 EXPORT = re.compile(r": (\(umask .*)")
+FROM_STORE = re.compile(r"have no leader, `.*?(etcd[uc]tl snapshot restore) n(\d)/(.*?)`")
 # The steps after this sentence are for an operator whose first choice has failed.
 FALLBACK = "Only if the steps above do not succeed"
 
@@ -50,10 +51,9 @@ class Orders:
     emptied: list[int] = field(default_factory=list)
     # The nodes for which there was any advice.
     advised: set[int] = field(default_factory=set)
-    is_recovery: bool = False
-    # The node that `recover` starts alone, and the steps for its start.
-    survivor: int | None = None
+    # The steps of a recovery, and the node that they start alone, if any.
     recovery: str = ""
+    survivor: int | None = None
 
     def first(self, nodes: list[int]) -> list[int]:
         return [node for node in nodes if node not in self.later and node not in self.rejoining]
@@ -85,7 +85,7 @@ class ClusterFollower(Follower):
             self.repeated.clear()
             self.seen.clear()
             has_changed = self.obey(self.first_command(), []) or self.verify_remaining()
-            if not has_changed or self.orders.is_recovery:
+            if not has_changed or self.orders.recovery:
                 self.let_torn_nodes_rejoin()
                 return self.orders
             if (state := self.state()) in states:
@@ -95,6 +95,8 @@ class ClusterFollower(Follower):
 
     def verify_remaining(self) -> bool:
         """The operator starts no node without having read any advice for it."""
+        if self.orders.recovery:
+            return False
         remaining = [node for node in self.stopped if node not in self.orders.advised]
         return any(self.obey(f"raftlog verify {self.cluster.path(node)}", []) for node in remaining)
 
@@ -151,7 +153,7 @@ class ClusterFollower(Follower):
             if has_changed and command.startswith("raftlog compare "):
                 break
             has_changed |= self.obey(command, reports)
-            if self.orders.is_recovery or has_changed and reports[-1]["command"] != "compare":
+            if self.orders.recovery or has_changed and reports[-1]["command"] != "compare":
                 break
         return has_changed
 
@@ -186,14 +188,15 @@ class ClusterFollower(Follower):
         self.note_lost(result["lost"])
         if result["missing_voters"] or (result.get("plan") or {}).get("has_open_end"):
             self.lost.append((result["last_index"] + 1, math.inf))
-        orders = self.orders = Orders(advised=set(self.cluster.nodes), is_recovery=True, recovery=told)
         if START_ALONE.search(told):
-            [orders.survivor] = nodes_in(result["keep"])
-            orders.rejoining = dict.fromkeys(self.cluster.others(orders.survivor), told)
+            self.keep_alone(nodes_in(result["keep"])[0], told)
         else:
-            orders.emptied = nodes_in(" ".join(EMPTY.findall(told)))
+            self.orders = Orders(emptied=nodes_in(" ".join(EMPTY.findall(told))), recovery=told)
             self.read_start_order(told)
         return False
+
+    def keep_alone(self, kept: int, told: str) -> None:
+        self.orders = Orders(rejoining=dict.fromkeys(self.cluster.others(kept), told), survivor=kept, recovery=told)
 
     def read_start_order(self, words: str) -> None:
         if found := START_FIRST.search(words):
@@ -203,6 +206,9 @@ class ClusterFollower(Follower):
     def read_plan(self, report: dict) -> None:
         common, *parts = FOR_NODE.split(words_of(report))
         self.read_start_order(common)
+        if report["error"] and (found := FROM_STORE.search(common)):
+            # No member of etcd has a log, so none can have a leader.
+            self.keep_alone(int(found[2]), f"{found[1]} {found[3]} --data-dir NEW")
         for node, words in zip(map(int, parts[::2]), parts[1::2], strict=True):
             self.orders.advised.add(node)
             if REJOIN.search(words):

@@ -128,7 +128,9 @@ impl<L: Log> Node<L> {
             "the state machine is at {applied}, but the log leads from {purged} to {last}"
         );
         let logger = slog::Logger::root(slog::Discard, slog::o!());
-        let raft = RawNode::new(&Config { applied, ..Config::new(id) }, log, &logger)?;
+        let config =
+            Config { applied, heartbeat_tick: 4, max_size_per_msg: 1 << 20, ..Config::new(id) };
+        let raft = RawNode::new(&config, log, &logger)?;
         Ok(Node { raft, machine })
     }
 

@@ -91,6 +91,9 @@ impl Log for RedbLog {
             replace_entries(self, u64::MAX, snapshot)?;
             self.save_members(snapshot.get_metadata().get_conf_state())?;
         }
+        if ready.entries().is_empty() && ready.hs().is_none() {
+            return Ok(());
+        }
         save(self, ready.entries(), ready.hs())
     }
 
