@@ -20,6 +20,7 @@ START_ALONE = re.compile(r"\balone\b|--force-new-cluster|snapshot restore")
 EMPTY = re.compile(r"move aside the data directories of (.*)")
 FOR_NODE = re.compile(r"^then, for n(\d)\S*:$", re.MULTILINE)
 EXPORT = re.compile(r": (\(umask .*)")
+WITHOUT_LEADER = re.compile(r"steps for members without a leader in: (raftlog .*)")
 FROM_STORE = re.compile(r"have no leader, `.*?(etcd[uc]tl snapshot restore) n(\d)/(.*?)`")
 # The steps after this sentence are for an operator whose first choice has failed.
 FALLBACK = "Only if the steps above do not succeed"
@@ -142,7 +143,7 @@ class ClusterFollower(Follower):
             self.read_plan(report)
         elif name in ("verify", "repair") and nodes:
             self.read_advice(nodes[0], report)
-        return self.obey_steps(reports)
+        return not self.orders.recovery and self.obey_steps(reports)
 
     def obey_steps(self, reports: list[dict]) -> bool:
         """The commands of `compare` are a sequence, and those for one node are alternatives."""
@@ -206,13 +207,18 @@ class ClusterFollower(Follower):
     def read_plan(self, report: dict) -> None:
         common, *parts = FOR_NODE.split(words_of(report))
         self.read_start_order(common)
-        if report["error"] and (found := FROM_STORE.search(common)):
-            # No member of etcd has a log, so none can have a leader.
-            self.keep_alone(int(found[2]), f"{found[1]} {found[3]} --data-dir NEW")
+        for step in first_choice(report):
+            if pointer := WITHOUT_LEADER.search(": ".join(filter(None, [step["say"], step["command"]]))):
+                self.read_new_cluster(self.run(pointer[1]))
         for node, words in zip(map(int, parts[::2]), parts[1::2], strict=True):
             self.orders.advised.add(node)
             if REJOIN.search(words):
                 self.orders.rejoining[node] = words
+
+    def read_new_cluster(self, report: dict) -> None:
+        """The operator adds the flags for the new member to the printed command of etcd."""
+        if found := FROM_STORE.search(words_of(report)):
+            self.keep_alone(int(found[2]), f"{found[1]} {found[3]} --data-dir NEW")
 
     def read_advice(self, node: int, report: dict) -> None:
         orders = self.orders

@@ -52,7 +52,8 @@ class ClusterScene(Scene):
     def live_on(self) -> None:
         cluster = self.cluster
         self.work()
-        self.backup_end = self.capture(self.older).extents[1].entries[-1]
+        backup = self.capture(self.older)
+        self.backup_end = backup.extents[1].entries[-1]
         raftlog(self.older, "backup", cluster.path(1), "../backup.tar.gz")
         self.work()
         self.moments["level"] = self.capture(self.root / "level")
@@ -62,6 +63,9 @@ class ClusterScene(Scene):
         cluster.kill()
         self.members = (cluster.nodes[:], [])
         self.find_indexes()
+        # The index of a write that is in no log any more is only a lower bound.
+        for key in self.acknowledged[len(backup.acknowledged) :]:
+            self.index_of[key] = max(self.index_of[key], self.backup_end + 1)
 
     def capture(self, target: Path) -> Moment:
         cluster = self.cluster
