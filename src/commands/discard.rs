@@ -52,7 +52,8 @@ pub fn run(session: &Session, arguments: &Discard) -> Result<Exit> {
             return discard_snapshots(session, arguments, &node, answer);
         }
         let (beside, unproven) = old_logs_beside(session, &node, to.is_some());
-        if to.is_none() && !node.kept_changes().is_empty() && node.unfinished().is_none() {
+        let has_old_files = !node.kept_changes().is_empty() || !beside.is_empty();
+        if to.is_none() && has_old_files && node.unfinished().is_none() {
             check_deletion(session, arguments, &node)?;
         }
         let discarded = node.discard_with(&beside, to.as_deref(), *dry_run, &mut session.watch());

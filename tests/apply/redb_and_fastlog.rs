@@ -223,8 +223,7 @@ fn a_runbook_notices_a_leftover_state_machine_in_its_plan_and_accepts_one_on_ano
     shell.says(12, &runbook("STATE=../disk/state", "plan"), "trial conversion");
     shell.run(0, "rm disk/state");
     let steps = "freeze convert switch clean backup rollback";
-    shell.run(0, &runbook("STATE=../disk/state", steps));
-    shell.run(0, "test ! -e disk/state && find backups -name state | grep .");
+    shell.says(0, &runbook("STATE=../disk/state", steps), "before the next switch");
     shell.run(0, "raftlog diff n1/log.redb v/raft.redb");
 }
 

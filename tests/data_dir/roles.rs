@@ -207,3 +207,32 @@ fn links_have_the_same_roles_with_and_without_live() {
         }
     }
 }
+
+#[test]
+fn a_folder_with_a_neutral_name_is_a_copy_only_if_its_contents_show_that() {
+    let shell = with_node("redb");
+    shell
+        .run(0, "mkdir data/eu && cp data/raft.redb data/eu && raftlog verify --before-start data");
+    let other = support::fixtures().join("dkron/raft.redb");
+    shell.run(0, &format!("cp {} data/eu", other.display()));
+    shell.run(12, "raftlog migrate data out --to fastlog");
+    shell.run(12, "raftlog restore b.tar data --in-place");
+}
+
+#[test]
+fn a_node_whose_only_log_is_a_copy_is_not_ok() {
+    let shell = with_node("redb");
+    move_into(&shell, "old");
+    shell.run(3, "raftlog verify data");
+    shell.run(3, "raftlog backup data c.tar");
+}
+
+#[test]
+fn the_hidden_snapshots_of_an_application_are_backed_up_and_restored() {
+    for file in [".snapshots/state.bin", ".snap/7/state.bin"] {
+        let shell = with_node("redb");
+        shell.run(0, &format!("mkdir -p $(dirname data/{file}) && echo old > data/{file}"));
+        shell.run(0, &format!("raftlog backup data c.tar && echo new > data/{file}"));
+        shell.run(0, &format!("raftlog restore c.tar data --in-place && grep old data/{file}"));
+    }
+}

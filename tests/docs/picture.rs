@@ -13,7 +13,8 @@ const COMMANDS: [&str; 4] = [
     "raftlog verify raft.fastlog",
 ];
 /// The text before each value that varies from run to run, and what the picture shows after it.
-const VARYING: [(&str, &str); 2] = [(" KiB; ", "60.0 GiB free"), (" synced   ", "69 ms")];
+const VARYING: [(&str, &str); 2] =
+    [(" at most ", "268.6 KiB; 60.0 GiB free"), (" synced   ", "69 ms")];
 const LINE_HEIGHT: usize = 18;
 const MARGIN: usize = 14;
 

@@ -110,7 +110,11 @@ fn masked(line: &str) -> Vec<&str> {
                 words[at..=at + 1].fill("*");
             }
             // A FastLog records its own path.
-            (_, ["KiB", "in", "2", "files,", ..]) if is_number => words[at] = "*",
+            (_, ["KiB", "in", "2", "files,", ..]) | ([.., "at", "most"], ["KiB;", ..])
+                if is_number =>
+            {
+                words[at] = "*"
+            }
             ([.., "made", "at"], _) => words[at] = "*",
             _ if words[at].bytes().take_while(u8::is_ascii_hexdigit).count() >= 32 => {
                 words[at] = "*";

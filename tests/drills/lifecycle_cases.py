@@ -1,6 +1,7 @@
 """Fixed sequences, each of which went wrong in 0.5.0."""
 
 from collections.abc import Callable
+from copy import deepcopy
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -168,6 +169,42 @@ def import_after_a_split(shell: Shell) -> None:
     converted(shell, Shape(), routes.side_by_side, purge=False).check()
 
 
+def adapter_refuses_a_diverged_fastlog(shell: Shell) -> None:
+    node = Node(shell, Shape(mode="open"))
+    node.work()
+    on_redb = deepcopy(node.acknowledged)
+    switch(node, routes.side_by_side)
+    node.work()
+    replace(node, on_fastlog=False, acknowledged=on_redb).work(2)
+    require("entries that it lacks" in shell.run(*node.command()).text, SILENT_LOSS, "the adapter starts")
+
+
+def adapter_refuses_the_state_of_the_original(shell: Shell) -> None:
+    node = Node(shell, Shape(mode="import-redb"))
+    node.work()
+    flag = f"--state={shell.new_directory('disk')}/state.redb"
+
+    def starts(one: Node) -> bool:
+        words = [flag if word.startswith("--state=") else word for word in one.command("import-redb")]
+        return shell.run(*words).succeeded
+
+    require(starts(node), FALSE_ALARM, "the import fails")
+    copy = replace(node, directory=Path("copy"))
+    shell.copy(node.directory, copy.directory)
+    require(not starts(copy), SILENT_LOSS, "a copy starts on the state machine of the original")
+    shell.move(node.directory, Path("retired"))
+    require(starts(copy), FALSE_ALARM, "a node that has moved does not start")
+
+
+def state_ahead_of_the_log(shell: Shell) -> None:
+    node = converted(shell, Shape(), routes.in_place)
+    shell.copy(node.fastlog, Path("earlier"))
+    node.work()
+    shell.move(node.fastlog, Path("later"))
+    shell.move(Path("earlier"), node.fastlog)
+    state.require_alarms(node, "newer than the log")
+
+
 CASES: dict[str, Callable[[Shell], None]] = {
     "other-table-script": partial(rollback_keeps_other_data, "own-table", routes.adapter, routes.script),
     "other-table-migrate": partial(rollback_keeps_other_data, "own-table", routes.adapter, routes.side_by_side),
@@ -190,4 +227,7 @@ CASES: dict[str, Callable[[Shell], None]] = {
     "merge-with-earlier-log": merge_with_an_earlier_log,
     "mixed-routes-restore": restore_over_an_import,
     "mixed-routes-split": import_after_a_split,
+    "diverged-fastlog": adapter_refuses_a_diverged_fastlog,
+    "state-of-original": adapter_refuses_the_state_of_the_original,
+    "state-ahead": state_ahead_of_the_log,
 }

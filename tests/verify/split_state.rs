@@ -138,3 +138,51 @@ fn the_rollback_of_a_copy_inside_the_node_leaves_its_state_machine() {
         }
     }
 }
+
+#[test]
+fn a_copy_does_not_retire_a_state_machine_on_another_disk_after_the_original_has_moved() {
+    let shell = split_to("disk/state.redb");
+    shell.run(0, "raftlog discard v && cp -a v c && mv v moved");
+    shell.run(0, "raftlog migrate c --to redb --in-place --other-tables-from disk/state.redb");
+    shell.run(0, "raftlog verify moved");
+}
+
+/// A node `v` whose folder `v/link` is on another disk, converted with these `paths`.
+fn with_link(log: &str, paths: &str) -> Shell {
+    let shell = Shell::new();
+    unpack("1-shared-file", shell.0.path());
+    shell.run(0, &format!("mkdir v disk && ln -s $PWD/disk v/link && cp n1/log.redb {log}"));
+    shell.run(0, &format!("raftlog migrate {log} {paths} --to fastlog --in-place"));
+    shell.run(0, &format!("raftlog discard {log} --move-to old"));
+    shell
+}
+
+#[test]
+fn a_fastlog_or_a_state_machine_behind_a_link_is_backed_up_and_restored() {
+    let shell = with_link("v/log.redb", "v/link/fl --other-tables-to v/state.redb");
+    shell.run(0, "raftlog backup v b.tar && raftlog restore b.tar new && raftlog verify new");
+
+    let shell = with_link("v/log.redb", "--other-tables-to v/link/state.redb");
+    shell.run(0, "raftlog backup v b.tar && rm -r v/*.fastlog && echo lost > disk/state.redb");
+    shell.run(0, "raftlog restore b.tar v --in-place --allow-loss && raftlog verify v");
+}
+
+#[test]
+fn a_rollback_frees_the_path_of_a_fastlog_on_another_disk() {
+    let shell = with_link("v/log.redb", "disk/fl --other-tables-to v/state.redb");
+    shell.run(0, "rm v/link && cp -a v c");
+    shell.run(12, "raftlog migrate c --to redb --in-place --other-tables-from c/state.redb");
+    shell.run(0, "raftlog migrate v --to redb --in-place --other-tables-from v/state.redb");
+    shell.run(0, "test ! -e disk/fl && raftlog revert v && raftlog verify v");
+}
+
+#[test]
+fn a_copy_does_not_change_the_original_through_a_link() {
+    let shell = Shell::new();
+    unpack("1-shared-file", shell.0.path());
+    shell.run(0, "mkdir v disk && ln -s $PWD/disk v/raft && cp n1/log.redb disk");
+    shell.run(0, "raftlog migrate v --to fastlog --in-place --other-tables-to v/raft/state.redb");
+    shell.run(0, "raftlog discard v && cp -a v c");
+    shell.run(12, "raftlog migrate c --to redb --in-place --other-tables-from c/raft/state.redb");
+    shell.run(0, "raftlog migrate v --to redb --in-place --other-tables-from v/raft/state.redb");
+}

@@ -9,7 +9,7 @@ use crate::import::files::Files;
 use raftlog_fastlog::format::GroupNo;
 use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{Batch, FastLog};
-use raftlog_model::{GroupId, LogState};
+use raftlog_model::{GroupId, IndexRange, LogState};
 use raftlog_store_core::api::{LogSource, RedbSchema};
 use raftlog_store_core::app_files::{AppFiles, has_moved_on, has_other_data, kind_of_store};
 use raftlog_store_core::formats::embedded::{NodeRecord, last_index};
@@ -118,13 +118,28 @@ fn refuse_outdated_log(
         return Ok(());
     }
     let Ok(old) = RedbStore::open(fs, old_log, &RedbSchema::default(), None) else { return Ok(()) };
-    for (id, _, state) in groups_of(engine) {
+    for (id, number, state) in groups_of(engine) {
         let Ok(old_state) = old.state(&id) else { continue };
-        if last_index(&old_state) > last_index(&state)
-            && has_moved_on(&old_state, &state) != Some(false)
-        {
+        let was_used = has_moved_on(&old_state, &state);
+        let Some(end) = last_index(&old_state).filter(|_| was_used != Some(false)) else {
+            continue;
+        };
+        let old_entry = old
+            .entries(&id, IndexRange::single(end))
+            .ok()
+            .and_then(|mut entries| entries.next()?.ok());
+        let has_its_end = match (old_entry, engine.read(number, end)?) {
+            (Some(old), Some(own)) => {
+                old.entry.term == own.term && old.entry.payload_bytes() == own.payload_bytes()
+            }
+            _ => last_index(&state) == Some(end),
+        };
+        // A node of an earlier release may have run beside an abandoned log for long.
+        let has_diverged =
+            !has_its_end && files.record.as_ref().is_some_and(|record| record.is_converted);
+        if Some(end) > last_index(&state) || has_diverged {
             let what = format!(
-                "expected the node's current log, but {} has later entries. If the node used that log \
+                "expected the node's current log, but {} has entries that it lacks. If the node used that log \
                  last, move this FastLog out of the directory and convert again; if not, move that \
                  log out",
                 old_log.display()
@@ -140,6 +155,21 @@ pub(crate) fn refuse_other_state(settings: &Settings, files: &AppFiles) -> Resul
     let Some((declared, state)) = settings.other_tables.as_ref().zip(files.state.as_ref()) else {
         return Ok(());
     };
+    let is_declared = |path: &Path| is_same_place(settings.fs.as_ref(), path, declared);
+    // Without a placeholder of its own, the FastLog alone may have been copied to another disk.
+    if let Some(original) = &files.original
+        && files.placeholder.is_some()
+        && state.is_of_original
+        && state.path.as_deref().is_some_and(is_declared)
+    {
+        let what = format!(
+            "expected this node's own state machine, but it belongs to the log {}, of which this \
+             node is a copy. For a trial, copy this store too. If the node has moved for good, \
+             rename the old directory",
+            original.display()
+        );
+        return Err(Error::Import { path: declared.clone(), what });
+    }
     // The application may have run on another store for long, without saying so.
     let was_declared = files.record.as_ref().is_some_and(|record| record.is_state_declared);
     if files.was_opened && !was_declared {
@@ -169,7 +199,7 @@ fn refuse_lost_state(settings: &Settings, engine: &FastLog, files: &AppFiles) ->
     if !state.is_needed(is_purged) {
         return Ok(());
     }
-    let what = "the store of the state machine is missing. Put it back, or let the node rejoin with an \
-        empty directory. Only if the application can rebuild its state, create an empty store at this path";
+    let what = "the store of the state machine is missing. Put it back, or let the node rejoin under a \
+        new id. Only if the application can rebuild its state, create an empty store at this path";
     Err(Error::Import { path: declared.clone(), what: what.to_owned() })
 }

@@ -8,9 +8,10 @@ use crate::live;
 use crate::model::remedy::{Loss, Precaution, Procedure};
 use crate::model::{Finding, Remedy, Rule, Severity};
 use crate::store::embedded::StoreKind;
-use crate::store::open::app_files::{StateFault, StateStore, kind_of_store};
+use crate::store::node_files::is_reserved;
+use crate::store::open::app_files::{StateCheck, StateFault, StateStore, kind_of_store};
 use crate::store::{Input, Level, Store, StoreError, place_of};
-use crate::vfs::{Fs, LockState};
+use crate::vfs::{Fs, LockState, parent_of};
 
 /// Reads a store whose application is running.
 pub(crate) trait LiveCopy {
@@ -35,12 +36,17 @@ pub(crate) fn check(
     let Some(state) = &files.state else { return Ok(None) };
     let Some(path) = state.existing(fs.as_ref()) else {
         let is_missed = !files.is_detached && state.is_needed(is_purged(log.store));
-        return Ok(is_missed.then(|| missing(state, &files.fastlog)));
+        let mut finding = missing(state, &files.fastlog);
+        if is_purged(log.store) && !may_be_unrecognised(fs.as_ref(), state, &files.fastlog) {
+            finding = finding.as_severity(Severity::Warning);
+        }
+        return Ok(is_missed.then_some(finding));
     };
     let mut fs = Arc::clone(fs);
     // The copy of the log has the store only if it is in the same directory. A later copy of the store
     // has applied no fewer entries.
-    if is_in_use(fs.as_ref(), path) {
+    let how = StateCheck { level, may_be_later: is_in_use(fs.as_ref(), path) };
+    if how.may_be_later {
         let Some(running) = running else {
             return Ok(Some(remark(path, "is in use, and was not checked")));
         };
@@ -50,7 +56,7 @@ pub(crate) fn check(
             Err(error) => return Ok(Some(unreadable(path, &error))),
         }
     }
-    let finding = check_contents(fs.as_ref(), state, path, log.store, level, observer)?;
+    let finding = check_contents(fs.as_ref(), state, path, log.store, how, observer)?;
     if finding.is_none() && !state.is_certain {
         return Ok(Some(remark(
             path,
@@ -58,6 +64,16 @@ pub(crate) fn check(
         )));
     }
     Ok(finding)
+}
+
+/// Whether a store that was not found may lie beside the `fastlog`, in a format that raftlog does not know.
+fn may_be_unrecognised(fs: &dyn Fs, state: &StateStore, fastlog: &Path) -> bool {
+    let mut beside = fs.list(parent_of(fastlog)).unwrap_or_default();
+    beside.retain(|path| path.file_name() != fastlog.file_name() && !is_reserved(fs, path));
+    // The placeholder and an imported store show that the rest of the node is here too.
+    let is_in_node = beside.iter().any(|path| kind_of_store(fs, path) == Some(StoreKind::Redb));
+    let has_unknown = beside.iter().any(|path| kind_of_store(fs, path) == Some(StoreKind::Other));
+    !is_in_node || (has_unknown && state.kind != Some(StoreKind::Redb))
 }
 
 /// Whether any group lacks its first entries.
@@ -81,13 +97,13 @@ fn check_contents(
     state: &StateStore,
     path: &Path,
     log: &dyn Store,
-    level: Level,
+    how: StateCheck,
     observer: &mut dyn Observer,
 ) -> Result<Option<Finding>, StoreError> {
     let size_bytes = fs.metadata(path).map_or(0, |found| found.size_bytes);
     let checked = Meter::over(Phase::Verifying, size_bytes, observer, |progress| {
         let mut read_bytes = 0u64;
-        state.check(fs, path, log, level, &mut |more_bytes| {
+        state.check(fs, path, log, how, &mut |more_bytes| {
             read_bytes = read_bytes.saturating_add(more_bytes);
             progress(read_bytes)
         })
@@ -111,6 +127,14 @@ fn check_contents(
             applied.key,
             applied.index.unwrap_or_default()
         )),
+        Ok(Some(StateFault::Ahead(applied, last))) => {
+            let what = format!(
+                "is newer than the log: its key {} is {}, but the log ends at {last}",
+                applied.key,
+                applied.index.unwrap_or_default()
+            );
+            unusable(path, &what, Severity::Warning)
+        }
         Err(StoreError::Stopped) => return Err(StoreError::Stopped),
         Err(StoreError::Fault(fault)) => {
             unusable(path, &format!("is damaged: {}", fault.kind), Severity::Error)

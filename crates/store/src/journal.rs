@@ -137,6 +137,15 @@ pub struct Handover {
     pub after: Access,
 }
 
+/// The last entry of a group.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs)]
+pub struct GroupEnd {
+    pub group: Option<String>,
+    pub index: u64,
+    pub term: u64,
+}
+
 /// All that is needed to finish a change, or to take it back.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Journal {
@@ -184,9 +193,9 @@ pub struct Journal {
     /// 0.5.0 record neither this nor the next; see [`Journal::is_conversion`].
     #[serde(default)]
     pub converts: Option<bool>,
-    /// The highest last index of the node's logs after the change.
+    /// The last entry of each group after a change that has lost entries.
     #[serde(default)]
-    pub last_index: Option<u64>,
+    pub ends: Option<Vec<GroupEnd>>,
 }
 
 impl Journal {

@@ -370,7 +370,7 @@ pub trait Fs: Vfs {
                 let found = self.symlink_metadata(&path)?;
                 if found.kind == FileKind::Dir
                     && found.identity.0 == device
-                    && !has_file_system_name(&path)
+                    && !is_file_system_folder(self, &path)
                 {
                     waiting.push(path.clone());
                 }

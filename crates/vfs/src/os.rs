@@ -152,7 +152,7 @@ impl Fs for OsFs {
             let found = metadata(&name.metadata().map_err(cause)?);
             // For a mount point, which is not entered, walkdir would skip the rest of the parent.
             let is_entered = found.kind == FileKind::Dir && found.identity.0 == device;
-            if is_entered && crate::has_file_system_name(name.path()) {
+            if is_entered && crate::is_file_system_folder(self, name.path()) {
                 names.skip_current_dir();
             }
             walked.push((name.into_path(), found));

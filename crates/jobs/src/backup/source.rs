@@ -172,6 +172,11 @@ pub(super) fn lock(
     }
     refuse_running_server(fs.as_ref(), &list)?;
     findings.extend(list.renamed().map(renamed));
+    if let Some(folder) = description.copy_folder(fs.as_ref(), path) {
+        findings.extend(
+            description.findings.iter().filter(|finding| finding.file() == Some(folder)).cloned(),
+        );
+    }
     findings.extend(list.file_system_folders.iter().map(|folder| {
         let found = "this folder belongs to the file system, and is not in the archive";
         Finding::note(Rule::STRAY_FILES, found).at(place_of(folder)).as_severity(Severity::Info)

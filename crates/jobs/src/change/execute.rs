@@ -122,7 +122,7 @@ impl Lease<'_> {
             keeps_elsewhere: change.keep_in.is_some(),
             loses_entries: change.losses.entries,
             converts: Some(change.converts),
-            last_index: change.last_index,
+            ends: change.losses.entries.then(|| change.ends.clone()),
             position: change.position.clone(),
             untouched: Some(untouched.cloned().map(JournalPath).collect()),
             ..Journal::default()

@@ -33,7 +33,7 @@ use serde::Serialize;
 
 use crate::model::Order;
 use crate::model::change::{Action, Losses};
-use crate::store::journal::{Recorded, Status};
+use crate::store::journal::{GroupEnd, Recorded, Status};
 
 pub use discard::{Discarded, Kept, kept_at, kept_bytes, may_be_needed};
 pub use error::Error;
@@ -73,8 +73,8 @@ pub struct Change {
     pub(crate) goal: Goal,
     /// See [`Journal::position`](crate::store::journal::Journal::position).
     pub(crate) position: Option<String>,
-    /// See [`Journal::last_index`](crate::store::journal::Journal::last_index).
-    pub(crate) last_index: Option<u64>,
+    /// See [`Journal::ends`](crate::store::journal::Journal::ends).
+    pub(crate) ends: Vec<GroupEnd>,
     /// Whether all new files are copies that raftlog has made of the node's sound files.
     pub(crate) converts: bool,
     /// The paths outside the node that it changes, and that may belong to another program.

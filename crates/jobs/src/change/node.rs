@@ -9,6 +9,7 @@ use crate::change::resume::own_changed_paths;
 use crate::model::Rule;
 use crate::store::journal::{self, Recorded, Status, resolved};
 use crate::store::node_files::{NodeFiles, Role, is_application_file};
+use crate::store::open::app_files::app_files_at;
 use crate::store::open::recognise;
 use crate::store::servers::usual_format_at;
 use crate::store::{Format, Found, OpenError, OpenOptions, Recognised, StoreError};
@@ -133,7 +134,22 @@ impl Node {
 
     /// Refuses a node that is only a copy inside the directory that the operator has `named`.
     pub(crate) fn refuse_copy(&self, named: &Path) -> Result<(), StoreError> {
-        self.description().map_or(Ok(()), |found| found.refuse_copy_folder(self.fs.as_ref(), named))
+        let fs = self.fs.as_ref();
+        let Some(found) = self.description() else { return Ok(()) };
+        if found.format == Format::FastLog
+            && !resolved(fs, &found.store).starts_with(resolved(fs, named))
+            && let Some(files) = app_files_at(&self.fs, &found.store, named)
+            && let Some(owner) = files.linked_owner(fs, named)
+        {
+            return Err(StoreError::Refused {
+                path: found.store.clone(),
+                what: format!("a link leads to the FastLog of the node in {}", owner.display()),
+                way_out:
+                    "to change that node, specify its directory; for a trial, copy it with cp -aL"
+                        .to_owned(),
+            });
+        }
+        found.refuse_copy_folder(fs, named)
     }
 
     /// Its files, unless it has several logs or no sign of one.
@@ -277,6 +293,7 @@ impl Node {
             above.real.starts_with(&self.home)
                 || dir.ancestors().skip(1).any(|it| resolved(fs, it) == self.home)
                 || self.logs.iter().any(|log| above.real.starts_with(resolved(fs, &log.path)))
+                || self.holds_distant_fastlog(&above.real)
                 || self.earlier_anchors().any(|anchor| above.real.starts_with(anchor))
         };
         let is_missing = fs.metadata(&real).is_err();
@@ -284,6 +301,16 @@ impl Node {
             Some(above) => Spot { real, anchor: above.anchor },
             None => Spot { anchor: real.clone(), real },
         }
+    }
+
+    /// Whether `dir` has the FastLog to which a placeholder leads. Its old files go beside it, so that a
+    /// rollback leaves its path free.
+    fn holds_distant_fastlog(&self, dir: &Path) -> bool {
+        let distant = self.description().filter(|found| {
+            found.format == Format::FastLog && !found.store.starts_with(&found.path)
+        });
+        distant.is_some_and(|found| parent_of(&resolved(self.fs.as_ref(), &found.store)) == dir)
+            && self.fs.check_writable(dir).is_ok()
     }
 
     /// The anchors of its changes. A journal has real paths, which no longer show the link that led there.

@@ -13,6 +13,7 @@ use crate::node::logs::{NodeLogs, ReadLog, end_of};
 use crate::node::{Log, NodeState};
 use crate::store::journal::resolved;
 use crate::store::node_files::is_reserved;
+use crate::store::open::app_files::has_own_writes;
 use crate::store::snapshots::mixed_up_path;
 use crate::store::{Format, StateMark, StoreError};
 use crate::verify::Report;
@@ -185,6 +186,18 @@ impl Gate<'_> {
             let real = |log: &ReadLog| resolved(self.fs.as_ref(), log.store());
             let successor = all_after.read.iter().find(|it| real(it) == real(log));
             forgone.add(log, successor.unwrap_or(after), observer)?;
+            // An application may just as well open a FastLog that comes back beside its redb log.
+            let is_new = |other: &&ReadLog| {
+                other.format() == Format::FastLog
+                    && before.read.iter().all(|own| real(own) != real(other))
+            };
+            if let Some(fastlog) = all_after.read.iter().find(is_new)
+                && successor.is_some()
+                && change.lineage == Lineage::Earlier
+                && has_own_writes(log.opened.store.as_ref(), fastlog.opened.store.as_ref())
+            {
+                forgone.is_uncertain = true;
+            }
             // A second log has a history of its own, which says nothing about the node's identity.
             if !own.is_some_and(|own| std::ptr::eq(own, &log.node)) {
                 forgone.stranger = stranger;

@@ -166,7 +166,7 @@ impl Gate<'_> {
             judged.is_cure = report.start.as_ref().is_some_and(|it| it.answer == Answer::Yes);
             judged.change.position = report.node.as_ref().map(|it| undo::position([it]));
 
-            judged.change.last_index = report.node.as_ref().and_then(undo::last_index);
+            judged.change.ends = report.node.as_ref().map(undo::ends).unwrap_or_default();
             let before = self.logs_at_risk(node, change, &preview, observer)?;
             judged.logs_at_risk.clone_from(&before.paths);
             if change.lineage == Lineage::Derived {

@@ -13,14 +13,14 @@ use crate::gate::loss::{by_group, has_reliable_extent};
 use crate::gate::overlap::Overlap;
 use crate::gate::{Error, Forgone, Gate, Judged};
 use crate::live;
-use crate::model::Severity;
 use crate::model::change::Losses;
+use crate::model::{GroupId, IndexRange, LogIndex, Severity};
 use crate::node::logs::{ReadLog, end_of};
 use crate::node::other_logs::rivals;
 use crate::node::{Log, NodeState, watching};
 use crate::source::{NamedSource, Running};
 use crate::state_store;
-use crate::store::journal::{Recorded, Status, resolved};
+use crate::store::journal::{GroupEnd, Recorded, Status, resolved};
 use crate::store::{Format, Level, OpenOptions, OpenStore, StoreError};
 use crate::verify::{self, Problem, Report};
 
@@ -35,15 +35,35 @@ pub(super) fn position<'n>(nodes: impl IntoIterator<Item = &'n NodeState>) -> St
     format!("{:032x}", hasher.digest128())
 }
 
-/// The highest last index of the logs of `node`.
-pub(super) fn last_index(node: &NodeState) -> Option<u64> {
-    node.logs.iter().map(|log| end_of(log).0).max()
+/// The last entry of each group of `node`.
+pub(super) fn ends(node: &NodeState) -> Vec<GroupEnd> {
+    let end_of_group = |log: &Log| {
+        let (term, index) = log.recency()?;
+        Some(GroupEnd { group: log.group.name().map(str::to_owned), index: index.0, term: term.0 })
+    };
+    node.logs.iter().filter_map(end_of_group).collect()
 }
 
-/// Whether the node has lost no more than `change` gave up, as far as the end of its `current` log shows.
+/// Whether the `current` log continues what `change` has left, so that no more is lost than was accepted.
 fn has_reached_result(change: &Recorded, current: Option<&ReadLog>) -> bool {
     // A running server's log may be in a format that cannot be read live.
-    current.is_none_or(|log| last_index(&log.node) >= change.journal.last_index)
+    let Some(current) = current else { return change.journal.ends.is_some() };
+    let Some(ends) = &change.journal.ends else {
+        return change.journal.position == Some(position([&current.node]));
+    };
+    let logs = by_group(&current.node);
+    ends.iter().all(|end| {
+        let group = end.group.as_deref().map_or(GroupId::Unnamed, GroupId::named);
+        let Some((term, index)) = logs.get(&group).and_then(|log| log.recency()) else {
+            return false;
+        };
+        let heads = current.opened.store.heads(&group, IndexRange::single(LogIndex(end.index)));
+        let same_index = heads.ok().and_then(|mut heads| heads.next()?.ok());
+        // Only a later leader can have replaced that entry.
+        term.0 >= end.term
+            && index.0 >= end.index
+            && same_index.is_none_or(|found| found.head.term.0 >= end.term)
+    })
 }
 
 fn already_done(revert: &Recorded) -> (Changed, Forgone) {
@@ -207,7 +227,10 @@ impl Gate<'_> {
         let now = fs.map(|fs| self.read(&fs, self.path, Level::Quick, observer)).transpose()?;
         let mut later = now.unwrap_or_default();
         for change in changes.iter().rev().filter(has_old_files) {
-            let has_accepted_loss = change.journal.loses_entries && node.undoing(change).is_none();
+            // A conversion keeps the end of the log, whatever else it leaves out.
+            let has_accepted_loss = change.journal.loses_entries
+                && !change.journal.is_conversion()
+                && node.undoing(change).is_none();
             let is_safe = if has_accepted_loss {
                 has_reached_result(change, later.furthest())
             } else {

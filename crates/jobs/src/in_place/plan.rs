@@ -11,6 +11,7 @@ use crate::migrate::{self, Destined};
 use crate::model::IoError;
 use crate::model::change::Action;
 use crate::store::embedded::StoreKind;
+use crate::store::journal::resolved;
 use crate::store::node_files::is_reserved;
 use crate::store::open::app_files::{
     AppFiles, has_own_writes, is_same_place, is_source_of, kind_of_store, namesake,
@@ -222,7 +223,16 @@ fn is_own_state(fs: &dyn Fs, node: &Node, files: Option<&AppFiles>, file: &Path)
     let Some(files) = files else { return node.has_file(file) };
     let recorded = files.state.as_ref().filter(|_| files.record.is_some());
     match recorded.and_then(|state| Some((state, state.existing(fs)?))) {
-        Some((state, path)) => !state.is_of_original && is_same_place(fs, path, file),
+        Some((state, path)) => {
+            // Nothing in a file on another disk shows that no other copy of the node uses it.
+            let is_with_placeholder = files
+                .placeholder
+                .iter()
+                .any(|found| resolved(fs, file).starts_with(resolved(fs, parent_of(&found.path))));
+            !state.is_of_original
+                && is_same_place(fs, path, file)
+                && (is_with_placeholder || node.has_file(file))
+        }
         None => {
             let has_other_owner =
                 files.placeholder.is_none() && !Placeholder::all_in(fs, parent_of(file)).is_empty();

@@ -18,14 +18,14 @@ use crate::formats::embedded::NodeRecord;
 use crate::formats::redb::RedbStore;
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::{RedbFile, Whereabouts, has_other_tables};
-use crate::io::paths::is_same_place;
+use crate::io::paths::{is_same_place, resolved};
 use crate::io::shell::with_suffix;
 use crate::target::placeholder::Placeholder;
 use raftlog_model::LogState;
 use raftlog_vfs::{Fs, parent_of};
 
-pub use state::{StateFault, StateStore, is_damaged_redb, kind_of_store};
-pub use succession::{has_moved_on, has_own_writes, is_ahead, is_source_of};
+pub use state::{StateCheck, StateFault, StateStore, is_damaged_redb, kind_of_store};
+pub use succession::{has_moved_on, has_own_writes, is_ahead, is_earlier_copy, is_source_of};
 
 /// The default path of the FastLog that replaces the redb log at `old_log`.
 pub fn usual_fastlog(old_log: &Path) -> PathBuf {
@@ -145,6 +145,18 @@ impl AppFiles {
     pub fn own_split_state(&self) -> Option<&Path> {
         let state = self.state.as_ref().filter(|state| state.is_split && !state.is_of_original)?;
         state.path.as_deref()
+    }
+
+    /// The other directory in which the application opens this FastLog, if `node` only links to it, as the
+    /// copy of a node with a link to another disk does.
+    pub fn linked_owner(&self, fs: &dyn Fs, node: &Path) -> Option<&Path> {
+        let recorded = &self.record.as_ref()?.fastlog;
+        let below =
+            self.fastlog.strip_prefix(node).ok().filter(|below| recorded.ends_with(below))?;
+        let owner = recorded.ancestors().nth(below.iter().count())?;
+        let is_link_too = !resolved(fs, recorded).starts_with(resolved(fs, owner));
+        let is_shared = is_link_too && is_same_place(fs, recorded, &self.fastlog);
+        (is_shared && !is_same_place(fs, owner, node)).then_some(owner)
     }
 
     /// Refuses to treat the FastLog as the successor of the log at `old_log`, if it belongs to another node.

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::api::{Level, RedbSchema, Store, StoreError};
 use crate::codec::ValueCodec;
-use crate::formats::embedded::{GroupLayout, StoreKind};
+use crate::formats::embedded::{GroupLayout, StoreKind, last_index};
 use crate::formats::redb::holds_log;
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::{Applied, AppliedKeys, Progress, RedbFile, Whereabouts};
@@ -43,8 +43,19 @@ pub enum StateFault {
     Empty(LogIndex),
     /// It has not applied the log up to this purged index.
     Outdated(Applied, LogIndex),
+    /// It has applied entries beyond this last index of the log.
+    Ahead(Applied, LogIndex),
     /// raftlog does not read its format.
     Unchecked,
+}
+
+/// How a store is checked.
+#[derive(Clone, Copy)]
+pub struct StateCheck {
+    /// Only the full level reads every page.
+    pub level: Level,
+    /// Whether the application may have written to the store since the log was read.
+    pub may_be_later: bool,
 }
 
 /// What is at `path`. `None` for nothing, and for an empty file.
@@ -104,8 +115,7 @@ impl StateStore {
         (!is_same).then_some(own)
     }
 
-    /// Checks the existing store at `path` against its `log`. Only the full `level` reads every page. No
-    /// lock is taken.
+    /// Checks the existing store at `path` against its `log`. No lock is taken.
     ///
     /// # Errors
     /// `Fault` if the store is damaged, `Io`, and `Stopped`.
@@ -114,7 +124,7 @@ impl StateStore {
         fs: &dyn Fs,
         path: &Path,
         log: &dyn Store,
-        level: Level,
+        how: StateCheck,
         progress: &mut Progress<'_>,
     ) -> Result<Option<StateFault>, StoreError> {
         let is_redb = |file: &Path| kind_of_store(fs, file) == Some(StoreKind::Redb);
@@ -129,7 +139,7 @@ impl StateStore {
             None => Some(path).filter(|path| was_redb || is_redb(path)),
         };
         let Some(file) = file else {
-            let purged = purge_marks(log).into_iter().map(|group| group.purged).max();
+            let purged = extents(log).into_iter().filter_map(|group| group.purged).max();
             return Ok(if is_empty {
                 purged.map(StateFault::Empty)
             } else {
@@ -142,43 +152,54 @@ impl StateStore {
             Err(StoreError::Unsupported { .. }) => return Ok(Some(StateFault::Unchecked)),
             opened => opened?,
         };
-        if level == Level::Full {
+        if how.level == Level::Full {
             file.check(progress)?;
         }
-        compare_positions(&file, log)
+        compare_positions(&file, log, how)
     }
 }
 
-/// A group whose first entries only the state machine still has.
-struct PurgedGroup {
+/// The entries that a group can give to its state machine.
+struct Extent {
     id: GroupId,
-    purged: LogIndex,
+    /// The last entry that only the state machine still has.
+    purged: Option<LogIndex>,
+    last: LogIndex,
     codec: ValueCodec,
 }
 
-fn purge_marks(log: &dyn Store) -> Vec<PurgedGroup> {
+fn extents(log: &dyn Store) -> Vec<Extent> {
     let of_group = |id: GroupId| {
         let state = log.state(&id).ok()?;
-        let purged = state.compacted?.index;
+        let purged = state.compacted.map(|id| id.index).filter(|index| index.0 > 0);
         let codec = GroupLayout::of(&state).map_or(ValueCodec::Raw, |layout| layout.codec());
-        (purged.0 > 0).then_some(PurgedGroup { id, purged, codec })
+        Some(Extent { id, purged, last: last_index(&state)?, codec })
     };
     log.groups().unwrap_or_default().into_iter().filter_map(of_group).collect()
 }
 
-fn compare_positions(file: &RedbFile, log: &dyn Store) -> Result<Option<StateFault>, StoreError> {
-    let groups = purge_marks(log);
+fn compare_positions(
+    file: &RedbFile,
+    log: &dyn Store,
+    how: StateCheck,
+) -> Result<Option<StateFault>, StoreError> {
+    let groups = extents(log);
     let Some(first) = groups.first() else { return Ok(None) };
     if file.tables.iter().all(|table| table.definition.rows == 0) {
-        return Ok(Some(StateFault::Empty(first.purged)));
+        return Ok(groups.iter().find_map(|group| group.purged).map(StateFault::Empty));
     }
     let keys = AppliedKeys::read(file, first.codec)?;
     let has_several = log.groups()?.len() > 1;
     for group in &groups {
-        if let Some(applied) = keys.highest(has_several.then_some(&group.id))
-            && applied.index.is_some_and(|index| index < group.purged)
-        {
-            return Ok(Some(StateFault::Outdated(applied.clone(), group.purged)));
+        let Some(applied) = keys.highest(has_several.then_some(&group.id)) else { continue };
+        let Some(index) = applied.index else { continue };
+        if let Some(purged) = group.purged.filter(|purged| index < *purged) {
+            return Ok(Some(StateFault::Outdated(applied.clone(), purged)));
+        }
+        // The name of one group may be a part of another's, whose table then counts for both.
+        let is_beyond_all = index > group.last && groups.iter().all(|other| index > other.last);
+        if is_beyond_all && !how.may_be_later {
+            return Ok(Some(StateFault::Ahead(applied.clone(), group.last)));
         }
     }
     Ok(None)

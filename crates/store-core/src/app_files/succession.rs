@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::api::{Format, Store, StoreError};
 use crate::formats::embedded::{entry_at, last_index};
 use crate::formats::redb::note::RedbNote;
-use raftlog_model::{GroupId, LogState};
+use raftlog_model::{EntryKind, GroupId, LogIndex, LogState};
 
 /// Whether a group with this `state` no longer ends where it ended when it was copied to the FastLog in
 /// which it has the state `in_fastlog`. `None` if that FastLog does not record it.
@@ -56,6 +56,23 @@ pub fn has_own_writes(log: &dyn Store, other: &dyn Store) -> bool {
     };
     let is_damaged = log.opening_findings().iter().any(|finding| finding.is_error());
     is_damaged || any_group(log, other, &is_lost).unwrap_or(true)
+}
+
+/// Whether `copy` is an earlier state of `original`: it has nothing of its own, and they share a command.
+pub fn is_earlier_copy(copy: &dyn Store, original: &dyn Store) -> bool {
+    /// Elections and changes of members may follow the last command.
+    const SEARCHED_MAX: usize = 64;
+    let shares_command = |group: &GroupId, state: &LogState, _: &LogState| {
+        let indexes = (0..=last_index(state).unwrap_or_default().0).rev().take(SEARCHED_MAX);
+        let mut entries = indexes.filter_map(|index| entry_at(copy, group, LogIndex(index)));
+        let command = entries
+            .find(|entry| entry.kind == EntryKind::Command && !entry.payload_bytes().is_empty());
+        command.is_some_and(|own| {
+            entry_at(original, group, own.index)
+                .is_some_and(|other| other.payload_bytes() == own.payload_bytes())
+        })
+    };
+    !has_own_writes(copy, original) && any_group(copy, original, &shares_command).unwrap_or(false)
 }
 
 fn is_further(state: &LogState, other: &LogState) -> bool {

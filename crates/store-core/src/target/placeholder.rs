@@ -17,7 +17,9 @@ use std::path::{Path, PathBuf};
 
 use crate::api::{StoreError, io_error};
 use crate::io::files::bytes_at;
-use crate::io::paths::{follow, in_resolved_dir, is_same_place, leads_up, relative, resolved};
+use crate::io::paths::{
+    absolute, follow, in_resolved_dir, is_same_place, leads_up, relative, resolved,
+};
 use crate::io::shell::with_suffix;
 use crate::target::{PartialTarget, Target, remove_tree};
 use raftlog_vfs::{FileKind, Fs, parent_of};
@@ -44,7 +46,11 @@ pub fn bytes(fastlog: &Path) -> Vec<u8> {
 #[doc(hidden)]
 pub fn bytes_for(fs: &dyn Fs, old: &Path, fastlog: &Path, import_number: Option<u64>) -> Vec<u8> {
     let dir = resolved(fs, parent_of(old));
-    let written = relative(&dir, &in_resolved_dir(fs, fastlog));
+    // A path through a link in the node also leads to the FastLog after a restore.
+    let written = match absolute(fs, fastlog).strip_prefix(absolute(fs, parent_of(old))) {
+        Ok(below) => below.to_owned(),
+        Err(_) => relative(&dir, &in_resolved_dir(fs, fastlog)),
+    };
     let mut text = format!("{FIRST_LINE}{}\n{LAST_LINE}", written.display());
     if let Some(number) = import_number {
         text += &format!("{IMPORT_LINE}{number}\n");

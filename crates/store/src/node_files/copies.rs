@@ -8,6 +8,7 @@ use crate::io::shell::quoted_path;
 use crate::node_files::{LOG_DIRECTORIES, STORE_DIRECTORIES};
 use crate::servers::set_aside::is_named_as_copy;
 use crate::servers::{Recognised, has_word_for_copy, is_in_copied_folder, original_of};
+use crate::target::placeholder::Placeholder;
 use raftlog_vfs::{Fs, parent_of};
 
 /// What applications call the folders of their logs, apart from a number and a plural.
@@ -29,10 +30,11 @@ pub fn inserted_folder<'p>(upper: &Path, lower: &'p Path) -> Option<&'p Path> {
 }
 
 /// The folders that repeat the layout of the node above or beside them. `logs` are the paths of all logs
-/// and placeholders in a directory. `may_be_copy` compares the contents of an original and its namesake.
+/// and placeholders in a directory. `is_copy` gets an original, its namesake, and whether the name of the
+/// folder marks a copy.
 pub(crate) fn copy_folders(
     logs: &[&Path],
-    may_be_copy: impl Fn(&Path, &Path) -> bool,
+    is_copy: impl Fn(&Path, &Path, bool) -> bool,
 ) -> BTreeSet<PathBuf> {
     let mut folders = BTreeSet::new();
     let depths = Vec::from_iter(logs.iter().map(|log| log.iter().count()));
@@ -41,7 +43,7 @@ pub(crate) fn copy_folders(
         for (original, _) in higher {
             if let Some(folder) = inserted_folder(original, copy)
                 && !may_be_shard(folder, original, logs)
-                && may_be_copy(original, copy)
+                && is_copy(original, copy, is_marked_as_copy(folder, original))
             {
                 folders.insert(folder.to_owned());
             }
@@ -53,6 +55,15 @@ pub(crate) fn copy_folders(
         }
     }
     folders
+}
+
+/// Whether a part of `folder` that the path of `original` lacks has a word for a copy, or a date.
+fn is_marked_as_copy(folder: &Path, original: &Path) -> bool {
+    folder.ancestors().take_while(|dir| !original.starts_with(dir)).any(|dir| {
+        has_word_for_copy(parent_of(dir), dir)
+            || is_named_as_copy(dir)
+            || without_number(dir).is_none_or(|stem| stem.starts_with("trial"))
+    })
 }
 
 /// Whether `folder` with the log `copy` was copied from a folder beside it that has the log `original`, as
@@ -152,8 +163,25 @@ impl Recognised {
         let folders = data_dir.unwrap_or(parent_of(&self.store)).ancestors();
         folders.take_while(is_below).find(|folder| {
             let is_beside_id = || fs.metadata(&folder.with_file_name("node-id")).is_ok();
-            self.is_old_copy() || is_named_as_copy(folder) || (data_dir.is_some() && is_beside_id())
+            self.is_old_copy()
+                || is_named_as_copy(folder)
+                || self.repeats_state_above(fs, folder)
+                || (data_dir.is_some() && is_beside_id())
         })
+    }
+
+    /// Whether the directory above `folder` still has a state machine of which `folder` has a namesake.
+    fn repeats_state_above(&self, fs: &dyn Fs, folder: &Path) -> bool {
+        let mut files = fs.list(folder).unwrap_or_default();
+        files.retain(|file| {
+            *file != self.store
+                && file.extension().is_some_and(|ending| ending == "redb")
+                && Placeholder::at(fs, file).is_none()
+        });
+        files
+            .iter()
+            .filter_map(|file| file.file_name())
+            .any(|name| fs.metadata(&folder.with_file_name(name)).is_ok())
     }
 
     /// Refuses a log in a [`Recognised::copy_folder`].

@@ -4,14 +4,16 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::api::{LogSource, unwatched};
+use crate::api::{LogSource, RedbSchema, Store, unwatched};
 use crate::formats::embedded::StoreKind;
 use crate::formats::fastlog::{ANCHOR_FILE, FastLogStore};
+use crate::formats::redb::RedbStore;
 use crate::journal::{self, Status};
 use crate::open::Input;
 use crate::servers::has_word_for_copy;
 use crate::target::CHANGES_FOLDER;
-use crate::target::imported::export_number;
+use crate::target::imported::{self, export_number};
+use crate::target::placeholder::Placeholder;
 use raftlog_model::Order;
 use raftlog_vfs::{FileKind, Fs, parent_of};
 
@@ -41,6 +43,30 @@ pub fn app_files_at(fs: &Arc<dyn Fs>, fastlog: &Path, node: &Path) -> Option<App
     log.state(log.groups().ok()?.first()?).ok()?;
     let files = AppFiles::of(fs.as_ref(), &log, fastlog, node)?;
     Some(with_searched_state(fs.as_ref(), files, node))
+}
+
+/// Whether their record or their entries show that the log at `copy` was copied from the one at `original`.
+/// Each is a redb file, a FastLog or its placeholder.
+pub(super) fn is_proven_copy(
+    shared: &Arc<dyn Fs>,
+    original: &Path,
+    copy: &Path,
+    schema: &RedbSchema,
+) -> bool {
+    let fs = shared.as_ref();
+    let [original, copy] = [original, copy]
+        .map(|path| Placeholder::at(fs, path).map_or(path.to_owned(), |found| found.fastlog));
+    let open = |path: &Path| -> Option<Box<dyn Store>> {
+        if fs.list(path).is_ok() {
+            Some(Box::new(FastLogStore::open_watched(shared, path, true, &mut unwatched).ok()?))
+        } else {
+            Some(Box::new(RedbStore::open(fs, path, schema, None).ok()?))
+        }
+    };
+    let Some(copied) = open(&copy) else { return false };
+    let recorded = AppFiles::of(fs, copied.as_ref(), &copy, &copy).and_then(|files| files.original);
+    recorded.is_some_and(|recorded| is_same_place(fs, &recorded, &original))
+        || open(&original).is_some_and(|log| is_earlier_copy(copied.as_ref(), log.as_ref()))
 }
 
 fn with_searched_state(fs: &dyn Fs, mut files: AppFiles, node: &Path) -> AppFiles {
@@ -76,7 +102,7 @@ fn installed_at(fs: &dyn Fs, state: &StateStore, fastlog: &Path) -> Option<PathB
         .map(|swap| swap.path.0.clone())
 }
 
-/// The redb file in `node` that has the recorded name, or else the only one with the recorded tables.
+/// The redb file in `node` that has the recorded name, or else the only one that can be the store.
 fn search(fs: &dyn Fs, state: &StateStore, fastlog: &Path, node: &Path) -> Option<PathBuf> {
     let dir = if node == fastlog { parent_of(fastlog) } else { node };
     let mut files = match fs.walk(node, PATHS_MAX) {
@@ -98,7 +124,15 @@ fn search(fs: &dyn Fs, state: &StateStore, fastlog: &Path, node: &Path) -> Optio
     if let Some(named) = files.iter().find(|file| file.file_name() == name) {
         return Some(named.clone());
     }
-    files.retain(|file| state.has_its_tables(fs, file));
+    let is_described = name.is_some() || !state.may_hold_old_log;
+    let is_unexplained = |file: &Path| {
+        Placeholder::at(fs, file).is_none()
+            && namesake(fastlog).as_deref() != Some(file)
+            && !file.to_string_lossy().contains(imported::SUFFIX)
+    };
+    files.retain(
+        |file| if is_described { state.has_its_tables(fs, file) } else { is_unexplained(file) },
+    );
     <[PathBuf; 1]>::try_from(files).ok().map(|[only]| only)
 }
 

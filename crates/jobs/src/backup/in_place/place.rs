@@ -137,7 +137,9 @@ impl Place {
                 before.paths(|role| matches!(role, Role::State | Role::Base | Role::Placeholder))
             {
                 let in_node = absolute(fs, path);
-                if backup.format() != Format::FastLog || in_node.starts_with(&root) {
+                // A file on another disk may be in use by another copy of the node.
+                let is_own = node.has_file(path) || server.is_some();
+                if in_node.starts_with(&root) || (backup.format() != Format::FastLog && is_own) {
                     files.add(in_node, before.role(path));
                 }
             }
@@ -147,6 +149,13 @@ impl Place {
         let log_files =
             found.iter().flat_map(|it| &it.files).map(|it| absolute(fs, &it.path)).collect();
         let in_node = |file: &Path| Some(root.join(file.strip_prefix(unpacked.path).ok()?));
+        // A node that has lost its FastLog no longer shows where its state machine is.
+        for state in NodeFiles::by_names(&backup.opened.description)
+            .paths(|role| role == Role::State)
+            .filter_map(in_node)
+        {
+            files.add(state, Role::State);
+        }
         // The description of a directory also lists the files that its reader ignores.
         let of_backup = OwnFiles::of_log(backup.opened.store.as_ref()).filter_map(in_node);
         let of_node = own.iter().flat_map(|log| OwnFiles::of_log(log.opened.store.as_ref()));

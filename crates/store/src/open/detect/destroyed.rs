@@ -65,7 +65,7 @@ fn is_copy_of(fs: &dyn Fs, dir: &Path, log: &Path, file: &OtherFile) -> bool {
     let is_alike = log.extension() == path.extension() || log.file_stem() == path.file_stem();
     let is_called_copy = is_alike && has_word_for_copy(dir, log) && !has_word_for_copy(dir, path);
     let is_in_copy =
-        || copy_folders(&[path, log], |_, _| true).iter().any(|folder| log.starts_with(folder));
+        || copy_folders(&[path, log], |_, _, _| true).iter().any(|folder| log.starts_with(folder));
     original_of(log).as_ref() == Some(path)
         || (is_named_after
             || is_called_copy

@@ -10,6 +10,7 @@ use crate::formats::etcd_wal::{DERIVED_NAMES_MAX, needed_names};
 use crate::formats::format_of_remains;
 use crate::journal;
 use crate::node_files::{copy_folders, is_copy_of};
+use crate::open::app_files::is_proven_copy;
 use crate::open::detect::destroyed::{destroyed_original, doubts, headless_redb};
 use crate::open::detect::missing::{
     empty_raft_db_fault, misplaced_log_fault, missing_log_fault, nested_folder_fault,
@@ -54,7 +55,7 @@ pub(super) fn detect_directory(
         return Ok(describe(fs, path, store, faults, options)?);
     }
     let mut contents = DirectoryContents::below(fs, path)?;
-    let copied_folders = take_copy_folders(fs, &mut contents, &options.redb);
+    let copied_folders = take_copy_folders(shared, &mut contents, &options.redb);
     for home in &contents.changed_dirs {
         refuse_unfinished(journal::all_in(fs, home)?)?;
     }
@@ -161,6 +162,17 @@ pub(super) fn detect_directory(
     }
     let mut description = describe(fs, path, log, faults, options)?;
     (description.server_place, description.move_back) = (server_place, move_back);
+    if !options.alone
+        && description.server_place.is_none()
+        && let Some(folder) = description.copy_folder(fs, path)
+    {
+        let fault = leftover(
+            folder,
+            0,
+            "the only log is in this folder, which seems to be a copy; the node may have lost its own log",
+        );
+        description.findings.push(fault);
+    }
     if deserted_server.is_some() && description.server_place.is_none() {
         description.ownership = deserted_server;
     }
@@ -177,10 +189,11 @@ pub(super) fn detect_directory(
 /// Takes the copies of an application's node out of `contents`, so that nothing in them decides about the
 /// node. Returns a finding for each. For a server, the place of its log decides instead.
 fn take_copy_folders(
-    fs: &dyn Fs,
+    shared: &Arc<dyn Fs>,
     contents: &mut DirectoryContents,
     schema: &RedbSchema,
 ) -> Vec<Finding> {
+    let fs = shared.as_ref();
     let is_log = |store: &Candidate| !is_database(fs, store, schema).unwrap_or(false);
     let stores = &contents.candidates;
     let of_applications =
@@ -189,7 +202,11 @@ fn take_copy_folders(
     paths.extend(contents.placeholders.iter().map(|(path, _)| path.as_path()));
     // The log and the state machine may have the same name in different folders.
     let has_log = |path: &Path| stores.iter().find(|store| store.path == path).is_none_or(is_log);
-    let folders = copy_folders(&paths, |original, copy| has_log(original) && has_log(copy));
+    let folders = copy_folders(&paths, |original, copy, is_marked| {
+        has_log(original)
+            && has_log(copy)
+            && (is_marked || is_proven_copy(shared, original, copy, schema))
+    });
     let is_in_folder = |path: &Path| folders.iter().any(|folder| path.starts_with(folder));
     // A FastLog is the node's wherever it lies, if the node's placeholder names it.
     contents.placeholders.retain(|(path, _)| !is_in_folder(path));
