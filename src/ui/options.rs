@@ -88,7 +88,8 @@ impl<'o> Options<'o> {
         let mut own = self.steps_of(first, consent);
         // In JSON, a remedy has only the commands that need no running server.
         if self.has_remarks && !self.wants_copy && self.assessment.can_export_rest(first) {
-            let [export, repeat] = steps_for_later_writes(self.path, self.path);
+            let [export, repeat] =
+                steps_for_later_writes(self.path, &self.assessment.bases_with_entries(), self.path);
             own.insert(0, export);
             own.push(repeat);
         }
@@ -481,10 +482,12 @@ impl<'o> Options<'o> {
 }
 
 /// The steps that save the writes after a hole in the log of `source`, and repeat them on the server.
-/// The script is written beside `node`.
-pub fn steps_for_later_writes(source: &Path, node: &Path) -> [Step; 2] {
+/// The script is written beside `node`. Without the `bases` that fill earlier holes, it would
+/// overwrite kept values with older ones.
+pub fn steps_for_later_writes(source: &Path, bases: &[PathBuf], node: &Path) -> [Step; 2] {
     let script = new_path(&remedy::beside(node), ".later.sh");
-    let export = location::command("export", source, " --prefix '' --overwrite --output script");
+    let flags = format!("{} --prefix '' --overwrite --output script", base_flags(bases));
+    let export = location::command("export", source, &flags);
     [
         Step::both(
             "save the intact writes after the damage in a script, which then contains your secrets",

@@ -45,7 +45,7 @@ impl ClusterPlan {
     pub fn of(plan: &Plan) -> ClusterPlan {
         let named = |course| ClusterPlan { course, ..ClusterPlan::default() };
         match plan {
-            Plan::Repair { .. } => named("repair"),
+            Plan::Repair { .. } | Plan::Revert { .. } => named("repair"),
             Plan::Restore { .. } => ClusterPlan { has_open_end: true, ..named("restore") },
             Plan::KeepOnly(_) => ClusterPlan { has_open_end: true, ..named("recover") },
             Plan::FromStore { node, .. } => {
@@ -191,6 +191,14 @@ pub fn steps(
                 say,
                 location::command_on_all("recover", given, &format!("{flags}{member}")),
             )]
+        }
+        Plan::Revert { node, ahead } => {
+            let say = format!(
+                "{} is prepared for a recovery that loses entries of {}. Unless it has run since, undo that",
+                words::path(node),
+                words::path(ahead)
+            );
+            vec![Step::both(say, location::command("revert", node, "")), again]
         }
         Plan::Prepared { steps, .. } => steps.iter().map(|say| Step::say(say).escaped()).collect(),
     }

@@ -59,7 +59,7 @@ pub(super) fn follow(
         Plan::FromStore { .. } => {
             "only the server's own tools can recover from a store without its log".to_owned()
         }
-        Plan::Prepared { node, .. } => {
+        Plan::Prepared { node, .. } | Plan::Revert { node, .. } => {
             format!("{} is already prepared for the recovery", words::path(node))
         }
     };
@@ -72,13 +72,20 @@ fn carry_out<R>(
     recovery: &Recovery,
     answer: &mut Answer<R>,
 ) -> Result<recover::Plan> {
-    let mut steps = vec![Step::say("back up every remaining node before you start any of them")];
+    let mut steps = Vec::from_iter(recovery.precautions().iter().map(Step::say));
+    steps.push(Step::say("back up every remaining node before you start any of them"));
     let mut source = recovery.later_writes.clone();
+    let mut bases = recovery.bases_of_later_writes.clone();
     let mut write = None;
     if recovery.changes_node() && arguments.write {
         let changed = prepare(session, arguments, recovery)?;
         if source.as_ref() == Some(&recovery.keep) {
             source = changed.kept.first().map(Into::into);
+        }
+        if let Some(base) = bases.iter_mut().find(|base| **base == recovery.keep)
+            && let Some(old_files) = changed.kept.first()
+        {
+            *base = old_files.into();
         }
         answer.undo = Some(Step::run(location::command("revert", &recovery.keep, "")));
         answer.change = Some(changed);
@@ -90,7 +97,7 @@ fn carry_out<R>(
         );
         write = Some(Step::both(say, session.context(Path::new("")).rerun_with(&flags)));
     }
-    let later_writes = source.map(|source| steps_for_later_writes(&source, &recovery.keep));
+    let later_writes = source.map(|source| steps_for_later_writes(&source, &bases, &recovery.keep));
     let (export, repeat) = later_writes.map(<(Step, Step)>::from).unzip();
     steps.extend(export);
     steps.extend(write.clone());
@@ -120,6 +127,7 @@ fn prepare(session: &Session, arguments: &Recover, recovery: &Recovery) -> Resul
         recovery.prepare(&mut node.lease, arguments.loss.allowed(), &mut session.watch());
     prepared.map_err(|error| match error {
         Error::Consent(losses) => changing::loss_failure(losses, &context)
+            .hints(recovery.precautions().iter().map(|say| Step::say(say).escaped()))
             .hint(format!(
                 "The cluster will not have any write after entry {}",
                 recovery.last_index

@@ -73,7 +73,8 @@ fn report(
         None => report_unchanged(session, options, answer),
     }
     if let Some(old_files) = old_files.filter(|_| has_rest) {
-        answer.next.steps(steps_for_later_writes(old_files.as_ref(), options.path));
+        let bases = options.assessment.bases_with_entries();
+        answer.next.steps(steps_for_later_writes(old_files.as_ref(), &bases, options.path));
     }
     // The report on a new log has its own lines about the bases.
     if fixed.repaired.is_none() {

@@ -149,3 +149,71 @@ fn a_damaged_node_does_not_decide_how_another_one_is_read() {
     assert_eq!(plan["keep"], "n2");
     assert_eq!(plan["rejoin"], json!(["n1", "n3"]));
 }
+
+#[test]
+fn a_recovery_that_has_overlooked_a_newer_node_is_reverted() {
+    let case = rescue("consul-cluster");
+    truncate(&case, "n3/raft/raft.db", 200_704);
+    case.says("recover n3 --write --allow-loss entries", 3, &["permanently lost"]);
+    assert_eq!(next_commands(&case.json("compare n1 n2 n3"))[0], "raftlog revert n3");
+}
+
+#[test]
+fn an_empty_directory_is_given_up_only_with_consent() {
+    let case = rescue("consul-cluster");
+    case.shell("mv n2 disk; mkdir n2");
+    case.says("recover n1 n2 --write", 12, &["mounted", "--allow-loss"]);
+}
+
+#[test]
+fn a_damaged_node_of_another_cluster_is_not_kept() {
+    let case = rescue("consul-cluster");
+    case.shell("rm -r n3 n2/raft/raft.db; mv ../consul-snapshots/n3 .");
+    case.zero("n3/raft/raft.db", 0, 2 * PAGE);
+    case.says("recover n1 n2 n3 --write --allow-loss", 12, &[]);
+}
+
+#[test]
+fn the_backup_of_a_given_node_is_no_further_voter() {
+    let case = rescue("consul-cluster");
+    case.shell("raftlog backup n1 b.tar.gz");
+    truncate(&case, "n1/raft/raft.db", 200_704);
+    assert_ne!(case.json("compare n1 n2 b.tar.gz")["result"]["plan"]["course"], "start");
+}
+
+#[test]
+fn the_summary_of_a_damaged_node_shows_what_is_lost() {
+    let case = rescue("consul-cluster");
+    case.zero("n3/raft/raft.db", 118 * PAGE, PAGE);
+    case.shell("raftlog summary n3 > n3.summary; rm n2/raft/raft.db");
+    case.says("recover n1 n2 n3.summary --write", 12, &["--allow-loss"]);
+}
+
+#[test]
+fn a_snapshot_without_its_log_shows_what_is_lost() {
+    let case = rescue("consul-snapshots");
+    case.shell("rm -r n[23]/raft/raft.db n1/raft/snapshots/4-226-*");
+    truncate(&case, "n1/raft/raft.db", 100);
+    case.says("recover n1 n2 n3 --write", 12, &["--allow-loss"]);
+}
+
+#[test]
+fn the_backup_of_another_member_proves_no_loss() {
+    let case = Case::of("consul-grown");
+    case.shell("raftlog backup n2 b.tar.gz");
+    assert_eq!(case.json("verify n1 --base b.tar.gz")["summary"]["errors"], 0);
+}
+
+#[test]
+fn vault_is_recovered_from_a_state_file_without_its_log() {
+    let case = rescue("vault-cluster");
+    case.shell("rm -rf n?/raft/raft.db n?/raft/wal");
+    assert_eq!(follow(&case, "n1 n2 n3")["last_index"], 310);
+}
+
+#[test]
+fn later_writes_are_exported_with_the_entries_of_all_nodes() {
+    let case = Case::at("repair/consul-common-hole");
+    case.says("recover n1 n2 n3", 3, &["export n3 --base n1 --base n2"]);
+    case.says("recover n1 n2 n3 --write --allow-loss entries", 3, &["1/old --base n2"]);
+}

@@ -54,6 +54,10 @@ impl Assessor<'_> {
         let own_id = report.description().and_then(|found| found.ownership.as_ref()?.node.clone());
         let ahead = bases.iter().filter_map(|base| {
             let later = base.later.as_ref()?;
+            // Another member's entries show that this node is no longer the sole voter.
+            if own_id.is_some() && later.member.is_some() && later.member != own_id {
+                return None;
+            }
             let kind = base.unused.as_ref().map(|unused| unused.kind);
             let is_related =
                 kind < Some(UnusedKind::Unproven) || (own_id.is_some() && later.member == own_id);

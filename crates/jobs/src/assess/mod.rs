@@ -291,6 +291,13 @@ impl Assessment {
         })
     }
 
+    /// The bases from which a repair takes entries.
+    #[doc(hidden)]
+    pub fn bases_with_entries(&self) -> Vec<PathBuf> {
+        let bases = self.repaired().into_iter().flat_map(|repaired| &repaired.account.bases);
+        bases.filter(|base| base.entries > 0).map(|base| PathBuf::from(&base.path)).collect()
+    }
+
     /// Whether the node can continue only after the other voters have elected a leader.
     #[doc(hidden)]
     pub fn needs_leader(&self) -> bool {

@@ -1,15 +1,20 @@
 //! What one node can contribute to an election.
 
+use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
 use crate::assess::{self, Assessment, Kind, waits_for_leader};
 use crate::change::Node;
 use crate::compare::nodes::{Comparison, NodeView, WhyNotKind};
 use crate::event::Observer;
-use crate::model::Rule;
 use crate::model::remedy::Loss;
-use crate::plan::{Plan, Planner, can_vote, is_of_other_cluster, views};
-use crate::store::{Found, StoreError};
+use crate::model::{LogIndex, Rule};
+use crate::plan::recovery::end_of;
+use crate::plan::{Plan, Planner, can_vote, is_of_other_cluster, procedures, views};
+use crate::repair::UnusedKind;
+use crate::store::journal::Status;
+use crate::store::snapshots::Snapshots;
+use crate::store::{Found, Level, Recognised, StoreError};
 
 /// A node, assessed with the other nodes and the backups as its bases.
 pub struct Member {
@@ -17,6 +22,8 @@ pub struct Member {
     pub request: assess::Request,
     pub assessment: Assessment,
     pub(super) condition: Condition,
+    /// The directory around a log that cannot be opened.
+    pub(super) remains: Option<Recognised>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -135,11 +142,23 @@ impl Planner<'_> {
         if assessment.report.is_stopped() {
             return Err(StoreError::Stopped);
         }
-        let mut member =
-            Member { path: path.to_owned(), request, assessment, condition: Condition::Undecided };
+        let lost_log = assessment.report.open_error().and_then(|error| error.finding()?.file());
+        let remains = lost_log.map(|log| Recognised::around_in(self.fs.as_ref(), path, log));
+        let mut member = Member {
+            path: path.to_owned(),
+            request,
+            assessment,
+            condition: Condition::Undecided,
+            remains,
+        };
         let view = views(comparison).iter().find(|view| *path == *view.path);
         member.condition = match member.condition_by_files(view) {
             Condition::Ready if self.waits_for_leader(path) => Condition::Waiting,
+            Condition::Lost | Condition::RepairableForLeader
+                if self.may_be_foreign(&member, comparison) =>
+            {
+                Condition::Undecided
+            }
             condition => condition,
         };
         Ok(member)
@@ -151,11 +170,57 @@ impl Planner<'_> {
     }
 
     /// A recovery records its remaining steps as the conditions of its change.
-    pub(super) fn prepared(&self, path: &Path) -> Option<Plan> {
+    pub(super) fn prepared(&self, path: &Path, comparison: Option<&Comparison>) -> Option<Plan> {
         let node = Node::at(self.fs, path, &self.request.check.open).ok()?;
+        let change = node.changes().last().filter(|change| change.status == Status::Applied)?;
+        if !super::Recovery::origin().has_made(change) {
+            return None;
+        }
+        let own = views(comparison).iter().find(|view| *path == *view.path);
         let steps = node.conditions_of_start().to_vec();
-        let is_prepared =
-            !steps.is_empty() && super::Recovery::origin().has_made(node.changes().last()?);
-        is_prepared.then(|| Plan::Prepared { node: path.to_owned(), steps })
+        if steps.is_empty() {
+            // The recovery has given it a new cluster id, so the old nodes outnumber it.
+            let is_outnumbered = is_of_other_cluster(own?) && comparison?.can_elect() != Some(true);
+            let steps = procedures::after_first_run(path);
+            return is_outnumbered.then(|| Plan::Prepared { node: path.to_owned(), steps });
+        }
+        let intact = views(comparison).iter().filter(|view| can_vote(view));
+        if let Some(end) = own.and_then(end_of)
+            && let Some(newest) = intact.max_by_key(|view| (end_of(view), &view.path))
+            && end_of(newest) > Some(end)
+        {
+            return Some(Plan::Revert {
+                node: path.to_owned(),
+                ahead: PathBuf::from(&newest.path),
+            });
+        }
+        Some(Plan::Prepared { node: path.to_owned(), steps })
+    }
+
+    /// Whether an intact node contradicts the salvage of a log that the comparison could not open.
+    fn may_be_foreign(&self, member: &Member, comparison: Option<&Comparison>) -> bool {
+        let Some(repaired) = member.assessment.repaired() else { return false };
+        let is_intact_node = |path: &String| {
+            self.nodes.iter().any(|node| *node == **path)
+                && views(comparison).iter().any(|view| view.path == *path && can_vote(view))
+        };
+        let mut contradicting = repaired.account.bases.iter().filter(|base| {
+            base.unused.as_ref().is_some_and(|unused| unused.kind == UnusedKind::OtherHistory)
+        });
+        member.assessment.report.open_error().is_some()
+            && repaired.account.is_contradicted()
+            && contradicting.any(|base| is_intact_node(&base.path))
+    }
+
+    /// The last entry in the snapshots or the state file of a node whose log cannot be opened.
+    pub(super) fn last_beside_lost_log(&self, member: &Member) -> Option<LogIndex> {
+        let snapshots = Snapshots::of(self.fs, member.remains.as_ref()?).ok()??;
+        let proven = snapshots.prove(Level::Quick, &mut |_| ControlFlow::Continue(())).ok()?;
+        Some(proven.newest?.index)
+    }
+
+    /// Whether `path` is an empty directory, as the mount point of a missing disk is.
+    pub(super) fn is_blank(&self, path: &Path) -> bool {
+        self.fs.list(path).is_ok_and(|names| names.is_empty())
     }
 }

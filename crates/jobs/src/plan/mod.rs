@@ -66,10 +66,15 @@ pub enum Plan {
         last: LogIndex,
     },
     Recover(Box<Recovery>),
-    /// A recovery has prepared this node, and its server has not run since.
+    /// A recovery has prepared this node, and the other nodes have not joined it yet.
     Prepared {
         node: PathBuf,
         steps: Vec<String>,
+    },
+    /// A recovery has prepared this node without an intact one that is `ahead`. Revert it, and plan again.
+    Revert {
+        node: PathBuf,
+        ahead: PathBuf,
     },
 }
 
@@ -105,7 +110,9 @@ impl Planner<'_> {
         mut comparison: Option<&mut Comparison>,
         observer: &mut dyn Observer,
     ) -> Result<Option<Plan>, StoreError> {
-        if let Some(prepared) = self.nodes.iter().find_map(|path| self.prepared(path)) {
+        if let Some(prepared) =
+            self.nodes.iter().find_map(|path| self.prepared(path, comparison.as_deref()))
+        {
             return Ok(Some(prepared));
         }
         let is_sound = comparison.as_ref().is_some_and(|found| found.standing() == Standing::Sound);
@@ -140,10 +147,15 @@ impl Planner<'_> {
         let voters = voters.and_then(|count| usize::try_from(count).ok()).unwrap_or(members.len());
         let is_remote =
             |view: &&NodeView| can_vote(view) && !self.nodes.iter().any(|path| *path == *view.path);
+        let is_copy = |view: &NodeView| {
+            let backup = self.backups.iter().find(|backup| backup.path == *view.path);
+            backup.is_some_and(|backup| members.iter().any(|member| member.is_origin_of(backup)))
+        };
         // Once every voter has its directory here, a backup can only be an old copy of one of them.
         let remote = views(comparison)
             .iter()
             .filter(is_remote)
+            .filter(|view| !is_copy(view))
             .take(voters.saturating_sub(members.len()))
             .collect();
         Ok(Cluster { members, comparison, voters, remote })

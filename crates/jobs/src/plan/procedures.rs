@@ -1,6 +1,6 @@
 //! The steps of a recovery that follow the preparation of the kept node.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use crate::model::{Server, Suffrage};
 use crate::plan::Recovery;
@@ -10,6 +10,38 @@ use crate::store::servers::questions::Kept;
 
 fn names(paths: &[PathBuf]) -> String {
     Vec::from_iter(paths.iter().map(|path| path.to_string_lossy())).join(" and ")
+}
+
+/// What the operator must check before any data is given up.
+pub(super) fn precautions(recovery: &Recovery) -> Vec<String> {
+    let mut steps = Vec::new();
+    if !recovery.blank.is_empty() {
+        steps.push(format!(
+            "there are no files in {}. If a disk is not mounted, mount it and compare again",
+            names(&recovery.blank)
+        ));
+    }
+    if recovery.is_avoidable {
+        steps.push(
+            "compare again with the other voters, which may make a recovery unnecessary. Continue only \
+             if they are permanently lost"
+                .to_owned(),
+        );
+    }
+    steps
+}
+
+/// For a recovered `node` that has run, beside nodes with another cluster id.
+pub(super) fn after_first_run(node: &Path) -> Vec<String> {
+    let node = node.display();
+    vec![
+        format!(
+            "{node} has run since its recovery, so it may have new writes: keep it, and start it as usual"
+        ),
+        "if the other nodes are from its old cluster, do not recover from them. Move their data \
+         directories aside, and add them as new members"
+            .to_owned(),
+    ]
 }
 
 pub(super) fn after_preparation(

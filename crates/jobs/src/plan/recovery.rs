@@ -40,13 +40,17 @@ pub struct Recovery {
     pub emptied: Vec<PathBuf>,
     /// A node from which the writes after a hole can be exported.
     pub later_writes: Option<PathBuf>,
+    /// The nodes and backups that may fill its other holes.
+    pub bases_of_later_writes: Vec<PathBuf>,
     /// What the operator does once the node is prepared, in sentences.
     pub steps: Vec<String>,
+    /// The empty directories among the nodes. Their data may still exist.
+    pub(super) blank: Vec<PathBuf>,
     pub(super) way: Way,
     request: assess::Request,
 }
 
-fn end_of(view: &NodeView) -> Option<(Term, LogIndex)> {
+pub(super) fn end_of(view: &NodeView) -> Option<(Term, LogIndex)> {
     let snapshot = view.snapshot.as_ref().map(|snapshot| (snapshot.term, snapshot.index));
     view.last_term.zip(view.last_index).max(snapshot)
 }
@@ -86,7 +90,7 @@ impl Planner<'_> {
             return Ok(has_steps.then(|| Plan::KeepOnly(cluster.ready())));
         }
         let restore = self.restore_beyond(cluster, end, observer);
-        Ok(restore.or_else(|| Some(Plan::Recover(Box::new(Recovery::of(best?, cluster))))))
+        Ok(restore.or_else(|| Some(Plan::Recover(Box::new(Recovery::of(best?, cluster, self))))))
     }
 
     /// The most recent log wins, as in an election. The rest only saves the operator work.
@@ -139,7 +143,7 @@ impl Way {
 }
 
 impl Member {
-    fn is_origin_of(&self, backup: &Backup) -> bool {
+    pub(super) fn is_origin_of(&self, backup: &Backup) -> bool {
         let id = self.description().and_then(|found| found.ownership.as_ref()?.node.as_ref());
         match id.zip(backup.member.as_ref()) {
             Some((own, recorded)) => own == recorded,
@@ -161,6 +165,21 @@ impl Member {
         committed.max(salvaged).max(end.map(|(_, last)| last))
     }
 
+    /// Its bases that open without a repair, and do not contradict it.
+    fn readable_bases(&self, cluster: &Cluster<'_>) -> Vec<PathBuf> {
+        let has_entries = |path: &String| {
+            let view = views(cluster.comparison).iter().find(|view| view.path == *path);
+            view.is_some_and(|view| view.last_index.is_some() && !is_of_other_cluster(view))
+        };
+        let bases =
+            self.assessment.repaired().into_iter().flat_map(|repaired| &repaired.account.bases);
+        bases
+            .filter(|base| !base.unused.as_ref().is_some_and(|unused| unused.is_mistake()))
+            .filter(|base| has_entries(&base.path))
+            .map(|base| PathBuf::from(&base.path))
+            .collect()
+    }
+
     fn has_known_end(&self) -> bool {
         match &self.assessment.trial {
             _ if matches!(self.condition, Condition::Waiting | Condition::NoVote) => false,
@@ -178,9 +197,18 @@ impl Recovery {
     fn of(
         Survivor { member, end: (last_term, last_index), way }: Survivor<'_>,
         cluster: &Cluster<'_>,
+        planner: &Planner<'_>,
     ) -> Recovery {
         let members = &cluster.members;
-        let last_known = members.iter().filter_map(|other| other.last_known(last_term)).max();
+        let in_logs = members.iter().filter_map(|other| other.last_known(last_term));
+        let in_states = members.iter().filter_map(|other| planner.last_beside_lost_log(other));
+        let in_summaries_and_backups = views(cluster.comparison)
+            .iter()
+            .filter(|view| !is_of_other_cluster(view))
+            .filter(|view| planner.nodes.iter().all(|path| *path != *view.path))
+            .filter_map(end_of)
+            .filter_map(|(term, index)| (term >= last_term).then_some(index));
+        let last_known = in_logs.chain(in_states).chain(in_summaries_and_backups).max();
         let lost = last_index
             .next()
             .zip(last_known)
@@ -189,7 +217,8 @@ impl Recovery {
         let known_ends = members.iter().filter(|other| other.has_known_end()).count();
         let exportable = members
             .iter()
-            .filter(|other| lost.is_some() && other.assessment.has_keys_after(last_index));
+            .filter(|other| lost.is_some() && other.assessment.has_keys_after(last_index))
+            .max_by_key(|other| other.last_known(last_term));
         let mut first = vec![member.path.clone()];
         let mut emptied = Vec::from_iter(
             members.iter().map(|other| other.path.clone()).filter(|path| *path != member.path),
@@ -213,10 +242,12 @@ impl Recovery {
                 && cluster.ready().len() + missing_voters >= cluster.majority(),
             first,
             emptied,
-            later_writes: exportable
-                .max_by_key(|other| other.last_known(last_term))
-                .map(|other| other.path.clone()),
+            later_writes: exportable.map(|other| other.path.clone()),
+            bases_of_later_writes: exportable
+                .map(|other| other.readable_bases(cluster))
+                .unwrap_or_default(),
             steps: Vec::new(),
+            blank: planner.nodes.iter().filter(|path| planner.is_blank(path)).cloned().collect(),
             way,
             request: member.request.clone(),
         };
@@ -248,9 +279,14 @@ impl Recovery {
         !matches!(self.way, Way::Unchanged)
     }
 
+    /// What the operator must check first, in sentences.
+    pub fn precautions(&self) -> Vec<String> {
+        procedures::precautions(self)
+    }
+
     /// What the operator must allow.
     pub fn consent(&self) -> Losses {
-        if self.lost.is_some() { Losses::ENTRIES } else { Losses::NONE }
+        if self.lost.is_some() || !self.blank.is_empty() { Losses::ENTRIES } else { Losses::NONE }
     }
 
     /// Why the id of the kept node is not certain. With a wrong id, the node would never become leader.

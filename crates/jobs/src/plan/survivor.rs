@@ -70,7 +70,13 @@ fn end_of(report: &Report) -> Option<(Term, LogIndex)> {
 impl Member {
     pub(super) fn description(&self) -> Option<&Recognised> {
         let of_trial = self.assessment.trial.as_ref().map(|trial| &trial.description);
-        self.assessment.report.description().or(of_trial)
+        // A state file has every applied write, even without a log.
+        let with_state_file = self.remains.as_ref().filter(|found| {
+            found.server().is_some_and(|server| {
+                server.files.state_file.is_some() && server.store(found.format).is_some()
+            })
+        });
+        self.assessment.report.description().or(of_trial).or(with_state_file)
     }
 
     /// Whether its application has no procedure that replaces the members.
