@@ -2,7 +2,6 @@
 
 mod logs;
 mod lost_commits;
-mod plan;
 mod quorums;
 mod starts;
 mod summaries;
