@@ -264,3 +264,17 @@ fn a_majority_of_only_the_old_voters_needs_a_recovery() {
     let (_, err) = support::expect_exit(12, &["recover", m1, m2, m4]);
     assert!(err.contains("would not start"), "{err}");
 }
+
+#[test]
+fn a_restored_copy_is_warned_of_its_old_cluster() {
+    let temp = tempfile::tempdir().expect("directory");
+    unpack("one-entry", temp.path());
+    let node = temp.path().join("copy");
+    raftlog(["restore", text(&temp.path().join("one-entry/consul/old.tar.zst")), text(&node)]);
+    let address = "11111111-2222-3333-4444-555555555555=127.0.0.1:8300";
+    let (code, out, err) = result_of(&raftlog(["recover", text(&node), "--address", address]));
+    assert_eq!(code, 0, "{out}{err}");
+    for word in ["serf/local.snapshot", "rewind", "node-id"] {
+        assert!(out.contains(word) || err.contains(word), "{out}{err}");
+    }
+}

@@ -400,10 +400,35 @@ impl Survivor<'_> {
                 backup.say = format!("{step}. Then {}", backup.say);
             }
         }
+        if let Some([only]) = self.members {
+            self.add_steps_for_copy(only, steps);
+        }
         let is_renamed = member.zip(view.member.as_deref()).is_some_and(|(new, old)| new != old);
         if is_renamed && !verdict.may_lead.is_empty() && self.members.is_none() {
             let step = "peers.json keeps the node's old address, which joining nodes will connect to: if \
                         the address has changed too, give --address ID=HOST:PORT";
+            steps.insert(1, RecoveryStep::new(step, Means::Person));
+        }
+    }
+
+    /// Adds what a node needs that becomes the `only` member at a new address, as a restored backup does.
+    fn add_steps_for_copy(&self, only: &Server, steps: &mut Vec<RecoveryStep>) {
+        let Some(server) = self.node.server else { return };
+        if let Some(undo) = server.operation.undo.filter(|undo| !undo.peer_lists.is_empty()) {
+            let step = format!(
+                "THE NODE WILL CONTACT ITS OLD CLUSTER at the addresses in {}, even without a join setting, and \
+                 can become a voter there. If that cluster still runs, move these lists aside and block the \
+                 network between them. To test a backup, use `rewind` instead, which isolates its copy",
+                undo.peer_lists.join(" and ")
+            );
+            steps.insert(1, RecoveryStep::new(step, Means::Person));
+        }
+        let recorded = self.node.identity.as_ref().filter(|own| own.evidence == Evidence::Files);
+        if server.members.id_file.is_some() && recorded.is_some_and(|own| own.id != only.id) {
+            let step = format!(
+                "write the new id {} into the file node-id, and into the configuration if that sets an id",
+                only.id
+            );
             steps.insert(1, RecoveryStep::new(step, Means::Person));
         }
     }
