@@ -69,6 +69,22 @@ fn a_lost_log_of_an_unknown_library_needs_a_new_id() {
     case.says("verify commit/healthy", 10, &["new id"]);
 }
 
+#[test]
+fn the_name_of_a_table_does_not_let_a_node_keep_its_id() {
+    let case = Case::at("repair/raft-rs-zeroed-pages");
+    case.says("verify entries", 1, &["new id"]);
+    case.says("repair entries --in-place --allow-loss", 12, &["new id"]);
+}
+
+#[test]
+fn a_damaged_snapshot_beside_intact_records_is_a_loss() {
+    let case = Case::at("repair/raft-rs-zeroed-pages");
+    case.says("verify snapshot", 1, &["new id"]);
+    case.says("repair snapshot --in-place", 12, &["new id"]);
+    let report = case.json("repair snapshot --out new.redb");
+    assert_eq!(report["result"]["lost_tables"][0], "meta");
+}
+
 /// What the application of the fixture gives to raft-rs.
 fn storage_of(case: &Case, node: &str) -> MemStorage {
     let copy = case.dir.join("copy.redb");

@@ -16,8 +16,9 @@ use crate::repair::{
     run_and_examine,
 };
 use crate::store::salvage::Salvage;
+use crate::store::servers::libraries::leader_resends_entries;
 use crate::store::servers::questions::Need;
-use crate::store::servers::{Advisor, Membership, Voters, is_hashicorp_log};
+use crate::store::servers::{Advisor, Membership, Voters};
 use crate::store::target::Target;
 use crate::store::{DamagedStore, Format, Level, Recognised, RedbSchema, Snapshots};
 use crate::vfs::{Clock, Fs};
@@ -278,7 +279,7 @@ impl<'d> Request<'d> {
     fn leader_remembers_position(&self) -> bool {
         let format = self.salvage.format();
         let groups = self.salvage.groups();
-        groups.iter().any(|group| !is_hashicorp_log(format, &self.salvage.state(group)))
+        groups.iter().any(|group| !leader_resends_entries(format, &self.salvage.state(group)))
     }
 
     /// Whether the saved term of a group is lost, or is below that of its last entry.

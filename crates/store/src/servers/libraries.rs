@@ -28,11 +28,20 @@ const FOR_ANY_LIBRARY: &[&str] =
     &["Only hashicorp/raft is known to accept an empty node under its old id: with openraft or \
      raft-rs, the node or its leader can panic"];
 
+/// Whether a leader is known to send a follower entries that it has acknowledged before, as only
+/// hashicorp/raft does.
+#[doc(hidden)]
+pub fn leader_resends_entries(format: Format, state: &LogState) -> bool {
+    // If no entry of a redb file can be read, the name of a table is enough to select the schema.
+    let may_be_guessed = format == Format::Redb && state.hard.term.is_none();
+    is_hashicorp_log(format, state) && !may_be_guessed
+}
+
 /// Whether a node needs a new id to rejoin. `state` is that of any of its logs, if one could be read.
 pub fn new_id(server: Option<Owner>, format: Format, state: Option<&LogState>) -> NewId {
     // A known server has its own procedure.
     if server.is_some_and(|server| server.is_known)
-        || is_hashicorp_log(format, state.unwrap_or(&LogState::default()))
+        || leader_resends_entries(format, state.unwrap_or(&LogState::default()))
     {
         return None;
     }

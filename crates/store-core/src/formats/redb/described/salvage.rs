@@ -75,7 +75,14 @@ impl DescribedSalvage {
             }
             salvaged.insert(id.clone(), found);
         }
-        let others = IntactTables::beside(&pages, &tables, Some(log.description()))?;
+        let mut others = IntactTables::beside(&pages, &tables, Some(log.description()))?;
+        // A layout cannot name a row on a damaged page, such as a snapshot. Only the row count of its
+        // table shows it. In a table with entries, such rows are reported as missing entries.
+        for (name, rows) in &log.found().others {
+            if log.found().logs.iter().all(|(_, entries)| entries.table.name != *name) {
+                others.account_for(name, *rows);
+            }
+        }
         let files =
             [StoreFile { path: pages.path().to_path_buf(), size_bytes: pages.size_bytes() }];
         Ok(DescribedSalvage {

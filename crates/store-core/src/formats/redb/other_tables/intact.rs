@@ -196,6 +196,15 @@ impl IntactTables {
         Ok(IntactTables { copied, left_out })
     }
 
+    /// Lists the table `name` as left out, unless its `rows` outside the log are copied.
+    pub fn account_for(&mut self, name: &str, rows: u64) {
+        let is_copied = self.copied.iter().any(|(copied, _)| copied.table.name == name);
+        let is_listed = self.left_out.iter().any(|(listed, _)| listed == name);
+        if !is_copied && !is_listed {
+            self.left_out.push((name.to_owned(), rows));
+        }
+    }
+
     /// Names and row counts of what is copied.
     pub fn contents(&self) -> Vec<(String, u64)> {
         self.copied.iter().map(|(one, rows)| (one.table.name.clone(), *rows)).collect()
