@@ -151,7 +151,8 @@ impl Questions for Nomad {
                 let has_own_file = OWN_FILES.into_iter().any(has);
                 let is_subdirectory = raft.parent()? != site.root;
                 let is_in_place = raft.ends_with("server/raft");
-                let evidence = if is_in_place && (has_own_file || is_subdirectory && has_node_file) {
+                let evidence = if is_in_place && (has_own_file || is_subdirectory && has_node_file)
+                {
                     "Nomad's files in server/raft"
                 } else if has("raft/version") && has_node_file {
                     "the file raft/version, with Nomad's other files"
@@ -161,8 +162,9 @@ impl Questions for Nomad {
                 Some(Claim::of_node(evidence, node_id(site.fs, site.store, &FACTS)))
             }
             Observation::Contents(site, by_files, log) => {
-                let claim = || Claim { node: node_id(site.fs, site.store, &FACTS), ..by_commands() };
-(is_unclaimed(site, by_files) && log.has_request_of(&FACTS)).then(claim)
+                let claim =
+                    || Claim { node: node_id(site.fs, site.store, &FACTS), ..by_commands() };
+                (is_unclaimed(site, by_files) && log.has_request_of(&FACTS)).then(claim)
             }
             _ => None,
         }

@@ -77,7 +77,10 @@ static FACTS: Facts = Facts {
         ..Facts::NONE.startup
     },
     members: MemberFacts {
-voters_in_state: voters_in_store, has_hex_votes: true, ..Facts::NONE.members },
+        voters_in_state: voters_in_store,
+        has_hex_votes: true,
+        ..Facts::NONE.members
+    },
     entries: EntryFacts {
         refuses: REFUSALS,
         decoder: Some(&decoders::ETCD),
@@ -155,9 +158,10 @@ impl Questions for Etcd {
             }),
             Observation::Directory(site) => {
                 // A log in another format may only happen to have this path.
-let has = |name| site.exists(&site.store.with_file_name(name));
-let has_state = has("snap/db") || has("snap") && has("wal");
-(site.store.ends_with(LOG) && has_state).then(|| Claim::by("the log is in member/wal"))
+                let has = |name| site.exists(&site.store.with_file_name(name));
+                let has_state = has("snap/db") || has("snap") && has("wal");
+                (site.store.ends_with(LOG) && has_state)
+                    .then(|| Claim::by("the log is in member/wal"))
             }
             Observation::Keys(state) => {
                 state.stable.contains_key(CLUSTER_ID_KEY).then(|| Claim::by("its cluster id"))
