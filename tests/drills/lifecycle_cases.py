@@ -205,6 +205,22 @@ def state_ahead_of_the_log(shell: Shell) -> None:
     state.require_alarms(node, "newer than the log")
 
 
+def plain_open_refuses_a_copied_state(shell: Shell) -> None:
+    node = converted(shell, Shape(mode="open"), routes.in_place)
+    shell.copy(node.state, Path("trial/state.redb"))
+    words = ["--state=trial/state.redb" if word.startswith("--state=") else word for word in node.command()]
+    require(not shell.run(*words).succeeded, SILENT_LOSS, "a trial takes over the FastLog")
+    node.check()
+
+
+def merge_of_outdated_groups(shell: Shell) -> None:
+    node = converted(shell, Shape(groups=True), routes.in_place)
+    outdated = node.state.read_bytes()
+    node.work(24, purge=True)
+    node.state.write_bytes(outdated)
+    require(not routes.in_place(node).succeeded, SILENT_LOSS, "the rollback merges an outdated state machine")
+
+
 CASES: dict[str, Callable[[Shell], None]] = {
     "other-table-script": partial(rollback_keeps_other_data, "own-table", routes.adapter, routes.script),
     "other-table-migrate": partial(rollback_keeps_other_data, "own-table", routes.adapter, routes.side_by_side),
@@ -230,4 +246,6 @@ CASES: dict[str, Callable[[Shell], None]] = {
     "diverged-fastlog": adapter_refuses_a_diverged_fastlog,
     "state-of-original": adapter_refuses_the_state_of_the_original,
     "state-ahead": state_ahead_of_the_log,
+    "state-copied": plain_open_refuses_a_copied_state,
+    "state-outdated-groups": merge_of_outdated_groups,
 }

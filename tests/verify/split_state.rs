@@ -172,6 +172,7 @@ fn a_rollback_frees_the_path_of_a_fastlog_on_another_disk() {
     let shell = with_link("v/log.redb", "disk/fl --other-tables-to v/state.redb");
     shell.run(0, "rm v/link && cp -a v c");
     shell.run(12, "raftlog migrate c --to redb --in-place --other-tables-from c/state.redb");
+    shell.run(0, "cp -a disk/fl c && raftlog migrate c --to redb --in-place --other-tables-from c/state.redb");
     shell.run(0, "raftlog migrate v --to redb --in-place --other-tables-from v/state.redb");
     shell.run(0, "test ! -e disk/fl && raftlog revert v && raftlog verify v");
 }

@@ -175,12 +175,16 @@ pub(crate) fn refuse_other_state(settings: &Settings, files: &AppFiles) -> Resul
     if files.was_opened && !was_declared {
         return Ok(());
     }
-    let Some(own) = state.contradicts(settings.fs.as_ref(), declared) else { return Ok(()) };
+    // An exact copy of a store in use may be that of a trial, which must not take over the log.
+    let fs = settings.fs.as_ref();
+    let in_use =
+        state.existing(fs).filter(|own| was_declared && !state.is_of_original && !is_declared(own));
+    let Some(own) = in_use.or_else(|| state.contradicts(fs, declared)) else { return Ok(()) };
     let own = own.display();
     let what = format!(
         "expected the state machine of {}, but that log records that its state machine is in {own}. \
-         Move anything at this path out of the directory, and rename {own} to it. If {own} is an \
-         outdated copy, move that out instead",
+         Pass that path to `other_tables_to`; a trial needs its own copy of the log too. To use this \
+         path instead, move any leftover here out of the directory, and rename {own} to it",
         settings.path.display()
     );
     Err(Error::Import { path: declared.clone(), what })

@@ -1,16 +1,18 @@
 //! What a conversion records of the other files of its node, and what a rollback takes from them.
 
+use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
 use crate::migrate::other_tables::Sharing;
 use crate::migrate::{Error, LossKind, OtherTables, Request, Task};
 use crate::store::embedded::{NodeRecord, StoreKind};
 use crate::store::open::app_files::{
-    AppFiles, file_format, has_other_data, is_damaged_redb, is_same_place, kind_of_store,
+    AppFiles, StateCheck, StateFault, file_format, has_other_data, is_damaged_redb, is_same_place,
+    kind_of_store,
 };
 use crate::store::target::Target;
 use crate::store::target::placeholder::Placeholder;
-use crate::store::{Format, Input, StoreError};
+use crate::store::{Format, Input, Level, Store, StoreError};
 use crate::vfs::{Fs, parent_of};
 
 /// The name that raftlog proposes for the file of a state machine.
@@ -53,6 +55,7 @@ impl Task<'_> {
 pub(super) struct Rollback<'r> {
     fs: &'r dyn Fs,
     request: &'r Request,
+    log: &'r dyn Store,
     files: AppFiles,
     /// Whether the result takes the path of the node's old log.
     is_for_node: bool,
@@ -68,7 +71,7 @@ impl<'r> Rollback<'r> {
     pub fn of(
         fs: &'r dyn Fs,
         request: &'r Request,
-        source: Input<'_>,
+        source: Input<'r>,
         target: &Target,
     ) -> Result<Option<Rollback<'r>>, StoreError> {
         if request.to != Format::Redb || request.group.is_some() {
@@ -93,7 +96,7 @@ impl<'r> Rollback<'r> {
                 && has_other_data(fs, base) != Some(false)
         };
         let needs_base = !is_split && (files.needs_base() || files.base.iter().any(may_have_data));
-        Ok(Some(Rollback { fs, request, files, is_for_node, needs_base }))
+        Ok(Some(Rollback { fs, request, log: source.store, files, is_for_node, needs_base }))
     }
 
     /// The imported store, if the result needs its other tables and can have its file format.
@@ -122,6 +125,9 @@ impl<'r> Rollback<'r> {
             );
             return Some((LossKind::STATE_MACHINE, reason));
         }
+        if let Some(reason) = self.outdated_group(given) {
+            return Some((LossKind::STALE_STATE_MACHINE, reason));
+        }
         // If the imported store was moved, the given file may be that store.
         let base = self.files.base.as_ref().filter(|base| self.fs.metadata(base).is_ok())?;
         if is_same_place(self.fs, base, given) {
@@ -129,6 +135,28 @@ impl<'r> Rollback<'r> {
         } else {
             self.lost_base("only one file can be merged")
         }
+    }
+
+    /// Why the `given` file is too old for one of several groups. The merge sees only their keys in the
+    /// tables of the log, and a snapshot in the log fills the gap.
+    fn outdated_group(&self, given: &Path) -> Option<String> {
+        let groups = self.log.groups().ok()?;
+        let has_snapshot =
+            |group| self.log.state(group).is_ok_and(|state| state.snapshot.is_some());
+        if groups.len() < 2 || groups.iter().any(has_snapshot) {
+            return None;
+        }
+        let how = StateCheck { level: Level::Quick, may_be_later: true };
+        let checked = self
+            .files
+            .state
+            .as_ref()?
+            .check(self.fs, given, self.log, how, &mut |_| ControlFlow::Continue(()));
+        let Ok(Some(StateFault::Outdated(_, purged))) = checked else { return None };
+        Some(format!(
+            "{} is older than the log of a group that is purged up to {purged}",
+            given.display()
+        ))
     }
 
     /// The intact store that the application has declared, if the node would get the `given` file instead.

@@ -178,7 +178,11 @@ fn locate(fs: &dyn Fs, path: &Path, written: &Path, home: Option<&Path>) -> Path
     if leads_up(written) {
         named = follow(&resolved(fs, parent_of(path)), written);
     }
-    if written.is_relative() && exists(&named) {
+    let is_of_original = leads_up(written)
+        && home.is_some_and(|home| {
+            !is_same_place(fs, home, parent_of(path)) && follow(home, written) == named
+        });
+    if written.is_relative() && exists(&named) && !is_of_original {
         return named;
     }
     let beside = written.file_name().map(|name| path.with_file_name(name));
