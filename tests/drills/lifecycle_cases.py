@@ -207,7 +207,7 @@ def state_ahead_of_the_log(shell: Shell) -> None:
 
 def plain_open_refuses_a_copied_state(shell: Shell) -> None:
     node = converted(shell, Shape(mode="open"), routes.in_place)
-    shell.copy(node.state, Path("trial/state.redb"))
+    shell.copy(node.directory, Path("trial"))
     words = ["--state=trial/state.redb" if word.startswith("--state=") else word for word in node.command()]
     require(not shell.run(*words).succeeded, SILENT_LOSS, "a trial takes over the FastLog")
     node.check()
