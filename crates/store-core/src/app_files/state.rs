@@ -32,6 +32,8 @@ pub struct StateStore {
     pub is_of_original: bool,
     /// Some of the tables that had rows at the split.
     pub(super) tables: Vec<String>,
+    /// Whether nothing had rows at the split, so that the application keeps its state elsewhere.
+    pub(super) was_empty: bool,
 }
 
 /// Why an existing store is not known to fit its log.
@@ -87,6 +89,7 @@ impl StateStore {
             may_hold_old_log: note.split_tables.is_empty() && !note.split_was_empty,
             is_of_original: false,
             tables: note.split_tables.clone(),
+            was_empty: note.split_was_empty,
         }
     }
 
@@ -155,7 +158,10 @@ impl StateStore {
         if how.level == Level::Full {
             file.check(progress)?;
         }
-        compare_positions(&file, log, how)
+        match compare_positions(&file, log, how)? {
+            Some(StateFault::Empty(_)) if self.was_empty => Ok(None),
+            fault => Ok(fault),
+        }
     }
 }
 
