@@ -187,3 +187,10 @@ fn a_copy_does_not_change_the_original_through_a_link() {
     shell.run(12, "raftlog migrate c --to redb --in-place --other-tables-from c/raft/state.redb");
     shell.run(0, "raftlog migrate v --to redb --in-place --other-tables-from v/raft/state.redb");
 }
+
+#[test]
+fn an_empty_split_of_an_earlier_release_is_no_fault() {
+    let shell = Shell::new();
+    unpack("7-purge-table", shell.0.path());
+    shell.run(0, "raftlog verify .");
+}

@@ -33,7 +33,7 @@ pub struct StateStore {
     /// Some of the tables that had rows at the split.
     pub(super) tables: Vec<String>,
     /// Whether nothing had rows at the split, so that the application keeps its state elsewhere.
-    pub(super) was_empty: bool,
+    pub was_empty: bool,
 }
 
 /// Why an existing store is not known to fit its log.

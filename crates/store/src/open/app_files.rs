@@ -124,7 +124,7 @@ fn search(fs: &dyn Fs, state: &StateStore, fastlog: &Path, node: &Path) -> Optio
     if let Some(named) = files.iter().find(|file| file.file_name() == name) {
         return Some(named.clone());
     }
-    let is_described = name.is_some() || !state.may_hold_old_log;
+    let is_described = name.is_some() || !(state.may_hold_old_log || state.was_empty);
     let is_unexplained = |file: &Path| {
         Placeholder::at(fs, file).is_none()
             && namesake(fastlog).as_deref() != Some(file)
