@@ -11,6 +11,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+import urllib.parse
 import urllib.request
 from pathlib import Path
 
@@ -80,13 +81,15 @@ def alert(machine: Machine) -> None:
 
     def ask(query: str) -> list[dict]:
         try:
-            with urllib.request.urlopen(f"http://127.0.0.1:{port}/api/v1/query?query={query}") as answer:
+            with urllib.request.urlopen(f"http://127.0.0.1:{port}/api/v1/query?query={urllib.parse.quote(query)}") as answer:
                 return json.load(answer)["data"]["result"]
         except OSError:
             return []
 
     def alerts() -> list[str]:
-        return [it["metric"]["alertname"] for it in ask("ALERTS")]
+        # That alert is pending until the first scrape.
+        active = ask('ALERTS unless ALERTS{alertname="RaftLogMetricsMissing",alertstate="pending"}')
+        return [alert["metric"]["alertname"] for alert in active]
 
     machine.run("usr/local/bin/raft-metrics")
     files = http.server.HTTPServer(("127.0.0.1", 0), functools.partial(Files, directory=machine.root / "var/lib/node_exporter"))

@@ -157,6 +157,8 @@ impl Story<'_> {
         assert!(!(resumes && self.raft.may_have_committed_more()), "a leader would resume");
         if !is_unchanged {
             self.raft.vote.1 = false;
+            // The store of the model would refuse a lower vote.
+            self.expected.lock().vote = None;
             self.plain.call(&Call::Vote(self.raft.vote.0, false));
         }
     }
