@@ -1,6 +1,7 @@
 //! The file that a conversion to FastLog has given to the state machine.
 
 use crate::support::archives::unpack;
+use crate::support::fixtures;
 use crate::support::lock::ServerLock;
 use crate::support::scripts::Shell;
 
@@ -191,6 +192,6 @@ fn a_copy_does_not_change_the_original_through_a_link() {
 #[test]
 fn an_empty_split_of_an_earlier_release_is_no_fault() {
     let shell = Shell::new();
-    unpack("7-purge-table", shell.0.path());
-    shell.run(0, "raftlog verify .");
+    let archive = fixtures().join("embedding/7-purge-table.tar.gz");
+    shell.run(0, &format!("mkdir v && tar xzf {} -C v && raftlog verify v", archive.display()));
 }
