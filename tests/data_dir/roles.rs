@@ -140,6 +140,24 @@ fn copies_beside_the_folder_of_the_log_do_not_keep_the_node_from_starting() {
 }
 
 #[test]
+fn a_dated_copy_of_the_folder_of_the_log_never_becomes_the_node() {
+    for (kind, format) in [("consul", "raft-wal"), ("redb", "fastlog"), ("fastlog", "redb")] {
+        for copy in ["raft-2024-01-01", "raft.20240101T1200Z", "raft_old"] {
+            let shell = with_node(kind);
+            if APPLICATIONS.contains(&kind) {
+                move_into(&shell, "raft");
+            }
+            shell.run(0, &format!("cp -a data/raft data/{copy} && cp -a data/raft before"));
+            shell.run(0, "raftlog verify --before-start data");
+            shell.run(0, "rm -r data/raft && ! raftlog verify --before-start data");
+            shell.run(0, "! raftlog verify data");
+            shell.run(12, &format!("raftlog migrate data --to {format} --in-place"));
+            shell.run(0, &format!("diff -r before data/{copy}"));
+        }
+    }
+}
+
+#[test]
 fn a_copy_does_not_stand_in_for_a_destroyed_log() {
     let shell = with_node("redb");
     shell.run(0, "cp -a data trial && mv trial data/ && : > data/raft.redb");

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use crate::api::StoreError;
 use crate::io::shell::quoted_path;
 use crate::node_files::{LOG_DIRECTORIES, STORE_DIRECTORIES};
-use crate::servers::set_aside::is_named_as_copy;
+use crate::servers::set_aside::{has_date, is_named_as_copy};
 use crate::servers::{Recognised, has_word_for_copy, is_in_copied_folder, original_of};
 use crate::target::placeholder::Placeholder;
 use raftlog_vfs::{Fs, parent_of};
@@ -14,8 +14,6 @@ use raftlog_vfs::{Fs, parent_of};
 /// What applications call the folders of their logs, apart from a number and a plural.
 const FOLDERS_OF_APPLICATIONS: [&str; 9] =
     ["data", "db", "group", "meta", "node", "partition", "region", "shard", "store"];
-/// A longer number in the name of a folder is a date.
-const SHARD_DIGITS_MAX: usize = 5;
 
 /// The folder that the path `lower` has in addition to the path `upper`, such as `data/old` for
 /// `data/raft/raft.db` and `data/old/raft/raft.db`.
@@ -105,9 +103,10 @@ fn is_in_series(folder: &Path, logs: &[&Path]) -> bool {
 /// The name of `folder` without the number at its end. `None` if it has a date.
 fn without_number(folder: &Path) -> Option<&str> {
     let name = folder.file_name()?.to_str()?;
-    let digits = name.bytes().filter(u8::is_ascii_digit).skip_while(|digit| *digit == b'0');
-    let stem = name.trim_end_matches(|letter: char| letter.is_ascii_digit());
-    (digits.count() <= SHARD_DIGITS_MAX).then_some(stem)
+    if has_date(name.as_bytes()) {
+        return None;
+    }
+    Some(name.trim_end_matches(|letter: char| letter.is_ascii_digit()))
 }
 
 /// Whether the path of the log `other` suggests a copy of `original`. `LOG.fastlog` next to `LOG` counts:

@@ -65,10 +65,11 @@ pub use owner::{
     Site, listed, names, owner_of_directory, owner_of_keys, usual_format_at, usual_place_of_log,
 };
 pub(crate) use owner::{check_also_covers, data_dir, has_usual_name};
-pub(crate) use recognised::{COPY_SUFFIXES, is_in_copied_folder, path_with_data_dir};
+pub(crate) use recognised::path_with_data_dir;
 pub use recognised::{Ownership, Recognised};
 #[doc(hidden)]
 pub use replayed::{EntryCheck, Soundness};
+pub(crate) use set_aside::{COPY_SUFFIXES, is_in_copied_folder};
 #[doc(hidden)]
 pub use set_aside::{has_word_for_copy, original_of};
 pub(crate) use unknown::IN_RAFT_FOLDER;

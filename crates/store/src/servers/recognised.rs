@@ -8,18 +8,13 @@ use crate::io::shell::unused_name;
 use crate::journal::{self, Status};
 use crate::servers::procedures::{revert_conversion, save_copy};
 use crate::servers::questions::{Effect, Need, Observation, Problem};
+use crate::servers::set_aside::is_in_copied_folder;
 use crate::servers::snapshots::created_dir;
 use crate::servers::{Commands, Log, Owner, Site, all, data_dir, has_usual_name};
 use raftlog_model::remedy::{FileChange, Remedy};
 use raftlog_model::{Finding, LogState, Rule, Server, Severity};
 use raftlog_store_core::app_files::AppFiles;
 use raftlog_vfs::{Fs, parent_of};
-
-/// Suffixes that people use for copies.
-pub(crate) const COPY_SUFFIXES: [&str; 7] = ["bak", "backup", "copy", "old", "orig", "save", "tmp"];
-/// Longer forms of these suffixes, which people use in folder names.
-pub(super) const LONGER_COPY_SUFFIXES: [&str; 5] =
-    ["backups", "older", "oldest", "original", "saved"];
 
 /// Whose data directory a store is in.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -329,24 +324,4 @@ pub(crate) fn path_with_data_dir(fs: &dyn Fs, format: Format, store: &Path) -> P
         (Some(Ok(directory)), Some(name)) => directory.join(name),
         _ => store.to_owned(),
     }
-}
-
-/// Whether `other` has the same path as `log`, except for one folder whose name marks a copy, such
-/// as `raft.bak/raft.db` for `raft/raft.db`.
-pub(crate) fn is_in_copied_folder(log: &Path, other: &Path) -> bool {
-    let names = |path: &Path| -> Vec<String> {
-        path.iter().map(|name| name.to_string_lossy().into_owned()).collect()
-    };
-    let (log, other) = (names(log), names(other));
-    let mut differences = log.iter().zip(&other).filter(|(name, copy)| name != copy);
-    let (Some((name, copy)), None, true) =
-        (differences.next(), differences.next(), log.len() == other.len())
-    else {
-        return false;
-    };
-    let ending = copy.strip_prefix(name.as_str()).unwrap_or_default().to_ascii_lowercase();
-    // Only whole words count: `shard-cold` is not an old `shard`.
-    let mut words = ending.split(|letter: char| !letter.is_alphabetic());
-    let marks_copy = |word| COPY_SUFFIXES.contains(&word) || LONGER_COPY_SUFFIXES.contains(&word);
-    log.last() == other.last() && words.any(marks_copy)
 }
