@@ -700,7 +700,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
             [CompletionResult]::new('--redb-group-pattern', '--redb-group-pattern', [CompletionResultType]::ParameterName, 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group')
             [CompletionResult]::new('--redb-file-pattern', '--redb-file-pattern', [CompletionResultType]::ParameterName, 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group')
             [CompletionResult]::new('--color', '--color', [CompletionResultType]::ParameterName, 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)')
-            [CompletionResult]::new('--write', '--write', [CompletionResultType]::ParameterName, 'Write peers.json next to the log of the node to keep, or the YAML files of dqlite')
+            [CompletionResult]::new('--write', '--write', [CompletionResultType]::ParameterName, 'Prepare the node to keep: repair it if necessary, and write its new membership')
             [CompletionResult]::new('--copy-log', '--copy-log', [CompletionResultType]::ParameterName, 'For dqlite, after .reconfigure: copy the log of the first node to the others')
             [CompletionResult]::new('--unnamed', '--unnamed', [CompletionResultType]::ParameterName, 'Only the unnamed group, in a store that also has named groups')
             [CompletionResult]::new('--json', '--json', [CompletionResultType]::ParameterName, 'Short for --output json, or for jsonl if entries or records are listed')

@@ -679,7 +679,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
             cand --redb-group-pattern 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group'
             cand --redb-file-pattern 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group'
             cand --color 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)'
-            cand --write 'Write peers.json next to the log of the node to keep, or the YAML files of dqlite'
+            cand --write 'Prepare the node to keep: repair it if necessary, and write its new membership'
             cand --copy-log 'For dqlite, after .reconfigure: copy the log of the first node to the others'
             cand --unnamed 'Only the unnamed group, in a store that also has named groups'
             cand --json 'Short for --output json, or for jsonl if entries or records are listed'

@@ -1946,7 +1946,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l redb-file-pa
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l write -d 'Write peers.json next to the log of the node to keep, or the YAML files of dqlite'
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l write -d 'Prepare the node to keep: repair it if necessary, and write its new membership'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l copy-log -d 'For dqlite, after .reconfigure: copy the log of the first node to the others'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'

@@ -57,7 +57,7 @@ fn the_most_complete_node_is_kept_and_gets_its_peers_json() {
 /// A node that cannot be read may have the newest entries. The recovery would lose them, because
 /// the operator then empties the directories of the other nodes.
 #[test]
-fn a_damaged_node_must_be_repaired_before_the_recovery() {
+fn a_damaged_node_is_salvaged_or_repaired_before_the_recovery() {
     let temp = tempfile::tempdir().expect("directory");
     unpack("dkron-3node", temp.path());
     let [n1, n2] = ["n1", "n2"].map(|node| temp.path().join("dkron-3node").join(node));
@@ -66,15 +66,13 @@ fn a_damaged_node_must_be_repaired_before_the_recovery() {
     bytes[..8192].fill(0);
     fs::write(&log, &bytes).expect("damaged");
     let (code, out, err) = result_of(&raftlog(["recover", text(&n1), text(&n2), "--member", "n1"]));
-    assert_eq!((code, out.as_str()), (12, ""), "{err}");
-    assert!(err.contains("cannot be read and may hold newer entries"), "{err}");
-    assert!(err.contains("raftlog repair "), "{err}");
-    // A node cannot be kept if its log is too damaged for the server to start.
+    assert!(code == 3 && out.contains("ends with entry 474"), "{out}{err}");
+    // The loss of readable entries needs consent.
     let log = n1.join("raft/raft.db");
     let mut bytes = fs::read(&log).expect("log");
     bytes[5 * 4096..6 * 4096].fill(0);
     fs::write(&log, &bytes).expect("damaged");
-    let (code, out, err) = result_of(&raftlog(["recover", text(&n1), "--member", "n1"]));
+    let (code, out, err) = result_of(&raftlog(["recover", text(&n1), "--member", "n1", "--write"]));
     assert!(code == 12 && out.is_empty(), "{out}{err}");
     assert!(!n1.join("raft/peers.json").exists());
     // n1 and n3 would be a majority if n1's log were repaired. So `recover` refuses, and tells the
@@ -91,10 +89,8 @@ fn repair_is_not_suggested_for_a_node_without_its_log() {
     let [n1, n2] = ["n1", "n2"].map(|node| temp.path().join("dkron-3node").join(node));
     fs::remove_file(n2.join("raft/raft.db")).expect("removed");
     let (code, out, err) = result_of(&raftlog(["recover", text(&n1), text(&n2), "--member", "n1"]));
-    assert_eq!((code, out.as_str()), (12, ""), "{err}");
-    assert!(err.contains("leave it out of the command"), "{err}");
+    assert!(code == 3 && out.contains("may hide acknowledged writes"), "{out}{err}");
     assert!(!err.contains("raftlog repair "), "{err}");
-    assert!(err.contains(&format!("raftlog verify {}", text(&n2))), "{err}");
     let (code, out, err) = result_of(&raftlog(["recover", text(&n1), "--member", "n1"]));
     assert_eq!(code, 0, "{out}{err}");
 }
@@ -217,7 +213,10 @@ fn suggested_commands_keep_the_group_and_the_redb_flags() {
     assert!(err.contains("raftlog compare n1 n2 --unnamed --redb-logs-table logs\n"), "{err}");
     fs::remove_file(dir.join("n2/raft/raft.db")).expect("removed");
     let (_, _, err) = support::raftlog_in(&dir, &arguments);
-    assert!(err.contains("raftlog verify n2 --redb-logs-table logs\n"), "{err}");
+    assert!(
+        err.contains("raftlog recover n1 n2 --unnamed --redb-logs-table logs --write\n"),
+        "{err}"
+    );
 }
 
 /// Without the sync, a power cut could leave an empty `peers.json`.

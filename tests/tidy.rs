@@ -51,6 +51,7 @@ const ARCHITECTURE: [(&str, Layers); 4] = [
             &["rewind", "verify"],
             &["gate", "keys"],
             &["assess", "in_place"],
+            &["plan"],
         ],
     ),
     ("src", &[&["bench"], &["ui"], &["commands"]]),

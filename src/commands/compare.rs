@@ -4,8 +4,8 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use raftlog_jobs::plan::{Member, Plan};
 
-use crate::assess::PeerRepair;
 use crate::compare::nodes::{Comparison, Standing};
 use crate::compare::nodes::{Conflict, ConflictKind};
 use crate::model::remedy::Advice;
@@ -18,6 +18,7 @@ use crate::ui::location;
 use crate::ui::nodes::{Given, Located, Stored};
 use crate::ui::opening::source_at;
 use crate::ui::options::Options;
+use crate::ui::plan::{self, ClusterPlan};
 use crate::ui::quote::group_flag;
 use crate::ui::remedy;
 use crate::ui::report::cluster::brief;
@@ -46,14 +47,29 @@ pub struct Compare {
     pub store: StoreArgs,
 }
 
+impl Compare {
+    pub fn steps_of(&self, plan: &Plan, comparison: Option<&Comparison>) -> Vec<Step> {
+        plan::steps(plan, comparison, &self.nodes, &group_flag(self.group.chosen().as_ref()))
+    }
+}
+
+pub struct Compared {
+    /// `None` if no node can be opened.
+    pub comparison: Option<Comparison>,
+    pub nodes: Vec<Given>,
+}
+
 pub fn run(session: &Session, arguments: &Compare) -> Result<Exit> {
     session.run("compare", |answer| {
-        let (mut comparison, mut nodes) =
+        let Compared { mut comparison, mut nodes } =
             open_and_compare(session, arguments, &mut answer.sources, Kind::NotFound)?;
+        let plan = session.plan(&nodes, comparison.as_mut(), None)?;
+        let planned = plan.as_ref().map(|plan| arguments.steps_of(plan, comparison.as_ref()));
+        let Some(mut comparison) = comparison else { return Err(none_opened(nodes, planned)) };
         nodes.order_by(|a, b| a.name.cmp(&b.name));
         answer.exit = match comparison.standing() {
-            Standing::Sound => Exit::Ok,
-            Standing::Doubtful => Exit::Warnings,
+            Standing::Sound if comparison.concern().is_none() => Exit::Ok,
+            Standing::Sound | Standing::Doubtful => Exit::Warnings,
             Standing::Partial => Exit::Partial,
             _ => Exit::Findings,
         };
@@ -70,14 +86,21 @@ pub fn run(session: &Session, arguments: &Compare) -> Result<Exit> {
         if paint.is_brief && !session.flags.output.is_json() {
             answer.next.0 = with_steps_of_causes(&comparison, std::mem::take(&mut answer.next.0));
         }
-        if let Some(repairs) = steps_to_repair(session, arguments, &comparison, &nodes)? {
-            (answer.next, answer.advice) = (repairs, None);
+        if let Some(steps) = planned {
+            answer.next = Next(steps);
+        }
+        // The remedy of a finding does not know the bases.
+        if let Some(Plan::Repair { members, .. }) = &plan
+            && members.iter().any(Member::uses_bases)
+        {
+            answer.advice = None;
         }
         let status = comparison.status();
         let Comparison { outcome, compared_state, .. } = comparison;
         answer.findings = outcome.findings;
         let located = Located {
             also_compared: compared_state,
+            plan: plan.as_ref().map(ClusterPlan::of),
             ..Located::new(outcome.cluster, status, &nodes, untold)
         };
         answer.text += &if paint.is_brief { located.limits() } else { located.text() };
@@ -93,7 +116,7 @@ pub fn open_and_compare(
     arguments: &Compare,
     sources: &mut Sources,
     without_summary: Kind,
-) -> Result<(Comparison, Vec<Given>)> {
+) -> Result<Compared> {
     let (paths, mut seeing) = (&arguments.nodes, session.clone());
     let mut described: Vec<_> = paths.iter().map(|path| source_at(path)).collect();
     let mut nodes = Vec::new();
@@ -117,14 +140,8 @@ pub fn open_and_compare(
     if let Some(failure) = session.unusable_summary(&mut nodes, without_summary) {
         return Err(failure);
     }
-    // A mistyped path is reported first, wherever it stands.
-    let rank = |node: &Given| {
-        (node.read.as_ref().is_err_and(|it| it.kind != Kind::NotFound), node.name.clone())
-    };
-    if nodes.iter().all(|node| node.read.is_err())
-        && let Some(Err(failure)) = nodes.drain(..).min_by_key(rank).map(|node| node.read)
-    {
-        return Err(failure);
+    if nodes.iter().all(|node| node.read.is_err()) {
+        return Ok(Compared { comparison: None, nodes });
     }
     let stores = nodes.iter().map(|node| match &node.read {
         Ok(Stored::Opened(opened)) => (&node.name, opened.description.store.as_path()),
@@ -153,7 +170,45 @@ pub fn open_and_compare(
             }
         });
     }
-    Ok((comparison, nodes))
+    Ok(Compared { comparison: Some(comparison), nodes })
+}
+
+/// The failure if none of the `nodes` can be opened. The `planned` steps replace its own.
+pub fn none_opened(nodes: Vec<Given>, planned: Option<Vec<Step>>) -> Box<Failure> {
+    let failures = nodes.into_iter().filter_map(|node| Some((node.name, node.read.err()?)));
+    // A mistyped path is reported first, wherever it stands.
+    let first =
+        failures.min_by_key(|(name, failure)| (failure.kind != Kind::NotFound, name.clone()));
+    match (first, planned) {
+        (Some((_, failure)), Some(steps)) => {
+            Failure::new(failure.kind, failure.message).hints(steps)
+        }
+        (Some((_, failure)), None) => failure,
+        (None, _) => Failure::new(Kind::Usage, "no node was given"),
+    }
+}
+
+/// The steps for the whole cluster, if the node needs a leader that its bases cannot elect as they are.
+pub fn steps_without_leader(session: &Session, options: Options<'_>) -> Option<Vec<Step>> {
+    let Options { assessment, request, path, .. } = options;
+    if request.bases.is_empty() || !assessment.needs_leader() {
+        return None;
+    }
+    let nodes = [&[path.to_owned()], request.bases.as_slice()].concat();
+    let arguments = Compare { nodes, group: GroupArgs::default(), store: session.flags.clone() };
+    let mut compared =
+        open_and_compare(session, &arguments, &mut Sources::Many(Vec::new()), Kind::NotFound)
+            .ok()?;
+    let plan = session.plan(&compared.nodes, compared.comparison.as_mut(), None).ok()??;
+    let replaces_own_steps = match &plan {
+        Plan::Recover(recovery) => !recovery.is_avoidable,
+        Plan::Repair { members, .. } => members.iter().all(|member| member.path != path),
+        Plan::Prepared { .. } | Plan::Revert { .. } => true,
+        Plan::Start { .. } | Plan::Restore { .. } | Plan::KeepOnly(_) | Plan::FromStore { .. } => {
+            false
+        }
+    };
+    replaces_own_steps.then(|| arguments.steps_of(&plan, compared.comparison.as_ref()))
 }
 
 /// The node that the operator has called `name`.
@@ -223,54 +278,6 @@ fn next_steps(arguments: &Compare, comparison: &Comparison, nodes: &[Given]) -> 
     next
 }
 
-/// The commands that repair damaged nodes from the others, if there are any. They replace all other steps,
-/// which would be for a cluster that has lost these nodes.
-fn steps_to_repair(
-    session: &Session,
-    arguments: &Compare,
-    comparison: &Comparison,
-    nodes: &[Given],
-) -> Result<Option<Next>> {
-    // A repair needs stopped servers, and `verify --live` prints the steps for a damaged node.
-    let is_unsettled = |node: &Given| node.is_partly_changed() || node.is_live_copy;
-    if comparison.standing() == Standing::Sound || nodes.iter().any(is_unsettled) {
-        return Ok(None);
-    }
-    let copies = nodes.iter().filter(|node| match &node.read {
-        Ok(stored) => matches!(stored, Stored::Opened(_)),
-        Err(failure) => {
-            matches!(failure.kind, Kind::Damaged | Kind::NotFound)
-                && session.fs.metadata(&node.name).is_ok()
-        }
-    });
-    let local = copies.clone().filter(|node| node.home.is_none());
-    let local = Vec::from_iter(local.map(|node| node.name.as_path()));
-    let copies = Vec::from_iter(copies.map(|node| node.name.as_path()));
-    let entries_differ =
-        comparison.serious_conflict().is_some_and(|it| it.kind == ConflictKind::Impossible);
-    let request = session.assessing(&KnownArgs::default());
-    let repairs = request.repairs_from_peers(
-        &session.fs,
-        &session.clock,
-        &local,
-        &copies,
-        entries_differ,
-        &mut session.watch(),
-    );
-    if let Some(exit) = session.interruption.exit() {
-        return Err(Failure::cancelled(Some(exit)));
-    }
-    if repairs.is_empty() {
-        return Ok(None);
-    }
-    let mut next = Next::default();
-    for PeerRepair { path, request, assessment } in &repairs {
-        next.steps(Options::new(assessment, request, path).as_one_step());
-    }
-    next.steps([step_to_compare_again(arguments)]);
-    Ok(Some(next))
-}
-
 fn step_to_compare_again(arguments: &Compare) -> Step {
     let group = group_flag(arguments.group.chosen().as_ref());
     Step::both("then compare again", location::command_on_all("compare", &arguments.nodes, &group))
@@ -332,7 +339,11 @@ fn verify_steps(mut nodes: Vec<&Given>) -> Vec<Step> {
 
 /// The command for a cluster that lost its majority for good.
 fn recover_step(arguments: &Compare, comparison: &Comparison, nodes: &[Given]) -> Step {
-    let paths: Vec<&PathBuf> = nodes.iter().map(|node| &node.name).collect();
+    // `recover` refuses a node that was left out.
+    let views = &comparison.outcome.cluster.nodes;
+    let is_compared =
+        |path: &&PathBuf| views.iter().any(|view| **path == *view.path && view.left_out.is_none());
+    let paths: Vec<&PathBuf> = nodes.iter().map(|node| &node.name).filter(is_compared).collect();
     let group = group_flag(arguments.group.chosen().as_ref());
     let member = if comparison.recovery_needs_member() { " --member ID" } else { "" };
     Step::both(

@@ -1,6 +1,7 @@
 //! `recover`: plans the recovery of a cluster that lost a majority of its voters, and writes the
 //! `peers.json` that gives the surviving server its new membership.
 
+mod damaged;
 mod writing;
 
 use std::collections::BTreeSet;
@@ -37,9 +38,10 @@ use crate::ui::{location, remedy};
 static SERVERS: LazyLock<Vec<Owner>> = LazyLock::new(|| listed(Facts::uses_raft_folder));
 
 #[derive(Debug, Args)]
-#[command(mut_arg("allow_loss", |flag| flag.requires("copy_log").hide_short_help(true)))]
+#[command(mut_arg("allow_loss", |flag| flag.requires("change").hide_short_help(true)))]
+#[command(group = clap::ArgGroup::new("change").args(["write", "copy_log"]))]
 pub struct Recover {
-    /// Write peers.json next to the log of the node to keep, or the YAML files of dqlite
+    /// Prepare the node to keep: repair it if necessary, and write its new membership
     #[arg(long)]
     pub write: bool,
     /// For dqlite, after .reconfigure: copy the log of the first node to the others
@@ -82,12 +84,21 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
             return Err(Failure::new(Kind::Usage, "--address lists a member twice")
                 .hint("give each id once"));
         }
-        let (comparison, nodes) = compare::open_and_compare(
+        let compare::Compared { mut comparison, nodes } = compare::open_and_compare(
             session,
             &arguments.compare,
             &mut answer.sources,
             Kind::Refused,
         )?;
+        if arguments.address.is_empty()
+            && !arguments.copy_log
+            && let Some(plan) =
+                session.plan(&nodes, comparison.as_mut(), arguments.member.as_ref())?
+            && !comparison.as_ref().is_some_and(|found| plan.is_optional_for_recovery(found))
+        {
+            return damaged::follow(session, arguments, &plan, comparison.as_ref(), &nodes, answer);
+        }
+        let Some(comparison) = comparison else { return Err(compare::none_opened(nodes, None)) };
         if let Some(node) = nodes.iter().find(|node| node.is_partly_changed()) {
             answer.advice = node.read.as_ref().err().and_then(|failure| failure.advice.clone());
             let name = words::path(&node.name);
@@ -130,12 +141,8 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
         let new_addresses =
             planned.as_ref().map(|(_, addresses)| addresses.clone()).unwrap_or_default();
         let planned = planned.map(|(plan, _)| plan);
-        let mut plan = planned.inspect_err(|_| {
-            let errors = comparison.outcome.findings.iter().filter(|finding| finding.is_error());
-            let unopened = unopened.iter().map(|(_, advice)| advice.as_ref());
-            answer.advice =
-                unopened.chain(errors.map(|error| error.advice.as_ref())).flatten().next().cloned();
-        })?;
+        let mut plan =
+            planned.inspect_err(|_| answer.advice = first_remedy(&nodes, Some(&comparison)))?;
         let Plan { recovery, other_peers, removed, steps, .. } = &mut plan;
         let files = writing::files(session, recovery.peers.iter().chain(&*other_peers), steps);
         let kept = node_called(&nodes, &recovery.keep);
@@ -206,6 +213,15 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
         answer.text += &session.out.folded(&located.text());
         answer.result = Some(located);
         Ok(())
+    })
+}
+
+/// The remedy of the first node that cannot be opened, or else that of the first error.
+fn first_remedy(nodes: &[Given], comparison: Option<&Comparison>) -> Option<Advice> {
+    let unopened = nodes.iter().find_map(|node| node.read.as_ref().err()?.advice.clone());
+    unopened.or_else(|| {
+        let mut errors = comparison?.outcome.findings.iter().filter(|finding| finding.is_error());
+        errors.find_map(|error| error.advice.clone())
     })
 }
 

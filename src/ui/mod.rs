@@ -18,6 +18,7 @@ pub(crate) mod opening;
 pub mod optimisation;
 pub(crate) mod options;
 pub(crate) mod pipe;
+pub(crate) mod plan;
 pub(crate) mod quote;
 pub(crate) mod range;
 pub(crate) mod reach;

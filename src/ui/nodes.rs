@@ -16,6 +16,7 @@ use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::location;
 use crate::ui::opening::{source_at, source_of};
 use crate::ui::pipe::is_piped;
+use crate::ui::plan::ClusterPlan;
 use crate::ui::quote::quoted_path;
 use crate::ui::reach::begins_as_archive;
 use crate::ui::report::{Source, archive, words};
@@ -74,6 +75,9 @@ pub struct Located<T> {
     pub value: T,
     /// The verdict on the nodes as they were read.
     pub status: ClusterStatus,
+    /// What to do about damaged nodes; absent if no node needs a repair or a leader.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub plan: Option<ClusterPlan>,
     /// The locations of the nodes that were given as summaries or backups.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub homes: Vec<Home>,
@@ -98,6 +102,7 @@ impl<T> Located<T> {
         Located {
             value,
             status,
+            plan: None,
             homes: nodes.iter().filter_map(|node| node.home.clone()).collect(),
             cannot_tell,
             also_compared: None,

@@ -9,6 +9,7 @@ use crate::assess::{Assessment, Fix, Kind, Means, Need, Rebuild, Request};
 use crate::model::Rule;
 use crate::model::change::Losses;
 use crate::model::remedy::{Advice, Loss, Rejoin, Remedy};
+use crate::repair::{Unused, UnusedKind};
 use crate::ui::changing::consent_flag;
 use crate::ui::location;
 use crate::ui::quote::{new_path, quoted_path};
@@ -83,9 +84,16 @@ impl<'o> Options<'o> {
         // Whoever pastes every command must not end with an option that keeps less.
         let is_safe_to_paste = self.assessment.kept_logs.is_empty()
             && (better.is_empty() || first.kind == Kind::Rebuild);
-        steps.extend(
-            self.steps_of(first, if is_safe_to_paste { Consent::Given } else { Consent::Withheld }),
-        );
+        let consent = if is_safe_to_paste { Consent::Given } else { Consent::Withheld };
+        let mut own = self.steps_of(first, consent);
+        // In JSON, a remedy has only the commands that need no running server.
+        if self.has_remarks && !self.wants_copy && self.assessment.can_export_rest(first) {
+            let [export, repeat] =
+                steps_for_later_writes(self.path, &self.assessment.bases_with_entries(), self.path);
+            own.insert(0, export);
+            own.push(repeat);
+        }
+        steps.extend(own);
         let others = self.assessment.options.iter().skip(1).filter(|it| !it.is_waiting());
         for other in others.filter(|it| it.kind != Kind::Start || !it.remedies.is_empty()) {
             let opening = Step::say("Only if the steps above do not succeed, continue as follows");
@@ -198,9 +206,16 @@ impl<'o> Options<'o> {
         }
         let unused =
             self.assessment.bases().iter().filter_map(|it| Some((&it.path, it.unused.as_ref()?)));
-        unused
-            .map(|(path, it)| Step::say(format!("--base {path} is not used: {}", it.reason)))
-            .collect()
+        let note = |(path, unused): (&String, &Unused)| {
+            let is_useless = unused.kind == UnusedKind::NotNeeded && !first.uses_bases;
+            let reason = if is_useless {
+                "it cannot replace what the node has lost"
+            } else {
+                &unused.reason
+            };
+            Step::say(format!("--base {path} is not used: {reason}"))
+        };
+        unused.map(note).collect()
     }
 
     /// What the operator must know before allowing the loss of `fix`.
@@ -251,6 +266,10 @@ impl<'o> Options<'o> {
                 remedies.next();
             }
             Means::None if fix.remedies.is_empty() => steps.extend(self.starting(fix)),
+            Means::None if is_conditional => {
+                let say = "if this is a single-node cluster, restore the backup, which loses every later write";
+                return vec![Step::both(say, self.restore_command(fix))];
+            }
             _ if is_conditional => {
                 let say = "if this is a single-node cluster, keep what can be saved";
                 steps.push(Step::both(say, self.command(fix, consent)));
@@ -273,11 +292,15 @@ impl<'o> Options<'o> {
             append_remedy(&mut steps, self.words(advice, allowed(advice.remedy.losses())));
         }
         if !fix.changes_node() && fix.needs.contains(&Need::Base) {
-            let base = fix.backup.as_deref().map_or("BACKUP".to_owned(), quoted_path);
-            let restore = location::command(&format!("restore {base}"), self.path, " --in-place");
+            let restore = self.restore_command(fix);
             steps.push(Step::both("to restore a backup that raftlog has made", restore));
         }
         steps
+    }
+
+    fn restore_command(self, fix: &Fix) -> String {
+        let base = fix.backup.as_deref().map_or("BACKUP".to_owned(), quoted_path);
+        location::command(&format!("restore {base}"), self.path, " --in-place")
     }
 
     fn words(self, advice: &Advice, consent: Losses) -> Vec<Step> {
@@ -311,6 +334,14 @@ impl<'o> Options<'o> {
         let mut flags = if uses_bases { base_flags(&self.request.bases) } else { String::new() };
         flags.extend(fix.needs.contains(&Need::Base).then_some(" --base BACKUP"));
         flags
+    }
+
+    /// Only the steps of the recommended option.
+    pub fn steps_of_recommended(self) -> Vec<Step> {
+        self.assessment
+            .recommended()
+            .map(|fix| self.steps_of(fix, Consent::Given))
+            .unwrap_or_default()
     }
 
     /// The recommended change with its warnings, for a command that is about several nodes.
@@ -380,6 +411,9 @@ impl<'o> Options<'o> {
                 ),
             ];
         }
+        if !fix.warnings.is_empty() {
+            return fix.warnings.iter().chain(&fix.conditions).map(Step::say).collect();
+        }
         let start = match fix.loss.loses {
             Loss::TornWrite => "start the server as it is: it drops the incomplete write by itself",
             _ if self.assessment.repaired().is_some_and(|it| !it.repair.is_needed())
@@ -445,6 +479,27 @@ impl<'o> Options<'o> {
         }
         found
     }
+}
+
+/// The steps that save the writes after a hole in the log of `source`, and repeat them on the server.
+/// The script is written beside `node`. Without the `bases` that fill earlier holes, it would
+/// overwrite kept values with older ones.
+pub fn steps_for_later_writes(source: &Path, bases: &[PathBuf], node: &Path) -> [Step; 2] {
+    let script = new_path(&remedy::beside(node), ".later.sh");
+    let flags = format!("{} --prefix '' --overwrite --output script", base_flags(bases));
+    let export = location::command("export", source, &flags);
+    [
+        Step::both(
+            "save the intact writes after the damage in a script, which then contains your secrets",
+            format!("(umask 077; {export} > {script} || [ $? = 3 ])"),
+        ),
+        Step::both(
+            "when the server runs, and before clients write, repeat these writes. The script overwrites \
+             keys with their last known values, even those of a conditional write that may have failed, \
+             and repeats no deletion",
+            format!("RESTORE_UNCERTAIN=yes sh {script}"),
+        ).for_a_person(),
+    ]
 }
 
 pub fn base_flags(bases: &[PathBuf]) -> String {

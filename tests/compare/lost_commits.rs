@@ -171,7 +171,7 @@ fn the_report_agrees_with_its_errors() {
 #[test]
 fn without_a_commit_index_a_short_majority_gets_a_caution() {
     let case = Case::of("nomad-old-majority");
-    case.says("compare n1 n2 n3", 0, &["R128", "entries 31 to 62", "start only n3 and n1"]);
+    case.says("compare n1 n2 n3", 3, &["R128", "entries 31 to 62", "start only n3 and n1"]);
 }
 
 /// Three voters. Each has entries of term 1 up to 9, then up to its end in one later term, and a last vote.

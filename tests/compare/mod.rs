@@ -2,6 +2,7 @@
 
 mod logs;
 mod lost_commits;
+mod plan;
 mod quorums;
 mod starts;
 mod summaries;

@@ -75,9 +75,14 @@ fn a_damaged_or_missing_state_file_is_rebuilt() {
     missing.remove("n1/vault.db");
     for case in [damaged, missing] {
         let [verified, repaired] = ["verify n1", "repair n1 --out new"].map(|it| case.json(it));
-        assert_eq!(commands(&verified)[0], "raftlog repair n1 --in-place --base BACKUP");
-        assert!(commands(&repaired)[0].contains("--before 50 --base BACKUP"), "{repaired}");
-        assert_eq!(case.rebuild("n1", commands(&verified)[0], "base.snap"), 49);
+        assert_eq!(commands(&verified)[0], "raftlog repair n1 --in-place");
+        assert!(commands(&repaired)[0].contains("--before 50 --out"), "{repaired}");
+        assert_eq!(case.rebuild("n1", commands(&verified)[0], ""), 49);
+        case.shell("raftlog revert n1");
+        assert_eq!(
+            case.rebuild("n1", "raftlog repair n1 --in-place --base BACKUP", "base.snap"),
+            49
+        );
     }
 }
 

@@ -28,6 +28,8 @@ pub mod live;
 pub mod migrate;
 #[doc(hidden)]
 pub mod node;
+#[doc(hidden)]
+pub mod plan;
 pub mod repair;
 pub mod rewind;
 #[doc(hidden)]

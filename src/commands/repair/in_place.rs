@@ -1,6 +1,7 @@
 //! `repair --in-place`: carries out the option that `verify` prints.
 
 use crate::assess::{self, Assessment, Error, Fix, Fixed, Means, Need, Voters};
+use crate::commands::compare;
 use crate::commands::repair::{Arguments, new_log, opening};
 use crate::commands::rewind::{self, Rewind};
 use crate::commands::verify::failure_of;
@@ -12,7 +13,7 @@ use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::finding_parts::without_planned;
 use crate::ui::opening::source_found;
-use crate::ui::options::{Options, base_flags};
+use crate::ui::options::{Options, base_flags, steps_for_later_writes};
 use crate::ui::report::repaired::{self, Heading, Outcome};
 use crate::ui::report::{Exit, Sources, bases, findings, rewound, words};
 use crate::ui::session::{Answer, Session, exit_for_severity};
@@ -65,9 +66,15 @@ fn report(
         answer.text = rewound::text(&rewound, options.path, paint);
         answer.findings = rewound.findings;
     }
+    let has_rest = fixed.option.is_some_and(|fix| options.assessment.can_export_rest(&fix));
+    let old_files = fixed.changed.as_ref().and_then(|changed| changed.kept.first().cloned());
     match fixed.changed {
         Some(changed) => in_place.report(changed, fixed.new_log.as_deref(), answer),
         None => report_unchanged(session, options, answer),
+    }
+    if let Some(old_files) = old_files.filter(|_| has_rest) {
+        let bases = options.assessment.bases_with_entries();
+        answer.next.steps(steps_for_later_writes(old_files.as_ref(), &bases, options.path));
     }
     // The report on a new log has its own lines about the bases.
     if fixed.repaired.is_none() {
@@ -129,6 +136,8 @@ fn report_plan(session: &Session, options: Options<'_>, fix: &Fix, answer: &mut 
                 answer.findings = findings.clone();
             }
         }
+        // The log is intact, but older than the backup.
+        (Means::None, Some(repaired)) if fix.backup.is_some() && !repaired.repair.is_needed() => {}
         (Means::Salvage | Means::None, Some(repaired)) => {
             show_repaired(session, Heading::Refused, repaired, answer);
         }
@@ -154,6 +163,9 @@ fn failure(
                 .hints(options.before_recommended())
                 .hints(reasons)
                 .hints([changing::step_to_accept(losses, &context)])
+        }
+        Error::Needs(_) if let Some(steps) = compare::steps_without_leader(session, options) => {
+            refusal("it needs a leader, but its bases cannot elect one as they are").hints(steps)
         }
         Error::Needs(fix) => {
             let needs =
@@ -197,7 +209,18 @@ fn failure(
         Error::Change(error) => changing::refusal(error, &context),
         other => Failure::new(Kind::Internal, other.to_string()),
     };
-    if failure.kind == Kind::NoSpace && fix.is_some_and(|it| it.kind != assess::Kind::Files) {
+    let Some(fix) =
+        fix.filter(|fix| failure.kind == Kind::NoSpace && fix.kind != assess::Kind::Files)
+    else {
+        return failure;
+    };
+    // Only a single file can wait on another disk while its replacement is installed.
+    let log = options.assessment.trial.as_ref().map(|trial| &trial.description.store);
+    if fix.kind != assess::Kind::NewLog || log.is_some_and(|log| session.fs.list(log).is_ok()) {
+        let say = "if you cannot free space, copy the data directory to a larger disk with `cp -a`, repair the \
+            copy, and run the server on the copy";
+        failure.hints.insert(0, Step::say(say));
+    } else {
         let mut statement = base_flags(&arguments.known.base);
         statement.extend(arguments.known.sole_voter.then_some(" --sole-voter"));
         failure.hints.insert(

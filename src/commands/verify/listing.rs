@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use crate::assess::{Assessment, Request};
 use crate::backup::Foreign;
 use crate::change::Node;
-use crate::commands::compact;
 use crate::commands::verify::steps::{next_steps, step_for_unfinished, step_to_discard};
 use crate::commands::verify::{Verify, failure};
+use crate::commands::{compact, compare};
 use crate::model::{Findings, Order, Severity};
 use crate::store::{Found, Level, journal};
 use crate::ui::destination::archives_in;
@@ -168,7 +168,8 @@ impl<'l> Listing<'l> {
         {
             self.compact.get_or_insert_with(|| compact::command(&found.store, saving));
         }
-        let usual = next_steps(&session.context(path), options, verdict);
+        let usual = compare::steps_without_leader(session, options)
+            .unwrap_or_else(|| next_steps(&session.context(path), options, verdict));
         let discard = usual.is_empty().then(|| {
             step_for_unfinished(session, path, report)
                 .or_else(|| step_to_discard(&session.context(path), report))

@@ -109,7 +109,10 @@ fn follow_compare(fixture: &str, damage: [(&str, usize); 3]) {
     assert_eq!(commands.len(), 4, "{printed}");
     for command in commands {
         let (code, out, err) = run_printed(&case.dir, command);
-        assert!(code == 0 && !command.contains("--allow-loss"), "{command}: {out}{err}");
+        // A leader that was killed may have an entry that the others lack.
+        let is_done = code == 0
+            || (code == 3 && command.starts_with("raftlog compare") && out.contains("R128"));
+        assert!(is_done && !command.contains("--allow-loss"), "{command}: {out}{err}");
     }
     for node in nodes {
         assert!(read(&case.dir.join(&node)) == read(&whole.dir.join(&node)), "{node}");

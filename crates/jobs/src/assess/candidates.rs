@@ -151,7 +151,7 @@ impl<'a> Assessor<'a> {
             };
             if_alone.iter_mut().for_each(|it| it.needs.push(Need::SoleVoter));
             let useful = if_alone.into_iter().enumerate().filter(is_useful).map(|(_, it)| it);
-            options.extend(useful.filter(Fix::changes_node));
+            options.extend(useful.filter(|fix| fix.changes_node() || fix.backup.is_some()));
             rank(&mut options);
         }
         if self.shows_other_voters {
@@ -162,6 +162,15 @@ impl<'a> Assessor<'a> {
         // A rebuild refuses all bases because of one, but a new log reports each base separately.
         if options.first().is_some_and(|it| it.uses_bases && it.kind == Kind::NewLog) {
             self.refused_base = None;
+        }
+        // An unreadable base is no reason to refuse a fix that loses nothing.
+        if options.first().is_some_and(|fix| fix.is_cure && !gives_up_files(fix)) {
+            self.refused_base.take_if(|error| {
+                matches!(
+                    error,
+                    crate::rewind::Error::Source(..) | crate::rewind::Error::Archive(..)
+                )
+            });
         }
         let server = self.description(report).and_then(|it| it.server());
         for Fix { kind, loss, conditions, .. } in &mut options {
@@ -273,7 +282,13 @@ impl<'a> Assessor<'a> {
             );
         }
         rank(&mut options);
-        self.add_rebuilds(trial, voters, &mut options)?;
+        if voters != Voters::Sole
+            && options.first().is_some_and(gives_up_files)
+            && !must_wait(report)
+        {
+            options.extend(self.with_new_state(report)?);
+        }
+        self.add_rebuilds(report, trial, voters, &mut options)?;
         rank(&mut options);
         if voters == Voters::Sole
             && let Some(best) = options.first()
@@ -405,6 +420,10 @@ impl<'a> Assessor<'a> {
             judged => Ok(judged),
         }
     }
+}
+
+fn gives_up_files(fix: &Fix) -> bool {
+    fix.kind >= Kind::Manual || fix.loss.loses != Loss::Nothing
 }
 
 fn is_only_preparation(fix: &Fix) -> bool {

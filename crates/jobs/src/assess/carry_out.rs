@@ -288,6 +288,19 @@ impl Assessor<'_> {
             Means::Rebuild(rebuild) => {
                 (self.rebuild(rebuild, &scratch, lease, fixed)?, Goal::Starts)
             }
+            Means::NewState(last) => {
+                if !dry_run {
+                    let request = self.request.rewind(rewind::Purpose::Member, *last);
+                    request.run(
+                        self.fs,
+                        self.clock,
+                        self.path,
+                        self.target(&scratch)?,
+                        self.observer,
+                    )?;
+                }
+                (Installation::of(&scratch), Goal::Starts)
+            }
             _ => {
                 let trial = self.salvage(result, *is_sole_voter)?;
                 let planned = (trial.installation(&scratch), trial.goal());

@@ -60,7 +60,7 @@ pub enum Kind {
     Files,
     /// Replaces the log.
     NewLog,
-    /// Replaces the log and the state of a sole voter.
+    /// Replaces the log and the state of a sole voter, or the state of one of several voters.
     Rebuild,
     /// Starts the node unchanged.
     Start,
@@ -117,6 +117,8 @@ pub enum Means {
         term: Term,
     },
     Rebuild(Box<Rebuild>),
+    /// It replaces the state of a member whose intact log ends at this entry.
+    NewState(LogIndex),
     /// It undoes the change with this number.
     Revert(u64),
 }
@@ -163,7 +165,7 @@ impl Fix {
             Means::None => Kind::Start,
             Means::Files(_) => Kind::Files,
             Means::Convert { .. } | Means::Salvage | Means::EmptyLog { .. } => Kind::NewLog,
-            Means::Rebuild(_) => Kind::Rebuild,
+            Means::Rebuild(_) | Means::NewState(_) => Kind::Rebuild,
             Means::Revert(_) => Kind::Revert,
         };
         Fix {
@@ -209,7 +211,8 @@ impl Fix {
     /// Whether raftlog would carry it out if it were given a base or a statement.
     #[doc(hidden)]
     pub fn is_waiting(&self) -> bool {
-        self.changes_node() && self.needs.iter().any(|need| *need != Need::Operator)
+        self.needs.contains(&Need::SoleVoter)
+            || (self.changes_node() && self.needs.contains(&Need::Base))
     }
 
     pub(super) fn improves_on(&self, other: &Fix) -> bool {

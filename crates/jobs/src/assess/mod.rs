@@ -29,10 +29,11 @@
 
 mod candidates;
 mod carry_out;
+mod evidence;
 mod fix;
 mod kept_logs;
 mod new_log;
-mod peers;
+mod new_state;
 mod procedures;
 mod rebuild;
 mod second_log;
@@ -45,8 +46,8 @@ use std::sync::Arc;
 
 use crate::event::Observer;
 use crate::model::change::Losses;
-use crate::model::remedy::Advice;
-use crate::model::{Finding, IoError};
+use crate::model::remedy::{Advice, Loss};
+use crate::model::{Finding, IoError, LogIndex};
 use crate::repair::{BaseUse, Bases, Opening, Repaired};
 use crate::rewind::{self, Rescue};
 use crate::store::{DamagedStore, Format, OpenError, OpenOptions, Recognised, StoreError};
@@ -57,13 +58,13 @@ use candidates::Assessor;
 pub use crate::store::servers::Voters;
 pub use carry_out::{Error, Fixed};
 pub use fix::{Cost, Fix, Kind, Need};
+pub(crate) use procedures::waits_for_leader;
 pub use side_by_side::Assessed;
 pub use status::Status;
 #[doc(hidden)]
 pub use {
     fix::Means,
     new_log::Trial,
-    peers::PeerRepair,
     rebuild::Rebuild,
     status::{by_relevance, is_consequence},
 };
@@ -185,7 +186,8 @@ impl Request {
             return Assessment::of_report(report);
         }
         let mut assessor = Assessor { trial, ..Assessor::new(self, &fs, clock, path, observer) };
-        let assessed = assessor.options(&mut report).and_then(|(voters, options)| {
+        let assessed = assessor.options(&mut report).and_then(|(voters, mut options)| {
+            assessor.add_evidence_of_bases(&mut report, voters, &mut options);
             self.refuse_contradiction(voters, path)?;
             Ok(Assessment {
                 kept_logs: assessor.helpful_kept_logs(options.first())?,
@@ -271,6 +273,38 @@ impl Assessment {
     pub fn better_options(&self) -> impl Iterator<Item = &Fix> {
         let is_better = |it: &&Fix| self.recommended().is_some_and(|first| it.improves_on(first));
         self.options.iter().filter(|it| it.is_waiting()).filter(is_better)
+    }
+
+    /// Whether `fix` leaves out readable entries whose writes a script can repeat.
+    #[doc(hidden)]
+    pub fn can_export_rest(&self, fix: &Fix) -> bool {
+        let is_cut = fix.changes_node() && fix.loss.consent.entries && self.voters == Voters::Sole;
+        is_cut && fix.loss.last_kept().is_some_and(|last| self.has_keys_after(last))
+    }
+
+    /// Whether the log has readable entries after `last`, and its server's keys can be exported.
+    pub(crate) fn has_keys_after(&self, last: LogIndex) -> bool {
+        self.report.node.as_ref().is_some_and(|node| {
+            let restore = node.server.and_then(|server| server.operation.keys?.restore);
+            restore.is_some()
+                && node.logs.iter().any(|log| log.last.is_some_and(|id| id.index > last))
+        })
+    }
+
+    /// The bases from which a repair takes entries.
+    #[doc(hidden)]
+    pub fn bases_with_entries(&self) -> Vec<PathBuf> {
+        let bases = self.repaired().into_iter().flat_map(|repaired| &repaired.account.bases);
+        bases.filter(|base| base.entries > 0).map(|base| PathBuf::from(&base.path)).collect()
+    }
+
+    /// Whether the node can continue only after the other voters have elected a leader.
+    #[doc(hidden)]
+    pub fn needs_leader(&self) -> bool {
+        self.recommended().is_some_and(|fix| {
+            let drops_own_copy = fix.kind != Kind::NewLog && fix.loss.loses == Loss::OwnCopy;
+            fix.kind == Kind::Rejoin || drops_own_copy || waits_for_leader(&fix.conditions)
+        })
     }
 
     /// Whether the options keep more than `advice`, which was chosen for a single finding.

@@ -31,7 +31,7 @@ pub struct Trial {
     /// If nothing can be saved: how the node goes on without its log.
     pub repaired: Result<Repaired, Advice>,
     /// The snapshots that do not fit the new log.
-    set_aside: Vec<PathBuf>,
+    pub(crate) set_aside: Vec<PathBuf>,
 }
 
 impl Trial {

@@ -15,11 +15,23 @@ pub(super) const NOT_SOLE_VOTER: &str = "leave out --sole-voter. If the other vo
 pub(super) const AFTER_LEADER: &str = "start this node only after the other nodes have elected a \
     leader, which will send it the missing entries";
 
+const AFTER_ELECTION: &str = "start this node only after the other nodes have elected a leader";
+
+/// Whether a node with these conditions must stay out of an election. Journals store both sentences, so
+/// they must not be reworded.
+pub(crate) fn waits_for_leader(conditions: &[String]) -> bool {
+    conditions.iter().any(|condition| condition == AFTER_LEADER || condition == AFTER_ELECTION)
+}
+
 pub(super) const IF_ALL_PEERS: &str = "If the cluster has other voters, start this node only if the \
     bases were the current logs of all of them: otherwise let it rejoin as a new member";
 
 pub(super) const BASE_HAS_MORE: &str = "A base has entries that this log lacks: if it is a copy of this \
     node, do NOT start the node, but let it rejoin, or add --sole-voter if it has no other voters";
+
+pub(super) const CONTRADICTED: &str = "If that base is from this cluster, the server may serve a wrong \
+    value. Give a further node or backup with --base, or view both entries with `raftlog inspect`, and \
+    write the right value again after the start";
 
 pub(super) const TORN_END: &str = "Unless a crash or a power cut interrupted the last write, the log \
     may have lost acknowledged entries or a vote: if the cluster has other voters, let this node \
@@ -59,6 +71,18 @@ pub(super) fn restore(base: &Path, last: LogIndex, kind: BaseKind, is_related: b
     Procedure::sentence("restore-backup", Loss::LaterWrites, &say).losing(Lost::After(last)).into()
 }
 
+/// For a node that ends before `base`, if its files do not prove a loss.
+pub(super) fn if_older_copy(base: &str) -> Remedy {
+    let text = [
+        format!("If {base} is from another node, start this node as it is"),
+        format!(
+            "Otherwise do not start it. If this is a single-node cluster, restore {base} with `raftlog \
+             restore --in-place`. If there are other voters, let the node rejoin as a new member"
+        ),
+    ];
+    Procedure::sentences("restore-backup", Loss::LaterWrites, text).into()
+}
+
 /// The condition for starting a node that goes on by itself after these `losses`.
 pub(super) fn unless_grown(losses: Losses) -> Vec<String> {
     Vec::from_iter(losses.entries.then(|| UNLESS_GROWN.to_owned()))
@@ -73,7 +97,7 @@ pub(super) fn conditions_of(remedy: &Remedy) -> Vec<String> {
             later.filter(|it| it.command.is_empty()).filter_map(|it| it.say.clone()).collect()
         }
         Remedy::MoveAway(Obstacle::OneOfTwoVotes, _) => {
-            vec!["start this node only after the other nodes have elected a leader".to_owned()]
+            vec![AFTER_ELECTION.to_owned()]
         }
         _ => Vec::new(),
     }

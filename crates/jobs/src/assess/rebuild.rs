@@ -1,20 +1,23 @@
 //! The options of rebuilding a sole voter from an earlier state and the entries after it.
 
+use std::path::Path;
 use std::sync::Arc;
 
 use crate::assess::candidates::Assessor;
 use crate::assess::new_log::IN_MEMORY;
-use crate::assess::{Cost, Fix, Means, Need, Trial, procedures};
+use crate::assess::new_state::is_lost_state;
+use crate::assess::{Cost, Fix, Kind, Means, Need, Request, Trial, procedures};
 use crate::model::LogIndex;
 use crate::model::change::Losses;
-use crate::model::remedy::{Advice, Loss, Lost, Remedy};
+use crate::model::remedy::{Advice, Loss, Lost, Rejoin, Remedy};
 use crate::repair::UnusedKind;
 use crate::rewind::input::{Input, Opening};
-use crate::rewind::{self, Cut, Refusal, Rescue, Rewound};
+use crate::rewind::{self, Cut, Purpose, Refusal, Rescue, Rewound};
 use crate::store::etcd_wal::RESTORE_FILE;
 use crate::store::servers::Voters;
 use crate::store::snapshots::ends_mix_up;
 use crate::store::{Level, StoreError};
+use crate::verify::Report;
 use crate::vfs::Fs;
 use crate::vfs::overlay::Overlay;
 
@@ -61,6 +64,7 @@ impl Assessor<'_> {
     /// Adds the rebuilds that keep more than the first of the ranked `options`.
     pub fn add_rebuilds(
         &mut self,
+        report: &Report,
         trial: Option<&Trial>,
         voters: Voters,
         options: &mut Vec<Fix>,
@@ -72,7 +76,16 @@ impl Assessor<'_> {
             Means::Salvage => repaired.and_then(|it| it.advice.as_ref()).or(rival.remedies.first()),
             _ => rival.remedies.first(),
         };
-        let Some(advice) = advice.cloned() else { return Ok(()) };
+        let Some(mut advice) = advice.cloned() else { return Ok(()) };
+        // Such steps do without the lost state or ask for a copy of it, although the log may rebuild it.
+        let leaves_state_lost = matches!(rival.kind, Kind::Manual | Kind::Rejoin)
+            && proposed.is_none()
+            && (rival.loss.loses == Loss::UnprovenEntries
+                || matches!(advice.remedy, Remedy::RestoreFile(..)))
+            && report.findings.iter().any(|finding| is_lost_state(report, finding));
+        if leaves_state_lost {
+            advice = Advice::usual(Remedy::Rejoin(Rejoin::new(Some(true), &[])), self.path.into());
+        }
         let has_bases = !self.request.bases.is_empty();
         let may_keep_more = voters == Voters::Sole
             // A rebuild might use the file of the other cluster.
@@ -116,6 +129,13 @@ impl Assessor<'_> {
             for fix in &mut found {
                 (fix.name, fix.remedies) = (name, remedies.clone());
             }
+        }
+        // A sole voter that gives up its own copy has no other.
+        if leaves_state_lost
+            && let Some(rival) = options.first_mut()
+            && rival.loss.loses == Loss::OwnCopy
+        {
+            rival.loss.loses = Loss::LaterWrites;
         }
         options.extend(found);
         Ok(())
@@ -209,6 +229,7 @@ impl Assessor<'_> {
         let opening =
             Opening { options: &check.open, scratch: &check.scratch, database_level: Level::Quick };
         let mut ends = Vec::new();
+        let mut unreadable = None;
         let uses = self.trial.as_ref().map_or(&[][..], Trial::bases);
         for (at, base) in self.request.bases.iter().enumerate() {
             let unused = uses.get(at).and_then(|it| it.unused.as_ref());
@@ -222,32 +243,50 @@ impl Assessor<'_> {
                     let is_related = !unused.is_some_and(|it| it.may_be_foreign);
                     ends.push((is_related, input.last(), BaseKind::of(&input), base));
                 }
-                Err(error) => self.refused_base = Some(error),
+                Err(error) => unreadable = Some(error),
             }
+        }
+        if ends.is_empty() && unreadable.is_some() {
+            self.refused_base = unreadable;
         }
         let kept = best.loss.last_kept().unwrap_or_default();
         let (is_related, last, kind, base) =
             ends.into_iter().filter(|(_, last, ..)| *last > kept).max()?;
+        Some(self.restoring(base, last, kind, is_related))
+    }
+
+    /// The option of restoring `base`, which reaches the entry `last`.
+    pub fn restoring(&self, base: &Path, last: LogIndex, kind: BaseKind, is_related: bool) -> Fix {
         let remedy = procedures::restore(base, last, kind, is_related);
         let advice = Advice::usual(remedy, self.path.into());
         // No command is printed that could install the log of another cluster.
         if kind != BaseKind::Backup || !is_related {
-            return Some(Fix::by_hand(&advice));
+            return Fix::by_hand(&advice);
         }
-        Some(Fix { needs: vec![Need::Base], backup: Some(base.clone()), ..Fix::by_hand(&advice) })
+        Fix { needs: vec![Need::Base], backup: Some(base.to_owned()), ..Fix::by_hand(&advice) }
     }
 
     pub fn rewind_for(&self, rebuild: &Rebuild) -> rewind::Request {
-        let request = self.request;
+        let mut request = self.request.rewind(Purpose::SoleVoter, rebuild.last);
+        if !rebuild.uses_bases {
+            request.bases.clear();
+        }
+        request
+    }
+}
+
+impl Request {
+    /// The rewind that replaces the node, and keeps its entries up to `last`.
+    pub(crate) fn rewind(&self, purpose: Purpose, last: LogIndex) -> rewind::Request {
         rewind::Request {
-            bases: if rebuild.uses_bases { request.bases.clone() } else { Vec::new() },
-            member: request.member.clone(),
-            open: request.check.open.clone(),
-            scratch: request.check.scratch.clone(),
+            bases: self.bases.clone(),
+            member: self.member.clone(),
+            open: self.check.open.clone(),
+            scratch: self.check.scratch.clone(),
             is_in_place: true,
-            // A rebuild is an option only for a sole voter.
-            is_sole_voter: true,
-            ..rewind::Request::new(Cut::Before(LogIndex(rebuild.last.0.saturating_add(1))))
+            is_sole_voter: purpose == Purpose::SoleVoter,
+            purpose,
+            ..rewind::Request::new(Cut::Before(LogIndex(last.0.saturating_add(1))))
         }
     }
 }

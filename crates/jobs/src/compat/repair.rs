@@ -51,6 +51,7 @@ impl Patient {
     fn request<'p>(&'p self, description: &'p Recognised) -> Request<'p> {
         let Patient { damaged: Damaged { salvage, snapshots, .. }, redb, .. } = self;
         Request {
+            is_survivor: false,
             dry_run: false,
             is_sole_voter: false,
             bases: None,

@@ -179,7 +179,14 @@ impl NodeState {
     }
 
     pub(crate) fn writes_own_first_entry(&self) -> bool {
-        self.server.is_some_and(|server| server.members.writes_own_first_entry)
+        match self.server.filter(|server| server.is_known) {
+            Some(server) => server.members.writes_own_first_entry,
+            // A converted log names no server. But a node that joins lists itself without a vote.
+            None => {
+                let mut founders = self.logs.iter().flat_map(|log| &log.founders);
+                founders.any(|members| members.voter_count() < members.servers.len())
+            }
+        }
     }
 
     /// The last chunk at which a start with a `peers.json` would crash. A summary has this finding too.

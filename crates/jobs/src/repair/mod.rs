@@ -75,7 +75,7 @@ pub use outcome::Repair;
 #[doc(hidden)]
 pub use outcome::{Dropped, GroupRepair, Wholeness};
 pub use request::{Repaired, Request};
-pub(crate) use term::write_empty_log;
+pub(crate) use term::{set_term, write_empty_log};
 
 #[doc(hidden)]
 pub use crate::compat::repair::*;

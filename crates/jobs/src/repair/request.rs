@@ -34,6 +34,9 @@ pub struct Request<'d> {
     pub is_sole_voter: bool,
     /// Other copies of the log, from [`crate::assess::Request::open_damaged`].
     pub bases: Option<&'d Bases>,
+    /// Whether the cluster is recovered from this log. No leader will send it anything, so it takes all
+    /// later entries of the bases, and may lose what a sole voter may lose.
+    pub(crate) is_survivor: bool,
     /// Whether `salvage` already has what the bases can give.
     pub(crate) is_completed: bool,
     pub(crate) coverage: Coverage,
@@ -102,6 +105,7 @@ impl<'d> Request<'d> {
             dry_run: false,
             is_sole_voter: false,
             bases: None,
+            is_survivor: false,
             is_completed: false,
             coverage: Coverage::default(),
             salvage: salvage.as_ref(),
@@ -138,7 +142,7 @@ impl<'d> Request<'d> {
             return self.copy(fs, clock, target, observer);
         }
         let proven = check_snapshots(snapshots, Level::Full, observer)?;
-        if let Some(truncated) = Revised::truncated(&job, &proven, observer)? {
+        if let Some(truncated) = Revised::truncated(&job, &proven, self.is_survivor, observer)? {
             let mut plan = |request: Request<'_>| {
                 Request { dry_run: true, ..request }.copy(fs, clock, target.clone(), observer)
             };
@@ -181,7 +185,8 @@ impl<'d> Request<'d> {
                 beside.push(finding.clone());
             }
         }
-        let mut voters = voters.with_statement(is_sole_voter);
+        let mut voters =
+            if self.is_survivor { Voters::Sole } else { voters.with_statement(is_sole_voter) };
         if voters == Voters::Sole && repair.needs_other_voters() {
             repair.voters = Some(1);
         }

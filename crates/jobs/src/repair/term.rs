@@ -32,7 +32,7 @@ pub(crate) fn write_empty_log(format: Format, term: Term, target: Target) -> Res
     Ok(())
 }
 
-fn set_term(state: &mut LogState, term: Term) {
+pub(crate) fn set_term(state: &mut LogState, term: Term) {
     let order = state.stable.get(KEY).and_then(|old| old.integer).unwrap_or(ByteOrder::Big);
     let bytes = match order {
         ByteOrder::Big => term.0.to_be_bytes(),

@@ -25,6 +25,7 @@ impl<'s> Revised<'s> {
     pub(super) fn truncated(
         job: &Job<'s>,
         snapshots: &Proven,
+        is_survivor: bool,
         observer: &mut dyn Observer,
     ) -> Result<Option<Revised<'s>>, Error> {
         let source = job.salvage;
@@ -52,7 +53,7 @@ impl<'s> Revised<'s> {
         if truncated.groups.is_empty() {
             return Ok(None);
         }
-        Ok(truncated.keeps_sole_voter(job, snapshots)?.then_some(truncated))
+        Ok((is_survivor || truncated.keeps_sole_voter(job, snapshots)?).then_some(truncated))
     }
 
     /// False if a dropped entry may have removed other voters, whose votes the node would need again.

@@ -7,7 +7,7 @@ use crate::model::{IndexRange, LogIndex};
 use crate::rewind::chain::Chain;
 use crate::rewind::indexes::after;
 use crate::rewind::input::Input;
-use crate::rewind::{Plan, Refusal};
+use crate::rewind::{Plan, Purpose, Refusal};
 
 /// Entries after the end of the node's log, of which its state or a base knows.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
@@ -36,7 +36,8 @@ fn furthest<'s>(chain: &Chain<'s>, end: fn(&Input) -> LogIndex) -> Option<(&'s I
 pub(super) fn refuse_loss(plan: &Plan<'_>) -> Result<(), Refusal> {
     let node = plan.node();
     // One of several voters may lag, and gets the rest from its leader.
-    let is_final = plan.replaces_node() && !plan.has_other_voters();
+    let is_final =
+        plan.replaces_node() && !plan.has_other_voters() && plan.purpose != Purpose::Recovery;
     match furthest(plan.chain, Input::last_held).filter(|_| is_final) {
         Some((input, entries)) if std::ptr::eq(input, node) => Err(Refusal::NodeAhead(entries)),
         Some((base, entries)) => {

@@ -69,7 +69,7 @@ impl Directory {
     }
 
     fn plain(plan: &Plan<'_>, member: Option<&str>) -> Result<Directory, Error> {
-        let Some((_, node)) = plan.node().log.as_ref().filter(|_| plan.skipped.is_none()) else {
+        let Some((_, node)) = plan.node().log.as_ref().filter(|_| !plan.keeps_members()) else {
             return Ok(Directory::Plain(None, Members::Unchanged));
         };
         let named_by = plan.chain.log_with_members();
@@ -273,8 +273,7 @@ fn write_log(
     let (page_bytes, segment_bytes) = (node.store.page_bytes(), node.store.segment_bytes());
     let options = SinkOptions { page_bytes, segment_bytes, ..SinkOptions::default() };
     let mut sink = create_sink(node.description.format, target, &options)?;
-    let state =
-        LogState { snapshot: None, compacted: None, ..node.store.state(&GroupId::Unnamed)? };
+    let state = LogState { snapshot: None, compacted: None, ..plan.log_state()? };
     sink.begin_group(&GroupId::Unnamed, &state)?;
     let mut writer = BatchWriter::new(sink);
     let mut meter = Meter::start(Phase::Copying, None, Some(plan.count()), observer)?;
@@ -300,14 +299,14 @@ fn carry_over(
 ) -> Result<(), Error> {
     let (from, undo) = (plan.node().fs.as_ref(), plan.undo);
     let [old, new] = [store, log].map(|log| plan.server.peers_dir(log).join("peers.json"));
-    if plan.skipped.is_some() && from.metadata(&old).is_ok() {
+    if plan.keeps_members() && from.metadata(&old).is_ok() {
         copy_tree((from, &old), (fs, &new), observer)?;
     }
     let keyring = new_keyring();
     for name in undo.carried.iter().chain(undo.peer_lists).chain(undo.keyrings) {
         let [old, new] = [store, log].map(|log| parent_of(log).with_file_name(name));
-        let is_forgotten = plan.skipped.is_none() && undo.peer_lists.contains(name);
-        if plan.skipped.is_none() && undo.keyrings.contains(name) {
+        let is_forgotten = !plan.keeps_members() && undo.peer_lists.contains(name);
+        if !plan.keeps_members() && undo.keyrings.contains(name) {
             create_dirs(fs, parent_of(&new))?;
             write_file(fs, &new, keyring.as_bytes())?;
         } else if from.metadata(&old).is_ok() {

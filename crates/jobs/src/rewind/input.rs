@@ -396,14 +396,37 @@ impl Input {
     fn add_store_past_hole(&mut self) -> Result<(), StoreError> {
         let Some(state) = self.states.last() else { return Ok(()) };
         let Some(Files { kind: Kind::Store(_), path, .. }) = &state.files else { return Ok(()) };
-        let State { index, revision, .. } = *state;
+        let index = state.index;
         let part = self.parts.iter().find(|it| it.contains(index) || it.contains(next(index)));
         if part.is_none_or(|part| part.first() <= next(state.needs_after)) {
             return Ok(());
         }
-        let Some(store) = SavedStore::open(self.fs.as_ref(), path)? else { return Ok(()) };
+        self.add_store_as_saved(path.clone(), index)
+    }
+
+    /// An intact store has every write that it has applied, even if the log has lost these entries.
+    pub fn add_store_ahead_of_log(&mut self) -> Result<(), StoreError> {
+        match self.damaged_states.last() {
+            Some(State { index, files: Some(files), .. }) if self.is_state_intact => {
+                self.add_store_as_saved(files.path.clone(), *index)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Lets a node that has lost its state file begin with the empty state: see [`super::replayed_state`].
+    pub fn allow_replay_of_state(&mut self) {
+        let has_state_file = self.server().is_some_and(|server| server.files.state_file.is_some());
+        if has_state_file && self.states.is_empty() && self.first() == LogIndex(1) {
+            self.states.push(State { index: LogIndex(1), ..State::default() });
+        }
+    }
+
+    fn add_store_as_saved(&mut self, path: PathBuf, index: LogIndex) -> Result<(), StoreError> {
+        let Some(store) = SavedStore::open(self.fs.as_ref(), &path)? else { return Ok(()) };
+        let revision = store.revision()?;
         let members = store.members().to_vec();
-        let files = Some(self.files(path.clone(), Kind::SavedStore(Box::new(store))));
+        let files = Some(self.files(path, Kind::SavedStore(Box::new(store))));
         self.states.push(State { revision, index, needs_after: index, term: None, members, files });
         Ok(())
     }

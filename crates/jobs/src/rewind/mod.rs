@@ -24,6 +24,7 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
+mod bases;
 mod beyond;
 pub(crate) mod chain;
 mod chunks;
@@ -38,6 +39,7 @@ pub(crate) mod plan;
 mod procedures;
 pub(crate) mod proof;
 pub(crate) mod replay;
+mod replayed_state;
 mod rescue;
 mod saved;
 mod skip;
@@ -60,10 +62,10 @@ use crate::store::servers::keys::Scratch;
 use crate::store::target::{PartialTarget, Target};
 use crate::store::{Level, OpenOptions};
 use crate::vfs::{Clock, Fs};
-use chain::Chain;
 use directory::Directory;
 use input::{Input, Opening};
 use plan::Plan;
+use replayed_state::ReplayedState;
 
 pub use beyond::BeyondLog;
 #[doc(hidden)]
@@ -83,6 +85,20 @@ pub enum Cut {
     Until(UtcTime),
     /// A no-op takes the place of this entry. The members and all later entries stay.
     Skip(LogIndex),
+}
+
+/// What the new directory is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    /// The operator has chosen the rewind point and each base.
+    Undo,
+    /// It replaces a damaged sole voter.
+    SoleVoter,
+    /// It gives one of several voters a new state. The members, the entries and the vote stay.
+    Member,
+    /// It becomes the sole voter of a cluster that has lost its majority, and keeps as many entries as
+    /// it can, whatever the rewind point is.
+    Recovery,
 }
 
 /// A rewind as an operator asks for it.
@@ -107,6 +123,7 @@ pub struct Request {
     /// Whether the caller installs the result at once, and so needs no command for that.
     #[doc(hidden)]
     pub is_in_place: bool,
+    pub(crate) purpose: Purpose,
 }
 
 impl Request {
@@ -122,6 +139,7 @@ impl Request {
             scratch: std::env::temp_dir(),
             is_sole_voter: false,
             is_in_place: false,
+            purpose: Purpose::Undo,
         }
     }
 
@@ -137,7 +155,7 @@ impl Request {
         target: Target,
         observer: &mut dyn Observer,
     ) -> Result<Rewound, Error> {
-        self.rewind(fs, clock, node, Some(target), observer)
+        self.rewind(fs, clock, node, Some((fs, target)), observer)
     }
 
     /// Says what [`Request::run`] would do.
@@ -158,42 +176,51 @@ impl Request {
         Opening { options: &self.open, scratch: &self.scratch, database_level: Level::Full }
     }
 
-    fn rewind(
+    /// The target may be in another file system than the sources.
+    pub(crate) fn rewind(
         &self,
         fs: &Arc<dyn Fs>,
         clock: &dyn Clock,
         node: &Path,
-        target: Option<Target>,
+        target: Option<(&Arc<dyn Fs>, Target)>,
         observer: &mut dyn Observer,
     ) -> Result<Rewound, Error> {
         let source = NamedSource::open(fs, clock, node, &self.open, self.live.as_ref(), observer)?;
         let opening = self.opening();
-        let own = Input::of(source, clock, opening, observer)?;
+        let mut own = Input::of(source, clock, opening, observer)?;
+        let skipped = if let Cut::Skip(index) = self.cut { Some(index) } else { None };
+        // One of several voters must not apply entries that may be uncommitted.
+        if skipped.is_none() && self.purpose != Purpose::Member {
+            own.allow_replay_of_state();
+        }
+        if self.purpose == Purpose::Recovery {
+            own.add_store_ahead_of_log()?;
+        }
         let server =
             own.server().filter(|it| it.operation.undo.is_some()).ok_or(Error::OtherServer)?;
         let top = own.data_dir().ok_or_else(|| Refusal::NoNode(node.to_owned()))?;
-        let bases = self.bases.iter().map(|base| Input::open(fs, clock, base, opening, observer));
-        let bases = bases.collect::<Result<Vec<_>, _>>()?;
-        let skipped = if let Cut::Skip(index) = self.cut { Some(index) } else { None };
-        let mut chain = Chain::of(&own, &bases, skipped, observer)
-            .map_err(|error| history::explain_restore(error, &own, &bases))?;
         let scratch = Scratch { fs: Arc::clone(fs), dir: self.scratch.clone() };
-        proof::check_bases(&mut chain, server, &scratch, observer)?;
+        let bases = self.open_bases(&own, clock, &scratch, observer)?;
+        let chain = bases::join(&own, &bases, skipped, &scratch, observer)?;
         let plan = Plan::of(self, server, &chain, observer)?;
         beyond::refuse_loss(&plan)?;
         let mut rewound = Rewound::of(&plan, observer)?;
         rewound.needs_stop = plan.replaces_node() && self.live.is_some() && !own.is_backup;
         rewound.replaces_node &= !rewound.needs_stop;
         let directory = Directory::of(&plan, self.member.as_deref())?;
+        let replayed = ReplayedState::of(&plan, &scratch, observer)?;
         rewound.member = directory.member();
         rewound.conditions = procedures::conditions(&plan);
         rewound.conditions.extend(plan.unproven_base());
-        let Some(target) = target else { return Ok(rewound) };
+        let Some((fs, target)) = target else { return Ok(rewound) };
         let mut sources =
             self.bases.iter().map(PathBuf::as_path).chain([if own.is_backup { node } else { top }]);
         sources.try_for_each(|source| target.refuse_overlap(source))?;
         let out = target.path().to_owned();
         let partial = PartialTarget::directory(target)?;
+        if let Some(replayed) = replayed {
+            replayed.write(&plan, fs.as_ref(), partial.path(), observer)?;
+        }
         directory.write(&plan, (fs, partial.path()), observer)?;
         rewound.findings.merge(directory.check(&plan, (fs, partial.path()), clock, observer)?);
         let needs_command = rewound.replaces_node && !own.is_backup && !self.is_in_place;

@@ -11,10 +11,12 @@ use crate::event::{Meter, Observer, Phase, Stopped};
 use crate::inspect::UtcTime;
 use crate::model::change::Losses;
 use crate::model::remedy::ProcedureStep;
-use crate::model::{EntryKind, Finding, Findings, IndexRange, IoError, LogIndex, Rule, Severity};
+use crate::model::{
+    EntryKind, Finding, Findings, IndexRange, IoError, LogIndex, Rule, Severity, Term,
+};
 use crate::rewind::chunks::JOINED_BYTES_MAX;
 use crate::rewind::indexes::after;
-use crate::rewind::{BeyondLog, Plan, Warning, warnings};
+use crate::rewind::{BeyondLog, Plan, Purpose, Warning, warnings};
 use crate::store::servers::decoders::Headline;
 use crate::store::servers::{listed, names};
 use crate::store::{OpenError, StoreError};
@@ -94,6 +96,11 @@ pub struct Rewound {
     /// What damage at the end of the node's log may hide.
     #[serde(skip)]
     hidden: Losses,
+    #[serde(skip)]
+    pub(crate) last_term: Term,
+    /// Whether the node would form a second cluster beside its other voters.
+    #[serde(skip)]
+    splits_cluster: bool,
 }
 
 /// An entry that is not in the new directory.
@@ -130,7 +137,7 @@ impl Rewound {
         node: &Path,
         result: PathBuf,
     ) -> Result<Installation, SecondCluster> {
-        if self.skipped.is_none() && self.has_other_voters {
+        if self.splits_cluster {
             return Err(SecondCluster);
         }
         self.replaces_node = true;
@@ -142,7 +149,8 @@ impl Rewound {
 
     pub(super) fn of(plan: &Plan<'_>, observer: &mut dyn Observer) -> Result<Rewound, Error> {
         let Plan { server, chain, state, last, skipped, .. } = *plan;
-        let beyond_log = BeyondLog::of(chain);
+        // A member gets later entries from its leader.
+        let beyond_log = BeyondLog::of(chain).filter(|_| plan.purpose != Purpose::Member);
         let end = beyond_log.as_ref().map_or(chain.node.last(), |it| it.entries.last());
         let cut_off = after(last, end);
         let range = skipped.map(IndexRange::single).or(cut_off);
@@ -217,6 +225,10 @@ impl Rewound {
             first_alternative: None,
             conditions: Vec::new(),
             has_other_voters: plan.has_other_voters(),
+            last_term: plan.last_term()?,
+            splits_cluster: plan.has_other_voters()
+                && !plan.keeps_members()
+                && plan.purpose != Purpose::Recovery,
             hidden: match chain.node.damage.iter().any(|it| it.code == Rule::OLDER_COMMIT) {
                 true => Losses::ALL,
                 false if plan.may_lack_end() => Losses::ENTRIES,

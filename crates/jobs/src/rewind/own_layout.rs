@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use crate::event::{Meter, Observer, Phase};
-use crate::model::{GroupId, IndexRange, IoError, LogIndex};
+use crate::model::{IndexRange, IoError, LogIndex};
 use crate::rewind::chain::Chain;
 use crate::rewind::directory::{copy_file, create_dirs, write_file};
 use crate::rewind::indexes::{after, next};
@@ -16,7 +16,7 @@ use crate::vfs::{Fs, parent_of};
 /// Tells the server what its new node is made of.
 pub(super) fn draft(plan: &Plan<'_>, layout: &OwnLayout) -> Result<Box<dyn NewNode>, Error> {
     let Plan { chain, state, last, .. } = *plan;
-    let own = plan.node().opened().ok_or(Error::OtherServer)?.store.state(&GroupId::Unnamed)?;
+    let own = plan.log_state()?;
     let database = state.files.as_ref().and_then(|files| match &files.kind {
         Kind::Store(snapshot) => Some(Database::InPlace(&files.path, snapshot.as_ref())),
         Kind::SavedStore(store) => Some(Database::Saved(&files.path, store)),
@@ -35,11 +35,11 @@ pub(super) fn draft(plan: &Plan<'_>, layout: &OwnLayout) -> Result<Box<dyn NewNo
             .next()
             .transpose()?
             .map(|it| it.term)
-            .unwrap_or_default(),
+            .unwrap_or(plan.last_term()?),
         state_members: &state.members,
         changes: &changes.collect::<Result<Vec<_>, _>>()?,
         last,
-        is_alone: plan.skipped.is_none(),
+        is_alone: !plan.keeps_members(),
     };
     (layout.new_node)(&draft).map_err(|unfit| match unfit {
         Unfit::NoIds => Error::OtherServer,

@@ -1,12 +1,14 @@
 //! Decides which state and which entries the new node gets. Nothing is written here.
 
 use crate::event::{EntryCount, Meter, Observer, Phase};
-use crate::model::{Entry, EntryKind, Finding, IndexRange, LogId, LogIndex, Rule};
+use crate::model::{
+    Entry, EntryKind, Finding, GroupId, IndexRange, LogId, LogIndex, LogState, Rule, Term,
+};
 use crate::rewind::chain::Chain;
 use crate::rewind::indexes::{after, next, previous};
 use crate::rewind::input::{Input, State};
 use crate::rewind::{
-    Cut, Error, Refusal, Request, chunks, own_layout, procedures, replay, skip, until,
+    Cut, Error, Purpose, Refusal, Request, chunks, own_layout, procedures, replay, skip, until,
 };
 use crate::store::servers::keys::StateFile;
 use crate::store::servers::undo::{Deletion, Undo};
@@ -35,6 +37,7 @@ pub(super) struct Plan<'p> {
     keeps_what_it_can: bool,
     /// See [`Request::is_sole_voter`].
     is_sole_voter: bool,
+    pub purpose: Purpose,
 }
 
 impl<'p> Plan<'p> {
@@ -44,9 +47,12 @@ impl<'p> Plan<'p> {
         chain: &'p Chain<'p>,
         observer: &mut dyn Observer,
     ) -> Result<Plan<'p>, Error> {
-        let Request { cut, is_sole_voter, .. } = *request;
+        let Request { cut, is_sole_voter, purpose, .. } = *request;
         let (undo, end) = (server.operation.undo.ok_or(Error::OtherServer)?, chain.node.last());
         let (cut, skipped) = match cut {
+            _ if purpose == Purpose::Recovery => {
+                (next(chain.last_reachable().unwrap_or(end)), None)
+            }
             Cut::Before(index) => (index, None),
             Cut::Until(time) => (until::first_after(chain, time, observer)?, None),
             Cut::Skip(index) => (index, Some(index)),
@@ -88,6 +94,9 @@ impl<'p> Plan<'p> {
             }
             skip::refuse_dependents(chain, server, &request, state, observer)?;
             emptied = request.indexes;
+        } else if purpose == Purpose::Member {
+            refuse_doubtful_member(chain, state, unsaved_keys)?;
+            emptied.clear();
         } else {
             while emptied.pop_if(|index| *index == last).is_some() {
                 last = previous(last);
@@ -99,6 +108,7 @@ impl<'p> Plan<'p> {
             _ if undo.own_layout.is_some() => state.needs_after,
             // A follower that lags may need the earlier entries.
             Some(_) => previous(chain.node.first()),
+            None if purpose == Purpose::Member => previous(chain.node.first()),
             // A log that ends with its snapshot's entry shows that it has lost nothing.
             None => previous(state.needs_after),
         };
@@ -117,7 +127,32 @@ impl<'p> Plan<'p> {
             unsaved_keys,
             keeps_what_it_can: skipped.is_none() && !chain.has(cut),
             is_sole_voter,
+            purpose,
         })
+    }
+
+    /// Whether the node stays a member of its cluster.
+    pub fn keeps_members(&self) -> bool {
+        self.skipped.is_some() || self.purpose == Purpose::Member
+    }
+
+    /// The term of the last entry that is kept, or else the latest term that can have written it.
+    pub fn last_term(&self) -> Result<Term, StoreError> {
+        let of_entry = self.chain.entry(self.last)?.map(|entry| entry.term);
+        let inputs = self.chain.agreeing.iter().copied().chain([self.node()]);
+        let latest = inputs.filter_map(|input| input.summary()?.state.hard.term).max();
+        Ok(of_entry.or(self.state.term).or(latest).unwrap_or_default())
+    }
+
+    /// The ids, the term and the vote of the new node. A recovery replaces a term that was lost.
+    pub fn log_state(&self) -> Result<LogState, Error> {
+        let opened = self.node().opened().ok_or(Error::OtherServer)?;
+        let mut state = opened.store.state(&GroupId::Unnamed)?;
+        let term = self.last_term()?;
+        if self.purpose == Purpose::Recovery && state.hard.term < Some(term) {
+            crate::repair::set_term(&mut state, term);
+        }
+        Ok(state)
     }
 
     /// Whether it is to take the place of an only member that has lost its state or entries.
@@ -150,7 +185,7 @@ impl<'p> Plan<'p> {
     }
 
     pub fn replaces_node(&self) -> bool {
-        self.skipped.is_some() || self.is_rebuild()
+        self.keeps_members() || self.purpose == Purpose::Recovery || self.is_rebuild()
     }
 
     /// Whether any source shows another voter, or lost entries may hide one.
@@ -211,6 +246,23 @@ impl<'p> Plan<'p> {
             Ok(entry)
         })
     }
+}
+
+/// A node that keeps its vote must have every entry that it has acknowledged, and exactly the data of
+/// the other members.
+fn refuse_doubtful_member(
+    chain: &Chain<'_>,
+    state: &State,
+    unsaved_keys: Option<&'static str>,
+) -> Result<(), Refusal> {
+    let node = chain.node;
+    if let Some(entries) = after(node.last(), node.last_known()) {
+        return Err(Refusal::NodeAhead(entries));
+    }
+    if !chain.is_proven(state) {
+        return Err(Refusal::NoState { index: next(node.last()), earliest: None });
+    }
+    unsaved_keys.map_or(Ok(()), |keys| Err(Refusal::UnsavedKeys(keys)))
 }
 
 /// Refuses a log that would end at `last`, if that entry was never committed.

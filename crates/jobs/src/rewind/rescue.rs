@@ -14,7 +14,7 @@ use crate::rewind::Cut;
 use crate::rewind::Request;
 use crate::rewind::chain::Chain;
 use crate::rewind::indexes::previous;
-use crate::rewind::input::{Input, State};
+use crate::rewind::input::Input;
 use crate::store::etcd_wal::RESTORE_FILE;
 use crate::store::open::recognise;
 use crate::store::snapshots::is_hashicorp_format;
@@ -105,7 +105,8 @@ impl Rescue {
             found.server().is_some_and(|it| it.is_known && it.operation.undo.is_none());
         let node = found.data_dir.clone().filter(|_| !is_other_server)?;
         let request = Request { open: open.clone(), ..Request::new(Cut::Before(LogIndex(0))) };
-        let own = Input::open(fs, clock, &node, request.opening(), observer).ok()?;
+        let mut own = Input::open(fs, clock, &node, request.opening(), observer).ok()?;
+        own.allow_replay_of_state();
         // No rewind replaces a node whose state has got further than its log.
         if own.last_held() > own.last() {
             return None;
@@ -130,15 +131,11 @@ impl Rescue {
             return None;
         }
         let chain = Chain::of(&own, &[], None, observer).ok()?;
-        let end = |state: &&State| {
-            Some(previous(chain.first_missing_after(state.needs_after)))
-                .filter(|end| *end >= state.index)
-        };
         // A repaired log does not bring back a lost database, and a rewind needs none.
         let lacks_database = advice.remedy == Remedy::RestoreOrContinue
             && own.server()?.operation.undo?.own_layout.is_some()
             && own.states.iter().all(|state| state.files.is_none());
-        let last_alone = chain.states.iter().filter_map(end).max();
+        let last_alone = chain.last_reachable();
         let last_alone = last_alone.filter(|end| is_beyond_remedy(*end) || lacks_database);
         // A rewind without a base cannot improve on starting the server despite one entry.
         let last_alone = last_alone.filter(|_| doubted.is_none());

@@ -3,7 +3,7 @@
 use crate::model::{IndexRange, LogIndex};
 use crate::rewind::Refusal;
 use crate::rewind::chain::Chain;
-use crate::rewind::indexes::next;
+use crate::rewind::indexes::{next, previous};
 use crate::rewind::input::{Input, State};
 
 impl<'s> Chain<'s> {
@@ -17,6 +17,17 @@ impl<'s> Chain<'s> {
     pub fn every_index_from(&self) -> Option<LogIndex> {
         let usable = self.states.iter().filter(|state| self.leads_to(state, self.node.last()));
         usable.map(|state| next(state.index)).min()
+    }
+
+    /// The last entry that a server can reach from any state, without entries that were replaced.
+    pub fn last_reachable(&self) -> Option<LogIndex> {
+        let end_from = |state: &&State| {
+            let replaced = self.replaced.iter().filter(|link| link.range.last() >= state.index);
+            let stops = replaced.map(|link| link.range.first());
+            let stop = stops.fold(self.first_missing_after(state.needs_after), LogIndex::min);
+            Some(previous(stop)).filter(|end| *end >= state.index)
+        };
+        self.states.iter().filter_map(end_from).max()
     }
 
     /// Whether every entry is there that a server needs to get from `state` to `last`.

@@ -75,9 +75,7 @@ fn meaning(comparison: &Comparison) -> String {
             format!("these nodes {may} too few to elect a leader")
         }
         Concern::DoubtfulNodes => {
-            let odd = paths(&|node| {
-                relation(comparison, node) > Relation::Behind || node.why_not.is_some()
-            });
+            let odd = paths(&|node| needs_attention(comparison, node));
             let what = if odd.is_empty() { "the cluster".to_owned() } else { list(&odd) };
             let verb = if odd.len() > 1 { "need" } else { "needs" };
             format!("{what} {verb} attention{then}")
@@ -86,6 +84,18 @@ fn meaning(comparison: &Comparison) -> String {
             "the newest entries may be lost unless the nodes start in the right order".to_owned()
         }
     }
+}
+
+/// Raft itself deals with a node that lags, or whose last entries were never committed.
+fn needs_attention(comparison: &Comparison, node: &NodeView) -> bool {
+    let is_own_warning = |finding: &Finding| {
+        finding.severity == Severity::Warning
+            && finding.file().is_some_and(|file| file.starts_with(&node.path))
+    };
+    comparison.outcome.findings.iter().any(is_own_warning)
+        || node.left_out.is_some()
+        || node.no_member_since.is_some()
+        || node.why_not.as_ref().is_some_and(|why| why.kind != WhyNotKind::Incomplete)
 }
 
 /// The verdict on `count` nodes without a problem.

@@ -41,7 +41,7 @@ pub struct Comparison {
     /// How the server of the nodes recovers a quorum, if it has a way of its own.
     pub(super) own_recovery: Option<&'static str>,
     /// Whether `recover` has steps for that server.
-    pub(super) is_recovered_by_steps: bool,
+    pub(crate) is_recovered_by_steps: bool,
     /// The paths of the nodes in whose directories no file records an id.
     pub(super) without_id_file: Vec<String>,
     /// How these nodes get new addresses, if not as other nodes of their server do.

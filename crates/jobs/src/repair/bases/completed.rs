@@ -8,11 +8,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use crate::event::{Meter, Observer, Phase};
-use crate::model::{Candidate, EntryFields, GroupId, HardState, LogIndex, Term};
+use crate::model::{Candidate, EntryFields, GroupId, HardState, IndexRange, LogIndex, Term};
 use crate::node::is_placeholder;
 use crate::repair::bases::completed::group::Completed;
 use crate::repair::bases::placing::place_all;
 use crate::repair::bases::replica::{OWN, Replica, only_appends};
+use crate::repair::bases::report::LaterEntries;
 use crate::repair::bases::table::Table;
 use crate::repair::bases::tail::End;
 use crate::repair::bases::{BaseUse, Bases, Coverage, OpenBase, Source, Unused, UnusedKind};
@@ -26,6 +27,15 @@ use crate::store::target::CHANGES_FOLDER;
 
 /// So many groups of one base are compared with a group, if one side has lost the name.
 const NAMELESS_MAX: usize = 32;
+
+/// What the node is to its cluster. That decides which later entries it may take.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Role {
+    Member,
+    SoleVoter,
+    /// The cluster is recovered from it.
+    Survivor,
+}
 
 /// A salvage with the entries of its bases.
 pub(super) struct Completion<'s> {
@@ -69,7 +79,7 @@ impl<'s> Completion<'s> {
         uses: Vec<BaseUse>,
         snapshots: &Proven,
         check: Option<EntryCheck>,
-        is_sole_voter: bool,
+        role: Role,
         observer: &mut dyn Observer,
     ) -> Result<Completion<'s>, Error> {
         let (salvage, groups) = (job.salvage, &job.salvage.groups());
@@ -98,10 +108,11 @@ impl<'s> Completion<'s> {
             let purged = own.and_then(|it| it.compacted).map(|id| id.index);
             let covered = job.covered_to(group, snapshots).max(purged);
             let mut table = completer.read(replicas, covered)?;
-            let end = End::of(&table, covered, is_torn);
+            let end = End::of(&table, covered, is_torn || role == Role::Survivor);
             table.reject_other_histories(end.limit());
+            completer.note_later_entries(&table, end.readable, &mut completion.uses);
             completer.reject_unrelated(&mut table);
-            let pieces = end.pieces(&table, is_sole_voter);
+            let pieces = end.pieces(&table, role == Role::SoleVoter);
             completion.depends_on_voters |= end.pieces(&table, true) != pieces;
             peers.push(completer.count_peers(&table));
             completion.coverage.may_lack_vote |= may_lack_vote(&table, is_torn);
@@ -259,6 +270,30 @@ impl<'s> Completer<'s, '_> {
         Table::read(replicas, cuts, self.check, &mut self.meter, self.observer)
     }
 
+    /// Records which bases continue after `own_end`.
+    fn note_later_entries(
+        &self,
+        table: &Table<'_>,
+        own_end: Option<LogIndex>,
+        uses: &mut [BaseUse],
+    ) {
+        for at in table.bases() {
+            if let Some(base) = table.replica(at).base
+                && let Some((donor, used)) = self.donors.get(&base).zip(uses.get_mut(base))
+                && let Some((_, last)) = table.end_of(at)
+                && table.end_of(at) > table.end_of(OWN)
+                && let Some(entries) = own_end
+                    .unwrap_or_default()
+                    .next()
+                    .and_then(|first| IndexRange::new(first, last))
+            {
+                let OpenBase { is_backup, member, .. } = donor.base;
+                used.later =
+                    Some(LaterEntries { entries, is_backup: *is_backup, member: member.clone() });
+            }
+        }
+    }
+
     /// How many bases can be the current logs of other nodes.
     fn count_peers(&self, table: &Table<'_>) -> u64 {
         let bases = table.bases();
@@ -283,6 +318,12 @@ impl<'s> Completer<'s, '_> {
                     self.donors.remove(&base);
                 }
             }
+            let covered = table.replica(OWN).remnant.state.covered_id().map(|id| id.index);
+            self.note_later_entries(
+                &table,
+                table.end_of(OWN).map(|(_, last)| last).max(covered),
+                uses,
+            );
         }
         Ok(())
     }

@@ -47,6 +47,8 @@ struct Base {
     /// As the operator has named it.
     path: PathBuf,
     opened: Result<OpenBase, Unused>,
+    /// Whether the node can be read only because this base has the same encoding.
+    shows_encoding: bool,
 }
 
 struct OpenBase {
@@ -103,10 +105,13 @@ impl Opening<'_> {
             return Err(error);
         }
         // The damage may hide the encoding of the entries, which a base shows.
-        let bases = self.open_bases(None, observer)?;
-        let Some(redb) = bases.opened().find_map(|(_, base)| base.source().in_redb()) else {
-            return Err(error);
-        };
+        let mut bases = self.open_bases(None, observer)?;
+        let shown = bases
+            .0
+            .iter_mut()
+            .find_map(|base| Some((base.opened.as_ref().ok()?.encoding()?, base)));
+        let Some((redb, base)) = shown else { return Err(error) };
+        base.shows_encoding = true;
         let options = OpenOptions { redb, ..self.options.clone() };
         Ok((self.open_damaged(self.fs, path, &options, observer).or(Err(error))?, bases))
     }
@@ -134,7 +139,7 @@ impl Opening<'_> {
                 Err(Unopened::Unused(unused)) => Err(unused),
                 Err(Unopened::Stopped) => return Err(StoreError::Stopped),
             };
-            bases.push(Base { path: path.clone(), opened });
+            bases.push(Base { path: path.clone(), opened, shows_encoding: false });
         }
         Ok(Bases(bases))
     }
@@ -251,6 +256,18 @@ impl Bases {
 }
 
 impl OpenBase {
+    /// `None` if damage may hide the encoding of this log too.
+    fn encoding(&self) -> Option<RedbSchema> {
+        match &self.reader {
+            BaseReader::Store(store)
+                if store.opening_findings().iter().any(|finding| finding.is_error()) =>
+            {
+                None
+            }
+            _ => self.source().in_redb(),
+        }
+    }
+
     fn has_entries(&self) -> bool {
         match &self.reader {
             BaseReader::Salvage(salvage) => salvage.has_entries(),

@@ -25,6 +25,17 @@ pub struct BaseUse {
     pub restored_bytes: u64,
     /// Why it has contributed nothing; null if it was used.
     pub unused: Option<Unused>,
+    #[serde(skip)]
+    pub(crate) later: Option<LaterEntries>,
+}
+
+/// What a base has after the end of the node's log.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct LaterEntries {
+    pub entries: IndexRange,
+    pub is_backup: bool,
+    /// The id of the base's node, if a file records it.
+    pub member: Option<String>,
 }
 
 /// Consecutive entries of one group.
@@ -103,6 +114,7 @@ impl BaseUse {
             confirmed: 0,
             restored_bytes: 0,
             unused: Some(unused),
+            later: None,
         }
     }
 

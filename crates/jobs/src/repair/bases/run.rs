@@ -3,9 +3,9 @@
 use crate::event::Observer;
 use crate::model::IndexRange;
 use crate::node::check_snapshots;
-use crate::repair::bases::completed::Completion;
+use crate::repair::bases::completed::{Completion, Role};
 use crate::repair::bases::same_log::Restored;
-use crate::repair::bases::{BaseUse, Bases, UnusedKind};
+use crate::repair::bases::{BaseUse, Bases, Unused, UnusedKind};
 use crate::repair::{Error, Job, Repaired, Request, zeros};
 use crate::store::servers::{EntryCheck, Voters};
 use crate::store::{Level, OpenOptions, OpenStore, unwatched};
@@ -23,7 +23,7 @@ impl Request<'_> {
         let (fs, salvage) = (&restored.fs, restored.store.salvage.as_ref());
         let request = Request { salvage, is_completed: true, ..*self };
         // No later checksum proves the bytes of a torn end, so only its entries can be taken.
-        if zeros::may_hide_entries_at_end(fs.as_ref(), salvage) {
+        if self.is_survivor || zeros::may_hide_entries_at_end(fs.as_ref(), salvage) {
             let job = Job { salvage, fs, target: job.target.clone(), ..*job };
             return request.complete(bases, restored.uses, &job, observer);
         }
@@ -43,13 +43,14 @@ impl Request<'_> {
         let Job { fs, clock, target, .. } = job;
         let snapshots = check_snapshots(self.snapshots, Level::Full, observer)?;
         let check = self.entry_check(job);
-        let complete = |is_sole_voter, observer: &mut dyn Observer| {
-            Completion::of(job, bases, uses.clone(), &snapshots, check, is_sole_voter, observer)
+        let complete = |role, observer: &mut dyn Observer| {
+            Completion::of(job, bases, uses.clone(), &snapshots, check, role, observer)
         };
-        let mut completion = complete(false, observer)?;
-        if completion.depends_on_voters {
+        let role = if self.is_survivor { Role::Survivor } else { Role::Member };
+        let mut completion = complete(role, observer)?;
+        if completion.depends_on_voters && !self.is_survivor {
             // The entries from the bases may show other voters.
-            let if_alone = complete(true, observer)?;
+            let if_alone = complete(Role::SoleVoter, observer)?;
             let plan = Request { salvage: &if_alone.revised, dry_run: true, ..*self };
             if plan.copy(fs, *clock, target.clone(), observer)?.voters == Voters::Sole {
                 completion = if_alone;
@@ -69,10 +70,20 @@ impl Request<'_> {
                 group.first_index.zip(group.last_index).and_then(|(a, b)| IndexRange::new(a, b));
             uses.iter_mut().for_each(|it| it.keep_only(group.group.as_deref(), kept));
         }
+        repaired.account.needs_bases |= bases.0.iter().any(|base| base.shows_encoding);
         // The result may rest on the comparison alone.
         if repaired.account.needs_bases && uses.iter().all(|it| it.unused.is_some()) {
             for used in &mut uses {
                 used.unused.take_if(|it| it.kind == UnusedKind::NotNeeded);
+            }
+        }
+        if repaired.repair.misses_entries()
+            && repaired.losses().entries
+            && !repaired.account.needs_bases
+        {
+            let why = "it has none of the entries that are still missing";
+            for used in &mut uses {
+                used.pass_over(Unused::new(UnusedKind::NoEntries, why));
             }
         }
         // A write from which a base has supplied entries may also have held a vote.

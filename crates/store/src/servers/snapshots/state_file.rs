@@ -45,6 +45,16 @@ pub fn rows(state: &mut dyn BufRead, visit: &mut Visit<'_>) -> io::Result<()> {
     Ok(())
 }
 
+/// A key and its value, as [`rows`] reads them.
+#[doc(hidden)]
+pub fn row(key: &[u8], value: &[u8]) -> Vec<u8> {
+    let pair = message(&[], &[key, value]);
+    let mut row = Vec::new();
+    put_varint(&mut row, pair.len() as u64);
+    row.extend(pair);
+    row
+}
+
 /// The bytes in the field `first` of a message, and in the next one.
 fn pair(message: &[u8], first: u64) -> Option<(&[u8], &[u8])> {
     fields(message).try_fold((&[][..], &[][..]), |(key, value), field| match field.ok()? {

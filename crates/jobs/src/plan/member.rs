@@ -1,0 +1,226 @@
+//! What one node can contribute to an election.
+
+use std::ops::ControlFlow;
+use std::path::{Path, PathBuf};
+
+use crate::assess::{self, Assessment, Kind, waits_for_leader};
+use crate::change::Node;
+use crate::compare::nodes::{Comparison, NodeView, WhyNotKind};
+use crate::event::Observer;
+use crate::model::remedy::Loss;
+use crate::model::{LogIndex, Rule};
+use crate::plan::recovery::end_of;
+use crate::plan::{Plan, Planner, can_vote, is_of_other_cluster, procedures, views};
+use crate::repair::UnusedKind;
+use crate::store::journal::Status;
+use crate::store::snapshots::Snapshots;
+use crate::store::{Found, Level, Recognised, StoreError};
+
+/// A node, assessed with the other nodes and the backups as its bases.
+pub struct Member {
+    pub path: PathBuf,
+    pub request: assess::Request,
+    pub assessment: Assessment,
+    pub(super) condition: Condition,
+    /// The directory around a log that cannot be opened.
+    pub(super) remains: Option<Recognised>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Condition {
+    /// It can start and vote.
+    Ready,
+    /// It can after its recommended fix.
+    Repairable,
+    /// After its recommended fix, it must wait for a leader.
+    RepairableForLeader,
+    /// It has had such a fix.
+    Waiting,
+    /// Only a leader or a recovery makes it usable.
+    Lost,
+    /// It has no error, but it is empty, a copy or a non-voter.
+    NoVote,
+    /// It is no member any more.
+    Removed,
+    /// It has steps of its own, or may not belong to the cluster.
+    Undecided,
+}
+
+impl Member {
+    pub(super) fn starts_later(&self) -> bool {
+        matches!(
+            self.condition,
+            Condition::Repairable
+                | Condition::RepairableForLeader
+                | Condition::Waiting
+                | Condition::Lost
+        )
+    }
+
+    pub(super) fn has_errors(&self) -> bool {
+        let report = &self.assessment.report;
+        report.problem.is_some() || report.findings.errors() > 0
+    }
+
+    /// A damaged backup or a saved snapshot serves only as a base.
+    pub(super) fn is_archive(&self) -> bool {
+        let report = &self.assessment.report;
+        report.archive.is_some() || matches!(report.found, Some(Found::Archive(_)))
+    }
+
+    /// Whether its recommended fix depends on the other nodes or the backups.
+    pub fn uses_bases(&self) -> bool {
+        self.assessment.recommended().is_some_and(|fix| fix.uses_bases)
+    }
+
+    /// Whether it only has to start after the election.
+    pub fn is_waiting(&self) -> bool {
+        self.condition == Condition::Waiting
+    }
+
+    fn condition_by_files(&self, view: Option<&NodeView>) -> Condition {
+        let assessment = &self.assessment;
+        let is_unsupported = matches!(
+            assessment.report.open_error().and_then(|error| error.other()),
+            Some(StoreError::Unsupported { .. })
+        );
+        if is_unsupported || view.is_some_and(is_of_other_cluster) {
+            return Condition::Undecided;
+        }
+        if assessment.report.findings.with_code(Rule::REMOVED_NODE) > 0 {
+            return Condition::Removed;
+        }
+        let fix = assessment.recommended().filter(|fix| !fix.is_tidying);
+        if let Some(fix) = fix.filter(|fix| fix.changes_node() && fix.needs.is_empty()) {
+            match (assessment.needs_leader(), fix.kind) {
+                (true, Kind::NewLog) => return Condition::RepairableForLeader,
+                (true, _) => return Condition::Lost,
+                (false, Kind::NewLog) if fix.uses_bases => return Condition::Repairable,
+                (false, _) if fix.loss.loses == Loss::Nothing => return Condition::Repairable,
+                (false, _) => {}
+            }
+        }
+        let hindrance = view.and_then(|view| view.why_not.as_ref()).map(|why| why.kind);
+        let has_own_steps =
+            fix.is_some_and(|fix| fix.kind == Kind::Manual && fix.loss.loses == Loss::Nothing);
+        if view.is_some_and(|view| view.recovery.is_some()) {
+            Condition::Undecided
+        } else if assessment.needs_leader() {
+            Condition::Lost
+        } else if view.is_some_and(can_vote) {
+            Condition::Ready
+        } else if has_own_steps || hindrance == Some(WhyNotKind::UnknownMember) {
+            Condition::Undecided
+        } else if self.has_errors() {
+            Condition::Lost
+        } else if hindrance == Some(WhyNotKind::Fault) {
+            Condition::Undecided
+        } else {
+            Condition::NoVote
+        }
+    }
+}
+
+impl Planner<'_> {
+    pub(super) fn assess(
+        &self,
+        path: &Path,
+        comparison: Option<&Comparison>,
+        observer: &mut dyn Observer,
+    ) -> Result<Member, StoreError> {
+        let mut request = self.request.clone();
+        let mut assessment = request.run(self.fs, self.clock, path, observer);
+        let copies = self.nodes.iter().chain(self.backups.iter().map(|backup| &backup.path));
+        request.bases = copies.filter(|copy| *copy != path).cloned().collect();
+        // Without checksums, only the comparison shows a changed value.
+        let is_suspect = assessment.report.problem.is_some()
+            || !assessment.report.findings.is_sound()
+            || comparison.is_some_and(|found| found.serious_conflict().is_some());
+        if is_suspect && !request.bases.is_empty() {
+            assessment = request.run(self.fs, self.clock, path, observer);
+        }
+        if assessment.report.is_stopped() {
+            return Err(StoreError::Stopped);
+        }
+        let lost_log = assessment.report.open_error().and_then(|error| error.finding()?.file());
+        let remains = lost_log.map(|log| Recognised::around_in(self.fs.as_ref(), path, log));
+        let mut member = Member {
+            path: path.to_owned(),
+            request,
+            assessment,
+            condition: Condition::Undecided,
+            remains,
+        };
+        let view = views(comparison).iter().find(|view| *path == *view.path);
+        member.condition = match member.condition_by_files(view) {
+            Condition::Ready if self.waits_for_leader(path) => Condition::Waiting,
+            Condition::Lost | Condition::RepairableForLeader
+                if self.may_be_foreign(&member, comparison) =>
+            {
+                Condition::Undecided
+            }
+            condition => condition,
+        };
+        Ok(member)
+    }
+
+    pub(super) fn waits_for_leader(&self, path: &Path) -> bool {
+        let node = Node::at(self.fs, path, &self.request.check.open);
+        node.is_ok_and(|node| waits_for_leader(node.conditions_of_start()))
+    }
+
+    /// A recovery records its remaining steps as the conditions of its change.
+    pub(super) fn prepared(&self, path: &Path, comparison: Option<&Comparison>) -> Option<Plan> {
+        let node = Node::at(self.fs, path, &self.request.check.open).ok()?;
+        let change = node.changes().last().filter(|change| change.status == Status::Applied)?;
+        if !super::Recovery::origin().has_made(change) {
+            return None;
+        }
+        let own = views(comparison).iter().find(|view| *path == *view.path);
+        let steps = node.conditions_of_start().to_vec();
+        if steps.is_empty() {
+            // The recovery has given it a new cluster id, so the old nodes outnumber it.
+            let is_outnumbered = is_of_other_cluster(own?) && comparison?.can_elect() != Some(true);
+            let steps = procedures::after_first_run(path);
+            return is_outnumbered.then(|| Plan::Prepared { node: path.to_owned(), steps });
+        }
+        let intact = views(comparison).iter().filter(|view| can_vote(view));
+        if let Some(end) = own.and_then(end_of)
+            && let Some(newest) = intact.max_by_key(|view| (end_of(view), &view.path))
+            && end_of(newest) > Some(end)
+        {
+            return Some(Plan::Revert {
+                node: path.to_owned(),
+                ahead: PathBuf::from(&newest.path),
+            });
+        }
+        Some(Plan::Prepared { node: path.to_owned(), steps })
+    }
+
+    /// Whether an intact node contradicts the salvage of a log that the comparison could not open.
+    fn may_be_foreign(&self, member: &Member, comparison: Option<&Comparison>) -> bool {
+        let Some(repaired) = member.assessment.repaired() else { return false };
+        let is_intact_node = |path: &String| {
+            self.nodes.iter().any(|node| *node == **path)
+                && views(comparison).iter().any(|view| view.path == *path && can_vote(view))
+        };
+        let mut contradicting = repaired.account.bases.iter().filter(|base| {
+            base.unused.as_ref().is_some_and(|unused| unused.kind == UnusedKind::OtherHistory)
+        });
+        member.assessment.report.open_error().is_some()
+            && repaired.account.is_contradicted()
+            && contradicting.any(|base| is_intact_node(&base.path))
+    }
+
+    /// The last entry in the snapshots or the state file of a node whose log cannot be opened.
+    pub(super) fn last_beside_lost_log(&self, member: &Member) -> Option<LogIndex> {
+        let snapshots = Snapshots::of(self.fs, member.remains.as_ref()?).ok()??;
+        let proven = snapshots.prove(Level::Quick, &mut |_| ControlFlow::Continue(())).ok()?;
+        Some(proven.newest?.index)
+    }
+
+    /// Whether `path` is an empty directory, as the mount point of a missing disk is.
+    pub(super) fn is_blank(&self, path: &Path) -> bool {
+        self.fs.list(path).is_ok_and(|names| names.is_empty())
+    }
+}

@@ -1,0 +1,289 @@
+//! Decides how a cluster with damaged nodes gets a leader again. Each node is assessed with all other
+//! nodes and backups as its bases. `compare`, `recover` and `verify --base` print parts of this plan.
+
+mod member;
+mod procedures;
+mod recovery;
+mod survivor;
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use crate::assess;
+use crate::compare::nodes::{
+    Comparison, ConflictKind, LeftOutKind, NodeView, Standing, WhyNot, WhyNotKind,
+};
+use crate::event::Observer;
+use crate::model::{Finding, LogIndex, Order, Rule, Severity, Term};
+use crate::store::StoreError;
+use crate::vfs::{Clock, Fs};
+use member::Condition;
+
+pub use member::Member;
+pub use recovery::Recovery;
+
+/// The files that the operator has given. No server is running on them.
+pub struct Planner<'p> {
+    pub fs: &'p Arc<dyn Fs>,
+    pub clock: &'p dyn Clock,
+    /// How the nodes are read. Its `member` is the id of the node to keep.
+    pub request: assess::Request,
+    /// The data directories and logs.
+    pub nodes: Vec<PathBuf>,
+    pub backups: Vec<Backup>,
+}
+
+pub struct Backup {
+    pub path: PathBuf,
+    /// The directory that it was made of.
+    pub origin: PathBuf,
+    pub member: Option<String>,
+}
+
+/// What to do next.
+pub enum Plan {
+    /// Repair these nodes in this order, and plan again. The `later` nodes will need a leader in any case.
+    Repair {
+        members: Vec<Member>,
+        later: Vec<Member>,
+    },
+    /// The `first` nodes elect a leader, and the `later` ones then follow their own remedies.
+    Start {
+        first: Vec<PathBuf>,
+        later: Vec<Member>,
+    },
+    /// A backup has more than the nodes can save. Restore it, and plan again.
+    Restore {
+        backup: PathBuf,
+        node: Option<PathBuf>,
+        last: LogIndex,
+    },
+    /// Recover the cluster from these nodes as they are, and give up the others.
+    KeepOnly(Vec<PathBuf>),
+    /// A node without a log has the newest store. Only the server's own tools make a cluster of it.
+    FromStore {
+        node: PathBuf,
+        last: LogIndex,
+    },
+    Recover(Box<Recovery>),
+    /// A recovery has prepared this node, and the other nodes have not joined it yet.
+    Prepared {
+        node: PathBuf,
+        steps: Vec<String>,
+    },
+    /// A recovery has prepared this node without an intact one that is `ahead`. Revert it, and plan again.
+    Revert {
+        node: PathBuf,
+        ahead: PathBuf,
+    },
+}
+
+impl Plan {
+    /// Whether it repairs only nodes that a recovery from an intact node would give up anyway.
+    pub fn is_optional_for_recovery(&self, comparison: &Comparison) -> bool {
+        let (Plan::Repair { members, .. }, Ok((_, intact))) =
+            (self, comparison.survivor(None, &[]))
+        else {
+            return false;
+        };
+        members.iter().all(|member| member.last_known(Term(0)) <= intact.last_index)
+    }
+}
+
+/// The assessed nodes.
+struct Cluster<'c> {
+    members: Vec<Member>,
+    /// `None` if no log can be opened.
+    comparison: Option<&'c Comparison>,
+    voters: usize,
+    /// The summaries and backups that stand for usable voters on other machines.
+    remote: Vec<&'c NodeView>,
+}
+
+impl Planner<'_> {
+    /// `None` if the comparison has all the steps, or if the operator must first choose among the nodes.
+    ///
+    /// # Errors
+    /// If the observer stops the job.
+    pub fn plan(
+        &self,
+        mut comparison: Option<&mut Comparison>,
+        observer: &mut dyn Observer,
+    ) -> Result<Option<Plan>, StoreError> {
+        if let Some(prepared) =
+            self.nodes.iter().find_map(|path| self.prepared(path, comparison.as_deref()))
+        {
+            return Ok(Some(prepared));
+        }
+        let is_sound = comparison.as_ref().is_some_and(|found| found.standing() == Standing::Sound);
+        if is_sound && !self.nodes.iter().any(|path| self.waits_for_leader(path)) {
+            return Ok(None);
+        }
+        let cluster = self.assess_all(comparison.as_deref(), observer)?;
+        let has_majority = cluster.has_majority();
+        let waiting = cluster.paths(Condition::Waiting);
+        let plan = self.choose(cluster, observer)?;
+        if !has_majority && let Some(comparison) = &mut comparison {
+            for path in waiting {
+                keep_out_of_election(comparison, &path.to_string_lossy());
+            }
+        }
+        Ok(plan)
+    }
+
+    fn assess_all<'c>(
+        &self,
+        comparison: Option<&'c Comparison>,
+        observer: &mut dyn Observer,
+    ) -> Result<Cluster<'c>, StoreError> {
+        let members = self.nodes.iter().map(|path| self.assess(path, comparison, observer));
+        let mut members = members.collect::<Result<Vec<_>, _>>()?;
+        members.retain(|member| !member.is_archive() && member.condition != Condition::Removed);
+        let verdict = comparison.and_then(|found| found.outcome.cluster.groups.first());
+        let salvaged = members.iter().filter_map(|member| member.assessment.repaired());
+        let in_salvage =
+            salvaged.map(|repaired| repaired.account.voters_max).max().filter(|count| *count > 0);
+        let voters = verdict.and_then(|verdict| verdict.voters).or(in_salvage);
+        let voters = voters.and_then(|count| usize::try_from(count).ok()).unwrap_or(members.len());
+        let is_remote =
+            |view: &&NodeView| can_vote(view) && !self.nodes.iter().any(|path| *path == *view.path);
+        let is_copy = |view: &NodeView| {
+            let backup = self.backups.iter().find(|backup| backup.path == *view.path);
+            backup.is_some_and(|backup| members.iter().any(|member| member.is_origin_of(backup)))
+        };
+        // Once every voter has its directory here, a backup can only be an old copy of one of them.
+        let remote = views(comparison)
+            .iter()
+            .filter(is_remote)
+            .filter(|view| !is_copy(view))
+            .take(voters.saturating_sub(members.len()))
+            .collect();
+        Ok(Cluster { members, comparison, voters, remote })
+    }
+
+    fn choose(
+        &self,
+        mut cluster: Cluster<'_>,
+        observer: &mut dyn Observer,
+    ) -> Result<Option<Plan>, StoreError> {
+        let has_majority = cluster.has_majority();
+        // Committed entries that are at risk come first.
+        let has_safe_order =
+            has_majority && cluster.comparison.is_some_and(|found| found.lost_commit().is_some());
+        let is_due = |member: &mut Member| match member.condition {
+            Condition::Repairable => !has_safe_order,
+            Condition::RepairableForLeader => has_majority && !has_safe_order,
+            _ => false,
+        };
+        let mut repairs = Vec::from_iter(cluster.members.extract_if(.., is_due));
+        if !repairs.is_empty() {
+            // A new log may begin only at its snapshot, and so drop entries that another repair needs.
+            repairs.order_by_key(|member| {
+                let repaired = member.assessment.repaired();
+                repaired.map(|repaired| repaired.repair.first_index.unwrap_or(LogIndex(u64::MAX)))
+            });
+            // Entries from bases may also make the other nodes repairable.
+            let is_final = !repairs.iter().any(Member::uses_bases)
+                && cluster.ready().len() + repairs.len() >= cluster.majority();
+            cluster.members.retain(|member| is_final && member.condition == Condition::Lost);
+            // The steps for a single node are those of `verify`.
+            let has_bases = self.nodes.len() + self.backups.len() > 1;
+            return Ok(
+                has_bases.then_some(Plan::Repair { members: repairs, later: cluster.members })
+            );
+        }
+        if cluster.needs_decision() || !cluster.members.iter().any(Member::starts_later) {
+            return Ok(None);
+        }
+        if !has_majority {
+            return self.recover(&cluster, observer);
+        }
+        let first = cluster.ready();
+        cluster.members.retain(Member::starts_later);
+        Ok(Some(Plan::Start { first, later: cluster.members }))
+    }
+}
+
+impl Cluster<'_> {
+    fn paths(&self, condition: Condition) -> Vec<PathBuf> {
+        let members = self.members.iter().filter(|member| member.condition == condition);
+        members.map(|member| member.path.clone()).collect()
+    }
+
+    /// The voters that can start as they are.
+    fn ready(&self) -> Vec<PathBuf> {
+        let mut ready = self.paths(Condition::Ready);
+        ready.extend(self.remote.iter().map(|view| PathBuf::from(&view.path)));
+        ready
+    }
+
+    fn majority(&self) -> usize {
+        self.voters / 2 + 1
+    }
+
+    fn has_majority(&self) -> bool {
+        let can_elect = self.comparison.is_some_and(|found| found.can_elect() != Some(false));
+        can_elect && self.ready().len() >= self.majority()
+    }
+
+    /// Whether the nodes may not be one cluster with one history, or a node has steps of its own.
+    fn needs_decision(&self) -> bool {
+        if self.voters < 2 || !self.paths(Condition::Undecided).is_empty() {
+            return true;
+        }
+        let Some(comparison) = self.comparison else { return false };
+        let is_damaged = |path: &String| {
+            self.members.iter().any(|member| member.path == **path && member.has_errors())
+        };
+        let has_two_histories = comparison.serious_conflict().is_some_and(|conflict| {
+            conflict.kind == ConflictKind::Forked
+                || !(is_damaged(&conflict.a.path) || is_damaged(&conflict.b.path))
+        });
+        let has_unexplained_data =
+            !comparison.wrong_data.is_empty() && !comparison.wrong_data.iter().any(is_damaged);
+        has_two_histories
+            || comparison.outcome.cluster.groups.len() > 1
+            || comparison.refuse_separate_quorums().is_err()
+            || has_unexplained_data
+    }
+}
+
+fn views(comparison: Option<&Comparison>) -> &[NodeView] {
+    comparison.map_or(&[], |found| &found.outcome.cluster.nodes)
+}
+
+/// A node that only lags, or has lost only its vote, still counts for a majority.
+fn can_vote(view: &NodeView) -> bool {
+    let hindrance = view.why_not.as_ref().map(|why| why.kind);
+    view.left_out.is_none()
+        && view.votes
+        && matches!(hindrance, None | Some(WhyNotKind::Incomplete | WhyNotKind::LostVote))
+}
+
+fn is_of_other_cluster(view: &NodeView) -> bool {
+    view.left_out.as_ref().is_some_and(|why| why.kind == LeftOutKind::OtherCluster)
+}
+
+/// Adds what only the journal of the node at `path` shows: the others need its vote, but must not get it.
+fn keep_out_of_election(comparison: &mut Comparison, path: &str) {
+    let cluster = &mut comparison.outcome.cluster;
+    let last = cluster.nodes.iter().filter_map(|view| view.last_index).max().unwrap_or_default();
+    for verdict in &mut cluster.groups {
+        verdict.may_lead.clear();
+    }
+    for view in &mut cluster.nodes {
+        view.may_lead = view.may_lead.and(Some(false));
+        if view.path == path {
+            let reason = "since its repair, it must wait for a leader".to_owned();
+            view.why_not = Some(WhyNot { kind: WhyNotKind::Fault, reason });
+        }
+    }
+    let found = format!(
+        "{path} may have lost what it had acknowledged, and the other given voters cannot elect a leader \
+         without it: starting these nodes loses any write after entry {last}"
+    );
+    comparison
+        .outcome
+        .findings
+        .extend([Finding::note(Rule::UNCHECKED, found).as_severity(Severity::Warning)]);
+}

@@ -1,0 +1,104 @@
+//! The steps of a recovery that follow the preparation of the kept node.
+
+use std::path::{Path, PathBuf};
+
+use crate::model::{Server, Suffrage};
+use crate::plan::Recovery;
+use crate::plan::survivor::Way;
+use crate::store::Recognised;
+use crate::store::servers::questions::Kept;
+
+fn names(paths: &[PathBuf]) -> String {
+    Vec::from_iter(paths.iter().map(|path| path.to_string_lossy())).join(" and ")
+}
+
+/// What the operator must check before any data is given up.
+pub(super) fn precautions(recovery: &Recovery) -> Vec<String> {
+    let mut steps = Vec::new();
+    if !recovery.blank.is_empty() {
+        steps.push(format!(
+            "there are no files in {}. If a disk is not mounted, mount it and compare again",
+            names(&recovery.blank)
+        ));
+    }
+    if recovery.is_avoidable {
+        steps.push(
+            "compare again with the other voters, which may make a recovery unnecessary. Continue only \
+             if they are permanently lost"
+                .to_owned(),
+        );
+    }
+    steps
+}
+
+/// For a recovered `node` that has run, beside nodes with another cluster id.
+pub(super) fn after_first_run(node: &Path) -> Vec<String> {
+    let node = node.display();
+    vec![
+        format!(
+            "{node} has run since its recovery, so it may have new writes: keep it, and start it as usual"
+        ),
+        "if the other nodes are from its old cluster, do not recover from them. Move their data \
+         directories aside, and add them as new members"
+            .to_owned(),
+    ]
+}
+
+pub(super) fn after_preparation(
+    recovery: &Recovery,
+    description: Option<&Recognised>,
+    majority: usize,
+) -> Vec<String> {
+    let Way::Rebuild { server, id, .. } = &recovery.way else {
+        return with_empty_voters(recovery, majority);
+    };
+    let place = &recovery.keep.to_string_lossy();
+    let id = id.clone().unwrap_or_default();
+    let mut steps = vec![format!(
+        "start {} on {place} as usual, alone, and wait until it becomes the leader. It is now the sole voter, as the member {id}",
+        server.name
+    )];
+    let members = &[Server { id, address: String::new(), suffrage: Suffrage::Voter }];
+    let own_way = description.and_then(|description| {
+        let last = Some(recovery.last_index);
+        server.ask().recovery(&Kept {
+            description,
+            place,
+            members,
+            others: &[],
+            is_state_ahead: false,
+            last,
+        })
+    });
+    steps.extend(own_way.map(|way| way.join));
+    steps.extend(server.operation.after_start.map(str::to_owned));
+    steps.extend(server.step_after_going_back().map(str::to_owned));
+    steps
+}
+
+/// openraft and raft-rs cannot replace their members without a majority. But an empty node grants its
+/// vote, and a leader that has just started does not remember what that node once had.
+fn with_empty_voters(recovery: &Recovery, majority: usize) -> Vec<String> {
+    let mut emptied = recovery.emptied.clone();
+    if recovery.missing_voters > 0 {
+        emptied.push("every voter that was not given".into());
+    }
+    let mut first = names(&recovery.first);
+    if let more @ 1.. = majority.saturating_sub(recovery.first.len()) {
+        first += &format!(" and {more} of the other voters");
+    }
+    let mut steps = Vec::new();
+    if !emptied.is_empty() {
+        steps.push(format!(
+            "while all nodes are stopped, move aside the data directories of {}, including the state machines. \
+             These nodes keep their ids and addresses, and must not initialise a new cluster",
+            names(&emptied)
+        ));
+    }
+    steps.push(format!(
+        "start only {first}, and wait until they have a leader and a write succeeds. With more nodes, \
+         one that lacks the data could be elected"
+    ));
+    steps.push("start the remaining nodes, which receive all data from the leader".to_owned());
+    steps
+}

@@ -1,0 +1,343 @@
+//! Chooses the node from which a cluster without a majority is recovered, and prepares that node.
+
+use std::cmp::Reverse;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::assess::{self, Error};
+use crate::change::{Changed, Installation, Lease, Origin};
+use crate::compare::nodes::NodeView;
+use crate::compare::recover::{self, Refusal};
+use crate::event::Observer;
+use crate::gate::Gate;
+use crate::model::change::Losses;
+use crate::model::{IndexRange, LogIndex, Term};
+use crate::plan::member::Condition;
+use crate::plan::survivor::{Survivor, Way, salvage};
+use crate::plan::{
+    Backup, Cluster, Member, Plan, Planner, can_vote, is_of_other_cluster, procedures, views,
+};
+use crate::rewind::Purpose;
+use crate::store::StoreError;
+use crate::store::target::Target;
+
+/// A recovery from the node for which the given files can save the most.
+pub struct Recovery {
+    pub keep: PathBuf,
+    pub last_index: LogIndex,
+    pub last_term: Term,
+    /// The later entries that are known to have existed.
+    pub lost: Option<IndexRange>,
+    /// Whether damage may hide further committed entries.
+    pub has_open_end: bool,
+    /// Number of voters that were not given.
+    pub missing_voters: usize,
+    /// Whether these could still form a majority with the intact nodes.
+    pub is_avoidable: bool,
+    /// The nodes that start first.
+    pub first: Vec<PathBuf>,
+    /// The nodes whose data is given up.
+    pub emptied: Vec<PathBuf>,
+    /// A node from which the writes after a hole can be exported.
+    pub later_writes: Option<PathBuf>,
+    /// The nodes and backups that may fill its other holes.
+    pub bases_of_later_writes: Vec<PathBuf>,
+    /// What the operator does once the node is prepared, in sentences.
+    pub steps: Vec<String>,
+    /// The empty directories among the nodes. Their data may still exist.
+    pub(super) blank: Vec<PathBuf>,
+    pub(super) way: Way,
+    request: assess::Request,
+}
+
+pub(super) fn end_of(view: &NodeView) -> Option<(Term, LogIndex)> {
+    let snapshot = view.snapshot.as_ref().map(|snapshot| (snapshot.term, snapshot.index));
+    view.last_term.zip(view.last_index).max(snapshot)
+}
+
+impl Planner<'_> {
+    pub(super) fn recover(
+        &self,
+        cluster: &Cluster<'_>,
+        observer: &mut dyn Observer,
+    ) -> Result<Option<Plan>, StoreError> {
+        let survivors = self.survivors(&cluster.members, observer)?;
+        let best = survivors.into_iter().min_by_key(|survivor| Reverse(self.rank(survivor)));
+        let end = best.as_ref().map(|best| best.end);
+        if let Some(comparison) = cluster.comparison
+            && comparison.is_recovered_by_steps
+            && comparison.survivor(None, &[]).is_ok_and(|(_, intact)| end_of(intact) >= end)
+            && cluster.paths(Condition::Waiting).is_empty()
+        {
+            return Ok(None);
+        }
+        let stores = cluster
+            .members
+            .iter()
+            .filter_map(|member| Some((self.last_in_lone_store(member, observer)?, member)));
+        if let Some((last, member)) = stores.max_by_key(|(last, _)| *last)
+            && Some(last) > end.map(|(_, index)| index)
+            && views(cluster.comparison)
+                .iter()
+                .filter(|view| can_vote(view))
+                .all(|view| view.last_index < Some(last))
+        {
+            return Ok(Some(Plan::FromStore { node: member.path.clone(), last }));
+        }
+        let has_steps = cluster.comparison.is_some_and(|found| found.is_recovered_by_steps);
+        let is_remote_ahead = cluster.remote.iter().any(|view| end_of(view) > end);
+        if (best.is_none() || is_remote_ahead) && !cluster.ready().is_empty() {
+            return Ok(has_steps.then(|| Plan::KeepOnly(cluster.ready())));
+        }
+        let restore = self.restore_beyond(cluster, end, observer);
+        Ok(restore.or_else(|| Some(Plan::Recover(Box::new(Recovery::of(best?, cluster, self))))))
+    }
+
+    /// The most recent log wins, as in an election. The rest only saves the operator work.
+    fn rank(&self, survivor: &Survivor<'_>) -> impl Ord + use<> {
+        let id = survivor.way.id();
+        let is_named = id.is_some() && id == self.request.member.as_ref();
+        let is_unchanged = matches!(survivor.way, Way::Unchanged);
+        let is_voter = survivor.member.condition != Condition::NoVote;
+        (
+            survivor.end,
+            is_named,
+            is_voter,
+            id.is_some(),
+            is_unchanged,
+            survivor.member.last_known(Term(0)),
+        )
+    }
+
+    /// The restore of the newest intact backup, if that reaches beyond `end`.
+    fn restore_beyond(
+        &self,
+        cluster: &Cluster<'_>,
+        end: Option<(Term, LogIndex)>,
+        observer: &mut dyn Observer,
+    ) -> Option<Plan> {
+        let usable = self.backups.iter().filter_map(|backup| {
+            let view = views(cluster.comparison).iter().find(|view| backup.path == *view.path)?;
+            let reached = end_of(view).filter(|reached| Some(*reached) > end)?;
+            // `restore` refuses the backup of a damaged node.
+            let report = self.request.check.run(self.fs, self.clock, &backup.path, observer);
+            let is_damaged =
+                report.archive?.manifest?.verdict.is_damaged() || report.findings.errors() > 0;
+            (!is_damaged && !is_of_other_cluster(view)).then_some((backup, reached))
+        });
+        let (backup, (_, last)) = usable.max_by_key(|(_, reached)| *reached)?;
+        let mut origins = cluster.members.iter().filter(|member| member.is_origin_of(backup));
+        let node = origins.next().filter(|_| origins.next().is_none());
+        Some(Plan::Restore {
+            backup: backup.path.clone(),
+            node: node.map(|member| member.path.clone()),
+            last,
+        })
+    }
+}
+
+impl Way {
+    fn id(&self) -> Option<&String> {
+        if let Way::Rebuild { id, .. } = self { id.as_ref().ok() } else { None }
+    }
+}
+
+impl Member {
+    pub(super) fn is_origin_of(&self, backup: &Backup) -> bool {
+        let id = self.description().and_then(|found| found.ownership.as_ref()?.node.as_ref());
+        match id.zip(backup.member.as_ref()) {
+            Some((own, recorded)) => own == recorded,
+            None => self.path.file_name() == backup.origin.file_name(),
+        }
+    }
+
+    /// The last entry of which its files know, unless a leader of `term` has replaced the end of its log.
+    pub(super) fn last_known(&self, term: Term) -> Option<LogIndex> {
+        let log = self.assessment.report.node.as_ref().and_then(|node| node.logs.first());
+        let committed = log.and_then(|log| log.state.hard.commit.max(log.applied));
+        let end = log.and_then(|log| log.recency());
+        if self.has_known_end() && end.is_some_and(|(last_term, _)| last_term < term) {
+            return committed;
+        }
+        let repair = self.assessment.repaired().map(|repaired| &repaired.repair);
+        let salvaged = repair
+            .and_then(|repair| repair.last_index.max(repair.holes.last().map(|hole| hole.last())));
+        committed.max(salvaged).max(end.map(|(_, last)| last))
+    }
+
+    /// Its bases that open without a repair, and do not contradict it.
+    fn readable_bases(&self, cluster: &Cluster<'_>) -> Vec<PathBuf> {
+        let has_entries = |path: &String| {
+            let view = views(cluster.comparison).iter().find(|view| view.path == *path);
+            view.is_some_and(|view| view.last_index.is_some() && !is_of_other_cluster(view))
+        };
+        let bases =
+            self.assessment.repaired().into_iter().flat_map(|repaired| &repaired.account.bases);
+        bases
+            .filter(|base| !base.unused.as_ref().is_some_and(|unused| unused.is_mistake()))
+            .filter(|base| has_entries(&base.path))
+            .map(|base| PathBuf::from(&base.path))
+            .collect()
+    }
+
+    fn has_known_end(&self) -> bool {
+        match &self.assessment.trial {
+            _ if matches!(self.condition, Condition::Waiting | Condition::NoVote) => false,
+            Some(trial) => trial.repaired.as_ref().is_ok_and(|repaired| {
+                !repaired.repair.open_end
+                    && !repaired.repair.has_older_state()
+                    && !repaired.account.torn_end
+            }),
+            None => self.assessment.report.node.is_some(),
+        }
+    }
+}
+
+impl Recovery {
+    fn of(
+        Survivor { member, end: (last_term, last_index), way }: Survivor<'_>,
+        cluster: &Cluster<'_>,
+        planner: &Planner<'_>,
+    ) -> Recovery {
+        let members = &cluster.members;
+        let in_logs = members.iter().filter_map(|other| other.last_known(last_term));
+        let in_states = members.iter().filter_map(|other| planner.last_beside_lost_log(other));
+        let in_summaries_and_backups = views(cluster.comparison)
+            .iter()
+            .filter(|view| !is_of_other_cluster(view))
+            .filter(|view| planner.nodes.iter().all(|path| *path != *view.path))
+            .filter_map(end_of)
+            .filter_map(|(term, index)| (term >= last_term).then_some(index));
+        let last_known = in_logs.chain(in_states).chain(in_summaries_and_backups).max();
+        let lost = last_index
+            .next()
+            .zip(last_known)
+            .and_then(|(first, last)| IndexRange::new(first, last));
+        let missing_voters = cluster.voters.saturating_sub(members.len() + cluster.remote.len());
+        let known_ends = members.iter().filter(|other| other.has_known_end()).count();
+        let exportable = members
+            .iter()
+            .filter(|other| lost.is_some() && other.assessment.has_keys_after(last_index))
+            .max_by_key(|other| other.last_known(last_term));
+        let mut first = vec![member.path.clone()];
+        let mut emptied = Vec::from_iter(
+            members.iter().map(|other| other.path.clone()).filter(|path| *path != member.path),
+        );
+        if !matches!(way, Way::Rebuild { .. }) {
+            // In a bare majority, nobody is elected without the vote of the kept node.
+            first.extend(cluster.ready().into_iter().filter(|path| *path != member.path));
+            emptied.retain(|path| !first.contains(path));
+            first.extend(emptied.iter().cloned());
+            first.truncate(cluster.majority());
+        }
+        let mut recovery = Recovery {
+            keep: member.path.clone(),
+            last_index,
+            last_term,
+            lost,
+            has_open_end: known_ends < members.len()
+                && known_ends + cluster.remote.len() < cluster.majority(),
+            missing_voters,
+            is_avoidable: missing_voters > 0
+                && cluster.ready().len() + missing_voters >= cluster.majority(),
+            first,
+            emptied,
+            later_writes: exportable.map(|other| other.path.clone()),
+            bases_of_later_writes: exportable
+                .map(|other| other.readable_bases(cluster))
+                .unwrap_or_default(),
+            steps: Vec::new(),
+            blank: planner.nodes.iter().filter(|path| planner.is_blank(path)).cloned().collect(),
+            way,
+            request: member.request.clone(),
+        };
+        recovery.steps =
+            procedures::after_preparation(&recovery, member.description(), cluster.majority());
+        recovery
+    }
+
+    /// The result of `recover`, with the `steps` as they were printed.
+    pub fn result(&self, steps: Vec<String>) -> recover::Plan {
+        let recovery = recover::Recovery {
+            keep: self.keep.to_string_lossy().into_owned(),
+            last_index: Some(self.last_index),
+            last_term: Some(self.last_term),
+            lost: Vec::from_iter(self.lost),
+            missing_voters: self.missing_voters as u64,
+            peers: None,
+            steps,
+        };
+        recover::Plan { recovery, other_peers: Vec::new(), removed: Vec::new(), steps: Vec::new() }
+    }
+
+    /// How the journal records the preparation of a node.
+    pub fn origin() -> Origin {
+        Origin::new("recover", "--write, with a repair")
+    }
+
+    pub fn changes_node(&self) -> bool {
+        !matches!(self.way, Way::Unchanged)
+    }
+
+    /// What the operator must check first, in sentences.
+    pub fn precautions(&self) -> Vec<String> {
+        procedures::precautions(self)
+    }
+
+    /// What the operator must allow.
+    pub fn consent(&self) -> Losses {
+        if self.lost.is_some() || !self.blank.is_empty() { Losses::ENTRIES } else { Losses::NONE }
+    }
+
+    /// Why the id of the kept node is not certain. With a wrong id, the node would never become leader.
+    pub fn doubt_about_id(&self) -> Option<Refusal> {
+        let Way::Rebuild { id, .. } = &self.way else { return None };
+        let path = self.keep.to_string_lossy().into_owned();
+        match (id.clone(), self.request.member.clone()) {
+            (Err(members), None) => Some(Refusal::UnknownMember { path, members }),
+            (Err(members), Some(member)) => Some(Refusal::NoSuchMember { member, members }),
+            (Ok(id), Some(member)) if id != member => {
+                let why = format!(
+                    "it keeps the most entries, but it is member {id}, not {member}. Leave out --member"
+                );
+                Some(Refusal::Doubtful { path, why })
+            }
+            (Ok(_), _) => None,
+        }
+    }
+
+    /// Replaces the files of the kept node, which `lease` has locked.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub fn prepare(
+        &self,
+        lease: &mut Lease<'_>,
+        allowed: Losses,
+        observer: &mut dyn Observer,
+    ) -> Result<Changed, Error> {
+        if self.consent().beyond(allowed) != Losses::NONE {
+            return Err(Error::Consent(self.consent()));
+        }
+        let fs = &lease.fs();
+        let clock = lease.clock();
+        let path: &Path = &self.keep;
+        let dry_run = false;
+        let replace_partial = false;
+        let result = lease.scratch(dry_run)?;
+        let target = Target::check(Arc::clone(fs), &result, replace_partial)?;
+        if let Way::Rebuild { sources, .. } = &self.way {
+            let request = self.request.rewind(Purpose::Recovery, self.last_index);
+            request.rewind(sources, clock, path, Some((fs, target)), observer)?;
+        } else {
+            salvage(&self.request, fs, clock, path, target, observer)?;
+        }
+        let open = &self.request.check.open;
+        let mut change = Installation::of(result).change(lease.node(), open)?;
+        change.losses = self.consent();
+        change.conditions.clone_from(&self.steps);
+        // No node that could have counted the old vote takes part in the next election.
+        let gate = Gate { fs, clock, open, path, allowed: allowed.and(Losses::VOTE), dry_run };
+        Ok(gate.execute(lease, &Recovery::origin(), &change, observer)?.0)
+    }
+}

@@ -1,0 +1,216 @@
+//! Finds out how much each node keeps if the cluster is recovered from it. Logs are salvaged in memory.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use crate::assess::{self, Trial};
+use crate::event::Observer;
+use crate::model::{LogIndex, Term};
+use crate::plan::{Member, Planner};
+use crate::repair;
+use crate::rewind::input::{Input, Opening};
+use crate::rewind::{self, Purpose, Refusal};
+use crate::store::servers::{Recovers, all};
+use crate::store::snapshots::is_hashicorp_format;
+use crate::store::target::Target;
+use crate::store::{Format, Level, Owner, Recognised, StoreError, unused_name};
+use crate::verify::Report;
+use crate::vfs::overlay::Overlay;
+use crate::vfs::{Clock, Fs};
+
+/// A larger log is read as it is.
+const IN_MEMORY_BYTES_MAX: u64 = 1 << 30;
+const IN_MEMORY: &str = "/raftlog-survivor";
+
+/// A node from which the cluster can be recovered.
+pub(super) struct Survivor<'m> {
+    pub member: &'m Member,
+    /// The term and the index of the last entry that it keeps.
+    pub end: (Term, LogIndex),
+    pub way: Way,
+}
+
+pub(super) enum Way {
+    /// Its log stays as it is, and so do the members.
+    Unchanged,
+    /// It gets a salvaged log, and the members stay.
+    NewLog,
+    /// It is rebuilt from these files as the sole voter.
+    Rebuild {
+        sources: Arc<dyn Fs>,
+        server: Owner,
+        /// Its id, or else the ids that it may have.
+        id: Result<String, Vec<String>>,
+    },
+}
+
+/// Salvages the log at `path` into `target`, with all later entries of the bases.
+pub(super) fn salvage(
+    request: &assess::Request,
+    fs: &Arc<dyn Fs>,
+    clock: &dyn Clock,
+    path: &Path,
+    target: Target,
+    observer: &mut dyn Observer,
+) -> Result<Trial, assess::Error> {
+    let opened = request.open_damaged(fs, clock, path, observer);
+    let (damaged, bases) = opened.map_err(|error| assess::Error::Open(Box::new(error)))?;
+    let mut repair = repair::Request::of(&damaged, &request.check.open.redb);
+    repair.bases = Some(&bases);
+    repair.is_survivor = true;
+    Ok(Trial::run(&repair, &damaged, fs, clock, target, observer)?.0)
+}
+
+/// The end of a single log without errors.
+fn end_of(report: &Report) -> Option<(Term, LogIndex)> {
+    let [log] = report.node.as_ref()?.logs.as_slice() else { return None };
+    log.recency().filter(|_| report.findings.errors() == 0)
+}
+
+impl Member {
+    pub(super) fn description(&self) -> Option<&Recognised> {
+        let of_trial = self.assessment.trial.as_ref().map(|trial| &trial.description);
+        // A state file has every applied write, even without a log.
+        let with_state_file = self.remains.as_ref().filter(|found| {
+            found.server().is_some_and(|server| {
+                server.files.state_file.is_some() && server.store(found.format).is_some()
+            })
+        });
+        self.assessment.report.description().or(of_trial).or(with_state_file)
+    }
+
+    /// Whether its application has no procedure that replaces the members.
+    fn is_embedded(&self) -> bool {
+        self.description().is_some_and(|found| {
+            matches!(found.format, Format::Redb | Format::FastLog)
+                && found
+                    .server()
+                    .is_none_or(|server| server.operation.recovers == Recovers::Unknown)
+        })
+    }
+}
+
+impl Planner<'_> {
+    pub(super) fn survivors<'m>(
+        &self,
+        members: &'m [Member],
+        observer: &mut dyn Observer,
+    ) -> Result<Vec<Survivor<'m>>, StoreError> {
+        let mut servers = members.iter().filter_map(|member| member.description()?.server());
+        let server = servers.find(|server| server.operation.undo.is_some());
+        let mut survivors = Vec::new();
+        // A node can supply its snapshot to another one only if its own log opens, so all are salvaged first.
+        let written: Arc<dyn Fs> = Arc::new(Overlay::new(Arc::clone(self.fs)));
+        let shown = Overlay::new(Arc::clone(&written));
+        for member in members.iter().filter(|member| server.is_some() || member.is_embedded()) {
+            self.show_salvaged_log(member, &written, &shown, observer);
+        }
+        let salvaged: Arc<dyn Fs> = Arc::new(shown);
+        for member in members {
+            if member.is_embedded() {
+                let report =
+                    member.request.check.run(&salvaged, self.clock, &member.path, observer);
+                for (report, way) in
+                    [(&member.assessment.report, Way::Unchanged), (&report, Way::NewLog)]
+                {
+                    survivors.extend(end_of(report).map(|end| Survivor { member, end, way }));
+                }
+            }
+            let Some(server) = server else { continue };
+            survivors.extend(self.rebuilt(member, server, &salvaged, observer)?);
+            // A salvage may stop at a hole that a state covers.
+            if member
+                .description()
+                .is_some_and(|found| !repair::may_misread_near_damage(found.format))
+            {
+                survivors.extend(self.rebuilt(member, server, self.fs, observer)?);
+            }
+        }
+        Ok(survivors)
+    }
+
+    /// Salvages the log of `member` into `written`, and puts the result in its place in `shown`. `None` if
+    /// nothing usable can be salvaged.
+    fn show_salvaged_log(
+        &self,
+        member: &Member,
+        written: &Arc<dyn Fs>,
+        shown: &Overlay,
+        observer: &mut dyn Observer,
+    ) -> Option<()> {
+        let found = member.description()?;
+        if found.files.iter().map(|file| file.size_bytes).fold(0, u64::saturating_add)
+            > IN_MEMORY_BYTES_MAX
+        {
+            return None;
+        }
+        let result = unused_name(written.as_ref(), IN_MEMORY.as_ref(), "");
+        let replace_partial = false;
+        let target = Target::check(Arc::clone(written), &result, replace_partial).ok()?;
+        match salvage(&member.request, written, self.clock, &member.path, target.clone(), observer)
+        {
+            Ok(Trial { repaired: Ok(repaired), set_aside, .. }) => {
+                if member.is_embedded() && !repaired.replaces_source {
+                    return None;
+                }
+                set_aside.iter().try_for_each(|path| shown.hide(path)).ok()?;
+            }
+            // Its snapshot or its state file may still be the newest.
+            _ if is_hashicorp_format(found.format) => {
+                repair::write_empty_log(found.format, Term(1), target).ok()?
+            }
+            _ => return None,
+        }
+        shown.substitute(&found.store, &result).ok()
+    }
+
+    /// The last entry in the intact store of a node whose log, and with it the node's id, is gone.
+    pub(super) fn last_in_lone_store(
+        &self,
+        member: &Member,
+        observer: &mut dyn Observer,
+    ) -> Option<LogIndex> {
+        member.assessment.report.open_error()?;
+        let servers = all()
+            .filter(|server| server.operation.undo.is_some_and(|undo| undo.own_layout.is_some()));
+        let places =
+            servers.filter_map(|server| server.operation.keys).flat_map(|keys| keys.state_paths);
+        let store = places
+            .map(|place| member.path.join(place))
+            .find(|path| self.fs.metadata(path).is_ok())?;
+        let check = &self.request.check;
+        let opening =
+            Opening { options: &check.open, scratch: &check.scratch, database_level: Level::Full };
+        Some(Input::open(self.fs, self.clock, &store, opening, observer).ok()?.last())
+    }
+
+    fn rebuilt<'m>(
+        &self,
+        member: &'m Member,
+        server: Owner,
+        sources: &Arc<dyn Fs>,
+        observer: &mut dyn Observer,
+    ) -> Result<Option<Survivor<'m>>, StoreError> {
+        let mut request = member.request.rewind(Purpose::Recovery, LogIndex(0));
+        request.member = None;
+        let mut planned = request.dry_run(sources, self.clock, &member.path, observer);
+        let mut possible_ids = None;
+        if let Err(rewind::Error::Refused(Refusal::UnknownMember(ids))) = planned {
+            // The id does not change what is kept.
+            request.member = ids.first().cloned();
+            possible_ids = Some(ids);
+            planned = request.dry_run(sources, self.clock, &member.path, observer);
+        }
+        let planned = match planned {
+            Ok(planned) => planned,
+            Err(rewind::Error::Store(StoreError::Stopped)) => return Err(StoreError::Stopped),
+            Err(_) => return Ok(None),
+        };
+        let id = match possible_ids {
+            Some(ids) => self.request.member.clone().filter(|id| ids.contains(id)).ok_or(ids),
+            None => planned.member.ok_or_else(Vec::new),
+        };
+        let way = Way::Rebuild { sources: Arc::clone(sources), server, id };
+        Ok(Some(Survivor { member, end: (planned.last_term, planned.last_index), way }))
+    }
+}

@@ -1,0 +1,69 @@
+//! Opens the bases of a rewind. A rebuild does without those that are damaged or of another history.
+
+use std::cmp::Reverse;
+
+use crate::event::Observer;
+use crate::model::{LogIndex, Order};
+use crate::rewind::chain::Chain;
+use crate::rewind::input::Input;
+use crate::rewind::{Error, Purpose, Request, history, proof};
+use crate::store::StoreError;
+use crate::store::servers::keys::Scratch;
+use crate::vfs::Clock;
+
+/// Joins the logs, and refuses a base that contradicts the node.
+pub(super) fn join<'s>(
+    own: &'s Input,
+    bases: &'s [Input],
+    skipped: Option<LogIndex>,
+    scratch: &Scratch,
+    observer: &mut dyn Observer,
+) -> Result<Chain<'s>, Error> {
+    let mut chain = Chain::of(own, bases, skipped, observer)
+        .map_err(|error| history::explain_restore(error, own, bases))?;
+    proof::check_bases(&mut chain, own.server().ok_or(Error::OtherServer)?, scratch, observer)?;
+    Ok(chain)
+}
+
+impl Request {
+    pub(super) fn open_bases(
+        &self,
+        own: &Input,
+        clock: &dyn Clock,
+        scratch: &Scratch,
+        observer: &mut dyn Observer,
+    ) -> Result<Vec<Input>, Error> {
+        let open = |base: &std::path::PathBuf| {
+            Input::open(&scratch.fs, clock, base, self.opening(), observer)
+        };
+        let opened = self.bases.iter().map(open);
+        if self.purpose == Purpose::Undo {
+            return opened.collect();
+        }
+        let mut opened = Vec::from_iter(opened);
+        // An older base may reach the node only through a newer one.
+        opened.order_by_key(|base| Reverse(base.as_ref().ok().map(Input::last)));
+        let mut usable = Vec::new();
+        let mut first_error = None;
+        for base in opened {
+            let count = usable.len();
+            let joined = base.and_then(|base| {
+                usable.push(base);
+                join(own, &usable, None, scratch, observer).map(drop)
+            });
+            match joined {
+                Ok(()) => {}
+                Err(stop @ Error::Store(StoreError::Stopped)) => return Err(stop),
+                Err(error) => {
+                    usable.truncate(count);
+                    first_error.get_or_insert(error);
+                }
+            }
+        }
+        match first_error {
+            // The operator has probably meant another file.
+            Some(error) if usable.is_empty() && self.purpose == Purpose::SoleVoter => Err(error),
+            _ => Ok(usable),
+        }
+    }
+}

@@ -1,0 +1,252 @@
+//! Asks for the plan of a cluster, and turns it into steps and JSON.
+
+use std::path::{Path, PathBuf};
+
+use raftlog_jobs::plan::{Backup, Member, Plan, Planner};
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::compare::nodes::Comparison;
+use crate::model::IndexRange;
+use crate::ui::failure::{Failure, Kind, Result};
+use crate::ui::finding_parts::after_precautions;
+use crate::ui::flags::KnownArgs;
+use crate::ui::nodes::{Given, Stored};
+use crate::ui::options::Options;
+use crate::ui::quote::quoted_path;
+use crate::ui::report::words;
+use crate::ui::session::Session;
+use crate::ui::step::Step;
+use crate::ui::{location, remedy};
+use crate::vfs::FileKind;
+
+/// How a cluster with damaged nodes gets a leader again.
+#[derive(Default, Serialize, JsonSchema)]
+pub struct ClusterPlan {
+    /// `repair`, `restore`, `start`, `recover` or `prepared`.
+    course: &'static str,
+    /// The node from which the cluster is recovered.
+    keep: Option<String>,
+    /// The nodes that start first, and elect the leader.
+    start: Vec<String>,
+    /// The nodes that get their data from the leader.
+    rejoin: Vec<String>,
+    /// The entries that are known to be lost.
+    lost: Vec<IndexRange>,
+    /// Whether damage may hide further entries that are lost.
+    has_open_end: bool,
+}
+
+fn text(path: impl AsRef<Path>) -> String {
+    path.as_ref().to_string_lossy().into_owned()
+}
+
+impl ClusterPlan {
+    pub fn of(plan: &Plan) -> ClusterPlan {
+        let named = |course| ClusterPlan { course, ..ClusterPlan::default() };
+        match plan {
+            Plan::Repair { .. } | Plan::Revert { .. } => named("repair"),
+            Plan::Restore { .. } => ClusterPlan { has_open_end: true, ..named("restore") },
+            Plan::KeepOnly(_) => ClusterPlan { has_open_end: true, ..named("recover") },
+            Plan::FromStore { node, .. } => {
+                ClusterPlan { keep: Some(text(node)), has_open_end: true, ..named("recover") }
+            }
+            Plan::Prepared { node, .. } => {
+                ClusterPlan { keep: Some(text(node)), ..named("prepared") }
+            }
+            Plan::Start { first, later } => ClusterPlan {
+                start: first.iter().map(text).collect(),
+                rejoin: later.iter().map(|member| text(&member.path)).collect(),
+                ..named("start")
+            },
+            Plan::Recover(recovery) => ClusterPlan {
+                course: "recover",
+                keep: Some(text(&recovery.keep)),
+                start: recovery.first.iter().map(text).collect(),
+                rejoin: recovery.emptied.iter().map(text).collect(),
+                lost: Vec::from_iter(recovery.lost),
+                has_open_end: recovery.has_open_end,
+            },
+        }
+    }
+}
+
+impl Session {
+    /// Whether `failure` is about the contents of `path`. A file may also be a saved snapshot.
+    fn is_known_despite(&self, failure: &Failure, path: &Path) -> bool {
+        self.fs.metadata(path).is_ok_and(|found| match failure.kind {
+            Kind::Damaged | Kind::NotFound => true,
+            Kind::Unsupported => found.kind == FileKind::File,
+            _ => false,
+        })
+    }
+
+    /// The plan for `nodes`. `member` is the id of the node to keep, if the operator has stated it.
+    pub fn plan(
+        &self,
+        nodes: &[Given],
+        comparison: Option<&mut Comparison>,
+        member: Option<&String>,
+    ) -> Result<Option<Plan>> {
+        // A repair needs stopped servers, and `verify --live` prints the steps for a damaged node.
+        if nodes.iter().any(|node| node.is_partly_changed() || node.is_live_copy) {
+            return Ok(None);
+        }
+        let mut request = self.assessing(&KnownArgs::default());
+        request.member = member.cloned();
+        let mut planner = Planner {
+            fs: &self.fs,
+            clock: &self.clock,
+            request,
+            nodes: Vec::new(),
+            backups: Vec::new(),
+        };
+        let mut are_all_known = true;
+        for node in nodes {
+            let path = node.name.clone();
+            match (&node.read, &node.home) {
+                (Ok(Stored::Summary(_)), _) => {}
+                (Err(failure), _) if !self.is_known_despite(failure, &path) => {
+                    are_all_known = false
+                }
+                (_, Some(home)) => planner.backups.push(Backup {
+                    path,
+                    origin: home.path.clone(),
+                    member: home.member.clone(),
+                }),
+                (_, None) => planner.nodes.push(path),
+            }
+        }
+        // The order of the arguments decides nothing.
+        planner.nodes.sort();
+        planner.backups.sort_by(|a, b| a.path.cmp(&b.path));
+        match (planner.plan(comparison, &mut self.watch()), self.interruption.exit()) {
+            // A node that is running, or whose path is mistyped, is not lost.
+            (Ok(plan), None) => {
+                Ok(plan.filter(|plan| are_all_known || matches!(plan, Plan::Repair { .. })))
+            }
+            (_, exit) => Err(Failure::cancelled(exit)),
+        }
+    }
+}
+
+/// The steps of `plan` for the `given` paths. `flags` are those that `compare` and `recover` must repeat.
+pub fn steps(
+    plan: &Plan,
+    comparison: Option<&Comparison>,
+    given: &[PathBuf],
+    flags: &str,
+) -> Vec<Step> {
+    let mut sorted = given.to_vec();
+    sorted.sort();
+    let given = &sorted;
+    let again = Step::both("then compare again", location::command_on_all("compare", given, flags));
+    match plan {
+        Plan::Repair { members, later } => {
+            let repairs = members.iter().flat_map(steps_to_repair);
+            repairs.chain([again]).chain(later.iter().flat_map(steps_after_election)).collect()
+        }
+        Plan::Start { first, later } => steps_to_start(first, later, comparison),
+        Plan::Restore { backup, node, last } => {
+            let say = format!(
+                "{} extends to entry {last}, which is more than the nodes can save. Restore it into the node that it is from. \
+                 That loses every later write",
+                words::path(backup)
+            );
+            let node = node.as_deref().unwrap_or(Path::new("NODE"));
+            let restore = format!("restore {}", quoted_path(backup));
+            vec![
+                Step::both(
+                    say,
+                    location::command(&restore, node, " --in-place --allow-loss entries,vote"),
+                ),
+                again,
+            ]
+        }
+        Plan::FromStore { node, last } => {
+            let say = format!(
+                "these nodes cannot elect a leader. The store of {} has the most writes, up to entry {last}, so any \
+                 new cluster must be made from that store. Follow the steps for members without a leader in",
+                words::path(node)
+            );
+            vec![Step::both(say, location::command("verify", node, ""))]
+        }
+        Plan::KeepOnly(nodes) => vec![Step::both(
+            "if no other voter can start, give up the damaged nodes, and any entries that only they have",
+            location::command_on_all("recover", nodes, flags),
+        )],
+        Plan::Recover(recovery) => {
+            let member = if recovery.doubt_about_id().is_some() { " --member ID" } else { "" };
+            let reason = if recovery.is_avoidable {
+                "compare again with the other voters. Only if they are permanently lost,"
+            } else {
+                "too few voters can start to elect a leader, so keep all nodes stopped, and"
+            };
+            let say = format!(
+                "{reason} recover the cluster from {}, which keeps every entry up to {}",
+                words::path(&recovery.keep),
+                recovery.last_index
+            );
+            vec![Step::both(
+                say,
+                location::command_on_all("recover", given, &format!("{flags}{member}")),
+            )]
+        }
+        Plan::Revert { node, ahead } => {
+            let say = format!(
+                "{} is prepared for a recovery that loses entries of {}. Unless it has run since, undo that",
+                words::path(node),
+                words::path(ahead)
+            );
+            vec![Step::both(say, location::command("revert", node, "")), again]
+        }
+        Plan::Prepared { steps, .. } => steps.iter().map(|say| Step::say(say).escaped()).collect(),
+    }
+}
+
+fn options_of(member: &Member) -> Options<'_> {
+    Options::new(&member.assessment, &member.request, &member.path)
+}
+
+fn steps_to_start(
+    first: &[PathBuf],
+    later: &[Member],
+    comparison: Option<&Comparison>,
+) -> Vec<Step> {
+    let mut steps = match comparison.and_then(|found| found.safe_start().or(found.cautious_start()))
+    {
+        Some(order) => remedy::in_words(order).steps,
+        None => {
+            let names = Vec::from_iter(first.iter().map(|path| words::path(path))).join(" and ");
+            vec![Step::say(format!("start only {names}, and wait until they have a leader"))]
+        }
+    };
+    steps.extend(later.iter().flat_map(steps_after_election));
+    steps
+}
+
+/// The steps that `verify` prints first.
+fn own_steps(member: &Member) -> Vec<Step> {
+    after_precautions(&member.assessment.report.findings, options_of(member).steps_of_recommended())
+}
+
+fn steps_to_repair(member: &Member) -> Vec<Step> {
+    if member.uses_bases() {
+        Vec::from_iter(options_of(member).as_one_step())
+    } else {
+        own_steps(member)
+    }
+}
+
+fn steps_after_election(member: &Member) -> Vec<Step> {
+    let name = words::path(&member.path);
+    if member.is_waiting() {
+        return vec![Step::say(format!("then start {name}"))];
+    }
+    let mut steps = own_steps(member);
+    if steps.is_empty() {
+        steps.push(Step::run(location::command("verify", &member.path, "")));
+    }
+    steps.insert(0, Step::say(format!("then, for {name}:")));
+    steps
+}

@@ -1,0 +1,219 @@
+//! Clusters in which a majority is damaged.
+
+use serde_json::json;
+
+use super::{PAGE, follow, last_index, next_commands, rescue, truncate};
+use crate::support::case::Case;
+
+#[test]
+fn the_snapshot_of_a_lagging_node_replaces_two_damaged_ones() {
+    let case = rescue("consul-snapshots");
+    let before = case.json("compare n1 n2 n3");
+    case.shell("for f in n[23]/raft/snapshots/4-226-*/state.bin; do dd if=/dev/zero of=$f bs=4096 seek=1 count=1 conv=notrunc; done");
+    let planned = case.json("compare n1 n2 n3");
+    assert_eq!(case.json("recover n1 n2 n3")["next"], planned["next"]);
+    let after = follow(&case, "n1 n2 n3");
+    assert_eq!(after["status"], "ok");
+    for node in 0..3 {
+        for field in ["hard_state", "member", "last_index"] {
+            assert_eq!(after["nodes"][node][field], before["result"]["nodes"][node][field]);
+        }
+    }
+}
+
+#[test]
+fn two_truncated_logs_keep_their_intact_entries() {
+    let case = rescue("consul-cluster");
+    truncate(&case, "n2/raft/raft.db", 200_704);
+    truncate(&case, "n3/raft/raft.db", 495_616);
+    for command in ["verify n3", "repair n3 --in-place"] {
+        let report = case.json(&format!("{command} --base n1 --base n2"));
+        assert_eq!(next_commands(&report)[0], "raftlog recover n1 n2 n3");
+    }
+    let result = follow(&case, "n1 n2 n3");
+    let kept = result["keep"].as_str().unwrap();
+    assert_eq!(result["plan"]["has_open_end"], true);
+    assert_eq!(last_index(&case, kept), 295);
+    assert_eq!(case.start(kept)["answer"], "yes");
+    assert_eq!(case.json("compare n1 n2 n3")["result"]["plan"]["course"], "prepared");
+    case.says("recover n1 n2 n3 --write", 12, &[]);
+    case.says(&format!("revert {kept}"), 0, &[]);
+    assert_eq!(case.json("compare n1 n2 n3")["result"]["plan"], result["plan"]);
+}
+
+#[test]
+fn every_state_file_is_rebuilt_from_a_backup_or_from_the_log() {
+    for given in ["n1 n2 n3 b.tar.gz", "n1 n2 n3"] {
+        let case = rescue("vault-cluster");
+        case.says("backup earlier/n1 b.tar.gz", 0, &[]);
+        for (node, page) in [("n1", 23), ("n2", 43), ("n3", 63)] {
+            case.zero(&format!("{node}/vault.db"), page * PAGE, 4 * PAGE);
+        }
+        follow(&case, given);
+        assert_eq!(case.start("n1")["answer"], "yes");
+        assert_eq!(last_index(&case, "n1"), 310);
+    }
+}
+
+#[test]
+fn a_node_that_must_wait_for_a_leader_is_no_part_of_the_majority() {
+    let case = rescue("consul-cluster");
+    case.zero("n3/raft/raft.db", 118 * PAGE, PAGE);
+    case.says("repair n3 --in-place --base n1 --allow-loss entries", 0, &[]);
+    let report = case.json("compare n1 n3");
+    assert_eq!(report["exit_code"], 3);
+    assert_eq!(report["result"]["groups"][0]["may_lead"], json!([]));
+    assert_eq!(case.json("recover n1 n3")["result"]["last_index"], 295);
+    assert_eq!(case.json("compare n1 n2 n3")["result"]["plan"]["start"], json!(["n1", "n2"]));
+}
+
+#[test]
+fn a_backup_is_restored_if_no_log_is_left() {
+    let case = rescue("consul-cluster");
+    case.shell("raftlog backup n2 b.tar.gz; rm n?/raft/raft.db");
+    assert_eq!(follow(&case, "n1 n2 n3 b.tar.gz")["last_index"], 296);
+}
+
+#[test]
+fn a_mistyped_node_is_not_given_up() {
+    let case = rescue("consul-cluster");
+    truncate(&case, "n3/raft/raft.db", 495_616);
+    case.says("recover n1 m2 n3 --write --allow-loss", 12, &[]);
+}
+
+#[test]
+fn an_application_on_openraft_starts_with_a_bare_majority() {
+    for is_fastlog in [false, true] {
+        let case = Case::at("repair/two-clusters");
+        if is_fastlog {
+            case.shell("for n in staging/n?; do raftlog migrate $n/log.redb $n/log.fastlog --to fastlog && rm $n/log.redb; done");
+        }
+        case.shell("mv staging/n? .; find n1 n2 -type f -exec truncate -s 100 {} +");
+        let plan = &follow(&case, "n1 n2 n3")["plan"];
+        assert_eq!(plan["start"], json!(["n3", "n1"]));
+        assert_eq!(plan["rejoin"], json!(["n1", "n2"]));
+    }
+}
+
+#[test]
+fn converted_logs_of_vault_are_one_cluster() {
+    let case = rescue("vault-cluster");
+    for format in ["redb", "fastlog"] {
+        case.shell(&format!(
+            "for n in n1 n2 n3; do raftlog migrate $n $n.{format} --to {format}; done"
+        ));
+        case.says(&format!("compare n1.{format} n2.{format} n3.{format}"), 0, &[]);
+    }
+}
+
+#[test]
+fn a_restored_copy_is_warned_of_its_old_cluster() {
+    let case = rescue("consul-cluster");
+    let command = "recover n2 --address 11111111-2222-3333-4444-555555555555=127.0.0.1:8300";
+    case.says(command, 0, &["serf/local.snapshot", "rewind", "node-id"]);
+}
+
+#[test]
+fn the_verdict_names_the_node_with_the_warning() {
+    let case = rescue("consul-cluster");
+    case.shell("raftlog migrate n3 --in-place --to raft-wal");
+    case.zero("n3/raft/wal/wal-meta.db", 0, PAGE);
+    case.says("compare n1 n2 n3", 3, &["WARNING  n3 needs attention"]);
+}
+
+#[test]
+fn etcd_is_recovered_from_a_store_that_is_ahead_of_its_log() {
+    let case = Case::of("etcd-old-copy");
+    let member = |case: &Case| case.json("compare n3")["result"]["nodes"][0]["member"].take();
+    let own_id = member(&case);
+    case.shell("rm -r n2/member/wal; truncate -s 2000 n3/member/wal/*.wal");
+    assert_eq!(follow(&case, "n1 n2 n3")["last_index"], 54);
+    assert_eq!(member(&case), own_id);
+    assert_eq!(case.start("n3")["answer"], "yes");
+}
+
+#[test]
+fn the_newest_store_is_chosen_even_without_its_log() {
+    let case = Case::of("etcd-old-copy");
+    case.shell("rm -r n[23]/member/wal");
+    case.says("compare n1 n2 n3", 4, &["raftlog verify n3"]);
+    case.remove("n1/member/wal");
+    case.says("compare n1 n2 n3", 10, &["raftlog verify n3"]);
+    case.says("verify n3", 10, &["snapshot restore n3/member/snap/db"]);
+}
+
+#[test]
+fn a_damaged_node_does_not_decide_how_another_one_is_read() {
+    let case = Case::at("repair/raft-rs-lost-votes");
+    let plan = &follow(&case, "n1 n2 n3")["plan"];
+    assert_eq!(plan["keep"], "n2");
+    assert_eq!(plan["rejoin"], json!(["n1", "n3"]));
+}
+
+#[test]
+fn a_recovery_that_has_overlooked_a_newer_node_is_reverted() {
+    let case = rescue("consul-cluster");
+    truncate(&case, "n3/raft/raft.db", 200_704);
+    case.says("recover n3 --write --allow-loss entries", 3, &["permanently lost"]);
+    assert_eq!(next_commands(&case.json("compare n1 n2 n3"))[0], "raftlog revert n3");
+}
+
+#[test]
+fn an_empty_directory_is_given_up_only_with_consent() {
+    let case = rescue("consul-cluster");
+    case.shell("mv n2 disk; mkdir n2");
+    case.says("recover n1 n2 --write", 12, &["mounted", "--allow-loss"]);
+}
+
+#[test]
+fn a_damaged_node_of_another_cluster_is_not_kept() {
+    let case = rescue("consul-cluster");
+    case.shell("rm -r n3 n2/raft/raft.db; mv ../consul-snapshots/n3 .");
+    case.zero("n3/raft/raft.db", 0, 2 * PAGE);
+    case.says("recover n1 n2 n3 --write --allow-loss", 12, &[]);
+}
+
+#[test]
+fn the_backup_of_a_given_node_is_no_further_voter() {
+    let case = rescue("consul-cluster");
+    case.shell("raftlog backup n1 b.tar.gz");
+    truncate(&case, "n1/raft/raft.db", 200_704);
+    assert_ne!(case.json("compare n1 n2 b.tar.gz")["result"]["plan"]["course"], "start");
+}
+
+#[test]
+fn the_summary_of_a_damaged_node_shows_what_is_lost() {
+    let case = rescue("consul-cluster");
+    case.zero("n3/raft/raft.db", 118 * PAGE, PAGE);
+    case.shell("raftlog summary n3 > n3.summary; rm n2/raft/raft.db");
+    case.says("recover n1 n2 n3.summary --write", 12, &["--allow-loss"]);
+}
+
+#[test]
+fn a_snapshot_without_its_log_shows_what_is_lost() {
+    let case = rescue("consul-snapshots");
+    case.shell("rm -r n[23]/raft/raft.db n1/raft/snapshots/4-226-*");
+    truncate(&case, "n1/raft/raft.db", 100);
+    case.says("recover n1 n2 n3 --write", 12, &["--allow-loss"]);
+}
+
+#[test]
+fn the_backup_of_another_member_proves_no_loss() {
+    let case = Case::of("consul-grown");
+    case.shell("raftlog backup n2 b.tar.gz");
+    assert_eq!(case.json("verify n1 --base b.tar.gz")["summary"]["errors"], 0);
+}
+
+#[test]
+fn vault_is_recovered_from_a_state_file_without_its_log() {
+    let case = rescue("vault-cluster");
+    case.shell("rm -rf n?/raft/raft.db n?/raft/wal");
+    assert_eq!(follow(&case, "n1 n2 n3")["last_index"], 310);
+}
+
+#[test]
+fn later_writes_are_exported_with_the_entries_of_all_nodes() {
+    let case = Case::at("repair/consul-common-hole");
+    case.says("recover n1 n2 n3", 3, &["export n3 --base n1 --base n2"]);
+    case.says("recover n1 n2 n3 --write --allow-loss entries", 3, &["1/old --base n2"]);
+}

@@ -1,0 +1,124 @@
+//! Seeded damage to one, two or all logs of a cluster. `follow` checks that no printed command is
+//! refused, and that the commands end with a leader.
+
+use std::collections::BTreeSet;
+
+use fastrand::Rng;
+use serde_json::Value;
+
+use super::{PAGE, follow, last_index, next_commands, rescue, truncate};
+use crate::support::case::Case;
+use crate::support::{ci_or_deep, quick_or_ci, used_len};
+
+const NODES: [&str; 3] = ["n1", "n2", "n3"];
+const LAST_WRITE: u64 = 296;
+
+fn seeds() -> impl Iterator<Item = u64> {
+    (0..quick_or_ci(3, ci_or_deep(12, 300))).inspect(|seed| println!("seed {seed}"))
+}
+
+fn damage(case: &Case, node: &str, random: &mut Rng) {
+    let log = format!("{node}/raft/raft.db");
+    let pages = used_len(&std::fs::read(case.dir.join(&log)).unwrap()) / PAGE;
+    let at = random.usize(pages / 3..pages) * PAGE;
+    match random.u8(..5) {
+        0 if node != "n1" => case.remove(&log),
+        0..3 => truncate(case, &log, at),
+        _ => case.zero(&log, at, random.usize(2..12) * PAGE),
+    }
+}
+
+fn damaged_cluster(seed: u64) -> Case {
+    let case = rescue("consul-cluster");
+    case.shell("cp -a n2 intact");
+    let mut random = Rng::with_seed(seed);
+    let mut nodes = NODES;
+    random.shuffle(&mut nodes);
+    for (node, _) in nodes.into_iter().zip(0..=seed % 3) {
+        damage(&case, node, &mut random);
+    }
+    case
+}
+
+/// The end of the unbroken run of entries that the nodes have between them, if each is salvaged alone.
+fn last_provable(case: &Case) -> u64 {
+    let mut intact = BTreeSet::new();
+    for node in NODES {
+        let result = &case.json(&format!("repair {node} --out unused --dry-run"))["result"];
+        let Some((first, last)) = result["first_index"].as_u64().zip(result["last_index"].as_u64())
+        else {
+            continue;
+        };
+        let holes = result["holes"].as_array().unwrap();
+        let is_in = |hole: &Value, index| {
+            (hole["first"].as_u64().unwrap()..=hole["last"].as_u64().unwrap()).contains(&index)
+        };
+        intact.extend((first..=last).filter(|index| !holes.iter().any(|hole| is_in(hole, *index))));
+    }
+    (1..=LAST_WRITE).take_while(|index| intact.contains(index)).last().unwrap_or(0)
+}
+
+fn leader(result: &Value) -> &str {
+    result["keep"].as_str().or(result["groups"][0]["may_lead"][0].as_str()).unwrap()
+}
+
+#[test]
+fn all_commands_print_parts_of_one_plan() {
+    for case in seeds().map(damaged_cluster) {
+        let compared = case.json("compare n1 n2 n3");
+        let recovered = case.json("recover n3 n2 n1");
+        let commands = next_commands(&compared);
+        assert_eq!(recovered["error"].is_null(), commands.contains(&"raftlog recover n1 n2 n3"));
+        if recovered["error"].is_null() && compared["error"].is_null() {
+            assert_eq!(recovered["result"]["plan"], compared["result"]["plan"]);
+        }
+        let verified = case.json("verify n1 --base n2 --base n3");
+        if verified["exit_code"] == 1 {
+            assert!(
+                commands.contains(&next_commands(&verified)[0]),
+                "{commands:?} {}",
+                verified["next"]
+            );
+        }
+    }
+}
+
+#[test]
+fn the_leader_has_every_provable_write_and_any_other_loss_is_announced() {
+    for case in seeds().map(damaged_cluster) {
+        let provable = last_provable(&case);
+        let result = follow(&case, "n1 n2 n3");
+        let leader = leader(&result);
+        let last = last_index(&case, leader);
+        assert!(last >= provable, "{last} of {provable}");
+        assert_eq!(case.start(leader)["answer"], "yes");
+        case.says(
+            &format!("diff intact {leader} --index 2.. --ignore presence --ignore state"),
+            0,
+            &[],
+        );
+        let plan = &result["plan"];
+        assert!(
+            last == LAST_WRITE
+                || plan["has_open_end"] == true
+                || plan["lost"][0]["last"] == LAST_WRITE,
+            "{result}"
+        );
+    }
+}
+
+#[test]
+fn a_further_damaged_base_never_makes_the_result_worse() {
+    for seed in seeds() {
+        let kept = ["n1 n2 n3", "n1 n2 n3 b.tar.gz"].map(|given| {
+            let case = damaged_cluster(seed);
+            case.zero("intact/raft/raft.db", Rng::with_seed(seed).usize(..100) * PAGE, 4 * PAGE);
+            case.shell("raftlog backup intact b.tar.gz");
+            if seed % 2 == 1 {
+                case.zero("b.tar.gz", PAGE, PAGE);
+            }
+            last_index(&case, leader(&follow(&case, given)))
+        });
+        assert!(kept[1] >= kept[0], "{kept:?}");
+    }
+}

@@ -1,0 +1,126 @@
+//! What a sole voter gets from its bases, and from its own log.
+
+use super::{PAGE, last_index, next_commands, rescue, run, truncate};
+use crate::support::case::Case;
+use crate::support::problem_codes;
+
+#[test]
+fn a_later_backup_shows_an_older_copy_of_the_log() {
+    let case = rescue("");
+    case.says("backup consul b.tar.gz", 0, &[]);
+    case.says("verify consul --base b.tar.gz --base consul-earlier", 0, &[]);
+    case.shell("cp consul-earlier/raft/raft.db consul/raft/");
+    let report = case.json("verify consul --base b.tar.gz");
+    assert_eq!(problem_codes(&report), ["R136"]);
+    let restore = next_commands(&report)[0];
+    assert_eq!(next_commands(&case.json("repair consul --in-place --base b.tar.gz")), [restore]);
+    run(&case, restore);
+    assert_eq!(last_index(&case, "consul"), 327);
+    // One of several voters may lag.
+    case.says("verify consul-cluster/n1 --base consul-cluster/n2", 0, &[]);
+}
+
+#[test]
+fn a_later_backup_shows_an_older_copy_of_a_redb_log() {
+    let case = rescue("");
+    case.shell("for n in '' -earlier; do mkdir redb$n; raftlog migrate consul$n redb$n/log.redb --to redb; done");
+    case.says("backup redb b.tar.gz", 0, &[]);
+    assert_eq!(problem_codes(&case.json("verify redb-earlier --base b.tar.gz")), ["R136"]);
+}
+
+fn fill_with_digits(case: &Case, file: &str, page: usize) {
+    let digits = b"0123456789\n".repeat(PAGE);
+    case.edit(file, |bytes| bytes[page * PAGE..][..PAGE].copy_from_slice(&digits[..PAGE]));
+}
+
+#[test]
+fn verify_and_repair_both_report_a_base_that_contradicts_the_log() {
+    let case = rescue("");
+    case.says("backup consul b.tar.gz", 0, &[]);
+    fill_with_digits(&case, "consul/raft/raft.db", 111);
+    for command in ["verify consul", "repair consul --in-place"] {
+        case.says(&format!("{command} --base b.tar.gz"), 3, &["R103", "253"]);
+    }
+}
+
+#[test]
+fn a_printed_command_saves_the_writes_after_a_hole() {
+    let case = rescue("");
+    case.zero("consul/raft/raft.db", 47 * PAGE, PAGE);
+    for command in ["verify consul", "repair consul --in-place --allow-loss entries"] {
+        let report = case.json(command);
+        let export =
+            next_commands(&report).into_iter().find(|step| step.contains("raftlog export"));
+        assert!(case.shell(export.unwrap()).status.success());
+        assert!(case.shell("grep f034 consul.later.sh && rm consul.later.sh").status.success());
+    }
+}
+
+#[test]
+fn etcd_without_its_store_is_rebuilt_up_to_the_hole() {
+    let case = rescue("");
+    truncate(&case, "etcd/member/snap/db", 282_624);
+    case.zero("etcd/member/wal/0000000000000000-0000000000000000.wal", 35 * PAGE, PAGE);
+    let repair = "raftlog repair etcd --in-place --allow-loss entries";
+    assert!(next_commands(&case.json("verify etcd")).contains(&repair));
+    run(&case, repair);
+    assert_eq!(last_index(&case, "etcd"), 255);
+}
+
+#[test]
+fn vault_is_rebuilt_from_its_log_alone() {
+    for has_garbage in [false, true] {
+        let case = rescue("");
+        let keys = case.shell("raftlog ls vault/vault.db").stdout;
+        case.zero("vault/vault.db", 125 * PAGE, PAGE);
+        if has_garbage {
+            fill_with_digits(&case, "vault/vault.db", 125);
+        }
+        run(&case, next_commands(&case.json("verify vault"))[0]);
+        assert_eq!(case.start("vault")["answer"], "yes");
+        assert_eq!(case.shell("raftlog ls vault/vault.db").stdout, keys);
+    }
+}
+
+#[test]
+fn a_damaged_base_does_not_stop_a_rebuild() {
+    let case = rescue("");
+    case.shell("raftlog backup vault b.tar.gz; cp -a vault v2");
+    case.zero("vault/vault.db", 125 * PAGE, PAGE);
+    case.zero("v2/raft/raft.db", 0, 2 * PAGE);
+    case.says("repair vault --in-place --base v2 --base b.tar.gz", 0, &[]);
+}
+
+#[test]
+fn a_base_that_is_too_old_is_not_called_unneeded() {
+    let case = rescue("");
+    case.zero("consul/raft/raft.db", 146 * PAGE, PAGE);
+    let report = case.json("repair consul --in-place --base consul-earlier");
+    assert_eq!(report["result"]["bases"][0]["unused"]["kind"], "no-entries");
+}
+
+#[test]
+fn a_missing_log_is_offered_the_restore_of_its_base() {
+    let case = rescue("");
+    case.shell("raftlog backup consul b.tar.gz; rm consul/raft/raft.db");
+    let report = case.json("verify consul --base b.tar.gz");
+    assert_eq!(next_commands(&report)[0], "raftlog restore b.tar.gz consul --in-place");
+}
+
+#[test]
+fn a_rebuild_on_a_full_disk_gets_no_command_that_would_be_refused() {
+    let case = rescue("");
+    if !case.shell("mkdir full && unshare -rm mount -t tmpfs none full").status.success() {
+        skipped_tests::skip("this user may not mount a file system");
+        return;
+    }
+    case.zero("consul/raft/raft.db", 47 * PAGE, PAGE);
+    let done = case.shell(&format!(
+        "unshare -rm sh -c 'mount -t tmpfs -o size=2m none full; cp -a consul/. full; cat /dev/zero > full/filler
+         \"$0\" repair full --in-place --allow-loss --json' '{}'",
+        env!("CARGO_BIN_EXE_raftlog")
+    ));
+    let report: serde_json::Value = serde_json::from_slice(&done.stdout).unwrap();
+    assert_eq!(report["exit_code"], 14, "{report}");
+    assert!(report["next"][0]["command"].is_null(), "{report}");
+}
