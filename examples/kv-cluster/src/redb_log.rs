@@ -109,6 +109,9 @@ impl RaftLogStorage<Types> for RedbLog {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), StorageError> {
+        if self.read_vote().await?.is_some_and(|stored| stored > *vote) {
+            return Err(write_failed("a vote must never fall"));
+        }
         self.write_synced(|transaction| self.set(transaction, "vote", vote)).map_err(write_failed)
     }
 

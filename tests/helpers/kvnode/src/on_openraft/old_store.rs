@@ -45,6 +45,9 @@ impl RaftLogStorage<Types> for RedbLog {
     }
 
     async fn save_vote(&mut self, vote: &Vote<u64>) -> Result<(), StorageError> {
+        if self.read_vote().await?.is_some_and(|stored| stored > *vote) {
+            return Err(failed(anyhow::anyhow!("a vote never falls")));
+        }
         set(self, "vote", vote).map_err(failed)
     }
 

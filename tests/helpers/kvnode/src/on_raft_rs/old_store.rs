@@ -1,6 +1,6 @@
 //! The old log store for raft-rs, in protobuf. The log always begins after its snapshot.
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use protobuf::Message;
 use raft::prelude::{ConfState, Entry, HardState, RaftState, Ready, Snapshot, Storage};
 use raft::{GetEntriesContext, StorageError};
@@ -114,6 +114,9 @@ impl WritableStorage for RedbLog {
     }
 
     fn set_hardstate(&mut self, hard: &HardState) -> Result<()> {
+        let stored: HardState = get(self, "hard_state")?;
+        let keeps_vote = hard.term == stored.term && [0, hard.vote].contains(&stored.vote);
+        ensure!(hard.term > stored.term || keeps_vote, "a vote never falls");
         save(self, &[], Some(hard))
     }
 
