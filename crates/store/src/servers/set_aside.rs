@@ -12,8 +12,6 @@ pub(crate) const COPY_SUFFIXES: [&str; 7] = ["bak", "backup", "copy", "old", "or
 const LONGER_COPY_SUFFIXES: [&str; 5] = ["backups", "older", "oldest", "original", "saved"];
 /// Further suffixes, which the steps that raftlog prints give to a log that they replace.
 const OWN_SUFFIXES: [&str; 2] = ["aside", "damaged"];
-/// The number of a shard or a node has no more digits than this.
-const NUMBER_DIGITS_MAX: usize = 5;
 
 fn marks_copy(word: &[u8]) -> bool {
     let mut marks = COPY_SUFFIXES.iter().chain(&LONGER_COPY_SUFFIXES).chain(&OWN_SUFFIXES);
@@ -25,24 +23,26 @@ fn has_mark(name: &[u8]) -> bool {
     name.split(|byte| !byte.is_ascii_alphabetic()).any(marks_copy)
 }
 
-/// Whether `name` has too many digits for the number of a shard.
+/// Whether `name` has a day of this century, as `2026-01-31` or `20260131`, or its time in Unix seconds.
 pub(crate) fn has_date(name: &[u8]) -> bool {
-    let digits = name.iter().filter(|byte| byte.is_ascii_digit());
-    digits.skip_while(|digit| **digit == b'0').count() > NUMBER_DIGITS_MAX
+    let numbers = name.split(|byte| !byte.is_ascii_digit()).filter(|digits| !digits.is_empty());
+    let numbers = Vec::from_iter(numbers);
+    let is_timestamp = |digits: &&[u8]| digits.len() == 10 && digits.starts_with(b"1");
+    numbers.iter().any(|digits| begins_with_day(digits) || is_timestamp(digits))
+        || numbers.windows(3).any(|parts| begins_with_day(&parts.concat()) && parts[0].len() == 4)
 }
 
-/// Whether `copy` is the name `original` with an ending such as `.bak` or `-old2`. The folder of a log is
-/// never numbered, so a date marks its copy too.
+fn begins_with_day(digits: &[u8]) -> bool {
+    let [b'2', b'0', _, _, month_tens, month, day_tens, day, ..] = *digits else { return false };
+    (*b"01"..=*b"12").contains(&[month_tens, month]) && (*b"01"..=*b"31").contains(&[day_tens, day])
+}
+
+/// Whether `copy` is the name `original` with an ending such as `.bak`, `-old2` or `-2026-01-31`.
 fn is_name_of_copy(original: &OsStr, copy: &OsStr) -> bool {
     let Some(ending) = copy.as_bytes().strip_prefix(original.as_bytes()) else { return false };
-    let is_log_folder = LOG_DIRECTORIES.iter().any(|name| original == *name);
-    has_mark(ending) || (is_log_folder && is_date_alone(ending))
-}
-
-/// Whether `ending` is a date or a time, such as `-2026-01-31T12:00Z`, and has no word.
-fn is_date_alone(ending: &[u8]) -> bool {
-    let mut words = ending.split(|byte| !byte.is_ascii_alphabetic());
-    has_date(ending) && words.all(|word| matches!(word, b"" | b"T" | b"Z"))
+    // `wallet-backup` is no copy of `wal`.
+    let first_word = ending.split(|byte| !byte.is_ascii_alphabetic()).next().unwrap_or_default();
+    (first_word.is_empty() || marks_copy(first_word)) && (has_mark(ending) || has_date(ending))
 }
 
 /// Whether any word of `path` below `dir` is one for a copy, as in `backup/raft.db`.
@@ -85,5 +85,20 @@ pub(crate) fn is_in_copied_folder(log: &Path, other: &Path) -> bool {
     match (differences.next(), differences.next()) {
         (Some((original, copy)), None) => is_name_of_copy(original, copy),
         _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_date_marks_a_copy_but_an_address_or_a_number_does_not() {
+        for name in ["raft-2024-01-01-pre-upgrade", "raft.20240101T1200Z", "wal_1704067200"] {
+            assert!(is_named_as_copy(Path::new(name)), "{name}");
+        }
+        for name in ["raft-10.0.0.12", "raft-127.0.0.1:7000", "server-100001", "wallet-backup"] {
+            assert!(!is_named_as_copy(Path::new(name)), "{name}");
+        }
     }
 }
