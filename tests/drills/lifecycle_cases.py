@@ -213,12 +213,12 @@ def plain_open_refuses_a_copied_state(shell: Shell) -> None:
     node.check()
 
 
-def merge_of_outdated_groups(shell: Shell) -> None:
-    node = converted(shell, Shape(groups=True), routes.in_place)
+def merge_of_outdated_state(shape: Shape, back: Route, shell: Shell) -> None:
+    node = converted(shell, shape, routes.in_place)
     outdated = node.state.read_bytes()
     node.work(24, purge=True)
     node.state.write_bytes(outdated)
-    require(not routes.in_place(node).succeeded, SILENT_LOSS, "the rollback merges an outdated state machine")
+    require(not back(node).succeeded, SILENT_LOSS, "the rollback merges an outdated state machine")
 
 
 CASES: dict[str, Callable[[Shell], None]] = {
@@ -247,5 +247,9 @@ CASES: dict[str, Callable[[Shell], None]] = {
     "state-of-original": adapter_refuses_the_state_of_the_original,
     "state-ahead": state_ahead_of_the_log,
     "state-copied": plain_open_refuses_a_copied_state,
-    "state-outdated-groups": merge_of_outdated_groups,
+    "state-outdated-groups": partial(merge_of_outdated_state, Shape(groups=True), routes.in_place),
+    "state-outdated-raft-rs": partial(merge_of_outdated_state, Shape(library="raft-rs"), routes.in_place),
+    "state-outdated-raft-rs-groups": partial(merge_of_outdated_state, Shape(library="raft-rs", groups=True), routes.in_place),
+    "state-outdated-export": partial(merge_of_outdated_state, Shape(), routes.adapter),
+    "state-outdated-raft-rs-export": partial(merge_of_outdated_state, Shape(library="raft-rs"), routes.adapter),
 }

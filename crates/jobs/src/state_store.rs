@@ -122,11 +122,7 @@ fn check_contents(
         Ok(Some(StateFault::Empty(purged))) => {
             behind(format!("is empty, but the log is purged up to {purged}"))
         }
-        Ok(Some(StateFault::Outdated(applied, purged))) => behind(format!(
-            "is older than the log: its key {} is {}, but the log is purged up to {purged}",
-            applied.key,
-            applied.index.unwrap_or_default()
-        )),
+        Ok(Some(StateFault::Outdated(applied, purged))) => behind(applied.behind(purged)),
         Ok(Some(StateFault::Ahead(applied, last))) => {
             let what = format!(
                 "is newer than the log: its key {} is {}, but the log ends at {last}",

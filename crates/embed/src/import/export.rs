@@ -20,6 +20,7 @@ use crate::import::{take_over, two_logs};
 use crate::neighbours::REDB;
 use crate::{Adapter, Builder, Error, node_record};
 use raftlog_model::GroupId;
+use raftlog_store_core::app_files::why_outdated;
 use raftlog_store_core::io::shell::with_suffix;
 use raftlog_store_core::target::{Ownership, Target};
 use raftlog_vfs::parent_of;
@@ -153,9 +154,23 @@ impl<A: Adapter> Export<A> {
         }
         let Some(Base::Imported(base) | Base::Shared(base)) = &self.base else { return Ok(()) };
         let closed = self.hold(base)?;
+        self.refuse_outdated_state()?;
         files.copy_tree(base, &self.store)?;
         self.copied = closed.into_listing();
         Ok(())
+    }
+
+    /// The old application would start on such a store, and skip entries whose effects are gone.
+    fn refuse_outdated_state(&self) -> Result<(), Error> {
+        let Some((state, log)) = self.shared_store().zip(self.log.as_ref()) else { return Ok(()) };
+        let groups = node_record::groups_of(log.engine()).map(|(id, _, state)| (id, state));
+        let fs = self.settings.fs.as_ref();
+        let Some(why) = why_outdated(fs, state, &Vec::from_iter(groups)) else { return Ok(()) };
+        let what = format!(
+            "the store of the state machine {why}. Put its current copy back, or start the \
+             application on FastLog once, if it can load a snapshot. Then export again"
+        );
+        Err(Error::Import { path: state.to_owned(), what })
     }
 
     /// Waits until a store has released its locks, which some stores do only after they were dropped.

@@ -1,18 +1,17 @@
 //! What a conversion records of the other files of its node, and what a rollback takes from them.
 
-use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
 use crate::migrate::other_tables::Sharing;
 use crate::migrate::{Error, LossKind, OtherTables, Request, Task};
 use crate::store::embedded::{NodeRecord, StoreKind};
 use crate::store::open::app_files::{
-    AppFiles, StateCheck, StateFault, file_format, has_other_data, is_damaged_redb, is_same_place,
-    kind_of_store,
+    AppFiles, file_format, has_other_data, is_damaged_redb, is_same_place, kind_of_store,
+    states_of, why_outdated,
 };
 use crate::store::target::Target;
 use crate::store::target::placeholder::Placeholder;
-use crate::store::{Format, Input, Level, Store, StoreError};
+use crate::store::{Format, Input, Store, StoreError};
 use crate::vfs::{Fs, parent_of};
 
 /// The name that raftlog proposes for the file of a state machine.
@@ -138,25 +137,13 @@ impl<'r> Rollback<'r> {
     }
 
     /// Why the `given` file is too old for one of several groups. The merge sees only their keys in the
-    /// tables of the log, and a snapshot in the log fills the gap.
+    /// tables of the log.
     fn outdated_group(&self, given: &Path) -> Option<String> {
-        let groups = self.log.groups().ok()?;
-        let has_snapshot =
-            |group| self.log.state(group).is_ok_and(|state| state.snapshot.is_some());
-        if groups.len() < 2 || groups.iter().any(has_snapshot) {
+        let groups = states_of(self.log);
+        if groups.len() < 2 || self.files.state.is_none() {
             return None;
         }
-        let how = StateCheck { level: Level::Quick, may_be_later: true };
-        let checked = self
-            .files
-            .state
-            .as_ref()?
-            .check(self.fs, given, self.log, how, &mut |_| ControlFlow::Continue(()));
-        let Ok(Some(StateFault::Outdated(_, purged))) = checked else { return None };
-        Some(format!(
-            "{} is older than the log of a group that is purged up to {purged}",
-            given.display()
-        ))
+        Some(format!("{} {}", given.display(), why_outdated(self.fs, given, &groups)?))
     }
 
     /// The intact store that the application has declared, if the node would get the `given` file instead.

@@ -3,7 +3,7 @@
 
 use crate::migrate::other_tables::Sharing;
 use crate::migrate::{LossKind, Options};
-use crate::model::{GroupId, LogIndex, LogState};
+use crate::model::{GroupId, LogState};
 use crate::store::redb::other_tables::{
     Applied, Join, Whereabouts, applied, set_whereabouts, whereabouts,
 };
@@ -90,15 +90,15 @@ fn loss_in_join(join: &Join, group: &GroupId, state: &LogState) -> Option<(LossK
         );
         return Some((LossKind::STATE_MACHINE, reason));
     };
-    let (purged, snapshot) = (purged?, state.snapshot_id().map(|id| id.index));
-    let reached: LogIndex = in_file.index?.max(snapshot.unwrap_or_default());
-    (reached < purged).then(|| {
-        let reason = format!(
-            "is older than the log: {}, but the log is purged up to {purged}",
-            describe(&in_file)
-        );
-        (LossKind::STALE_STATE_MACHINE, reason)
-    })
+    let purged = purged?;
+    let mut reached = in_file.index?;
+    // Beside a state machine that was split off, a snapshot may only refer to that file.
+    if whereabouts(state) != Some(Whereabouts::SplitOff)
+        && let Some(snapshot) = state.snapshot_id()
+    {
+        reached = reached.max(snapshot.index);
+    }
+    (reached < purged).then(|| (LossKind::STALE_STATE_MACHINE, in_file.behind(purged)))
 }
 
 fn describe(Applied { key, index, .. }: &Applied) -> String {

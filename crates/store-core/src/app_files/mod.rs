@@ -24,7 +24,9 @@ use crate::target::placeholder::Placeholder;
 use raftlog_model::LogState;
 use raftlog_vfs::{Fs, parent_of};
 
-pub use state::{StateCheck, StateFault, StateStore, is_damaged_redb, kind_of_store};
+pub use state::{
+    StateCheck, StateFault, StateStore, is_damaged_redb, kind_of_store, states_of, why_outdated,
+};
 pub use succession::{has_moved_on, has_own_writes, is_ahead, is_earlier_copy, is_source_of};
 
 /// The default path of the FastLog that replaces the redb log at `old_log`.
@@ -58,7 +60,6 @@ pub struct AppFiles {
     pub is_detached: bool,
     /// Whether an adapter has opened the FastLog.
     pub was_opened: bool,
-
     /// `None` if the paths are inferred.
     pub record: Option<NodeRecord>,
 }
@@ -88,7 +89,6 @@ impl AppFiles {
             is_beside_original: false,
             is_detached: node == fastlog,
             was_opened: note.opaque.is_some(),
-
             record: note.node.clone(),
         };
         match &note.node {

@@ -12,7 +12,7 @@ use crate::formats::redb::other_tables::{Applied, AppliedKeys, Progress, RedbFil
 use crate::io::files::{bytes_at, has_bytes_at};
 use crate::io::paths::is_same_place;
 use crate::target::placeholder::MAGIC;
-use raftlog_model::{GroupId, LogIndex};
+use raftlog_model::{GroupId, LogIndex, LogState};
 use raftlog_vfs::{FileKind, Fs};
 
 /// What is known of the store.
@@ -130,6 +130,7 @@ impl StateStore {
         how: StateCheck,
         progress: &mut Progress<'_>,
     ) -> Result<Option<StateFault>, StoreError> {
+        let groups = states_of(log);
         let is_redb = |file: &Path| kind_of_store(fs, file) == Some(StoreKind::Redb);
         let listed = fs.list(path).ok();
         let was_redb = self.kind == Some(StoreKind::Redb)
@@ -142,7 +143,7 @@ impl StateStore {
             None => Some(path).filter(|path| was_redb || is_redb(path)),
         };
         let Some(file) = file else {
-            let purged = extents(log).into_iter().filter_map(|group| group.purged).max();
+            let purged = extents(&groups).into_iter().filter_map(|group| group.purged).max();
             return Ok(if is_empty {
                 purged.map(StateFault::Empty)
             } else {
@@ -158,7 +159,7 @@ impl StateStore {
         if how.level == Level::Full {
             file.check(progress)?;
         }
-        match compare_positions(&file, log, how)? {
+        match compare_positions(&file, &groups, how.may_be_later)? {
             Some(StateFault::Empty(_)) if self.was_empty => Ok(None),
             fault => Ok(fault),
         }
@@ -174,28 +175,44 @@ struct Extent {
     codec: ValueCodec,
 }
 
-fn extents(log: &dyn Store) -> Vec<Extent> {
-    let of_group = |id: GroupId| {
-        let state = log.state(&id).ok()?;
+/// The groups of `log` whose state can be read.
+pub fn states_of(log: &dyn Store) -> Vec<(GroupId, LogState)> {
+    let with_state = |id: GroupId| log.state(&id).ok().map(|state| (id, state));
+    log.groups().unwrap_or_default().into_iter().filter_map(with_state).collect()
+}
+
+/// Why the redb file at `path` cannot be the current state machine of these `groups`, if it is known to be
+/// too old. A snapshot in the log makes no difference, because it may only refer to the state machine.
+pub fn why_outdated(fs: &dyn Fs, path: &Path, groups: &[(GroupId, LogState)]) -> Option<String> {
+    let file = RedbFile::open(fs, path).ok()?;
+    let may_be_later = true;
+    match compare_positions(&file, groups, may_be_later) {
+        Ok(Some(StateFault::Outdated(applied, purged))) => Some(applied.behind(purged)),
+        _ => None,
+    }
+}
+
+fn extents(groups: &[(GroupId, LogState)]) -> Vec<Extent> {
+    let of_group = |(id, state): &(GroupId, LogState)| {
         let purged = state.compacted.map(|id| id.index).filter(|index| index.0 > 0);
-        let codec = GroupLayout::of(&state).map_or(ValueCodec::Raw, |layout| layout.codec());
-        Some(Extent { id, purged, last: last_index(&state)?, codec })
+        let codec = GroupLayout::of(state).map_or(ValueCodec::Raw, |layout| layout.codec());
+        Some(Extent { id: id.clone(), purged, last: last_index(state)?, codec })
     };
-    log.groups().unwrap_or_default().into_iter().filter_map(of_group).collect()
+    groups.iter().filter_map(of_group).collect()
 }
 
 fn compare_positions(
     file: &RedbFile,
-    log: &dyn Store,
-    how: StateCheck,
+    states: &[(GroupId, LogState)],
+    may_be_later: bool,
 ) -> Result<Option<StateFault>, StoreError> {
-    let groups = extents(log);
+    let groups = extents(states);
     let Some(first) = groups.first() else { return Ok(None) };
     if file.tables.iter().all(|table| table.definition.rows == 0) {
         return Ok(groups.iter().find_map(|group| group.purged).map(StateFault::Empty));
     }
     let keys = AppliedKeys::read(file, first.codec)?;
-    let has_several = log.groups()?.len() > 1;
+    let has_several = states.len() > 1;
     for group in &groups {
         let Some(applied) = keys.highest(has_several.then_some(&group.id)) else { continue };
         let Some(index) = applied.index else { continue };
@@ -204,7 +221,7 @@ fn compare_positions(
         }
         // The name of one group may be a part of another's, whose table then counts for both.
         let is_beyond_all = index > group.last && groups.iter().all(|other| index > other.last);
-        if is_beyond_all && !how.may_be_later {
+        if is_beyond_all && !may_be_later {
             return Ok(Some(StateFault::Ahead(applied.clone(), group.last)));
         }
     }

@@ -36,6 +36,19 @@ pub struct Applied {
     pub index: Option<LogIndex>,
 }
 
+impl Applied {
+    /// Says that a store with this key is older than a log that is `purged` up to a later entry.
+    #[doc(hidden)]
+    pub fn behind(&self, purged: LogIndex) -> String {
+        format!(
+            "is older than the log: the key {} records that the entries up to {} are applied, but \
+             the log is purged up to {purged}",
+            self.key,
+            self.index.unwrap_or_default()
+        )
+    }
+}
+
 /// The redb schema and the tables of a log; `None` if it has no redb schema.
 pub(super) fn origin_of(state: &LogState) -> Option<(&'static Schema, Layout)> {
     let name = state.schema.as_deref()?;
