@@ -221,6 +221,21 @@ def merge_of_outdated_state(shape: Shape, back: Route, shell: Shell) -> None:
     require(not back(node).succeeded, SILENT_LOSS, "the rollback merges an outdated state machine")
 
 
+def adapter_refuses_a_state_without_bytes(shell: Shell) -> None:
+    node = converted(shell, Shape(cluster_id="own-table"), routes.in_place)
+    node.state.write_bytes(b"")
+    shell.run(*node.command())
+    state.require_alarms(node, "emptied")
+
+
+def copy_of_the_state_is_no_log(shell: Shell) -> None:
+    node = converted(shell, Shape(), routes.adapter)
+    shell.run("cp", node.state, node.state.with_suffix(".redb.bak"))
+    must(shell, "verify", "--before-start", node.directory)
+    switch(node, routes.in_place_by_hints)
+    node.work()
+
+
 CASES: dict[str, Callable[[Shell], None]] = {
     "other-table-script": partial(rollback_keeps_other_data, "own-table", routes.adapter, routes.script),
     "other-table-migrate": partial(rollback_keeps_other_data, "own-table", routes.adapter, routes.side_by_side),
@@ -246,6 +261,8 @@ CASES: dict[str, Callable[[Shell], None]] = {
     "diverged-fastlog": adapter_refuses_a_diverged_fastlog,
     "state-of-original": adapter_refuses_the_state_of_the_original,
     "state-ahead": state_ahead_of_the_log,
+    "state-without-bytes": adapter_refuses_a_state_without_bytes,
+    "state-bak": copy_of_the_state_is_no_log,
     "state-copied": plain_open_refuses_a_copied_state,
     "state-outdated-groups": partial(merge_of_outdated_state, Shape(groups=True), routes.in_place),
     "state-outdated-raft-rs": partial(merge_of_outdated_state, Shape(library="raft-rs"), routes.in_place),

@@ -12,7 +12,7 @@ use raftlog_fastlog::{Batch, FastLog};
 use raftlog_model::{GroupId, IndexRange, LogState};
 use raftlog_store_core::api::{LogSource, RedbSchema};
 use raftlog_store_core::app_files::{AppFiles, has_moved_on, has_other_data, kind_of_store};
-use raftlog_store_core::formats::embedded::{NodeRecord, last_index};
+use raftlog_store_core::formats::embedded::{NodeRecord, StoreKind, last_index};
 use raftlog_store_core::formats::redb::RedbStore;
 use raftlog_store_core::io::paths::is_same_place;
 use raftlog_vfs::parent_of;
@@ -196,14 +196,18 @@ fn refuse_lost_state(settings: &Settings, engine: &FastLog, files: &AppFiles) ->
     let Some((declared, state)) = settings.other_tables.as_ref().zip(files.state.as_ref()) else {
         return Ok(());
     };
-    if Files(&settings.fs).exists(declared)? {
+    // redb would turn a file that has lost its contents into a new database.
+    let is_truncated = state.kind == Some(StoreKind::Redb)
+        && kind_of_store(settings.fs.as_ref(), declared).is_none();
+    if Files(&settings.fs).exists(declared)? && !is_truncated {
         return Ok(());
     }
     let is_purged = groups_of(engine).any(|(.., group)| group.compacted.is_some());
     if !state.is_needed(is_purged) {
         return Ok(());
     }
-    let what = "the store of the state machine is missing. Put it back, or let the node rejoin under a \
-        new id. Only if the application can rebuild its state, create an empty store at this path";
+    let what = "the store of the state machine is missing or has no bytes. Put it back, or let the node \
+        rejoin under a new id. Only if the application can rebuild its state, create a new database at \
+        this path";
     Err(Error::Import { path: declared.clone(), what: what.to_owned() })
 }

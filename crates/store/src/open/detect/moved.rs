@@ -19,7 +19,7 @@ use crate::open::detect::not_found;
 use crate::open::detect::redb_files::{is_copy_beside, is_database};
 use crate::open::detect::walk::{Candidate, DirectoryContents, directory_store};
 use crate::open::{OpenError, reads};
-use crate::servers::Recognised;
+use crate::servers::{Recognised, original_of};
 use crate::target::imported;
 use crate::target::placeholder::Placeholder;
 use raftlog_model::remedy::{Precaution, Remedy};
@@ -33,7 +33,7 @@ pub(super) struct OldLogs {
     pub(super) imported: Vec<Candidate>,
     /// The FastLogs that an export keeps, oldest first.
     pub(super) exported: Vec<Candidate>,
-    /// Other logs that are named after a placeholder.
+    /// Other logs that are named after a placeholder or a state machine.
     pub(super) copies: Vec<Candidate>,
     /// The stores of state machines that still hold the log as it was at the import.
     pub(super) in_state: Vec<Candidate>,
@@ -141,6 +141,12 @@ impl OldLogs {
             files.iter().flat_map(|files| &files.state).any(|state| !state.may_hold_old_log);
         let taken = if has_no_log { &mut self.split_off } else { &mut self.in_state };
         taken.extend(candidates.extract_if(.., |one| one.path != fastlog && is_state(one)));
+        if let Some(state) = &state {
+            let is_its_copy = |one: &Candidate| {
+                original_of(&one.path).is_some_and(|original| is_same_place(fs, &original, state))
+            };
+            self.copies.extend(candidates.extract_if(.., |one| is_its_copy(one)));
+        }
 
         let Some(files) = files else { return };
         let is_at = |one: &Candidate, path: &Option<PathBuf>| {
