@@ -203,7 +203,7 @@ pub fn steps_without_leader(session: &Session, options: Options<'_>) -> Option<V
     let replaces_own_steps = match &plan {
         Plan::Recover(recovery) => !recovery.is_avoidable,
         Plan::Repair { members, .. } => members.iter().all(|member| member.path != path),
-        Plan::Prepared { .. } | Plan::Revert { .. } => true,
+        Plan::Prepared { .. } | Plan::Revert { .. } | Plan::Choose(_) | Plan::Gather(_) => true,
         Plan::Start { .. } | Plan::Restore { .. } | Plan::KeepOnly(_) | Plan::FromStore { .. } => {
             false
         }

@@ -11,6 +11,7 @@ pub(crate) mod flags;
 pub(crate) mod grammar;
 pub(crate) mod interruption;
 pub(crate) mod keys;
+pub(crate) mod later_writes;
 pub(crate) mod layout_file;
 pub(crate) mod location;
 pub(crate) mod nodes;

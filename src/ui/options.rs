@@ -11,10 +11,10 @@ use crate::model::change::Losses;
 use crate::model::remedy::{Advice, Loss, Rejoin, Remedy};
 use crate::repair::{Unused, UnusedKind};
 use crate::ui::changing::consent_flag;
-use crate::ui::location;
 use crate::ui::quote::{new_path, quoted_path};
 use crate::ui::remedy::{self, LostEntries, WordedRemedy};
 use crate::ui::step::{Rank, Step, append_remedy};
+use crate::ui::{later_writes, location};
 
 /// One thing that can be done with a node.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
@@ -85,15 +85,13 @@ impl<'o> Options<'o> {
         let is_safe_to_paste = self.assessment.kept_logs.is_empty()
             && (better.is_empty() || first.kind == Kind::Rebuild);
         let consent = if is_safe_to_paste { Consent::Given } else { Consent::Withheld };
-        let mut own = self.steps_of(first, consent);
+        let own = self.steps_of(first, consent);
         // In JSON, a remedy has only the commands that need no running server.
-        if self.has_remarks && !self.wants_copy && self.assessment.can_export_rest(first) {
-            let [export, repeat] =
-                steps_for_later_writes(self.path, &self.assessment.bases_with_entries(), self.path);
-            own.insert(0, export);
-            own.push(repeat);
+        if self.has_remarks && !self.wants_copy && first.repeats_writes_after.is_some() {
+            steps.extend(later_writes::around(own, self.assessment, self.path));
+        } else {
+            steps.extend(own);
         }
-        steps.extend(own);
         let others = self.assessment.options.iter().skip(1).filter(|it| !it.is_waiting());
         for other in others.filter(|it| it.kind != Kind::Start || !it.remedies.is_empty()) {
             let opening = Step::say("Only if the steps above do not succeed, continue as follows");
@@ -479,27 +477,6 @@ impl<'o> Options<'o> {
         }
         found
     }
-}
-
-/// The steps that save the writes after a hole in the log of `source`, and repeat them on the server.
-/// The script is written beside `node`. Without the `bases` that fill earlier holes, it would
-/// overwrite kept values with older ones.
-pub fn steps_for_later_writes(source: &Path, bases: &[PathBuf], node: &Path) -> [Step; 2] {
-    let script = new_path(&remedy::beside(node), ".later.sh");
-    let flags = format!("{} --prefix '' --overwrite --output script", base_flags(bases));
-    let export = location::command("export", source, &flags);
-    [
-        Step::both(
-            "save the intact writes after the damage in a script, which then contains your secrets",
-            format!("(umask 077; {export} > {script} || [ $? = 3 ])"),
-        ),
-        Step::both(
-            "when the server runs, and before clients write, repeat these writes. The script overwrites \
-             keys with their last known values, even those of a conditional write that may have failed, \
-             and repeats no deletion",
-            format!("RESTORE_UNCERTAIN=yes sh {script}"),
-        ).for_a_person(),
-    ]
 }
 
 pub fn base_flags(bases: &[PathBuf]) -> String {

@@ -23,7 +23,7 @@ use crate::vfs::FileKind;
 /// How a cluster with damaged nodes gets a leader again.
 #[derive(Default, Serialize, JsonSchema)]
 pub struct ClusterPlan {
-    /// `repair`, `restore`, `start`, `recover` or `prepared`.
+    /// `repair`, `restore`, `start`, `recover`, `prepared`, `choose` or `gather`.
     course: &'static str,
     /// The node from which the cluster is recovered.
     keep: Option<String>,
@@ -48,6 +48,8 @@ impl ClusterPlan {
             Plan::Repair { .. } | Plan::Revert { .. } => named("repair"),
             Plan::Restore { .. } => ClusterPlan { has_open_end: true, ..named("restore") },
             Plan::KeepOnly(_) => ClusterPlan { has_open_end: true, ..named("recover") },
+            Plan::Choose(_) => named("choose"),
+            Plan::Gather(_) => named("gather"),
             Plan::FromStore { node, .. } => {
                 ClusterPlan { keep: Some(text(node)), has_open_end: true, ..named("recover") }
             }
@@ -94,18 +96,23 @@ impl Session {
         }
         let mut request = self.assessing(&KnownArgs::default());
         request.member = member.cloned();
+        let names = Vec::from_iter(nodes.iter().map(|node| node.name.to_string_lossy()));
+        let subjects = nodes.iter().map(|node| node.subject().ok_or("it cannot be read"));
+        let subjects = &Vec::from_iter(names.iter().map(|name| &**name).zip(subjects));
         let mut planner = Planner {
             fs: &self.fs,
             clock: &self.clock,
             request,
             nodes: Vec::new(),
             backups: Vec::new(),
+            summaries: Vec::new(),
+            subjects,
         };
         let mut are_all_known = true;
         for node in nodes {
             let path = node.name.clone();
             match (&node.read, &node.home) {
-                (Ok(Stored::Summary(_)), _) => {}
+                (Ok(Stored::Summary(_)), _) => planner.summaries.push(path),
                 (Err(failure), _) if !self.is_known_despite(failure, &path) => {
                     are_all_known = false
                 }
@@ -119,6 +126,7 @@ impl Session {
         }
         // The order of the arguments decides nothing.
         planner.nodes.sort();
+        planner.summaries.sort();
         planner.backups.sort_by(|a, b| a.path.cmp(&b.path));
         match (planner.plan(comparison, &mut self.watch()), self.interruption.exit()) {
             // A node that is running, or whose path is mistyped, is not lost.
@@ -170,6 +178,33 @@ pub fn steps(
                 words::path(node)
             );
             vec![Step::both(say, location::command("verify", node, ""))]
+        }
+        Plan::Choose(why) => vec![
+            Step::say(why).escaped(),
+            Step::say(
+                "keep all nodes stopped, back up each of them, and compare again with only the nodes \
+                 whose history you want to keep",
+            ),
+        ],
+        Plan::Gather(summaries) => {
+            let names =
+                Vec::from_iter(summaries.iter().map(|path| words::path(path))).join(" and ");
+            let mut steps = vec![Step::say(format!(
+                "too few voters can start, and a summary has no entries to salvage. Keep all nodes stopped, \
+                 copy their data directories to one machine, and compare these copies. The damaged nodes are {names}"
+            ))];
+            let intact =
+                Vec::from_iter(given.iter().filter(|path| !summaries.contains(path)).cloned());
+            if !intact.is_empty() {
+                steps.push(
+                    Step::both(
+                        "only if the damaged nodes are permanently lost, continue without them",
+                        location::command_on_all("compare", &intact, flags),
+                    )
+                    .for_a_person(),
+                );
+            }
+            steps
         }
         Plan::KeepOnly(nodes) => vec![Step::both(
             "if no other voter can start, give up the damaged nodes, and any entries that only they have",

@@ -19,7 +19,6 @@ START_LATER = re.compile(r"start .* only after")
 START_ALONE = re.compile(r"\balone\b|--force-new-cluster|snapshot restore")
 EMPTY = re.compile(r"move aside the data directories of (.*)")
 FOR_NODE = re.compile(r"^then, for n(\d)\S*:$", re.MULTILINE)
-EXPORT = re.compile(r": (\(umask .*)")
 WITHOUT_LEADER = re.compile(r"steps for members without a leader in: (raftlog .*)")
 FROM_STORE = re.compile(r"have no leader, `.*?(etcd[uc]tl snapshot restore) n(\d)/(.*?)`")
 # The steps after this sentence are for an operator whose first choice has failed.
@@ -177,15 +176,13 @@ class ClusterFollower(Follower):
         result = report["result"]
         told = "\n".join(result["steps"])
         if "--write" not in command.split():
-            for export in EXPORT.findall(told):
-                self.run(export)
-            self.note_scripts(result["steps"])
             for write in commands_of(report):
                 if "--write" in write.split():
                     return self.obey(write, reports)
             if result["peers"]:
                 return self.obey(f"{command} --write", reports)
         self.transcript += [f"  step: {step}" for step in result["steps"]]
+        self.note_scripts(result["steps"])
         self.note_lost(result["lost"])
         if result["missing_voters"] or (result.get("plan") or {}).get("has_open_end"):
             self.lost.append((result["last_index"] + 1, math.inf))

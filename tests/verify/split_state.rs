@@ -195,3 +195,13 @@ fn an_empty_split_of_an_earlier_release_is_no_fault() {
     let archive = fixtures().join("embedding/7-purge-table.tar.gz");
     shell.run(0, &format!("mkdir v && tar xzf {} -C v && raftlog verify v", archive.display()));
 }
+
+#[test]
+fn the_old_files_are_found_from_the_node_if_the_fastlog_is_in_another_folder() {
+    let shell = Shell::new();
+    unpack("1-shared-file", shell.0.path());
+    shell.run(0, "mkdir -p v/db v/fast && cp n1/log.redb v/db");
+    let flags = "--to fastlog --in-place --other-tables-to v/db/state.redb";
+    shell.run(0, &format!("raftlog migrate v/db/log.redb v/fast/log {flags}"));
+    shell.run(0, "raftlog discard v && test ! -e v/db/.raftlog && raftlog verify v");
+}

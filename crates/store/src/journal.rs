@@ -193,15 +193,24 @@ pub struct Journal {
     /// 0.5.0 record neither this nor the next; see [`Journal::is_conversion`].
     #[serde(default)]
     pub converts: Option<bool>,
-    /// The last entry of each group after a change that has lost entries.
+    /// The last entry of each group after a change that has lost entries, or has conditions.
     #[serde(default)]
     pub ends: Option<Vec<GroupEnd>>,
+    /// See [`Journal::needs_leader`].
+    #[serde(default)]
+    pub needs_leader: Option<bool>,
 }
 
 impl Journal {
     /// Whether the change has converted or compacted the log.
     pub fn is_conversion(&self) -> bool {
         self.converts.unwrap_or(["compact", "migrate", "runbook"].contains(&self.command.as_str()))
+    }
+
+    /// Whether one of several voters must stay out of elections until a leader has sent it entries.
+    /// Releases up to 0.5.0 did not record that.
+    pub fn needs_leader(&self) -> bool {
+        self.needs_leader.unwrap_or(self.loses_entries && self.command == "repair")
     }
 
     /// All its swaps, in order.

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use raftlog_jobs::plan::{Plan, Recovery};
 
-use crate::assess::Error;
+use crate::assess::{Error, LaterWrites};
 use crate::change::Changed;
 use crate::commands::recover::{Recover, first_remedy, headline, refused, text};
 use crate::commands::rewind::{self, Rewind};
@@ -13,12 +13,11 @@ use crate::compare::recover::{self, Refusal};
 use crate::ui::changing::{self, consent_flag};
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::nodes::{Given, Located};
-use crate::ui::options::steps_for_later_writes;
 use crate::ui::plan::ClusterPlan;
 use crate::ui::report::{Exit, words};
 use crate::ui::session::{Answer, Session};
 use crate::ui::step::Step;
-use crate::ui::{errors, location};
+use crate::ui::{errors, later_writes, location};
 
 pub(super) fn follow(
     session: &Session,
@@ -56,6 +55,8 @@ pub(super) fn follow(
         }
         Plan::Restore { .. } => "a backup has more entries than a recovery would keep".to_owned(),
         Plan::KeepOnly(_) => "raftlog cannot use the damaged nodes for a recovery".to_owned(),
+        Plan::Choose(_) => "the nodes do not share one history".to_owned(),
+        Plan::Gather(_) => "the summary of a damaged node has no entries to salvage".to_owned(),
         Plan::FromStore { .. } => {
             "only the server's own tools can recover from a store without its log".to_owned()
         }
@@ -74,19 +75,11 @@ fn carry_out<R>(
 ) -> Result<recover::Plan> {
     let mut steps = Vec::from_iter(recovery.precautions().iter().map(Step::say));
     steps.push(Step::say("back up every remaining node before you start any of them"));
-    let mut source = recovery.later_writes.clone();
-    let mut bases = recovery.bases_of_later_writes.clone();
     let mut write = None;
+    let mut saved = None;
     if recovery.changes_node() && arguments.write {
-        let changed = prepare(session, arguments, recovery)?;
-        if source.as_ref() == Some(&recovery.keep) {
-            source = changed.kept.first().map(Into::into);
-        }
-        if let Some(base) = bases.iter_mut().find(|base| **base == recovery.keep)
-            && let Some(old_files) = changed.kept.first()
-        {
-            *base = old_files.into();
-        }
+        let changed;
+        (changed, saved) = prepare(session, arguments, recovery)?;
         answer.undo = Some(Step::run(location::command("revert", &recovery.keep, "")));
         answer.change = Some(changed);
     } else if recovery.changes_node() {
@@ -97,12 +90,12 @@ fn carry_out<R>(
         );
         write = Some(Step::both(say, session.context(Path::new("")).rerun_with(&flags)));
     }
-    let later_writes = source.map(|source| steps_for_later_writes(&source, &bases, &recovery.keep));
-    let (export, repeat) = later_writes.map(<(Step, Step)>::from).unzip();
-    steps.extend(export);
     steps.extend(write.clone());
+    if write.is_some() && recovery.saves_later_writes() {
+        steps.push(Step::say(later_writes::ANNOUNCEMENT));
+    }
     steps.extend(recovery.steps.iter().map(Step::say));
-    steps.extend(repeat);
+    steps.extend(saved.iter().flat_map(later_writes::repeating));
     let result = recovery.result(steps.iter().map(Step::to_string).collect());
     answer.text = headline(&result.recovery.keep, arguments.write, session.out);
     if recovery.has_open_end {
@@ -119,7 +112,11 @@ fn carry_out<R>(
     Ok(result)
 }
 
-fn prepare(session: &Session, arguments: &Recover, recovery: &Recovery) -> Result<Changed> {
+fn prepare(
+    session: &Session,
+    arguments: &Recover,
+    recovery: &Recovery,
+) -> Result<(Changed, Option<LaterWrites>)> {
     let dry_run = false;
     let mut node = session.lock_node(Recovery::origin(), &recovery.keep, dry_run)?;
     let context = session.context(&recovery.keep);

@@ -12,8 +12,9 @@ use crate::ui::changing::{self, InPlace};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::finding_parts::without_planned;
+use crate::ui::later_writes;
 use crate::ui::opening::source_found;
-use crate::ui::options::{Options, base_flags, steps_for_later_writes};
+use crate::ui::options::{Options, base_flags};
 use crate::ui::report::repaired::{self, Heading, Outcome};
 use crate::ui::report::{Exit, Sources, bases, findings, rewound, words};
 use crate::ui::session::{Answer, Session, exit_for_severity};
@@ -66,15 +67,12 @@ fn report(
         answer.text = rewound::text(&rewound, options.path, paint);
         answer.findings = rewound.findings;
     }
-    let has_rest = fixed.option.is_some_and(|fix| options.assessment.can_export_rest(&fix));
-    let old_files = fixed.changed.as_ref().and_then(|changed| changed.kept.first().cloned());
     match fixed.changed {
         Some(changed) => in_place.report(changed, fixed.new_log.as_deref(), answer),
         None => report_unchanged(session, options, answer),
     }
-    if let Some(old_files) = old_files.filter(|_| has_rest) {
-        let bases = options.assessment.bases_with_entries();
-        answer.next.steps(steps_for_later_writes(old_files.as_ref(), &bases, options.path));
+    if let Some(saved) = &fixed.later_writes {
+        answer.next.steps(later_writes::repeating(saved));
     }
     // The report on a new log has its own lines about the bases.
     if fixed.repaired.is_none() {

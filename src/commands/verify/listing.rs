@@ -9,6 +9,7 @@ use crate::change::Node;
 use crate::commands::verify::steps::{next_steps, step_for_unfinished, step_to_discard};
 use crate::commands::verify::{Verify, failure};
 use crate::commands::{compact, compare};
+use crate::gate;
 use crate::model::{Findings, Order, Severity};
 use crate::store::{Found, Level, journal};
 use crate::ui::destination::archives_in;
@@ -184,9 +185,9 @@ impl<'l> Listing<'l> {
         let is_changed =
             journal::concerning(session.fs.as_ref(), path).is_ok_and(|it| !it.is_empty());
         let node = is_changed.then(|| session.node(path).ok()).flatten();
-        plan.extend(
-            node.iter().flat_map(Node::conditions_of_start).map(|it| Step::say(it).escaped()),
-        );
+        if let Some(node) = node.filter(|node| !has_run_since_change(node, report)) {
+            plan.extend(node.conditions_of_start().iter().map(|say| Step::say(say).escaped()));
+        }
 
         let (paint, is_quiet) = (session.out, session.flags.messages.quiet);
         let is_at_end = self.has_steps_at_end();
@@ -385,4 +386,9 @@ fn samples_of(
         _ => Vec::new(),
     });
     samples
+}
+
+fn has_run_since_change(node: &Node, report: &Report) -> bool {
+    let change_and_state = node.last_change().zip(report.node.as_ref());
+    change_and_state.is_some_and(|(change, state)| gate::has_advanced(change, state) == Some(true))
 }

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{PAGE, follow, last_index, next_commands, rescue, truncate};
+use super::{PAGE, follow, last_index, later_writes, next_commands, rescue, truncate};
 use crate::support::case::Case;
 
 #[test]
@@ -212,8 +212,57 @@ fn vault_is_recovered_from_a_state_file_without_its_log() {
 }
 
 #[test]
-fn later_writes_are_exported_with_the_entries_of_all_nodes() {
+fn only_the_writes_after_a_common_hole_are_repeated() {
     let case = Case::at("repair/consul-common-hole");
-    case.says("recover n1 n2 n3", 3, &["export n3 --base n1 --base n2"]);
-    case.says("recover n1 n2 n3 --write --allow-loss entries", 3, &["1/old --base n2"]);
+    let report = case.json("recover n1 n2 n3 --write --allow-loss entries");
+    let kept = report["result"]["keep"].as_str().unwrap();
+    let steps = report["result"]["steps"].as_array().unwrap();
+    assert!(steps.last().unwrap().as_str().unwrap().ends_with("/later-writes.sh"), "{steps:?}");
+    let script = later_writes(&case, kept);
+    // A hole in n3 hides the last update of this key, which the kept node has.
+    assert!(!script.contains("pw3"), "{script}");
+    assert!(script.contains("{ certain; write"), "{script}");
+}
+
+#[test]
+fn damaged_nodes_of_two_clusters_are_not_recovered_together() {
+    let case = rescue("consul-cluster");
+    case.shell("rm -r n3; mv ../consul-snapshots/n3 .");
+    for node in ["n1", "n2", "n3"] {
+        case.zero(&format!("{node}/raft/raft.db"), 0, 2 * PAGE);
+    }
+    case.shell("rm n2/raft/raft.db; cp -a . ../before");
+    case.says("recover n1 n2 n3 --write --allow-loss", 12, &[]);
+    assert!(case.shell("diff -r . ../before").status.success());
+}
+
+#[test]
+fn a_copy_with_new_file_times_keeps_its_place_in_the_plan() {
+    let case = rescue("consul-cluster");
+    case.zero("n3/raft/raft.db", 118 * PAGE, PAGE);
+    case.says("repair n3 --in-place --base n1 --allow-loss entries", 0, &[]);
+    case.shell("touch -d tomorrow n3/raft/raft.db");
+    assert_eq!(case.json("compare n1 n3")["result"]["groups"][0]["may_lead"], json!([]));
+    // The node has caught up, but its journal seems newer than its log.
+    case.shell("cp n2/raft/raft.db n3/raft; touch -d yesterday n3/raft/raft.db");
+    assert!(case.json("compare n1 n3")["result"]["plan"].is_null());
+}
+
+#[test]
+fn an_application_is_recovered_from_a_node_on_another_machine() {
+    let case = Case::at("repair/two-clusters");
+    case.shell("mv staging/n? .; raftlog summary n3 > n3.summary");
+    case.shell("find n1 n2 -type f -exec truncate -s 100 {} +");
+    let plan = &follow(&case, "n1 n2 n3.summary")["plan"];
+    assert_eq!(plan["start"], json!(["n3.summary", "n1"]));
+}
+
+#[test]
+fn damaged_nodes_on_other_machines_are_asked_for() {
+    let case = rescue("consul-cluster");
+    truncate(&case, "n2/raft/raft.db", 200_704);
+    truncate(&case, "n3/raft/raft.db", 495_616);
+    case.shell("for n in n1 n2 n3; do raftlog summary $n > $n.summary; done");
+    let report = case.json("compare n1.summary n2.summary n3.summary");
+    assert_eq!(report["result"]["plan"]["course"], "gather");
 }

@@ -54,6 +54,11 @@ fn follow(case: &Case, given: &str) -> Value {
     }
 }
 
+/// The script that the first change of `node` has saved.
+fn later_writes(case: &Case, node: &str) -> String {
+    std::fs::read_to_string(case.dir.join(node).join(".raftlog/1/later-writes.sh")).unwrap()
+}
+
 fn last_index(case: &Case, node: &str) -> u64 {
     case.json(&format!("compare {node}"))["result"]["nodes"][0]["last_index"].as_u64().unwrap()
 }

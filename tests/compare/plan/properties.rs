@@ -12,17 +12,26 @@ use crate::support::{ci_or_deep, quick_or_ci, used_len};
 
 const NODES: [&str; 3] = ["n1", "n2", "n3"];
 const LAST_WRITE: u64 = 296;
+/// A server is rebuilt as the sole voter, and an application keeps its members.
+const FORMATS: [&str; 3] = ["boltdb", "redb", "fastlog"];
 
 fn seeds() -> impl Iterator<Item = u64> {
-    (0..quick_or_ci(3, ci_or_deep(12, 300))).inspect(|seed| println!("seed {seed}"))
+    (0..quick_or_ci(3, ci_or_deep(18, 300))).inspect(|seed| println!("seed {seed}"))
+}
+
+/// The largest file of the log of `node`.
+fn log_file(case: &Case, node: &str) -> String {
+    let found =
+        case.shell(&format!("find {node} -name raft.db -o -name '*.redb' -o -name '*1.seg'"));
+    String::from_utf8(found.stdout).unwrap().trim().to_owned()
 }
 
 fn damage(case: &Case, node: &str, random: &mut Rng) {
-    let log = format!("{node}/raft/raft.db");
+    let log = log_file(case, node);
     let pages = used_len(&std::fs::read(case.dir.join(&log)).unwrap()) / PAGE;
     let at = random.usize(pages / 3..pages) * PAGE;
     match random.u8(..5) {
-        0 if node != "n1" => case.remove(&log),
+        0 if node != "n1" && log.ends_with("raft.db") => case.remove(&log),
         0..3 => truncate(case, &log, at),
         _ => case.zero(&log, at, random.usize(2..12) * PAGE),
     }
@@ -30,6 +39,13 @@ fn damage(case: &Case, node: &str, random: &mut Rng) {
 
 fn damaged_cluster(seed: u64) -> Case {
     let case = rescue("consul-cluster");
+    // Every nine seeds have each format with each number of damaged nodes.
+    let format = FORMATS[((seed + seed / 3) % 3) as usize];
+    if format != "boltdb" {
+        case.shell(&format!(
+            "for n in n1 n2 n3; do mv $n old; mkdir $n; raftlog migrate old $n/log.{format} --to {format}; rm -r old; done"
+        ));
+    }
     case.shell("cp -a n2 intact");
     let mut random = Rng::with_seed(seed);
     let mut nodes = NODES;
@@ -91,7 +107,7 @@ fn the_leader_has_every_provable_write_and_any_other_loss_is_announced() {
         let leader = leader(&result);
         let last = last_index(&case, leader);
         assert!(last >= provable, "{last} of {provable}");
-        assert_eq!(case.start(leader)["answer"], "yes");
+        assert_eq!(case.json(&format!("verify {leader}"))["summary"]["errors"], 0);
         case.says(
             &format!("diff intact {leader} --index 2.. --ignore presence --ignore state"),
             0,
@@ -112,7 +128,11 @@ fn a_further_damaged_base_never_makes_the_result_worse() {
     for seed in seeds() {
         let kept = ["n1 n2 n3", "n1 n2 n3 b.tar.gz"].map(|given| {
             let case = damaged_cluster(seed);
-            case.zero("intact/raft/raft.db", Rng::with_seed(seed).usize(..100) * PAGE, 4 * PAGE);
+            case.zero(
+                &log_file(&case, "intact"),
+                Rng::with_seed(seed).usize(..100) * PAGE,
+                4 * PAGE,
+            );
             case.shell("raftlog backup intact b.tar.gz");
             if seed % 2 == 1 {
                 case.zero("b.tar.gz", PAGE, PAGE);

@@ -1,6 +1,6 @@
 //! What a sole voter gets from its bases, and from its own log.
 
-use super::{PAGE, last_index, next_commands, rescue, run, truncate};
+use super::{PAGE, last_index, later_writes, next_commands, rescue, run, truncate};
 use crate::support::case::Case;
 use crate::support::problem_codes;
 
@@ -44,16 +44,26 @@ fn verify_and_repair_both_report_a_base_that_contradicts_the_log() {
 }
 
 #[test]
-fn a_printed_command_saves_the_writes_after_a_hole() {
+fn a_printed_command_repeats_only_the_writes_after_a_hole() {
     let case = rescue("");
     case.zero("consul/raft/raft.db", 47 * PAGE, PAGE);
-    for command in ["verify consul", "repair consul --in-place --allow-loss entries"] {
-        let report = case.json(command);
-        let export =
-            next_commands(&report).into_iter().find(|step| step.contains("raftlog export"));
-        assert!(case.shell(export.unwrap()).status.success());
-        assert!(case.shell("grep f034 consul.later.sh && rm consul.later.sh").status.success());
-    }
+    let repair = "repair consul --in-place --allow-loss entries";
+    case.says(repair, 0, &["consul/.raftlog/1/later-writes.sh"]);
+    let script = later_writes(&case, "consul");
+    assert!(script.contains("f034"), "{script}");
+    let kept = String::from_utf8(case.shell("raftlog ls consul").stdout).unwrap();
+    let first_kept = kept.lines().next().unwrap();
+    assert!(!script.contains(&format!("\"{first_kept}\"")), "{first_kept}");
+    case.says("revert consul", 0, &[]);
+    assert!(!case.dir.join("consul/.raftlog/1").exists());
+}
+
+#[test]
+fn a_node_that_was_rewound_on_purpose_is_not_damaged() {
+    let case = rescue("");
+    case.says("backup consul b.tar.gz", 0, &[]);
+    case.says("rewind consul --before 300 --in-place --allow-loss entries", 0, &[]);
+    case.says("verify consul --base b.tar.gz", 0, &[]);
 }
 
 #[test]

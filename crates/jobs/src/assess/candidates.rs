@@ -11,8 +11,8 @@ use crate::change::{self, Change, Goal, Log, Node};
 use crate::event::Observer;
 use crate::gate::{self, Gate, Judged};
 use crate::model::change::Losses;
-use crate::model::remedy::{Advice, Disorder, Loss, Rejoin, Remedy};
-use crate::model::{Finding, Severity};
+use crate::model::remedy::{Advice, Disorder, Loss, Obstacle, Rejoin, Remedy};
+use crate::model::{Finding, LogIndex, Severity};
 use crate::store::servers::Voters;
 use crate::store::snapshots::{corrects_state, ends_mix_up};
 use crate::store::{Format, Found, Level, Snapshots, StoreError};
@@ -182,6 +182,14 @@ impl<'a> Assessor<'a> {
                 conditions.retain(|it| it != procedures::UNLESS_GROWN);
             }
             gate::procedures::end_with_step_of(server, loss.consent, conditions);
+        }
+        if voters == Voters::Sole {
+            for fix in
+                options.iter_mut().filter(|fix| fix.changes_node() && fix.loss.consent.entries)
+            {
+                fix.repeats_writes_after =
+                    fix.loss.last_kept().filter(|last| has_writes_after(report, *last));
+            }
         }
         Ok((voters, options))
     }
@@ -359,6 +367,7 @@ impl<'a> Assessor<'a> {
                 change.conditions.splice(..0, procedures::unless_grown(change.losses));
             }
             change.conditions.extend(procedures::conditions_of(remedy));
+            change.needs_leader |= matches!(remedy, Remedy::MoveAway(Obstacle::OneOfTwoVotes, _));
             // Later steps get the data from the other voters. Files that come back into their place
             // can show errors that were hidden until then.
             if remedy.loses() == Loss::OwnCopy || matches!(remedy, Remedy::Rearrange(..)) {
@@ -377,6 +386,7 @@ impl<'a> Assessor<'a> {
             conditions: judged.conditions,
             remedies: remedies.iter().copied().cloned().collect(),
             is_cure,
+            needs_leader: change.needs_leader,
             ..Fix::new(first.remedy.name(), Means::Files(Box::new(change)), loss)
         }))
     }
@@ -420,6 +430,14 @@ impl<'a> Assessor<'a> {
             judged => Ok(judged),
         }
     }
+}
+
+/// Whether the log has readable entries after `last`, and raftlog can export the keys of its server.
+pub(crate) fn has_writes_after(report: &Report, last: LogIndex) -> bool {
+    report.node.as_ref().is_some_and(|node| {
+        node.server.is_some_and(|server| server.operation.is_exported())
+            && node.logs.iter().any(|log| log.last.is_some_and(|id| id.index > last))
+    })
 }
 
 fn gives_up_files(fix: &Fix) -> bool {

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::assess::candidates::{Assessor, every_advice};
-use crate::assess::{Assessment, Fix, Means, Rebuild, Request};
+use crate::assess::{Assessment, Fix, LaterWrites, Means, Rebuild, Request};
 use crate::change::{self, Change, Changed, Goal, Installation, Lease, Node, Origin};
 use crate::event::Observer;
 use crate::model::change::{Action, Losses};
@@ -36,6 +36,8 @@ pub struct Fixed {
     pub changed: Option<Changed>,
     #[doc(hidden)]
     pub new_log: Option<PathBuf>,
+    #[doc(hidden)]
+    pub later_writes: Option<LaterWrites>,
 }
 
 /// Why a node was not repaired.
@@ -220,6 +222,11 @@ impl Request {
                 let mut change = assessor.write(means, lease, &mut fixed)?;
                 change.losses = change.losses.and(fix.loss.consent);
                 change.conditions.clone_from(&fix.conditions);
+                change.needs_leader = fix.needs_leader;
+                if let Some(last) = fix.repeats_writes_after.filter(|_| !self.dry_run) {
+                    fixed.later_writes =
+                        self.save_later_writes(path, last, lease, assessor.observer)?;
+                }
                 fixed.new_log = change.new_log.as_ref().map(|log| log.path.clone());
                 gate.execute(lease, origin, &change, assessor.observer)?
             }

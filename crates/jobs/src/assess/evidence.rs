@@ -6,8 +6,9 @@ use crate::assess::candidates::Assessor;
 use crate::assess::rebuild::BaseKind;
 use crate::assess::{Fix, Kind, Voters, procedures};
 use crate::model::remedy::Advice;
-use crate::model::{Finding, Rule, Severity};
+use crate::model::{Finding, LogIndex, Rule, Severity};
 use crate::repair::{BaseUse, UnusedKind};
+use crate::store::journal::{Recorded, Status};
 use crate::verify::{Answer, Report};
 
 impl Assessor<'_> {
@@ -71,6 +72,17 @@ impl Assessor<'_> {
             return None;
         }
         let found = format!("{path} has {}, which the node lacks", later.entries.words());
+        if let Some(change) = self.change_that_gave_up(later.entries.first()) {
+            let Recorded { number, journal, .. } = change;
+            let found = format!(
+                "{found}: change {number} ({}) gave up the entries from there on",
+                journal.command
+            );
+            report
+                .findings
+                .extend([Finding::note(Rule::LOST_COMMIT, found).as_severity(Severity::Info)]);
+            return None;
+        }
         if voters != Voters::Sole || !is_related {
             let found =
                 format!("{found}: if that is a copy of this node, the node has lost writes");
@@ -85,6 +97,21 @@ impl Assessor<'_> {
         report.findings.extend([Finding::note(Rule::LOST_COMMIT, found)]);
         let kind = if later.is_backup { BaseKind::Backup } else { BaseKind::Files };
         Some(self.restoring(Path::new(path), later.entries.last(), kind, is_related))
+    }
+
+    /// The change with which the operator has accepted that the log ends before the entry `first`.
+    fn change_that_gave_up(&self, first: LogIndex) -> Option<Recorded> {
+        let node = self.node()?;
+        let ends_before = |change: &&Recorded| {
+            let journal = &change.journal;
+            let mut ends = journal.ends.iter().flatten();
+            change.status == Status::Applied
+                && journal.loses_entries
+                && node.undoing(change).is_none()
+                && (journal.ends.is_none()
+                    || ends.any(|end| first.previous() == Some(LogIndex(end.index))))
+        };
+        node.changes().iter().rfind(ends_before).cloned()
     }
 }
 

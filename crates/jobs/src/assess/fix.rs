@@ -44,8 +44,13 @@ pub struct Fix {
     /// Whether the server would also start without it.
     #[doc(hidden)]
     pub is_tidying: bool,
+    /// The last entry that it keeps, if the log has later writes that can be repeated on the server.
+    #[doc(hidden)]
+    pub repeats_writes_after: Option<LogIndex>,
     /// Whether the node needs nothing else afterwards.
     pub(super) is_cure: bool,
+    /// Whether the node may start afterwards only when the other voters have elected a leader.
+    pub(super) needs_leader: bool,
 }
 
 /// What an option does. Of two that lose the same, the earlier kind is preferred.
@@ -180,7 +185,9 @@ impl Fix {
             uses_bases: false,
             backup: None,
             is_tidying: false,
+            repeats_writes_after: None,
             is_cure: false,
+            needs_leader: false,
         }
     }
 

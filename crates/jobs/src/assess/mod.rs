@@ -32,6 +32,7 @@ mod carry_out;
 mod evidence;
 mod fix;
 mod kept_logs;
+mod later_writes;
 mod new_log;
 mod new_state;
 mod procedures;
@@ -47,7 +48,7 @@ use std::sync::Arc;
 use crate::event::Observer;
 use crate::model::change::Losses;
 use crate::model::remedy::{Advice, Loss};
-use crate::model::{Finding, IoError, LogIndex};
+use crate::model::{Finding, IoError};
 use crate::repair::{BaseUse, Bases, Opening, Repaired};
 use crate::rewind::{self, Rescue};
 use crate::store::{DamagedStore, Format, OpenError, OpenOptions, Recognised, StoreError};
@@ -56,14 +57,15 @@ use crate::vfs::{Clock, Fs};
 use candidates::Assessor;
 
 pub use crate::store::servers::Voters;
+pub(crate) use candidates::has_writes_after;
 pub use carry_out::{Error, Fixed};
 pub use fix::{Cost, Fix, Kind, Need};
-pub(crate) use procedures::waits_for_leader;
 pub use side_by_side::Assessed;
 pub use status::Status;
 #[doc(hidden)]
 pub use {
     fix::Means,
+    later_writes::LaterWrites,
     new_log::Trial,
     rebuild::Rebuild,
     status::{by_relevance, is_consequence},
@@ -275,35 +277,12 @@ impl Assessment {
         self.options.iter().filter(|it| it.is_waiting()).filter(is_better)
     }
 
-    /// Whether `fix` leaves out readable entries whose writes a script can repeat.
-    #[doc(hidden)]
-    pub fn can_export_rest(&self, fix: &Fix) -> bool {
-        let is_cut = fix.changes_node() && fix.loss.consent.entries && self.voters == Voters::Sole;
-        is_cut && fix.loss.last_kept().is_some_and(|last| self.has_keys_after(last))
-    }
-
-    /// Whether the log has readable entries after `last`, and its server's keys can be exported.
-    pub(crate) fn has_keys_after(&self, last: LogIndex) -> bool {
-        self.report.node.as_ref().is_some_and(|node| {
-            let restore = node.server.and_then(|server| server.operation.keys?.restore);
-            restore.is_some()
-                && node.logs.iter().any(|log| log.last.is_some_and(|id| id.index > last))
-        })
-    }
-
-    /// The bases from which a repair takes entries.
-    #[doc(hidden)]
-    pub fn bases_with_entries(&self) -> Vec<PathBuf> {
-        let bases = self.repaired().into_iter().flat_map(|repaired| &repaired.account.bases);
-        bases.filter(|base| base.entries > 0).map(|base| PathBuf::from(&base.path)).collect()
-    }
-
     /// Whether the node can continue only after the other voters have elected a leader.
     #[doc(hidden)]
     pub fn needs_leader(&self) -> bool {
         self.recommended().is_some_and(|fix| {
             let drops_own_copy = fix.kind != Kind::NewLog && fix.loss.loses == Loss::OwnCopy;
-            fix.kind == Kind::Rejoin || drops_own_copy || waits_for_leader(&fix.conditions)
+            fix.kind == Kind::Rejoin || drops_own_copy || fix.needs_leader
         })
     }
 

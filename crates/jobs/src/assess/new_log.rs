@@ -192,13 +192,16 @@ impl Assessor<'_> {
         if loss.loses == Loss::LaterWrites {
             loss.loses = Loss::UnprovenEntries;
         }
-        let mut conditions = match advice.as_ref().map(|it| &it.remedy) {
-            Some(Remedy::StartAfterLeader { .. }) => vec![procedures::AFTER_LEADER.to_owned()],
-            _ if repaired.account.relies_on_peers && voters != Voters::Sole => {
-                vec![procedures::IF_ALL_PEERS.to_owned()]
-            }
-            _ if voters == Voters::Several => Vec::new(),
-            _ => procedures::unless_grown(loss.consent),
+        let remedy = advice.as_ref().map(|advice| &advice.remedy);
+        let needs_leader = matches!(remedy, Some(Remedy::StartAfterLeader { .. }));
+        let mut conditions = if needs_leader {
+            vec![procedures::AFTER_LEADER.to_owned()]
+        } else if repaired.account.relies_on_peers && voters != Voters::Sole {
+            vec![procedures::IF_ALL_PEERS.to_owned()]
+        } else if voters == Voters::Several {
+            Vec::new()
+        } else {
+            procedures::unless_grown(loss.consent)
         };
         let drops_torn_write = trial.description.format == Format::FastLog
             && repaired.findings.with_code(Rule::TORN_WRITE) > 0
@@ -211,6 +214,7 @@ impl Assessor<'_> {
             conditions,
             uses_bases: trial.needs_bases(),
             is_cure: trial.goal() == Goal::Starts,
+            needs_leader,
             ..self.salvaging(loss)
         }
     }

@@ -15,14 +15,6 @@ pub(super) const NOT_SOLE_VOTER: &str = "leave out --sole-voter. If the other vo
 pub(super) const AFTER_LEADER: &str = "start this node only after the other nodes have elected a \
     leader, which will send it the missing entries";
 
-const AFTER_ELECTION: &str = "start this node only after the other nodes have elected a leader";
-
-/// Whether a node with these conditions must stay out of an election. Journals store both sentences, so
-/// they must not be reworded.
-pub(crate) fn waits_for_leader(conditions: &[String]) -> bool {
-    conditions.iter().any(|condition| condition == AFTER_LEADER || condition == AFTER_ELECTION)
-}
-
 pub(super) const IF_ALL_PEERS: &str = "If the cluster has other voters, start this node only if the \
     bases were the current logs of all of them: otherwise let it rejoin as a new member";
 
@@ -97,7 +89,7 @@ pub(super) fn conditions_of(remedy: &Remedy) -> Vec<String> {
             later.filter(|it| it.command.is_empty()).filter_map(|it| it.say.clone()).collect()
         }
         Remedy::MoveAway(Obstacle::OneOfTwoVotes, _) => {
-            vec![AFTER_ELECTION.to_owned()]
+            vec!["start this node only after the other nodes have elected a leader".to_owned()]
         }
         _ => Vec::new(),
     }

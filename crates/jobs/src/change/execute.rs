@@ -122,7 +122,9 @@ impl Lease<'_> {
             keeps_elsewhere: change.keep_in.is_some(),
             loses_entries: change.losses.entries,
             converts: Some(change.converts),
-            ends: change.losses.entries.then(|| change.ends.clone()),
+            ends: (change.losses.entries || !change.conditions.is_empty())
+                .then(|| change.ends.clone()),
+            needs_leader: Some(change.needs_leader),
             position: change.position.clone(),
             untouched: Some(untouched.cloned().map(JournalPath).collect()),
             ..Journal::default()

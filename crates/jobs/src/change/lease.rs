@@ -94,6 +94,19 @@ impl<'c> Lease<'c> {
         Ok(crate::store::unused_name(self.node.fs.as_ref(), &first, ""))
     }
 
+    /// A path for a file that stays with the next change, until that is reverted or discarded.
+    pub(crate) fn attachment(&mut self, name: &str) -> Result<PathBuf, Error> {
+        Ok(self.work.at(&self.node.home)?.join(name))
+    }
+
+    /// Gives such a file to the owner of the node, and to nobody else.
+    pub(crate) fn share_attachment(&self, path: &Path) {
+        let fs = self.node.fs.as_ref();
+        if let (Ok(home), Ok(file)) = (fs.metadata(&self.node.home), fs.metadata(path)) {
+            let _needs_root = fs.hand_over(path, home.owner, file.mode);
+        }
+    }
+
     /// Refuses if a process writes a file at or below `paths`, and keeps servers from opening them.
     pub(super) fn lock<'p>(
         &mut self,

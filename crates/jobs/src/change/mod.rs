@@ -75,6 +75,8 @@ pub struct Change {
     pub(crate) position: Option<String>,
     /// See [`Journal::ends`](crate::store::journal::Journal::ends).
     pub(crate) ends: Vec<GroupEnd>,
+    /// See [`Journal::needs_leader`](crate::store::journal::Journal::needs_leader).
+    pub(crate) needs_leader: bool,
     /// Whether all new files are copies that raftlog has made of the node's sound files.
     pub(crate) converts: bool,
     /// The paths outside the node that it changes, and that may belong to another program.

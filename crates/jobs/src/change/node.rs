@@ -12,6 +12,7 @@ use crate::store::node_files::{NodeFiles, Role, is_application_file};
 use crate::store::open::app_files::app_files_at;
 use crate::store::open::recognise;
 use crate::store::servers::usual_format_at;
+use crate::store::target::placeholder::Placeholder;
 use crate::store::{Format, Found, OpenError, OpenOptions, Recognised, StoreError};
 use crate::vfs::{FileKind, Fs, parent_of};
 
@@ -89,6 +90,11 @@ impl Node {
             logs.extend(places.map(|place| Log::new(place, found.format)));
             if changes.is_empty() && found.copy_folder(fs.as_ref(), path).is_none() {
                 changes = journal::concerning(fs.as_ref(), &found.store)?;
+                if changes.is_empty()
+                    && let Some(placeholder) = distant_placeholder(fs, found)
+                {
+                    changes = journal::concerning(fs.as_ref(), &placeholder)?;
+                }
             }
         }
         parts.retain(|part| logs.iter().all(|log| log.path != *part));
@@ -224,11 +230,19 @@ impl Node {
         self.changes.iter().find(|change| !change.status.is_finished())
     }
 
-    /// What the operator must observe after its last change, unless its server has run since.
+    /// Its last change, if that is in effect.
+    pub fn last_change(&self) -> Option<&Recorded> {
+        self.changes.last().filter(|change| change.status == Status::Applied)
+    }
+
+    /// What the operator must observe after its last change, unless the times of its files show that its
+    /// server has run since.
     pub fn conditions_of_start(&self) -> &[String] {
         let fs = self.fs.as_ref();
-        let last = self.changes.last().filter(|it| it.status == Status::Applied);
-        let Some(last) = last.filter(|it| !it.journal.conditions.is_empty()) else { return &[] };
+        let Some(last) = self.last_change() else { return &[] };
+        if last.journal.conditions.is_empty() {
+            return &[];
+        }
         let written = |file: &Path| fs.metadata(file).ok().map(|found| found.modified_unix_ns);
         let files = files_below(fs, last.journal.watched.iter().map(|path| &**path));
         // The journal is written after the new files.
@@ -322,6 +336,16 @@ impl Node {
     fn spot_outside(&self, real: PathBuf) -> Spot {
         Spot { anchor: self.enter(parent_of(&real)).anchor, real }
     }
+}
+
+/// The journal of a conversion stays with the old log, which may be in another folder than the FastLog.
+fn distant_placeholder(fs: &Arc<dyn Fs>, found: &Recognised) -> Option<PathBuf> {
+    // Reading the record takes a pass over the log.
+    let is_near = Placeholder::near(fs.as_ref(), &found.store, &found.store).is_some();
+    if found.format != Format::FastLog || is_near {
+        return None;
+    }
+    Some(app_files_at(fs, &found.store, &found.path)?.placeholder?.path)
 }
 
 fn home_of_unfinished(error: &OpenError) -> Option<&Path> {

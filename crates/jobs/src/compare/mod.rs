@@ -155,6 +155,13 @@ pub enum Error {
     Cancelled,
 }
 
+impl Error {
+    /// Whether the observer has stopped the job.
+    pub(crate) fn is_stop(&self) -> bool {
+        matches!(self, Error::Cancelled | Error::Store(StoreError::Stopped))
+    }
+}
+
 fn group_words(group: &GroupId) -> String {
     group.name().map_or("an unnamed group".to_owned(), |name| format!("a group {name:?}"))
 }

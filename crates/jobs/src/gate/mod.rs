@@ -29,6 +29,7 @@ use crate::vfs::{Clock, Fs, parent_of};
 
 pub use loss::Forgone;
 pub use start::refuse_format;
+pub use undo::has_advanced;
 
 /// The gate of one node.
 #[derive(Clone, Copy)]

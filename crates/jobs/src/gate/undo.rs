@@ -44,6 +44,15 @@ pub(super) fn ends(node: &NodeState) -> Vec<GroupEnd> {
     node.logs.iter().filter_map(end_of_group).collect()
 }
 
+/// Whether `node` has other entries than `change` has left it with. Unlike the times of its files, the
+/// answer survives a copy. `None` for a change of release 0.4.0, which did not record them.
+pub fn has_advanced(change: &Recorded, node: &NodeState) -> Option<bool> {
+    match &change.journal.ends {
+        Some(left) => Some(*left != ends(node)),
+        None => Some(*change.journal.position.as_ref()? != position([node])),
+    }
+}
+
 /// Whether the `current` log continues what `change` has left, so that no more is lost than was accepted.
 fn has_reached_result(change: &Recorded, current: Option<&ReadLog>) -> bool {
     // A running server's log may be in a format that cannot be read live.

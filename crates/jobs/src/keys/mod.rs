@@ -4,6 +4,7 @@
 mod commits;
 mod contents;
 mod jobs;
+mod later_writes;
 mod restore;
 mod salvage;
 mod source;
@@ -147,14 +148,19 @@ impl KeySources {
         self.lone_state.as_ref()
     }
 
+    fn chain(&self, observer: &mut dyn Observer) -> Result<Chain<'_>, Error> {
+        let mut chain = Chain::of(&self.own, &self.bases, None, observer)
+            .map_err(|error| rewind::history::explain_restore(error, &self.own, &self.bases))?;
+        rewind::proof::check_bases(&mut chain, self.server, &self.scratch, observer)?;
+        Ok(chain)
+    }
+
     /// Loads a state, and applies the entries up to the wanted moment.
     ///
     /// # Errors
     /// See [`Error`].
     pub fn read(&self, observer: &mut dyn Observer) -> Result<State<'_>, Error> {
-        let mut chain = Chain::of(&self.own, &self.bases, None, observer)
-            .map_err(|error| rewind::history::explain_restore(error, &self.own, &self.bases))?;
-        rewind::proof::check_bases(&mut chain, self.server, &self.scratch, observer)?;
+        let mut chain = self.chain(observer)?;
         chain.add_apart()?;
         let replayed = start::replay_best(self, &chain, observer)?;
         let term = chain.entry(replayed.index)?.map(|entry| entry.term);

@@ -15,11 +15,11 @@ const TRANSACTION_KEYS_MAX: usize = 64;
 
 const FUNCTIONS: &str = r#"written=0 existing=0 skipped=0 missing=0 failed=0 failed_in_a_row=0
 
-# report written|exists|skipped|missing|failed NAME [REASON]
+# report written|deleted|exists|skipped|missing|failed NAME [REASON]
 report() {
     printf '%-8s %s\n' "$1" "$2${3:+: $3}"
     case $1 in
-    written) written=$((written + 1)) failed_in_a_row=0 ;;
+    written | deleted) written=$((written + 1)) failed_in_a_row=0 ;;
     exists) existing=$((existing + 1)) failed_in_a_row=0 ;;
     skipped) skipped=$((skipped + 1)) ;;
     missing) missing=$((missing + 1)) ;;
@@ -129,7 +129,7 @@ pub struct Restored {
 }
 
 impl Restored {
-    fn add(&mut self, key: &[u8], left_out: Option<LeftOut>) {
+    pub(super) fn add(&mut self, key: &[u8], left_out: Option<LeftOut>) {
         *match &left_out {
             None => &mut self.written,
             Some(LeftOut::Held(_)) => &mut self.held,
@@ -143,7 +143,7 @@ impl Restored {
 }
 
 /// Text from a file as one word of printable ASCII.
-fn word(text: &[u8]) -> String {
+pub(super) fn word(text: &[u8]) -> String {
     let shown = text.iter().map(|byte| match byte {
         b'"' | b'\'' => char::from(*byte).to_string(),
         _ => byte.escape_ascii().to_string(),
@@ -198,9 +198,33 @@ impl Restoration<'_> {
         write: &mut dyn FnMut(&str) -> ControlFlow<()>,
     ) -> Result<Restored, Error> {
         let mut restored = Restored::default();
+        let _seen_at_next_write = write(&self.beginning(state));
+        self.write_keys(state, &mut restored, observer, write)?;
+        let selection = &state.opened.request.selection;
+        let wants_all = self.namespaces.is_empty() && *selection == Selection::Prefix(Vec::new());
+        let ending = if self.form == Form::Json {
+            "\n]\n"
+        } else if restored.written == 0 && restored.left_out.is_empty() && !wants_all {
+            "\n{ finish 'no key was selected'; }\n"
+        } else if !state.replayed.keys.is_complete(selection.span())? {
+            "\n{ uncertain; [ $mode != check ] || finish \"the list of keys is $unless\"; finish; }\n"
+        } else {
+            "\nfinish\n"
+        };
+        let _seen_by_caller = write(ending);
+        Ok(restored)
+    }
+
+    /// The part between the beginning and the ending.
+    pub(super) fn write_keys(
+        &self,
+        state: &State<'_>,
+        restored: &mut Restored,
+        observer: &mut dyn Observer,
+        write: &mut dyn FnMut(&str) -> ControlFlow<()>,
+    ) -> Result<(), Error> {
         let mut batches =
             ["certain", "uncertain", "perhaps_held"].map(|kind| Batch { kind, ..Batch::default() });
-        let _seen_at_next_write = write(&self.beginning(state));
         state.each(observer, &mut |key, record| {
             if !self.includes(key) {
                 return Ok(ControlFlow::Continue(()));
@@ -218,22 +242,17 @@ impl Restoration<'_> {
             restored.add(key, left_out);
             Ok(write(&text))
         })?;
-        let selection = &state.opened.request.selection;
-        let wants_all = self.namespaces.is_empty() && *selection == Selection::Prefix(Vec::new());
-        let ending = if self.form == Form::Json {
-            "\n]\n"
-        } else if restored.written == 0 && restored.left_out.is_empty() && !wants_all {
-            "\n{ finish 'no key was selected'; }\n"
-        } else if !state.replayed.keys.is_complete(selection.span())? {
-            "\n{ uncertain; [ $mode != check ] || finish \"the list of keys is $unless\"; finish; }\n"
-        } else {
-            "\nfinish\n"
-        };
-        let _seen_by_caller = write(&(batches.each_mut().map(Batch::take).concat() + ending));
-        Ok(restored)
+        let _seen_at_next_write = write(&batches.each_mut().map(Batch::take).concat());
+        Ok(())
     }
 
     fn beginning(&self, state: &State<'_>) -> String {
+        let server = state.opened.server.name;
+        self.beginning_with(&format!("Restores keys of {server} as they were {}", state.moment()))
+    }
+
+    /// `purpose` is the first sentence of a script.
+    pub(super) fn beginning_with(&self, purpose: &str) -> String {
         let (mode, effect) = match self.form {
             Form::Json => return "[".to_owned(),
             Form::Script => (
@@ -247,11 +266,9 @@ impl Restoration<'_> {
         };
         let Restore { about_client, functions, .. } = self.restore;
         format!(
-            "#!/bin/sh\n# Restores keys of {} as they were {}.\n# {effect}.\n{about_client}\
+            "#!/bin/sh\n# {purpose}.\n# {effect}.\n{about_client}\
              # It skips uncertain keys unless RESTORE_UNCERTAIN is yes, and exits with 1 if a key is still missing.\n\n\
-             {GUARD}wanted={mode}\n{FUNCTIONS}\n{functions}\n",
-            state.opened.server.name,
-            state.moment()
+             {GUARD}wanted={mode}\n{FUNCTIONS}\n{functions}\n"
         )
     }
 

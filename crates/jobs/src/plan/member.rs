@@ -3,16 +3,17 @@
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
-use crate::assess::{self, Assessment, Kind, waits_for_leader};
+use crate::assess::{self, Assessment, Kind};
 use crate::change::Node;
 use crate::compare::nodes::{Comparison, NodeView, WhyNotKind};
 use crate::event::Observer;
+use crate::gate;
 use crate::model::remedy::Loss;
 use crate::model::{LogIndex, Rule};
 use crate::plan::recovery::end_of;
 use crate::plan::{Plan, Planner, can_vote, is_of_other_cluster, procedures, views};
 use crate::repair::UnusedKind;
-use crate::store::journal::Status;
+use crate::store::journal::Recorded;
 use crate::store::snapshots::Snapshots;
 use crate::store::{Found, Level, Recognised, StoreError};
 
@@ -153,7 +154,7 @@ impl Planner<'_> {
         };
         let view = views(comparison).iter().find(|view| *path == *view.path);
         member.condition = match member.condition_by_files(view) {
-            Condition::Ready if self.waits_for_leader(path) => Condition::Waiting,
+            Condition::Ready if self.waits_for_leader(path, observer) => Condition::Waiting,
             Condition::Lost | Condition::RepairableForLeader
                 if self.may_be_foreign(&member, comparison) =>
             {
@@ -164,21 +165,37 @@ impl Planner<'_> {
         Ok(member)
     }
 
-    pub(super) fn waits_for_leader(&self, path: &Path) -> bool {
-        let node = Node::at(self.fs, path, &self.request.check.open);
-        node.is_ok_and(|node| waits_for_leader(node.conditions_of_start()))
+    /// The last change of the node at `path`, if it `is_wanted`, and whether the node has received or
+    /// written entries since.
+    fn last_change(
+        &self,
+        path: &Path,
+        is_wanted: impl Fn(&Recorded) -> bool,
+        observer: &mut dyn Observer,
+    ) -> Option<(Recorded, bool)> {
+        let node = Node::at(self.fs, path, &self.request.check.open).ok()?;
+        let change = node.last_change().filter(|change| is_wanted(change))?;
+        let state = self.request.check.run(self.fs, self.clock, path, observer).node?;
+        let has_advanced = gate::has_advanced(change, &state);
+        Some((change.clone(), has_advanced.unwrap_or(node.conditions_of_start().is_empty())))
+    }
+
+    pub(super) fn waits_for_leader(&self, path: &Path, observer: &mut dyn Observer) -> bool {
+        let change = self.last_change(path, |change| change.journal.needs_leader(), observer);
+        change.is_some_and(|(_, has_advanced)| !has_advanced)
     }
 
     /// A recovery records its remaining steps as the conditions of its change.
-    pub(super) fn prepared(&self, path: &Path, comparison: Option<&Comparison>) -> Option<Plan> {
-        let node = Node::at(self.fs, path, &self.request.check.open).ok()?;
-        let change = node.changes().last().filter(|change| change.status == Status::Applied)?;
-        if !super::Recovery::origin().has_made(change) {
-            return None;
-        }
+    pub(super) fn prepared(
+        &self,
+        path: &Path,
+        comparison: Option<&Comparison>,
+        observer: &mut dyn Observer,
+    ) -> Option<Plan> {
+        let is_recovery = |change: &Recorded| super::Recovery::origin().has_made(change);
+        let (change, has_advanced) = self.last_change(path, is_recovery, observer)?;
         let own = views(comparison).iter().find(|view| *path == *view.path);
-        let steps = node.conditions_of_start().to_vec();
-        if steps.is_empty() {
+        if has_advanced {
             // The recovery has given it a new cluster id, so the old nodes outnumber it.
             let is_outnumbered = is_of_other_cluster(own?) && comparison?.can_elect() != Some(true);
             let steps = procedures::after_first_run(path);
@@ -194,7 +211,7 @@ impl Planner<'_> {
                 ahead: PathBuf::from(&newest.path),
             });
         }
-        Some(Plan::Prepared { node: path.to_owned(), steps })
+        Some(Plan::Prepared { node: path.to_owned(), steps: change.journal.conditions })
     }
 
     /// Whether an intact node contradicts the salvage of a log that the comparison could not open.

@@ -1,6 +1,7 @@
 //! Decides how a cluster with damaged nodes gets a leader again. Each node is assessed with all other
 //! nodes and backups as its bases. `compare`, `recover` and `verify --base` print parts of this plan.
 
+mod histories;
 mod member;
 mod procedures;
 mod recovery;
@@ -11,7 +12,7 @@ use std::sync::Arc;
 
 use crate::assess;
 use crate::compare::nodes::{
-    Comparison, ConflictKind, LeftOutKind, NodeView, Standing, WhyNot, WhyNotKind,
+    Compared, Comparison, ConflictKind, LeftOutKind, NodeView, Standing, WhyNot, WhyNotKind,
 };
 use crate::event::Observer;
 use crate::model::{Finding, LogIndex, Order, Rule, Severity, Term};
@@ -31,6 +32,9 @@ pub struct Planner<'p> {
     /// The data directories and logs.
     pub nodes: Vec<PathBuf>,
     pub backups: Vec<Backup>,
+    pub summaries: Vec<PathBuf>,
+    /// All of these, as they were compared.
+    pub subjects: &'p [(&'p str, Result<Compared<'p>, &'p str>)],
 }
 
 pub struct Backup {
@@ -65,6 +69,10 @@ pub enum Plan {
         node: PathBuf,
         last: LogIndex,
     },
+    /// The damaged nodes do not share one history, for this reason. The operator must choose among them.
+    Choose(String),
+    /// The damaged nodes of which only these summaries were given are needed here for a salvage.
+    Gather(Vec<PathBuf>),
     Recover(Box<Recovery>),
     /// A recovery has prepared this node, and the other nodes have not joined it yet.
     Prepared {
@@ -93,8 +101,10 @@ impl Plan {
 /// The assessed nodes.
 struct Cluster<'c> {
     members: Vec<Member>,
-    /// `None` if no log can be opened.
+    /// The comparison of those that stand for voters. `None` if no log can be opened.
     comparison: Option<&'c Comparison>,
+    /// The rows of all that was given, including the backups.
+    given: &'c [NodeView],
     voters: usize,
     /// The summaries and backups that stand for usable voters on other machines.
     remote: Vec<&'c NodeView>,
@@ -110,16 +120,18 @@ impl Planner<'_> {
         mut comparison: Option<&mut Comparison>,
         observer: &mut dyn Observer,
     ) -> Result<Option<Plan>, StoreError> {
+        let is_sound = comparison.as_ref().is_some_and(|found| found.standing() == Standing::Sound);
+        let without_backups = self.without_backups(comparison.as_deref(), observer)?;
+        let of_voters = without_backups.as_ref().map_or(comparison.as_deref(), Option::as_ref);
         if let Some(prepared) =
-            self.nodes.iter().find_map(|path| self.prepared(path, comparison.as_deref()))
+            self.nodes.iter().find_map(|path| self.prepared(path, of_voters, observer))
         {
             return Ok(Some(prepared));
         }
-        let is_sound = comparison.as_ref().is_some_and(|found| found.standing() == Standing::Sound);
-        if is_sound && !self.nodes.iter().any(|path| self.waits_for_leader(path)) {
+        if is_sound && !self.nodes.iter().any(|path| self.waits_for_leader(path, observer)) {
             return Ok(None);
         }
-        let cluster = self.assess_all(comparison.as_deref(), observer)?;
+        let cluster = self.assess_all(of_voters, views(comparison.as_deref()), observer)?;
         let has_majority = cluster.has_majority();
         let waiting = cluster.paths(Condition::Waiting);
         let plan = self.choose(cluster, observer)?;
@@ -131,9 +143,39 @@ impl Planner<'_> {
         Ok(plan)
     }
 
+    /// Compares again without the backups, if every voter was given in another way. A backup is then only a
+    /// base, and must not make a node look like a copy. The inner `None` means that no log can be opened.
+    fn without_backups(
+        &self,
+        comparison: Option<&Comparison>,
+        observer: &mut dyn Observer,
+    ) -> Result<Option<Option<Comparison>>, StoreError> {
+        let Some([verdict]) = comparison.map(|found| found.outcome.cluster.groups.as_slice())
+        else {
+            return Ok(None);
+        };
+        let given = (self.nodes.len() + self.summaries.len()) as u64;
+        if self.backups.is_empty() || given < verdict.voters.unwrap_or(2) {
+            return Ok(None);
+        }
+        let mut subjects = self.subjects.to_vec();
+        subjects.retain(|(name, _)| self.backups.iter().all(|backup| backup.path != **name));
+        match Comparison::with_wording(
+            self.fs.as_ref(),
+            &subjects,
+            Some(&verdict.group),
+            None,
+            observer,
+        ) {
+            Err(error) if error.is_stop() => Err(StoreError::Stopped),
+            compared => Ok(Some(compared.ok())),
+        }
+    }
+
     fn assess_all<'c>(
         &self,
         comparison: Option<&'c Comparison>,
+        given: &'c [NodeView],
         observer: &mut dyn Observer,
     ) -> Result<Cluster<'c>, StoreError> {
         let members = self.nodes.iter().map(|path| self.assess(path, comparison, observer));
@@ -158,7 +200,7 @@ impl Planner<'_> {
             .filter(|view| !is_copy(view))
             .take(voters.saturating_sub(members.len()))
             .collect();
-        Ok(Cluster { members, comparison, voters, remote })
+        Ok(Cluster { members, comparison, given, voters, remote })
     }
 
     fn choose(
@@ -192,8 +234,12 @@ impl Planner<'_> {
                 has_bases.then_some(Plan::Repair { members: repairs, later: cluster.members })
             );
         }
-        if cluster.needs_decision() || !cluster.members.iter().any(Member::starts_later) {
+        if cluster.needs_decision() {
             return Ok(None);
+        }
+        if !cluster.members.iter().any(Member::starts_later) {
+            let damaged = self.damaged_summaries(cluster.comparison);
+            return Ok((!has_majority && !damaged.is_empty()).then_some(Plan::Gather(damaged)));
         }
         if !has_majority {
             return self.recover(&cluster, observer);
@@ -201,6 +247,19 @@ impl Planner<'_> {
         let first = cluster.ready();
         cluster.members.retain(Member::starts_later);
         Ok(Some(Plan::Start { first, later: cluster.members }))
+    }
+
+    /// The summaries of nodes that cannot start, but may have entries that the intact nodes lack.
+    fn damaged_summaries(&self, comparison: Option<&Comparison>) -> Vec<PathBuf> {
+        let is_damaged = |view: &NodeView| {
+            view.why_not.as_ref().is_some_and(|why| why.kind == WhyNotKind::Fault)
+                || view.left_out.as_ref().is_some_and(|why| why.kind == LeftOutKind::Unreadable)
+        };
+        let mut damaged = self.summaries.clone();
+        damaged.retain(|path| {
+            views(comparison).iter().any(|view| *path == *view.path && is_damaged(view))
+        });
+        damaged
     }
 }
 

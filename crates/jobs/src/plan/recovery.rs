@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::assess::{self, Error};
+use crate::assess::{self, Error, LaterWrites, has_writes_after};
 use crate::change::{Changed, Installation, Lease, Origin};
 use crate::compare::nodes::NodeView;
 use crate::compare::recover::{self, Refusal};
@@ -18,8 +18,8 @@ use crate::plan::{
     Backup, Cluster, Member, Plan, Planner, can_vote, is_of_other_cluster, procedures, views,
 };
 use crate::rewind::Purpose;
-use crate::store::StoreError;
 use crate::store::target::Target;
+use crate::store::{Format, StoreError};
 
 /// A recovery from the node for which the given files can save the most.
 pub struct Recovery {
@@ -38,16 +38,39 @@ pub struct Recovery {
     pub first: Vec<PathBuf>,
     /// The nodes whose data is given up.
     pub emptied: Vec<PathBuf>,
-    /// A node from which the writes after a hole can be exported.
-    pub later_writes: Option<PathBuf>,
-    /// The nodes and backups that may fill its other holes.
-    pub bases_of_later_writes: Vec<PathBuf>,
     /// What the operator does once the node is prepared, in sentences.
     pub steps: Vec<String>,
+    /// The node that has intact writes after a hole, and the bases that may fill its other holes.
+    later_writes: Option<(PathBuf, Vec<PathBuf>)>,
     /// The empty directories among the nodes. Their data may still exist.
     pub(super) blank: Vec<PathBuf>,
     pub(super) way: Way,
     request: assess::Request,
+}
+
+/// The node from which the cluster is recovered.
+struct Kept<'m> {
+    path: PathBuf,
+    /// `None` for a node on another machine.
+    member: Option<&'m Member>,
+    end: (Term, LogIndex),
+    way: Way,
+}
+
+impl<'m> From<Survivor<'m>> for Kept<'m> {
+    fn from(Survivor { member, end, way }: Survivor<'m>) -> Kept<'m> {
+        Kept { path: member.path.clone(), member: Some(member), end, way }
+    }
+}
+
+impl Kept<'_> {
+    /// Only an application's node needs no preparation, and so can be kept without its files.
+    fn on_other_machine(view: &NodeView) -> Option<Self> {
+        let is_embedded =
+            [Format::Redb, Format::FastLog].iter().any(|format| format.as_str() == view.format);
+        let end = end_of(view).filter(|_| is_embedded)?;
+        Some(Kept { path: PathBuf::from(&view.path), member: None, end, way: Way::Unchanged })
+    }
 }
 
 pub(super) fn end_of(view: &NodeView) -> Option<(Term, LogIndex)> {
@@ -61,7 +84,11 @@ impl Planner<'_> {
         cluster: &Cluster<'_>,
         observer: &mut dyn Observer,
     ) -> Result<Option<Plan>, StoreError> {
-        let survivors = self.survivors(&cluster.members, observer)?;
+        let salvaged = self.with_salvaged_logs(&cluster.members, observer);
+        if let Some(why) = self.contradiction(&cluster.members, &salvaged, observer)? {
+            return Ok(Some(Plan::Choose(why)));
+        }
+        let survivors = self.survivors(&cluster.members, &salvaged, observer)?;
         let best = survivors.into_iter().min_by_key(|survivor| Reverse(self.rank(survivor)));
         let end = best.as_ref().map(|best| best.end);
         if let Some(comparison) = cluster.comparison
@@ -85,12 +112,21 @@ impl Planner<'_> {
             return Ok(Some(Plan::FromStore { node: member.path.clone(), last }));
         }
         let has_steps = cluster.comparison.is_some_and(|found| found.is_recovered_by_steps);
-        let is_remote_ahead = cluster.remote.iter().any(|view| end_of(view) > end);
-        if (best.is_none() || is_remote_ahead) && !cluster.ready().is_empty() {
-            return Ok(has_steps.then(|| Plan::KeepOnly(cluster.ready())));
+        let ahead = cluster.remote.iter().filter(|view| end_of(view) > end);
+        let remote = ahead.max_by_key(|view| end_of(view));
+        if has_steps && (best.is_none() || remote.is_some()) && !cluster.ready().is_empty() {
+            return Ok(Some(Plan::KeepOnly(cluster.ready())));
         }
-        let restore = self.restore_beyond(cluster, end, observer);
-        Ok(restore.or_else(|| Some(Plan::Recover(Box::new(Recovery::of(best?, cluster, self))))))
+        let kept = match remote {
+            Some(view) => Kept::on_other_machine(view),
+            None => best.map(Kept::from),
+        };
+        if let Some(restore) =
+            self.restore_beyond(cluster, end.max(remote.and_then(|view| end_of(view))), observer)
+        {
+            return Ok(Some(restore));
+        }
+        Ok(kept.map(|kept| Plan::Recover(Box::new(Recovery::of(kept, cluster, self)))))
     }
 
     /// The most recent log wins, as in an election. The rest only saves the operator work.
@@ -117,7 +153,7 @@ impl Planner<'_> {
         observer: &mut dyn Observer,
     ) -> Option<Plan> {
         let usable = self.backups.iter().filter_map(|backup| {
-            let view = views(cluster.comparison).iter().find(|view| backup.path == *view.path)?;
+            let view = cluster.given.iter().find(|view| backup.path == *view.path)?;
             let reached = end_of(view).filter(|reached| Some(*reached) > end)?;
             // `restore` refuses the backup of a damaged node.
             let report = self.request.check.run(self.fs, self.clock, &backup.path, observer);
@@ -151,11 +187,16 @@ impl Member {
         }
     }
 
+    /// The term and the index of the last entry that can be read without a salvage.
+    fn end(&self) -> Option<(Term, LogIndex)> {
+        self.assessment.report.node.as_ref()?.logs.first()?.recency()
+    }
+
     /// The last entry of which its files know, unless a leader of `term` has replaced the end of its log.
     pub(super) fn last_known(&self, term: Term) -> Option<LogIndex> {
         let log = self.assessment.report.node.as_ref().and_then(|node| node.logs.first());
         let committed = log.and_then(|log| log.state.hard.commit.max(log.applied));
-        let end = log.and_then(|log| log.recency());
+        let end = self.end();
         if self.has_known_end() && end.is_some_and(|(last_term, _)| last_term < term) {
             return committed;
         }
@@ -168,7 +209,7 @@ impl Member {
     /// Its bases that open without a repair, and do not contradict it.
     fn readable_bases(&self, cluster: &Cluster<'_>) -> Vec<PathBuf> {
         let has_entries = |path: &String| {
-            let view = views(cluster.comparison).iter().find(|view| view.path == *path);
+            let view = cluster.given.iter().find(|view| view.path == *path);
             view.is_some_and(|view| view.last_index.is_some() && !is_of_other_cluster(view))
         };
         let bases =
@@ -195,14 +236,15 @@ impl Member {
 
 impl Recovery {
     fn of(
-        Survivor { member, end: (last_term, last_index), way }: Survivor<'_>,
+        Kept { path: keep, member, end: (last_term, last_index), way }: Kept<'_>,
         cluster: &Cluster<'_>,
         planner: &Planner<'_>,
     ) -> Recovery {
         let members = &cluster.members;
         let in_logs = members.iter().filter_map(|other| other.last_known(last_term));
         let in_states = members.iter().filter_map(|other| planner.last_beside_lost_log(other));
-        let in_summaries_and_backups = views(cluster.comparison)
+        let in_summaries_and_backups = cluster
+            .given
             .iter()
             .filter(|view| !is_of_other_cluster(view))
             .filter(|view| planner.nodes.iter().all(|path| *path != *view.path))
@@ -215,23 +257,25 @@ impl Recovery {
             .and_then(|(first, last)| IndexRange::new(first, last));
         let missing_voters = cluster.voters.saturating_sub(members.len() + cluster.remote.len());
         let known_ends = members.iter().filter(|other| other.has_known_end()).count();
-        let exportable = members
-            .iter()
-            .filter(|other| lost.is_some() && other.assessment.has_keys_after(last_index))
-            .max_by_key(|other| other.last_known(last_term));
-        let mut first = vec![member.path.clone()];
-        let mut emptied = Vec::from_iter(
-            members.iter().map(|other| other.path.clone()).filter(|path| *path != member.path),
-        );
+        // The later entries of a deposed leader were never committed.
+        let has_later_writes = |other: &&Member| {
+            has_writes_after(&other.assessment.report, last_index)
+                && other.end().is_some_and(|(term, _)| term >= last_term)
+        };
+        let source_of_later_writes =
+            members.iter().filter(has_later_writes).max_by_key(|other| other.end());
+        let mut first = vec![keep.clone()];
+        let mut emptied = Vec::from_iter(members.iter().map(|other| other.path.clone()));
+        emptied.retain(|path| *path != keep);
         if !matches!(way, Way::Rebuild { .. }) {
             // In a bare majority, nobody is elected without the vote of the kept node.
-            first.extend(cluster.ready().into_iter().filter(|path| *path != member.path));
+            first.extend(cluster.ready().into_iter().filter(|path| *path != keep));
             emptied.retain(|path| !first.contains(path));
             first.extend(emptied.iter().cloned());
             first.truncate(cluster.majority());
         }
         let mut recovery = Recovery {
-            keep: member.path.clone(),
+            keep,
             last_index,
             last_term,
             lost,
@@ -242,17 +286,18 @@ impl Recovery {
                 && cluster.ready().len() + missing_voters >= cluster.majority(),
             first,
             emptied,
-            later_writes: exportable.map(|other| other.path.clone()),
-            bases_of_later_writes: exportable
-                .map(|other| other.readable_bases(cluster))
-                .unwrap_or_default(),
+            later_writes: source_of_later_writes
+                .map(|source| (source.path.clone(), source.readable_bases(cluster))),
             steps: Vec::new(),
             blank: planner.nodes.iter().filter(|path| planner.is_blank(path)).cloned().collect(),
             way,
-            request: member.request.clone(),
+            request: member.map_or(&planner.request, |member| &member.request).clone(),
         };
-        recovery.steps =
-            procedures::after_preparation(&recovery, member.description(), cluster.majority());
+        recovery.steps = procedures::after_preparation(
+            &recovery,
+            member.and_then(Member::description),
+            cluster.majority(),
+        );
         recovery
     }
 
@@ -277,6 +322,11 @@ impl Recovery {
 
     pub fn changes_node(&self) -> bool {
         !matches!(self.way, Way::Unchanged)
+    }
+
+    /// Whether the preparation saves writes that can be repeated on the recovered server.
+    pub fn saves_later_writes(&self) -> bool {
+        self.changes_node() && self.later_writes.is_some()
     }
 
     /// What the operator must check first, in sentences.
@@ -315,7 +365,7 @@ impl Recovery {
         lease: &mut Lease<'_>,
         allowed: Losses,
         observer: &mut dyn Observer,
-    ) -> Result<Changed, Error> {
+    ) -> Result<(Changed, Option<LaterWrites>), Error> {
         if self.consent().beyond(allowed) != Losses::NONE {
             return Err(Error::Consent(self.consent()));
         }
@@ -338,6 +388,13 @@ impl Recovery {
         change.conditions.clone_from(&self.steps);
         // No node that could have counted the old vote takes part in the next election.
         let gate = Gate { fs, clock, open, path, allowed: allowed.and(Losses::VOTE), dry_run };
-        Ok(gate.execute(lease, &Recovery::origin(), &change, observer)?.0)
+        let mut later_writes = None;
+        if let Some((source, bases)) = &self.later_writes {
+            let mut request = self.request.clone();
+            request.bases.clone_from(bases);
+            later_writes = request.save_later_writes(source, self.last_index, lease, observer)?;
+        }
+        let (changed, _) = gate.execute(lease, &Recovery::origin(), &change, observer)?;
+        Ok((changed, later_writes))
     }
 }

@@ -61,6 +61,11 @@ pub(super) fn salvage(
     Ok(Trial::run(&repair, &damaged, fs, clock, target, observer)?.0)
 }
 
+fn server_with_rebuild(members: &[Member]) -> Option<Owner> {
+    let mut servers = members.iter().filter_map(|member| member.description()?.server());
+    servers.find(|server| server.operation.undo.is_some())
+}
+
 /// The end of a single log without errors.
 fn end_of(report: &Report) -> Option<(Term, LogIndex)> {
     let [log] = report.node.as_ref()?.logs.as_slice() else { return None };
@@ -91,25 +96,33 @@ impl Member {
 }
 
 impl Planner<'_> {
+    /// Shows the `members` with their salvaged logs. A node can supply its snapshot to another one only if
+    /// its own log opens, so all are salvaged before any is rebuilt.
+    pub(super) fn with_salvaged_logs(
+        &self,
+        members: &[Member],
+        observer: &mut dyn Observer,
+    ) -> Arc<dyn Fs> {
+        let can_rebuild = server_with_rebuild(members).is_some();
+        let written: Arc<dyn Fs> = Arc::new(Overlay::new(Arc::clone(self.fs)));
+        let shown = Overlay::new(Arc::clone(&written));
+        for member in members.iter().filter(|member| can_rebuild || member.is_embedded()) {
+            self.show_salvaged_log(member, &written, &shown, observer);
+        }
+        Arc::new(shown)
+    }
+
     pub(super) fn survivors<'m>(
         &self,
         members: &'m [Member],
+        salvaged: &Arc<dyn Fs>,
         observer: &mut dyn Observer,
     ) -> Result<Vec<Survivor<'m>>, StoreError> {
-        let mut servers = members.iter().filter_map(|member| member.description()?.server());
-        let server = servers.find(|server| server.operation.undo.is_some());
+        let server = server_with_rebuild(members);
         let mut survivors = Vec::new();
-        // A node can supply its snapshot to another one only if its own log opens, so all are salvaged first.
-        let written: Arc<dyn Fs> = Arc::new(Overlay::new(Arc::clone(self.fs)));
-        let shown = Overlay::new(Arc::clone(&written));
-        for member in members.iter().filter(|member| server.is_some() || member.is_embedded()) {
-            self.show_salvaged_log(member, &written, &shown, observer);
-        }
-        let salvaged: Arc<dyn Fs> = Arc::new(shown);
         for member in members {
             if member.is_embedded() {
-                let report =
-                    member.request.check.run(&salvaged, self.clock, &member.path, observer);
+                let report = member.request.check.run(salvaged, self.clock, &member.path, observer);
                 for (report, way) in
                     [(&member.assessment.report, Way::Unchanged), (&report, Way::NewLog)]
                 {
@@ -117,7 +130,7 @@ impl Planner<'_> {
                 }
             }
             let Some(server) = server else { continue };
-            survivors.extend(self.rebuilt(member, server, &salvaged, observer)?);
+            survivors.extend(self.rebuilt(member, server, salvaged, observer)?);
             // A salvage may stop at a hole that a state covers.
             if member
                 .description()

@@ -66,6 +66,17 @@ impl Gaps {
         }
     }
 
+    /// The spans that were certainly deleted since the last gap.
+    pub fn deleted(&self) -> impl Iterator<Item = Span<'_>> {
+        self.deleted.iter().map(|(first, end)| {
+            let mut usual = [Span::One(first), Span::Prefix(first)].into_iter();
+            usual.find(|span| end_of(*span) == *end).unwrap_or(match end {
+                End::Before(end) => Span::Between(first, end),
+                End::Open => Span::From(first),
+            })
+        })
+    }
+
     /// Decodes a stamp and a record.
     pub fn record_in(&self, row: &[u8]) -> Option<Record> {
         let (stamp, rest) = split_varint(row)?;

@@ -222,6 +222,10 @@ pub struct Restore {
     pub functions: &'static str,
     /// The arguments of `transact` for a key, or why it cannot write the key.
     pub arguments: fn(&Item<'_>) -> Result<Arguments, &'static str>,
+    /// Defines the shell function `erase KEYS`, which may use those of `functions`.
+    pub erase_function: &'static str,
+    /// The argument of `erase` for these keys, or why it cannot delete them.
+    pub erase_argument: fn(Span<'_>) -> Result<String, &'static str>,
     /// The key in the JSON of the server's own tools, or why that cannot hold it.
     pub json: fn(&Item<'_>) -> Result<serde_json::Value, &'static str>,
     /// Whether the server's own tool can import a key from that JSON.

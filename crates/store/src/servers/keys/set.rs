@@ -29,7 +29,7 @@ pub enum Span<'k> {
 }
 
 impl<'k> Span<'k> {
-    pub(super) fn first(self) -> &'k [u8] {
+    pub fn first(self) -> &'k [u8] {
         let (Span::One(first) | Span::Prefix(first) | Span::Between(first, _) | Span::From(first)) =
             self;
         first
@@ -161,6 +161,11 @@ impl Keys {
             })?;
         }
         Ok(is_open)
+    }
+
+    /// The keys that were certainly deleted since the last gap. A later write has a record.
+    pub fn deleted_since_gap(&self) -> impl Iterator<Item = Span<'_>> {
+        self.gaps.deleted()
     }
 
     /// Takes note that a holder may have ended which took its keys during a gap.

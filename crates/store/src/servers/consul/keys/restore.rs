@@ -3,7 +3,7 @@
 use data_encoding::BASE64;
 use serde_json::json;
 
-use crate::servers::keys::{Arguments, Item, Restore, TRANSACTION_BYTES_MAX};
+use crate::servers::keys::{Arguments, Item, Restore, Span, TRANSACTION_BYTES_MAX};
 
 pub(super) static RESTORE: Restore = Restore {
     holder: "session",
@@ -15,6 +15,13 @@ pub(super) static RESTORE: Restore = Restore {
 ",
     functions: FUNCTIONS,
     arguments,
+    erase_function: r#"# erase KEYS: an operation of a transaction, in JSON.
+erase() {
+    answer=$(printf '[{"KV":%s}]' "$1" | request PUT /v1/txn)
+    case $answer in *' 200') ;; *) printf '%.500s\n' "$answer" >&2; false ;; esac
+}
+"#,
+    erase_argument,
     json: |Item { key, record, value }| {
         let key = str::from_utf8(key).map_err(|_| "its name is not valid UTF-8, which JSON requires")?;
         Ok(json!({ "key": key, "flags": record.flags, "value": BASE64.encode(value) }))
@@ -90,6 +97,16 @@ fn arguments(Item { key, record, value }: &Item<'_>) -> Result<Arguments, &'stat
         format!(r#"'{}' '"Flags":{flags},"Value":"{value}"'"#, ascii_json(key))
     };
     Ok(Arguments { words, is_alone })
+}
+
+fn erase_argument(span: Span<'_>) -> Result<String, &'static str> {
+    let verb = match span {
+        Span::One(_) => "delete",
+        Span::Prefix(_) => "delete-tree",
+        Span::Between(..) | Span::From(_) => return Err("Consul cannot delete a range of keys"),
+    };
+    let key = str::from_utf8(span.first()).map_err(|_| "its name cannot be represented in JSON")?;
+    Ok(format!(r#"'{{"Verb":"{verb}","Key":{}}}'"#, ascii_json(key)))
 }
 
 /// A string of JSON that has only printable ASCII, and no quote of the shell.

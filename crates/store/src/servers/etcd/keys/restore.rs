@@ -5,7 +5,7 @@ use serde_json::json;
 
 use crate::servers::etcd::keys::lease_of;
 use crate::servers::etcd::kubernetes;
-use crate::servers::keys::{Arguments, Item, Restore};
+use crate::servers::keys::{Arguments, Item, Restore, Span};
 
 pub(super) static RESTORE: Restore = Restore {
     holder: "lease",
@@ -30,6 +30,19 @@ transact() {
 "#,
     arguments: |Item { key, value, .. }| {
         Ok(Arguments { words: format!("{} {}", word(key), word(value)), is_alone: false })
+    },
+    erase_function: r#"# erase KEYS: the arguments of the command del.
+erase() {
+    printf '\ndel %s\n\n\n' "$1" | etcdctl txn > /dev/null
+}
+"#,
+    erase_argument: |span| {
+        Ok(match span {
+            Span::One(key) => format!("'-- '{}", word(key)),
+            Span::Prefix(prefix) => format!("'--prefix -- '{}", word(prefix)),
+            Span::Between(first, end) => format!("'-- '{}' '{}", word(first), word(end)),
+            Span::From(first) => format!("'--from-key -- '{}", word(first)),
+        })
     },
     json: |item| Ok(as_json(item)),
     is_importable: |_| true,

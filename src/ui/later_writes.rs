@@ -1,0 +1,65 @@
+//! The steps that bring back the intact writes after a hole in a log.
+
+use std::path::Path;
+
+use crate::assess::{Assessment, LaterWrites};
+use crate::ui::quote::{new_path, quoted_path};
+use crate::ui::report::words;
+use crate::ui::step::Step;
+use crate::ui::{location, remedy};
+
+/// Follows the step that runs such a change.
+pub const ANNOUNCEMENT: &str = "this also saves the intact writes of keys after the damage, and prints the \
+    command that repeats them on the running server";
+
+/// Adds to the `steps` of a repair how the later writes of `node` get back.
+pub fn around(mut steps: Vec<Step>, assessment: &Assessment, node: &Path) -> Vec<Step> {
+    let server = assessment.report.node.as_ref().and_then(|node| node.server);
+    if server.is_none_or(|server| server.operation.state_machine.is_none()) {
+        steps.push(Step::say(ANNOUNCEMENT));
+        return steps;
+    }
+    // A server with jobs has no script of keys, but restores a list of all its jobs.
+    let list = new_path(&remedy::beside(node), ".jobs.json");
+    let bases = assessment.bases().iter().filter(|base| base.entries > 0);
+    let flags: String =
+        bases.map(|base| format!(" --base {}", quoted_path(base.path.as_ref()))).collect();
+    let export = location::command("export", node, &flags);
+    let save = Step::both(
+        "save the jobs, including those that were written after the damage",
+        format!("(umask 077; {export} > {list} || [ $? = 4 ])"),
+    );
+    steps.insert(0, save);
+    steps.push(Step::say(format!(
+        "when the server runs, post {list} to its /v1/restore, as the form field `file`. That deletes no job"
+    )));
+    steps
+}
+
+/// What to do with the writes that a change has saved.
+pub fn repeating(later_writes: &LaterWrites) -> Vec<Step> {
+    let (script, certain, uncertain) = match later_writes {
+        LaterWrites::Saved { script, certain, uncertain } => (script, *certain, *uncertain),
+        LaterWrites::Unsaved(why) => {
+            let say = format!(
+                "the intact writes after the damage were not saved ({why}). Keep the old files, from which \
+                 `raftlog export` can still read them"
+            );
+            return vec![Step::say(say).escaped()];
+        }
+    };
+    let mut steps = Vec::new();
+    if uncertain > 0 {
+        steps.push(Step::say(format!(
+            "the next command lists {} as missing, because a write to them was conditional or may be damaged. \
+             RESTORE_UNCERTAIN=yes writes them too, even if that write had failed",
+            words::count(uncertain, "key", "keys")
+        )));
+    }
+    let say = format!(
+        "when the server runs, and before clients write, repeat {} from after the damage",
+        words::count(certain, "write", "writes")
+    );
+    steps.push(Step::both(say, format!("sh {}", quoted_path(script))).for_a_person());
+    steps
+}
