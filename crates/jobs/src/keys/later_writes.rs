@@ -1,18 +1,19 @@
 //! Writes a script that repeats the writes after a hole, on a server that has kept the entries before it.
 //!
 //! Each run of intact entries is replayed on an unknown state. So the script touches only the keys that
-//! these entries write or delete, and a conditional write stays uncertain.
+//! these entries write or delete, and a conditional write stays uncertain. The log also has the writes that
+//! the server has refused, so the permissions from before the hole still apply.
 
 use std::ops::ControlFlow;
 
 use crate::event::Observer;
 use crate::keys::restore::word;
-use crate::keys::{Error, Form, KeySources, LeftOut, Restoration, Restored, State};
+use crate::keys::{Error, Form, KeySources, LeftOut, Restoration, Restored, State, start};
 use crate::model::{IndexRange, LogIndex};
 use crate::rewind::chain::Chain;
 use crate::rewind::indexes::{after, next, previous};
-use crate::rewind::replay::{Origin, Replay, Replayed};
-use crate::store::servers::keys::{Restore, Span};
+use crate::rewind::replay::Replay;
+use crate::store::servers::keys::{Keys, Restore, Span};
 
 type Write<'w> = dyn FnMut(&str) -> ControlFlow<()> + 'w;
 
@@ -31,8 +32,10 @@ impl KeySources {
             write(&(restoration.beginning_with(&purpose) + restore.erase_function));
         let mut restored = Restored::default();
         let mut chain = self.chain(observer)?;
+        let mut machine = start::best_of(self, self.replay_to(&chain, kept), observer)?.machine;
         for run in intact_runs(&chain, kept) {
-            let replayed = self.replay_alone(&chain, run, observer)?;
+            let replay = self.replay_to(&chain, run.last());
+            let replayed = replay.run_after_gap(run.first(), machine, observer)?;
             let state = State {
                 index: run.last(),
                 term: None,
@@ -47,30 +50,29 @@ impl KeySources {
             for span in state.replayed.keys.deleted_since_gap() {
                 let _seen_by_caller = write(&deletion(restore, span, &mut restored));
             }
+            for why in omissions(&state.replayed.keys) {
+                let name = word(run.words().as_bytes());
+                let _seen_by_caller =
+                    write(&format!("report missing {name} {}\n", word(why.as_bytes())));
+            }
             restoration.write_keys(&state, &mut restored, observer, write)?;
             chain = state.chain;
+            machine = state.replayed.machine;
         }
         let _seen_by_caller = write("\nfinish\n");
         Ok(restored)
     }
 
-    fn replay_alone(
-        &self,
-        chain: &Chain<'_>,
-        run: IndexRange,
-        observer: &mut dyn Observer,
-    ) -> Result<Replayed, Error> {
-        let replay = Replay {
+    fn replay_to<'r>(&'r self, chain: &'r Chain<'r>, last: LogIndex) -> Replay<'r> {
+        let selection = &self.request.selection;
+        Replay {
             reader: self.reader,
             scratch: &self.scratch,
-            selection: &self.request.selection,
+            selection,
             chain,
-            last: run.last(),
+            last,
             uncommitted: None,
-        };
-        let doubt = Some(format!("the state before entry {} is not known", run.first()));
-        Ok(replay
-            .run(&Origin { index: previous(run.first()), doubt, ..Origin::default() }, observer)?)
+        }
     }
 }
 
@@ -84,6 +86,16 @@ fn intact_runs(chain: &Chain<'_>, kept: LogIndex) -> Vec<IndexRange> {
         runs.extend(IndexRange::new(earlier.unwrap_or(part).first(), part.last()));
     }
     runs
+}
+
+/// Why the script may lack writes of the entries that have led to `keys`.
+fn omissions(keys: &Keys) -> Vec<&str> {
+    // The first gap is the hole itself.
+    let mut reasons = Vec::from_iter(keys.doubts().iter().skip(1).map(String::as_str));
+    if !keys.has_all_deletions() {
+        reasons.push("they have too many deletions to repeat all of them");
+    }
+    reasons
 }
 
 /// The line of the script that deletes `span`.

@@ -88,7 +88,7 @@ fn newest_state(
 }
 
 /// Prefers a state from which no entry is missing, then the history in a later state, and then whatever there is.
-fn best_of(
+pub(super) fn best_of(
     opened: &KeySources,
     replay: Replay<'_>,
     observer: &mut dyn Observer,

@@ -130,9 +130,42 @@ impl<'r> Replay<'r> {
         origin.doubt.iter().for_each(|why| keys.doubt_all(why));
         let mut replayed =
             Replayed { keys, values, machine, later: None, index: self.last, is_state_damaged };
-        let resumed_gap = range.map_or(Ok(0), |it| self.apply(it, &mut replayed, observer))?;
+        let resumed_gap = range.map_or(Ok(0), |it| self.apply(it, 0, &mut replayed, observer))?;
         if resumed_gap < replayed.keys.last_gap() {
             Origin::default().with_start(self.chain, |start| replayed.machine.resume(start))?;
+        }
+        replayed.machine.finish(&mut replayed.keys)?;
+        Ok(replayed)
+    }
+
+    /// Applies the entries from `first` on to unknown keys. `machine` is from before the gap that they follow,
+    /// and keeps its rules.
+    pub fn run_after_gap(
+        &self,
+        first: LogIndex,
+        mut machine: Box<dyn Machine>,
+        observer: &mut dyn Observer,
+    ) -> Result<Replayed, Error> {
+        let is_replayed = true;
+        let mut keys = Keys::new(self.scratch, self.selection.clone(), is_replayed);
+        keys.end_loading()?;
+        keys.doubt_all(format!("the keys before entry {first} are not known"));
+        keys.ignore_further_gaps();
+        let origin = Origin { index: previous(first), ..Origin::default() };
+        origin.with_start(self.chain, |start| machine.resume_with_same_rules(start))?;
+        let known_gap = keys.last_gap();
+        let values =
+            Values::new(self.chain.node.server().and_then(|server| server.entries.decoder));
+        let mut replayed = Replayed {
+            keys,
+            values,
+            machine,
+            later: None,
+            index: self.last,
+            is_state_damaged: false,
+        };
+        if let Some(range) = IndexRange::new(first, self.last) {
+            self.apply(range, known_gap, &mut replayed, observer)?;
         }
         replayed.machine.finish(&mut replayed.keys)?;
         Ok(replayed)
@@ -149,17 +182,18 @@ impl<'r> Replay<'r> {
         })
     }
 
-    /// Returns the last gap of which the machine knows.
+    /// Takes and returns the last gap of which the machine knows.
     fn apply(
         &self,
         range: IndexRange,
+        mut resumed_gap: u64,
         replayed: &mut Replayed,
         observer: &mut dyn Observer,
     ) -> Result<u64, Error> {
         let Replayed { keys, values, machine, .. } = replayed;
         let (chain, decoder) = (self.chain, values.decoder);
         // It serves only once, because a machine reads the rest of the log with it.
-        let (mut later, mut resumed_gap) = (self.later_state(), 0);
+        let mut later = self.later_state();
         let mut meter =
             Meter::start(Phase::Reading, None, Some(EntryCount(range.count())), observer)?;
         let suspect: Vec<IndexRange> = chain.flawed(|it| &it.doubtful).collect();

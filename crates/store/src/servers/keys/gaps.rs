@@ -53,8 +53,12 @@ impl Gaps {
         self.last_gap > 0 && nearest().is_none_or(|(_, end)| *end < end_of(span))
     }
 
+    pub fn has_room(&self) -> bool {
+        self.deleted_bytes < DELETED_BYTES_MAX
+    }
+
     pub fn note_deleted(&mut self, span: Span<'_>) {
-        if self.may_hide(span) && self.deleted_bytes < DELETED_BYTES_MAX {
+        if self.may_hide(span) && self.has_room() {
             let (first, end) = (span.first().to_vec(), end_of(span));
             // No span may lie inside another, because only the nearest one is searched.
             let inner = self.deleted.range(first.clone()..).take_while(|(_, it)| **it <= end);

@@ -166,6 +166,14 @@ pub trait Machine {
         Ok(())
     }
 
+    /// As [`Machine::resume`], but assumes that the gap has not changed which writes the server refuses.
+    ///
+    /// # Errors
+    /// As [`Machine::apply`].
+    fn resume_with_same_rules(&mut self, start: &Start<'_>) -> Result<(), StoreError> {
+        self.resume(start)
+    }
+
     /// Whether the server deletes the keys of this holder when the holder ends.
     fn deletes_keys_of(&self, _holder: &str) -> bool {
         true

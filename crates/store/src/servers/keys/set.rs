@@ -80,6 +80,8 @@ pub struct Keys {
     encoded: Vec<u8>,
     has_selected_doubt: bool,
     gaps: Gaps,
+    /// See [`Keys::ignore_further_gaps`].
+    ignores_gaps: bool,
     doubts: Vec<String>,
     notes: Vec<String>,
 }
@@ -97,6 +99,7 @@ impl Keys {
             encoded,
             has_selected_doubt,
             gaps: Gaps::default(),
+            ignores_gaps: false,
             doubts,
             notes,
         }
@@ -168,15 +171,31 @@ impl Keys {
         self.gaps.deleted()
     }
 
+    /// Whether [`Keys::deleted_since_gap`] has had room for all deletions.
+    pub fn has_all_deletions(&self) -> bool {
+        self.gaps.has_room()
+    }
+
+    /// From now on, a key keeps its last known write, even if an unknown event may have undone it. The
+    /// reasons for such events are still collected.
+    pub fn ignore_further_gaps(&mut self) {
+        self.ignores_gaps = true;
+    }
+
     /// Takes note that a holder may have ended which took its keys during a gap.
     pub fn end_unknown_holder(&mut self) {
+        if self.ignores_gaps {
+            return;
+        }
         self.gaps.now += 1;
         self.gaps.last_unknown_holder = self.gaps.now;
     }
 
     /// Records a gap, and its reason: each key is uncertain until its next unconditional write.
     pub fn doubt_all(&mut self, why: impl ToString) {
-        self.gaps.add();
+        if !self.ignores_gaps {
+            self.gaps.add();
+        }
         let why = why.to_string();
         if self.doubts.len() < DOUBTS_MAX && !self.doubts.contains(&why) {
             self.doubts.push(why);

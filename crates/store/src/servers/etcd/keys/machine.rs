@@ -93,9 +93,15 @@ impl Machine for Etcd {
     }
 
     fn resume(&mut self, start: &Start<'_>) -> Result<(), StoreError> {
-        (self.revision, self.slack, self.revision_doubt) = (1, ANY_REVISION, Some(Doubt::GAP));
-        (self.compacted, self.compaction_doubt) = (ANY_REVISION, Some(Doubt::GAP));
+        self.forget_revisions();
         resume_rules(start, self)
+    }
+
+    /// The users, roles and alarms stay. Leases come and go too often for that.
+    fn resume_with_same_rules(&mut self, _: &Start<'_>) -> Result<(), StoreError> {
+        self.forget_revisions();
+        self.leases.doubt_all(Doubt::GAP);
+        Ok(())
     }
 
     fn revisions(&self) -> Option<&Revisions> {
@@ -124,6 +130,14 @@ impl Etcd {
             auth,
             revisions: None,
         }
+    }
+
+    fn forget_revisions(&mut self) {
+        self.revision = 1;
+        self.slack = ANY_REVISION;
+        self.revision_doubt = Some(Doubt::GAP);
+        self.compacted = ANY_REVISION;
+        self.compaction_doubt = Some(Doubt::GAP);
     }
 
     /// Patch releases of earlier series have begun to refuse a permission for no key.
