@@ -83,6 +83,14 @@ pub fn run(session: &Session, arguments: &Compare) -> Result<Exit> {
         } else {
             cluster::full_text(&outcome.cluster, joint_groups, obstacles, &outcome.findings, paint)
         };
+        // The other nodes are about to be emptied, so the advice about their faults would mislead.
+        if paint.is_brief
+            && let Some(Plan::Prepared { node, .. }) = &plan
+        {
+            let verdict = paint.strong("plan");
+            answer.text =
+                format!("{verdict}  the cluster is being recovered from {}\n", words::path(node));
+        }
         if paint.is_brief && !session.flags.output.is_json() {
             answer.next.0 = with_steps_of_causes(&comparison, std::mem::take(&mut answer.next.0));
         }
@@ -203,7 +211,11 @@ pub fn steps_without_leader(session: &Session, options: Options<'_>) -> Option<V
     let replaces_own_steps = match &plan {
         Plan::Recover(recovery) => !recovery.is_avoidable,
         Plan::Repair { members, .. } => members.iter().all(|member| member.path != path),
-        Plan::Prepared { .. } | Plan::Revert { .. } | Plan::Choose(_) | Plan::Gather(_) => true,
+        Plan::Prepared { .. }
+        | Plan::Revert { .. }
+        | Plan::Choose(_)
+        | Plan::Gather(_)
+        | Plan::NeedsBackup => true,
         Plan::Start { .. } | Plan::Restore { .. } | Plan::KeepOnly(_) | Plan::FromStore { .. } => {
             false
         }

@@ -90,13 +90,16 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
             &mut answer.sources,
             Kind::Refused,
         )?;
-        if arguments.address.is_empty()
-            && !arguments.copy_log
+        if !arguments.copy_log
             && let Some(plan) =
                 session.plan(&nodes, comparison.as_mut(), arguments.member.as_ref())?
             && !comparison.as_ref().is_some_and(|found| plan.is_optional_for_recovery(found))
         {
-            return damaged::follow(session, arguments, &plan, comparison.as_ref(), &nodes, answer);
+            let comparison = comparison.as_ref();
+            if arguments.address.is_empty() {
+                return damaged::follow(session, arguments, &plan, comparison, &nodes, answer);
+            }
+            damaged::refuse_new_addresses(arguments, &plan, comparison)?;
         }
         let Some(comparison) = comparison else { return Err(compare::none_opened(nodes, None)) };
         if let Some(node) = nodes.iter().find(|node| node.is_partly_changed()) {

@@ -56,10 +56,19 @@ pub fn repeating(later_writes: &LaterWrites) -> Vec<Step> {
             words::count(uncertain, "key", "keys")
         )));
     }
-    let say = format!(
-        "when the server runs, and before clients write, repeat {} from after the damage",
-        words::count(certain, "write", "writes")
-    );
-    steps.push(Step::both(say, format!("sh {}", quoted_path(script))).for_a_person());
+    steps.push(running(script, &words::count(certain, "write", "writes")));
     steps
+}
+
+/// The step for a `script` that an earlier command has saved.
+pub fn reminder(script: &Path) -> Step {
+    running(script, "the writes")
+}
+
+fn running(script: &Path, writes: &str) -> Step {
+    let say = format!(
+        "when the server runs, repeat {writes} from after the damage, before clients write and before \
+         you discard the old files"
+    );
+    Step::both(say, format!("sh {}", quoted_path(script))).for_a_person()
 }

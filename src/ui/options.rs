@@ -298,7 +298,12 @@ impl<'o> Options<'o> {
 
     fn restore_command(self, fix: &Fix) -> String {
         let base = fix.backup.as_deref().map_or("BACKUP".to_owned(), quoted_path);
-        location::command(&format!("restore {base}"), self.path, " --in-place")
+        let mut flags = " --in-place".to_owned();
+        // Nothing shows what a log that cannot be opened had, so the restore is certain to need consent.
+        if fix.backup.is_some() && self.assessment.report.node.is_none() {
+            flags += &consent_flag(Losses::ALL);
+        }
+        location::command(&format!("restore {base}"), self.path, &flags)
     }
 
     fn words(self, advice: &Advice, consent: Losses) -> Vec<Step> {

@@ -17,7 +17,7 @@ use crate::ui::quote::quoted_path;
 use crate::ui::report::words;
 use crate::ui::session::Session;
 use crate::ui::step::Step;
-use crate::ui::{location, remedy};
+use crate::ui::{later_writes, location, remedy};
 use crate::vfs::FileKind;
 
 /// How a cluster with damaged nodes gets a leader again.
@@ -48,6 +48,7 @@ impl ClusterPlan {
             Plan::Repair { .. } | Plan::Revert { .. } => named("repair"),
             Plan::Restore { .. } => ClusterPlan { has_open_end: true, ..named("restore") },
             Plan::KeepOnly(_) => ClusterPlan { has_open_end: true, ..named("recover") },
+            Plan::NeedsBackup => ClusterPlan { has_open_end: true, ..named("restore") },
             Plan::Choose(_) => named("choose"),
             Plan::Gather(_) => named("gather"),
             Plan::FromStore { node, .. } => {
@@ -157,7 +158,7 @@ pub fn steps(
         Plan::Start { first, later } => steps_to_start(first, later, comparison),
         Plan::Restore { backup, node, last } => {
             let say = format!(
-                "{} extends to entry {last}, which is more than the nodes can save. Restore it into the node that it is from. \
+                "{} extends to entry {last}, which is more than the nodes can save. If it is from this cluster, restore it into its node. \
                  That loses every later write",
                 words::path(backup)
             );
@@ -179,6 +180,16 @@ pub fn steps(
             );
             vec![Step::both(say, location::command("verify", node, ""))]
         }
+        Plan::NeedsBackup => vec![
+            Step::say(
+                "no node can start, and these files are not enough to rebuild one. Do not empty any node, \
+                 because no leader can send it the data",
+            ),
+            Step::both(
+                "compare again with a backup of any node. Even an old one can supply the missing beginning",
+                location::command_on_all("compare", given, &format!(" BACKUP{flags}")),
+            ),
+        ],
         Plan::Choose(why) => vec![
             Step::say(why).escaped(),
             Step::say(
@@ -235,7 +246,10 @@ pub fn steps(
             );
             vec![Step::both(say, location::command("revert", node, "")), again]
         }
-        Plan::Prepared { steps, .. } => steps.iter().map(|say| Step::say(say).escaped()).collect(),
+        Plan::Prepared { steps, script, .. } => {
+            let steps = steps.iter().map(|say| Step::say(say).escaped());
+            steps.chain(script.as_deref().map(later_writes::reminder)).collect()
+        }
     }
 }
 
@@ -279,7 +293,12 @@ fn steps_after_election(member: &Member) -> Vec<Step> {
         return vec![Step::say(format!("then start {name}"))];
     }
     let mut steps = own_steps(member);
-    if steps.is_empty() {
+    if member.has_no_files() {
+        steps = vec![Step::say(
+            "this directory has no log. If its disk is not mounted, mount it and compare again. Otherwise \
+             remove the member from the cluster, and let the node rejoin under a new id",
+        )];
+    } else if steps.is_empty() {
         steps.push(Step::run(location::command("verify", &member.path, "")));
     }
     steps.insert(0, Step::say(format!("then, for {name}:")));

@@ -55,6 +55,7 @@ pub(super) fn follow(
         }
         Plan::Restore { .. } => "a backup has more entries than a recovery would keep".to_owned(),
         Plan::KeepOnly(_) => "raftlog cannot use the damaged nodes for a recovery".to_owned(),
+        Plan::NeedsBackup => "no node can be rebuilt from the given files".to_owned(),
         Plan::Choose(_) => "the nodes do not share one history".to_owned(),
         Plan::Gather(_) => "the summary of a damaged node has no entries to salvage".to_owned(),
         Plan::FromStore { .. } => {
@@ -65,6 +66,20 @@ pub(super) fn follow(
         }
     };
     Err(Failure::new(Kind::Refused, why).hints(arguments.compare.steps_of(plan, comparison)))
+}
+
+/// Refuses `--address` for nodes that a recovery must rebuild first.
+pub(super) fn refuse_new_addresses(
+    arguments: &Recover,
+    plan: &Plan,
+    comparison: Option<&Comparison>,
+) -> Result<()> {
+    if !matches!(plan, Plan::Recover(recovery) if recovery.changes_node()) {
+        return Ok(());
+    }
+    Err(Failure::new(Kind::Refused, "damaged nodes cannot get new addresses")
+        .hints(arguments.compare.steps_of(plan, comparison))
+        .hint("before you start the recovered node, pass only that node to `recover --address`"))
 }
 
 fn carry_out<R>(

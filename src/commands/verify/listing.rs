@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::path::{Path, PathBuf};
 
-use crate::assess::{Assessment, Request};
+use crate::assess::{Assessment, LaterWrites, Request};
 use crate::backup::Foreign;
 use crate::change::Node;
 use crate::commands::verify::steps::{next_steps, step_for_unfinished, step_to_discard};
@@ -16,6 +16,7 @@ use crate::ui::destination::archives_in;
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind};
 use crate::ui::finding_parts;
+use crate::ui::later_writes;
 use crate::ui::opening::source_found;
 use crate::ui::options::Options;
 use crate::ui::quote::quoted_path;
@@ -187,6 +188,12 @@ impl<'l> Listing<'l> {
         let node = is_changed.then(|| session.node(path).ok()).flatten();
         if let Some(node) = node.filter(|node| !has_run_since_change(node, report)) {
             plan.extend(node.conditions_of_start().iter().map(|say| Step::say(say).escaped()));
+            if let Some(change) = node.last_change()
+                && report.node.is_some()
+                && let Some(script) = LaterWrites::script_of(session.fs.as_ref(), change)
+            {
+                plan.push(later_writes::reminder(&script));
+            }
         }
 
         let (paint, is_quiet) = (session.out, session.flags.messages.quiet);

@@ -2,8 +2,9 @@
 
 use serde_json::json;
 
-use super::{PAGE, follow, last_index, later_writes, next_commands, rescue, truncate};
+use super::{PAGE, application, follow, last_index, later_writes, next_commands, rescue, truncate};
 use crate::support::case::Case;
+use crate::support::skip_if_quick;
 
 #[test]
 fn the_snapshot_of_a_lagging_node_replaces_two_damaged_ones() {
@@ -144,6 +145,9 @@ fn the_newest_store_is_chosen_even_without_its_log() {
 
 #[test]
 fn a_damaged_node_does_not_decide_how_another_one_is_read() {
+    if skip_if_quick() {
+        return;
+    }
     let case = Case::at("repair/raft-rs-lost-votes");
     let plan = &follow(&case, "n1 n2 n3")["plan"];
     assert_eq!(plan["keep"], "n2");
@@ -265,4 +269,64 @@ fn damaged_nodes_on_other_machines_are_asked_for() {
     case.shell("for n in n1 n2 n3; do raftlog summary $n > $n.summary; done");
     let report = case.json("compare n1.summary n2.summary n3.summary");
     assert_eq!(report["result"]["plan"]["course"], "gather");
+}
+
+#[test]
+fn the_backup_of_another_cluster_does_not_replace_a_recovery() {
+    let case = rescue("vault-cluster");
+    case.shell("mkdir other; cp -a ../vault other/n1; raftlog backup other/n1 f.tar.gz");
+    for node in ["n1", "n2", "n3"] {
+        case.zero(&format!("{node}/raft/wal/wal-meta.db"), 0, 2 * PAGE);
+    }
+    let report = case.json("compare n1 n2 n3 f.tar.gz");
+    assert_eq!(next_commands(&report), ["raftlog recover f.tar.gz n1 n2 n3"]);
+}
+
+#[test]
+fn a_copy_of_a_damaged_node_is_no_further_voter() {
+    let case = rescue("consul-cluster");
+    truncate(&case, "n3/raft/raft.db", 495_616);
+    case.shell("cp -a n3 n3.bak");
+    assert_eq!(case.json("recover n1 n3 n3.bak")["result"]["missing_voters"], 1);
+}
+
+#[test]
+fn damaged_nodes_are_recovered_before_they_get_new_addresses() {
+    let case = rescue("consul-cluster");
+    truncate(&case, "n2/raft/raft.db", 200_704);
+    truncate(&case, "n3/raft/raft.db", 495_616);
+    let report = case.json("recover n1 n2 n3 --address new=127.0.0.1:9999");
+    assert_eq!(next_commands(&report), ["raftlog recover n1 n2 n3"]);
+}
+
+#[test]
+fn a_recovery_joins_logs_whose_intact_parts_only_touch() {
+    if skip_if_quick() {
+        return;
+    }
+    assert_eq!(application("adjacent").json("recover n1 n2 n3")["result"]["last_index"], 72);
+}
+
+#[test]
+fn a_cluster_that_nothing_can_rebuild_is_asked_for_a_backup() {
+    if skip_if_quick() {
+        return;
+    }
+    let report = application("no-beginning").json("compare n1 n2 n3");
+    assert_eq!(next_commands(&report), ["raftlog compare n1 n2 n3 BACKUP"]);
+}
+
+#[test]
+fn a_repair_from_other_nodes_brings_back_the_commit_index_of_raft_rs() {
+    let case = application("lost-commit");
+    let result = follow(&case, "n1 n2 n3");
+    // The state machine of n3 has applied the entries up to 71.
+    assert!(result["nodes"][2]["hard_state"]["commit"].as_u64().unwrap() >= 71, "{result}");
+}
+
+#[test]
+fn an_empty_node_is_told_to_rejoin_under_a_new_id() {
+    let case = application("lost-commit");
+    case.shell("rm -r n3/*");
+    case.says("compare n1 n2 n3", 4, &["new id"]);
 }

@@ -16,6 +16,11 @@ fn rescue(folder: &str) -> Case {
     Case { dir: case.dir.join(folder), ..case }
 }
 
+fn application(folder: &str) -> Case {
+    let case = Case::at("repair/application-clusters");
+    Case { dir: case.dir.join(folder), ..case }
+}
+
 /// Runs a printed command, which must not be refused.
 #[track_caller]
 fn run(case: &Case, command: &str) -> Value {

@@ -51,6 +51,9 @@ fn a_printed_command_repeats_only_the_writes_after_a_hole() {
     case.says(repair, 0, &["consul/.raftlog/1/later-writes.sh"]);
     let script = later_writes(&case, "consul");
     assert!(script.contains("f034"), "{script}");
+    assert_eq!(script.matches("\"Flags\":0,").count(), 201);
+    assert_eq!(script.matches("{ uncertain; write").count(), 0);
+    case.says("verify consul", 0, &["consul/.raftlog/1/later-writes.sh"]);
     let kept = String::from_utf8(case.shell("raftlog ls consul").stdout).unwrap();
     let first_kept = kept.lines().next().unwrap();
     assert!(!script.contains(&format!("\"{first_kept}\"")), "{first_kept}");
@@ -114,7 +117,8 @@ fn a_missing_log_is_offered_the_restore_of_its_base() {
     let case = rescue("");
     case.shell("raftlog backup consul b.tar.gz; rm consul/raft/raft.db");
     let report = case.json("verify consul --base b.tar.gz");
-    assert_eq!(next_commands(&report)[0], "raftlog restore b.tar.gz consul --in-place");
+    run(&case, next_commands(&report)[0]);
+    assert_eq!(last_index(&case, "consul"), 327);
 }
 
 #[test]

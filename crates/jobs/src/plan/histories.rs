@@ -1,26 +1,36 @@
-//! Checks that the nodes of a recovery are one cluster with one history. The first comparison cannot do
-//! that for logs that open only after a salvage.
+//! Checks that the nodes and backups of a recovery have one history. The first comparison cannot do that
+//! for logs that open only after a salvage.
 
 use std::sync::Arc;
 
-use crate::compare::nodes::{Compared, Comparison};
+use crate::compare::nodes::{Compared, Comparison, NodeView};
 use crate::event::Observer;
 use crate::node::watching;
-use crate::plan::{Member, Planner, is_of_other_cluster};
+use crate::plan::{Cluster, Planner, is_of_other_cluster};
 use crate::store::{OpenStore, StoreError};
 use crate::vfs::Fs;
 
+type Subject<'s> = (&'s str, Result<Compared<'s>, &'s str>);
+
+/// What the salvaged logs show.
+pub(super) enum Histories<'c> {
+    /// The nodes belong together, and nothing shows that these summaries and backups are foreign.
+    One(Vec<&'c NodeView>),
+    /// The nodes do not belong together, for this reason.
+    Several(String),
+}
+
 impl Planner<'_> {
-    /// What shows that the `members`, as `salvaged` shows them, do not belong together.
-    pub(super) fn contradiction(
+    /// Compares the nodes of `cluster` as `salvaged` shows them, and then each backup with them.
+    pub(super) fn histories<'c>(
         &self,
-        members: &[Member],
+        cluster: &Cluster<'c>,
         salvaged: &Arc<dyn Fs>,
         observer: &mut dyn Observer,
-    ) -> Result<Option<String>, StoreError> {
+    ) -> Result<Histories<'c>, StoreError> {
         let options = &self.request.check.open;
         let mut stores = Vec::new();
-        for Member { path, .. } in members {
+        for path in cluster.members.iter().map(|member| &member.path) {
             match watching(observer, |watch| {
                 OpenStore::open(salvaged, self.clock, path, options, watch)
             }) {
@@ -32,30 +42,50 @@ impl Planner<'_> {
                 Err(_) => {}
             }
         }
-        if stores.len() < 2 {
-            return Ok(None);
-        }
         let nodes = stores.iter().map(|(name, store)| (&**name, Ok(Compared::Store(store.into()))));
-        let nodes = Vec::from_iter(nodes);
-        let comparison =
-            match Comparison::with_wording(salvaged.as_ref(), &nodes, None, None, observer) {
-                Ok(comparison) => comparison,
-                Err(error) if error.is_stop() => return Err(StoreError::Stopped),
-                Err(error) => {
-                    return Ok(Some(format!("the salvaged logs cannot be compared: {error}")));
-                }
-            };
-        let views = &comparison.outcome.cluster.nodes;
-        if let Some(stranger) = views.iter().find(|view| is_of_other_cluster(view))
-            && let Some(why) = &stranger.left_out
-        {
-            return Ok(Some(format!("{}: {}", stranger.path, why.reason)));
+        let nodes: Vec<Subject<'_>> = nodes.collect();
+        if let Some(why) = contradiction(salvaged.as_ref(), &nodes, observer)? {
+            return Ok(Histories::Several(why));
         }
-        Ok(comparison.serious_conflict().map(|conflict| {
-            format!(
-                "{} and {} have different histories from entry {} on",
-                conflict.a.path, conflict.b.path, conflict.index
-            )
-        }))
+        let mut related = Vec::new();
+        for view in cluster.given.iter().filter(|view| !is_of_other_cluster(view)) {
+            if self.nodes.iter().any(|path| *path == *view.path) {
+                continue;
+            }
+            let mut subjects = nodes.clone();
+            subjects.extend(self.subjects.iter().find(|(name, _)| *name == view.path).copied());
+            if contradiction(salvaged.as_ref(), &subjects, observer)?.is_none() {
+                related.push(view);
+            }
+        }
+        Ok(Histories::One(related))
     }
+}
+
+/// What shows that the `subjects` do not belong together.
+fn contradiction(
+    fs: &dyn Fs,
+    subjects: &[Subject<'_>],
+    observer: &mut dyn Observer,
+) -> Result<Option<String>, StoreError> {
+    if subjects.len() < 2 {
+        return Ok(None);
+    }
+    let comparison = match Comparison::with_wording(fs, subjects, None, None, observer) {
+        Ok(comparison) => comparison,
+        Err(error) if error.is_stop() => return Err(StoreError::Stopped),
+        Err(error) => return Ok(Some(format!("the salvaged logs cannot be compared: {error}"))),
+    };
+    let views = &comparison.outcome.cluster.nodes;
+    if let Some(stranger) = views.iter().find(|view| is_of_other_cluster(view))
+        && let Some(why) = &stranger.left_out
+    {
+        return Ok(Some(format!("{}: {}", stranger.path, why.reason)));
+    }
+    Ok(comparison.serious_conflict().map(|conflict| {
+        format!(
+            "{} and {} have different histories from entry {} on",
+            conflict.a.path, conflict.b.path, conflict.index
+        )
+    }))
 }

@@ -3,17 +3,18 @@
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
-use crate::assess::{self, Assessment, Kind};
+use crate::assess::{self, Assessment, Kind, LaterWrites};
 use crate::change::Node;
 use crate::compare::nodes::{Comparison, NodeView, WhyNotKind};
 use crate::event::Observer;
 use crate::gate;
 use crate::model::remedy::Loss;
-use crate::model::{LogIndex, Rule};
+use crate::model::{LogIndex, Order, Rule};
 use crate::plan::recovery::end_of;
 use crate::plan::{Plan, Planner, can_vote, is_of_other_cluster, procedures, views};
 use crate::repair::UnusedKind;
-use crate::store::journal::Recorded;
+use crate::store::journal::{Recorded, resolved};
+use crate::store::servers::{has_word_for_copy, original_of};
 use crate::store::snapshots::Snapshots;
 use crate::store::{Found, Level, Recognised, StoreError};
 
@@ -58,6 +59,11 @@ impl Member {
         )
     }
 
+    /// Its id, if a file records that.
+    pub(super) fn id(&self) -> Option<&String> {
+        self.description().or(self.remains.as_ref())?.ownership.as_ref()?.node.as_ref()
+    }
+
     pub(super) fn has_errors(&self) -> bool {
         let report = &self.assessment.report;
         report.problem.is_some() || report.findings.errors() > 0
@@ -72,6 +78,12 @@ impl Member {
     /// Whether its recommended fix depends on the other nodes or the backups.
     pub fn uses_bases(&self) -> bool {
         self.assessment.recommended().is_some_and(|fix| fix.uses_bases)
+    }
+
+    /// Whether its directory has no log, and nothing that shows its server.
+    pub fn has_no_files(&self) -> bool {
+        let error = self.assessment.report.open_error().and_then(|error| error.other());
+        matches!(error, Some(StoreError::NotFound { .. })) && self.assessment.options.is_empty()
     }
 
     /// Whether it only has to start after the election.
@@ -199,7 +211,11 @@ impl Planner<'_> {
             // The recovery has given it a new cluster id, so the old nodes outnumber it.
             let is_outnumbered = is_of_other_cluster(own?) && comparison?.can_elect() != Some(true);
             let steps = procedures::after_first_run(path);
-            return is_outnumbered.then(|| Plan::Prepared { node: path.to_owned(), steps });
+            return is_outnumbered.then(|| Plan::Prepared {
+                node: path.to_owned(),
+                steps,
+                script: None,
+            });
         }
         let intact = views(comparison).iter().filter(|view| can_vote(view));
         if let Some(end) = own.and_then(end_of)
@@ -211,7 +227,28 @@ impl Planner<'_> {
                 ahead: PathBuf::from(&newest.path),
             });
         }
-        Some(Plan::Prepared { node: path.to_owned(), steps: change.journal.conditions })
+        let script = LaterWrites::script_of(self.fs.as_ref(), &change);
+        Some(Plan::Prepared { node: path.to_owned(), steps: change.journal.conditions, script })
+    }
+
+    /// Leaves one directory for each node. The others remain bases, but are no further voters.
+    pub(super) fn drop_copies(&self, members: &mut Vec<Member>) {
+        let real = |member: &Member| resolved(self.fs.as_ref(), &member.path);
+        let is_same_node = |original: &Member, other: &Member| {
+            let has_same_id = original.id().is_some() && original.id() == other.id();
+            let source = original_of(&real(other)).unwrap_or(real(other));
+            has_same_id || source == real(original)
+        };
+        let mut candidates = std::mem::take(members);
+        candidates.order_by_key(|member| {
+            (has_word_for_copy(Path::new(""), &member.path), member.path.clone())
+        });
+        for member in candidates {
+            if !members.iter().any(|original| is_same_node(original, &member)) {
+                members.push(member);
+            }
+        }
+        members.order_by_key(|member| member.path.clone());
     }
 
     /// Whether an intact node contradicts the salvage of a log that the comparison could not open.

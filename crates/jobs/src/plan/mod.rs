@@ -73,11 +73,15 @@ pub enum Plan {
     Choose(String),
     /// The damaged nodes of which only these summaries were given are needed here for a salvage.
     Gather(Vec<PathBuf>),
+    /// No node can start, and the given files make none of them usable. Only a further backup helps.
+    NeedsBackup,
     Recover(Box<Recovery>),
     /// A recovery has prepared this node, and the other nodes have not joined it yet.
     Prepared {
         node: PathBuf,
         steps: Vec<String>,
+        /// The script that repeats the writes after a hole.
+        script: Option<PathBuf>,
     },
     /// A recovery has prepared this node without an intact one that is `ahead`. Revert it, and plan again.
     Revert {
@@ -181,6 +185,7 @@ impl Planner<'_> {
         let members = self.nodes.iter().map(|path| self.assess(path, comparison, observer));
         let mut members = members.collect::<Result<Vec<_>, _>>()?;
         members.retain(|member| !member.is_archive() && member.condition != Condition::Removed);
+        self.drop_copies(&mut members);
         let verdict = comparison.and_then(|found| found.outcome.cluster.groups.first());
         let salvaged = members.iter().filter_map(|member| member.assessment.repaired());
         let in_salvage =

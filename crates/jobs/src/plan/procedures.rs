@@ -91,7 +91,7 @@ fn with_empty_voters(recovery: &Recovery, majority: usize) -> Vec<String> {
     if !emptied.is_empty() {
         steps.push(format!(
             "while all nodes are stopped, move aside the data directories of {}, including the state machines. \
-             These nodes keep their ids and addresses, and must not initialise a new cluster",
+             These nodes start with empty directories, keep their ids and addresses, and must not initialise a new cluster",
             names(&emptied)
         ));
     }

@@ -12,8 +12,9 @@ use crate::event::Observer;
 use crate::gate::Gate;
 use crate::model::change::Losses;
 use crate::model::{IndexRange, LogIndex, Term};
+use crate::plan::histories::Histories;
 use crate::plan::member::Condition;
-use crate::plan::survivor::{Survivor, Way, salvage};
+use crate::plan::survivor::{Survivor, Way, can_salvage_all, salvage};
 use crate::plan::{
     Backup, Cluster, Member, Plan, Planner, can_vote, is_of_other_cluster, procedures, views,
 };
@@ -85,9 +86,10 @@ impl Planner<'_> {
         observer: &mut dyn Observer,
     ) -> Result<Option<Plan>, StoreError> {
         let salvaged = self.with_salvaged_logs(&cluster.members, observer);
-        if let Some(why) = self.contradiction(&cluster.members, &salvaged, observer)? {
-            return Ok(Some(Plan::Choose(why)));
-        }
+        let related = match self.histories(cluster, &salvaged, observer)? {
+            Histories::One(related) => related,
+            Histories::Several(why) => return Ok(Some(Plan::Choose(why))),
+        };
         let survivors = self.survivors(&cluster.members, &salvaged, observer)?;
         let best = survivors.into_iter().min_by_key(|survivor| Reverse(self.rank(survivor)));
         let end = best.as_ref().map(|best| best.end);
@@ -121,12 +123,17 @@ impl Planner<'_> {
             Some(view) => Kept::on_other_machine(view),
             None => best.map(Kept::from),
         };
-        if let Some(restore) =
-            self.restore_beyond(cluster, end.max(remote.and_then(|view| end_of(view))), observer)
-        {
+        let end = kept.as_ref().map(|kept| kept.end);
+        if let Some(restore) = self.restore_beyond(cluster, &related, end, observer) {
             return Ok(Some(restore));
         }
-        Ok(kept.map(|kept| Plan::Recover(Box::new(Recovery::of(kept, cluster, self)))))
+        if let Some(kept) = kept {
+            return Ok(Some(Plan::Recover(Box::new(Recovery::of(kept, cluster, &related, self)))));
+        }
+        // Other servers have their own ways to recover, which raftlog cannot try.
+        let was_tried = can_salvage_all(&cluster.members);
+        let are_all_given = cluster.members.len() >= cluster.voters;
+        Ok((was_tried && are_all_given && cluster.ready().is_empty()).then_some(Plan::NeedsBackup))
     }
 
     /// The most recent log wins, as in an election. The rest only saves the operator work.
@@ -149,17 +156,26 @@ impl Planner<'_> {
     fn restore_beyond(
         &self,
         cluster: &Cluster<'_>,
+        related: &[&NodeView],
         end: Option<(Term, LogIndex)>,
         observer: &mut dyn Observer,
     ) -> Option<Plan> {
         let usable = self.backups.iter().filter_map(|backup| {
-            let view = cluster.given.iter().find(|view| backup.path == *view.path)?;
+            let view = related.iter().find(|view| backup.path == *view.path)?;
             let reached = end_of(view).filter(|reached| Some(*reached) > end)?;
-            // `restore` refuses the backup of a damaged node.
             let report = self.request.check.run(self.fs, self.clock, &backup.path, observer);
+            // Without common entries, only the members can show another cluster.
+            let members =
+                report.node.as_ref().and_then(|node| node.logs.first()?.membership.as_ref());
+            if end.is_some()
+                && members.is_some_and(|members| members.voter_count() != cluster.voters)
+            {
+                return None;
+            }
+            // `restore` refuses the backup of a damaged node.
             let is_damaged =
                 report.archive?.manifest?.verdict.is_damaged() || report.findings.errors() > 0;
-            (!is_damaged && !is_of_other_cluster(view)).then_some((backup, reached))
+            (!is_damaged).then_some((backup, reached))
         });
         let (backup, (_, last)) = usable.max_by_key(|(_, reached)| *reached)?;
         let mut origins = cluster.members.iter().filter(|member| member.is_origin_of(backup));
@@ -180,8 +196,7 @@ impl Way {
 
 impl Member {
     pub(super) fn is_origin_of(&self, backup: &Backup) -> bool {
-        let id = self.description().and_then(|found| found.ownership.as_ref()?.node.as_ref());
-        match id.zip(backup.member.as_ref()) {
+        match self.id().zip(backup.member.as_ref()) {
             Some((own, recorded)) => own == recorded,
             None => self.path.file_name() == backup.origin.file_name(),
         }
@@ -238,17 +253,15 @@ impl Recovery {
     fn of(
         Kept { path: keep, member, end: (last_term, last_index), way }: Kept<'_>,
         cluster: &Cluster<'_>,
+        related: &[&NodeView],
         planner: &Planner<'_>,
     ) -> Recovery {
         let members = &cluster.members;
         let in_logs = members.iter().filter_map(|other| other.last_known(last_term));
         let in_states = members.iter().filter_map(|other| planner.last_beside_lost_log(other));
-        let in_summaries_and_backups = cluster
-            .given
+        let in_summaries_and_backups = related
             .iter()
-            .filter(|view| !is_of_other_cluster(view))
-            .filter(|view| planner.nodes.iter().all(|path| *path != *view.path))
-            .filter_map(end_of)
+            .filter_map(|view| end_of(view))
             .filter_map(|(term, index)| (term >= last_term).then_some(index));
         let last_known = in_logs.chain(in_states).chain(in_summaries_and_backups).max();
         let lost = last_index

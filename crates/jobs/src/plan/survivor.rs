@@ -66,6 +66,17 @@ fn server_with_rebuild(members: &[Member]) -> Option<Owner> {
     servers.find(|server| server.operation.undo.is_some())
 }
 
+/// Whether raftlog knows how to recover a cluster from any of these nodes.
+pub(super) fn can_salvage_all(members: &[Member]) -> bool {
+    let is_small = |member: &Member| member.description().is_none_or(fits_in_memory);
+    (server_with_rebuild(members).is_some() || members.iter().any(Member::is_embedded))
+        && members.iter().all(is_small)
+}
+
+fn fits_in_memory(log: &Recognised) -> bool {
+    log.files.iter().map(|file| file.size_bytes).fold(0, u64::saturating_add) <= IN_MEMORY_BYTES_MAX
+}
+
 /// The end of a single log without errors.
 fn end_of(report: &Report) -> Option<(Term, LogIndex)> {
     let [log] = report.node.as_ref()?.logs.as_slice() else { return None };
@@ -151,12 +162,7 @@ impl Planner<'_> {
         shown: &Overlay,
         observer: &mut dyn Observer,
     ) -> Option<()> {
-        let found = member.description()?;
-        if found.files.iter().map(|file| file.size_bytes).fold(0, u64::saturating_add)
-            > IN_MEMORY_BYTES_MAX
-        {
-            return None;
-        }
+        let found = member.description().filter(|found| fits_in_memory(found))?;
         let result = unused_name(written.as_ref(), IN_MEMORY.as_ref(), "");
         let replace_partial = false;
         let target = Target::check(Arc::clone(written), &result, replace_partial).ok()?;

@@ -9,7 +9,7 @@ use crate::api::Format;
 use crate::formats::embedded::{Marks, RustLibrary};
 use crate::servers::{Facts, Log, Owner, Recognised, data_dir, is_hashicorp_log, usual_format_at};
 use raftlog_model::remedy::{Remedy, RepairEffect};
-use raftlog_model::{Finding, LogState, Rule, Severity};
+use raftlog_model::{Finding, LogIndex, LogState, Rule, Severity};
 
 /// See [`Advice::new_id`](raftlog_model::remedy::Advice::new_id).
 pub type NewId = Option<&'static [&'static str]>;
@@ -88,6 +88,13 @@ pub fn needs_free_bytes(node: &Recognised, free_bytes: u64) -> u64 {
     let space = sizes.clone().fold(free_bytes, u64::saturating_add);
     let segment = sizes.max().unwrap_or_default();
     usual + segment.saturating_add(segment / 4).min(space / 8)
+}
+
+/// `state` with the higher index `commit`, if its library is raft-rs. That library panics if the state machine
+/// has applied more than the stored commit index.
+pub fn with_known_commit(state: &LogState, commit: LogIndex) -> Option<LogState> {
+    let marks = Marks::of(state).filter(|marks| marks.library() == Some(RustLibrary::RaftRs))?;
+    marks.with_commit(Some(commit).filter(|commit| Some(*commit) > state.hard.commit)?)
 }
 
 /// `state` with a commit index on which raft-rs starts. `None` if it has one, or if raftlog cannot write it.

@@ -111,7 +111,7 @@ impl<'s> Completion<'s> {
             let end = End::of(&table, covered, is_torn || role == Role::Survivor);
             table.reject_other_histories(end.limit());
             completer.note_later_entries(&table, end.readable, &mut completion.uses);
-            completer.reject_unrelated(&mut table);
+            completer.reject_unrelated(&mut table, role);
             let pieces = end.pieces(&table, role == Role::SoleVoter);
             completion.depends_on_voters |= end.pieces(&table, true) != pieces;
             peers.push(completer.count_peers(&table));
@@ -330,11 +330,17 @@ impl<'s> Completer<'s, '_> {
 
     /// Rejects the bases of which nothing shows that they share the node's history. A group that has lost
     /// all its entries relies on the other groups.
-    fn reject_unrelated(&self, table: &mut Table<'_>) {
+    fn reject_unrelated(&self, table: &mut Table<'_>, role: Role) {
         let has_commands = table.rows.iter().any(|it| it.is_distinctive && it.cell(OWN).is_some());
         for at in table.unrelated_bases() {
             let (base, group) = (table.replica(at).base, table.replica(at).group());
             let donor = base.and_then(|base| self.donors.get(&base));
+            // A recovery is given the nodes of one cluster, whose pages often end at the same entries.
+            let is_peer =
+                role == Role::Survivor && donor.is_some_and(|donor| !donor.base.is_backup);
+            if is_peer && table.resumes_at_own_end(at) {
+                continue;
+            }
             if group != table.replica(OWN).group() || !donor.is_some_and(|it| it.is_related) {
                 table.reject(at, Unused::unrelated(has_commands));
             }

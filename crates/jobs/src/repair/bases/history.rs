@@ -98,6 +98,22 @@ impl Table<'_> {
         ))
     }
 
+    /// Whether damage has taken the entries of `base` up to the node's last one, and its first readable entry
+    /// follows that one and is from the same leader.
+    pub fn resumes_at_own_end(&self, base: usize) -> bool {
+        let last_own = self.rows.iter().rev().find_map(|row| Some((row.range, row.cell(OWN)?)));
+        let first = self.rows.iter().find_map(|row| Some((row.range, row.cell(base)?)));
+        let (Some((own_range, own)), Some((range, other))) = (last_own, first) else {
+            return false;
+        };
+        let replica = self.replica(base);
+        let has_lost_beginning =
+            replica.remnant.salvaged.open_begin || replica.missing.overlaps(own_range);
+        has_lost_beginning
+            && own_range.last().next() == Some(range.first())
+            && own.leader == other.leader
+    }
+
     /// The bases that have no distinctive entry in common with the node, not even through other bases.
     pub fn unrelated_bases(&self) -> Vec<usize> {
         let (mut related, mut unrelated) = (vec![OWN], self.bases());

@@ -13,6 +13,7 @@ use crate::repair::revised::RevisedGroup;
 use crate::repair::{HOLES_MAX, Job};
 use crate::store::open::profile;
 use crate::store::salvage::{Salvage, Salvaged, StateOrigin, usable_run};
+use crate::store::servers::libraries::with_known_commit;
 use crate::store::{Profile, StoreError};
 
 pub(super) struct Completed<'s, 't> {
@@ -278,9 +279,26 @@ impl<'s, 't> Completed<'s, 't> {
         state.bounds =
             self.kept.first().zip(self.kept.last()).and_then(|(a, b)| IndexRange::new(a, b));
         self.salvage.fit_to_bounds(&mut state);
+        // The node may have lost its newest commit index together with the entries.
+        if salvaged.state != StateOrigin::Newest || self.end.is_open {
+            let raised =
+                self.committed_by_bases().and_then(|commit| with_known_commit(&state, commit));
+            state = raised.unwrap_or(state);
+        }
         let merge = Merge::new(self.table, self.pieces, self.target);
         let entries = Box::new(move || merge.entries());
         revised.groups.insert(group.clone(), RevisedGroup { state, salvaged, entries });
+    }
+
+    /// The last entry of the new log that a base has too, and records as committed.
+    fn committed_by_bases(&self) -> Option<LogIndex> {
+        let committed_in = |piece: &Piece| {
+            let holders = [Some(piece.replica), piece.witness].into_iter().flatten();
+            let commit =
+                holders.filter_map(|at| self.table.replica(at).remnant.state.hard.commit).max()?;
+            (commit >= piece.range.first()).then(|| commit.min(piece.range.last()))
+        };
+        self.pieces.iter().filter_map(committed_in).max()
     }
 
     fn account_for(&self, replica: usize, used: &mut BaseUse) {
