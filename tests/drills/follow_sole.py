@@ -1,5 +1,7 @@
 """Fixed faults of a sole voter with a complete log, after which the files still prove known writes."""
 
+import os
+
 from follow_faults import newest_log_file, spoil, zero_write
 from follow_node import Plan, Run
 from follow_operator import Violation
@@ -8,6 +10,7 @@ from scene import Scene, Shape
 from undo_clients import client_of
 
 LATER_BACKUP = "../evidence/later.tar.gz"
+META_PAGES_BYTES = 8192
 CASES = [
     ("consul", "older-log"),
     ("openraft-redb", "older-log"),
@@ -48,8 +51,11 @@ class SoleRun(Run):
             operator.note(zero_write(newest_log_file(scene), self.chance.choice(scene.acknowledged[40:80])))
             intact = salvageable(scene, 1)
             self.provable = [key for key in scene.acknowledged if scene.index_of[key] in intact and key not in self.changed]
-        if fault in ("store", "store-and-hole"):
+        if fault == "store":
             operator.note(spoil(scene, "cut", data / self.cluster.store, self.chance))
+        if fault == "store-and-hole":
+            # A store that has lost only unused pages would become the new member instead.
+            os.truncate(data / self.cluster.store, META_PAGES_BYTES)
 
     def change_early_keys(self) -> None:
         cluster = self.cluster

@@ -330,3 +330,16 @@ fn an_empty_node_is_told_to_rejoin_under_a_new_id() {
     case.shell("rm -r n3/*");
     case.says("compare n1 n2 n3", 4, &["new id"]);
 }
+
+#[test]
+fn a_conditional_write_after_a_hole_does_not_hide_the_write_before_it() {
+    let case = Case::at("repair/consul-refused-write");
+    case.shell("mv consul-refused-write/n? .");
+    case.says("recover n1 n2 n3 --write --allow-loss entries", 3, &["RESTORE_UNCERTAIN"]);
+    let script = later_writes(&case, "n1");
+    let (certain, uncertain) = script.split_once("{ uncertain; write").unwrap();
+    // The values are `plain` and `FAILED`, in base64.
+    assert!(certain.contains("cGxhaW4=") && uncertain.contains("RkFJTEVE"), "{script}");
+    assert!(certain.contains(r#"{"Verb":"delete-tree","Key":"tree/"}"#), "{script}");
+    case.says("compare n1 n2 n3", 1, &["later-writes.sh"]);
+}

@@ -4,6 +4,7 @@
 //! these entries write or delete, and a conditional write stays uncertain. The log also has the writes that
 //! the server has refused, so the permissions from before the hole still apply.
 
+use std::mem;
 use std::ops::ControlFlow;
 
 use crate::event::Observer;
@@ -36,7 +37,7 @@ impl KeySources {
         for run in intact_runs(&chain, kept) {
             let replay = self.replay_to(&chain, run.last());
             let replayed = replay.run_after_gap(run.first(), machine, observer)?;
-            let state = State {
+            let mut state = State {
                 index: run.last(),
                 term: None,
                 revision: None,
@@ -54,6 +55,12 @@ impl KeySources {
                 let name = word(run.words().as_bytes());
                 let _seen_by_caller =
                     write(&format!("report missing {name} {}\n", word(why.as_bytes())));
+            }
+            // A conditional write that may have failed must not hide the write before it.
+            if let Some(earlier) = state.replayed.keys.take_last_certain() {
+                let newest = mem::replace(&mut state.replayed.keys, earlier);
+                restoration.write_keys(&state, &mut restored, observer, write)?;
+                state.replayed.keys = newest;
             }
             restoration.write_keys(&state, &mut restored, observer, write)?;
             chain = state.chain;

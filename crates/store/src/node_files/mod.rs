@@ -21,7 +21,8 @@ pub use foreign::{is_application_file, is_reserved, is_text_log, unrelated};
 pub use names::{
     IMMUTABLE_SNAPSHOTS, LOG_DIR, LOG_FILE, VOTE, log_folder, may_lead_to_node, state_names,
 };
-pub(crate) use names::{LOG_DIRECTORIES, STORE_DIRECTORIES};
+pub(crate) use crate::servers::set_aside::LOG_DIRECTORIES;
+pub(crate) use names::STORE_DIRECTORIES;
 use names::{needed_files, written_at_start};
 pub use own_files::OwnFiles;
 

@@ -32,9 +32,6 @@ pub const IMMUTABLE_SNAPSHOTS: [&str; 2] = ["snapshots", "snap"];
 pub const LOG_FILE: &str = "raft.db";
 /// The name of a log of several files in a [`log_folder`].
 pub const LOG_DIR: &str = "wal";
-/// Names of directories that contain a log. The search follows links with these names, because such
-/// directories are often moved to another disk.
-pub(crate) const LOG_DIRECTORIES: [&str; 4] = ["server", "raft", "member", "wal"];
 /// Names under which TiKV, Dgraph, SOFAJRaft and d-engine keep their logs. Other programs use some
 /// of these names for other files, so the search follows such a link only if it leads to a store.
 pub(crate) const STORE_DIRECTORIES: [&str; 5] =

@@ -4,8 +4,9 @@ use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
-use crate::node_files::LOG_DIRECTORIES;
-
+/// Names of directories that contain a log. The search follows links with these names, because such
+/// directories are often moved to another disk.
+pub(crate) const LOG_DIRECTORIES: [&str; 4] = ["server", "raft", "member", "wal"];
 /// Suffixes that people use for copies.
 pub(crate) const COPY_SUFFIXES: [&str; 7] = ["bak", "backup", "copy", "old", "orig", "save", "tmp"];
 /// Longer forms of these suffixes, which people use in folder names.

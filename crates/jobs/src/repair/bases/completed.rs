@@ -338,7 +338,7 @@ impl<'s> Completer<'s, '_> {
             // A recovery is given the nodes of one cluster, whose pages often end at the same entries.
             let is_peer =
                 role == Role::Survivor && donor.is_some_and(|donor| !donor.base.is_backup);
-            if is_peer && table.resumes_at_own_end(at) {
+            if is_peer && (table.adjoins(OWN, at) || table.adjoins(at, OWN)) {
                 continue;
             }
             if group != table.replica(OWN).group() || !donor.is_some_and(|it| it.is_related) {

@@ -98,20 +98,17 @@ impl Table<'_> {
         ))
     }
 
-    /// Whether damage has taken the entries of `base` up to the node's last one, and its first readable entry
-    /// follows that one and is from the same leader.
-    pub fn resumes_at_own_end(&self, base: usize) -> bool {
-        let last_own = self.rows.iter().rev().find_map(|row| Some((row.range, row.cell(OWN)?)));
-        let first = self.rows.iter().find_map(|row| Some((row.range, row.cell(base)?)));
-        let (Some((own_range, own)), Some((range, other))) = (last_own, first) else {
-            return false;
-        };
-        let replica = self.replica(base);
+    /// Whether damage has taken the entries of `later` up to the last one of `earlier`, and its first readable
+    /// entry follows that one and is from the same leader.
+    pub fn adjoins(&self, earlier: usize, later: usize) -> bool {
+        let Some((end, last)) = self.column(earlier).next_back() else { return false };
+        let Some((beginning, first)) = self.column(later).next() else { return false };
+        let replica = self.replica(later);
         let has_lost_beginning =
-            replica.remnant.salvaged.open_begin || replica.missing.overlaps(own_range);
+            replica.remnant.salvaged.open_begin || replica.missing.overlaps(end);
         has_lost_beginning
-            && own_range.last().next() == Some(range.first())
-            && own.leader == other.leader
+            && end.last().next() == Some(beginning.first())
+            && last.leader == first.leader
     }
 
     /// The bases that have no distinctive entry in common with the node, not even through other bases.

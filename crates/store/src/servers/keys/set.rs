@@ -82,6 +82,8 @@ pub struct Keys {
     gaps: Gaps,
     /// See [`Keys::ignore_further_gaps`].
     ignores_gaps: bool,
+    /// See [`Keys::take_last_certain`].
+    last_certain: Option<Box<Keys>>,
     doubts: Vec<String>,
     notes: Vec<String>,
 }
@@ -100,6 +102,7 @@ impl Keys {
             has_selected_doubt,
             gaps: Gaps::default(),
             ignores_gaps: false,
+            last_certain: None,
             doubts,
             notes,
         }
@@ -180,6 +183,26 @@ impl Keys {
     /// reasons for such events are still collected.
     pub fn ignore_further_gaps(&mut self) {
         self.ignores_gaps = true;
+        self.last_certain = Some(Box::new(self.side_set()));
+    }
+
+    /// The last certain write of each key that is uncertain, since [`Keys::ignore_further_gaps`].
+    pub fn take_last_certain(&mut self) -> Option<Keys> {
+        self.last_certain.take().map(|keys| *keys)
+    }
+
+    fn note_last_certain(&mut self, key: &[u8], new: Option<&Record>) -> Result<(), StoreError> {
+        if self.last_certain.is_none() {
+            return Ok(());
+        }
+        let old = self.stored(key)?;
+        let is_uncertain =
+            |record: Option<&Record>| record.is_some_and(|record| record.doubt.is_some());
+        match (&mut self.last_certain, is_uncertain(old.as_ref()), is_uncertain(new)) {
+            (Some(certain), false, true) => certain.set(key, old.as_ref()),
+            (Some(certain), true, false) => certain.set(key, None),
+            _ => Ok(()),
+        }
     }
 
     /// Takes note that a holder may have ended which took its keys during a gap.
@@ -253,6 +276,7 @@ impl Keys {
     }
 
     fn set(&mut self, key: &[u8], record: Option<&Record>) -> Result<(), StoreError> {
+        self.note_last_certain(key, record)?;
         if let Some(record) = record {
             self.has_selected_doubt |=
                 record.doubt.is_some() && self.selection.span().contains(key);
