@@ -291,7 +291,7 @@ pub fn payload_mode() -> impl TypedValueParser<Value = PayloadMode> {
                  Nomad"
             }
             PayloadMode::Readable => {
-                "human-readable: decoded with values, or as text; without tokens and passwords of \
+                "human-readable: decoded with values, or as text, also in JSON arrays of bytes; without tokens and passwords of \
                  Consul, etcd and Nomad"
             }
         })

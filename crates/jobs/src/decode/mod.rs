@@ -3,6 +3,7 @@
 //! The entry kind selects the decoder, which must consume the whole payload. A log's `Dialect`
 //! identifies the Raft library that encoded its memberships.
 
+mod byte_arrays;
 mod chunks;
 mod d_engine;
 mod etcd;

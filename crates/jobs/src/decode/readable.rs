@@ -4,7 +4,7 @@
 use data_encoding::BASE64;
 use serde_json::Value;
 
-use crate::decode::Decoded;
+use crate::decode::{Decoded, byte_arrays};
 use crate::store::servers::decoders::msgpack;
 pub(super) use crate::store::servers::decoders::readable::{size_text, text, text_or_size};
 
@@ -53,7 +53,11 @@ pub(super) fn self_describing(payload: &[u8]) -> Option<Decoded> {
         return None;
     }
     let (decoder, value) = match payload.trim_ascii_start().first()? {
-        b'{' | b'[' => ("json", serde_json::from_slice(payload).ok()?),
+        b'{' | b'[' => {
+            let mut value = serde_json::from_slice(payload).ok()?;
+            byte_arrays::replace_with_text(&mut value);
+            ("json", value)
+        }
         _ => ("msgpack", msgpack::value(payload).filter(Value::is_object)?),
     };
     Some(Decoded { decoder, value })

@@ -1,13 +1,15 @@
 //! Rules out, by their raw bytes, payloads whose [readable](super::payload_for_people) form cannot contain a
-//! text. Decoding takes a hundred times as long as this search.
+//! text. Decoding takes a hundred times as long as this search. Also searches the JSON arrays of bytes in a payload.
 
 use memchr::memmem::Finder;
 use serde::de::IgnoredAny;
 
+use crate::decode::{byte_arrays, may_hold_secrets};
 use crate::model::{Dialect, EntryKind};
-use crate::store::servers::decoders::{Decoder, msgpack};
+use crate::store::servers::decoders::{Decoder, msgpack, readable};
 
 pub(crate) struct RawSearch {
+    text: String,
     /// The longest part of the text that cannot come from an escape such as `\xff`.
     in_text: Finder<'static>,
     /// The longest word of the text. Printing JSON again changes numbers, spaces and escapes, but
@@ -28,12 +30,13 @@ impl RawSearch {
         let mut words =
             text.split(|it: char| !it.is_ascii_alphabetic()).filter(|word| word.len() > 1);
         RawSearch {
+            text: text.to_owned(),
             in_text: longest(&mut text.split('\\').map(after_escape)),
             in_json: longest(&mut words),
         }
     }
 
-    /// False only if the readable form of the payload certainly lacks the text.
+    /// False only if neither the readable form of the payload nor its arrays of bytes have the text.
     pub(crate) fn may_match(
         &self,
         (program, dialect): (Option<&Decoder>, Dialect),
@@ -48,8 +51,8 @@ impl RawSearch {
         }
         match payload.trim_ascii_start().first() {
             Some(b'{' | b'[') => {
-                let may_have_word = self.in_json.find(payload).is_some()
-                    || memchr::memchr(b'\\', payload).is_some();
+                let may_have_word =
+                    self.in_json.find(payload).is_some() || self.may_be_encoded_in(payload);
                 may_have_word && serde_json::from_slice::<IgnoredAny>(payload).is_ok()
             }
             // A map of msgpack.
@@ -57,6 +60,48 @@ impl RawSearch {
             _ => false,
         }
     }
+
+    /// Whether an escape or an array of bytes in `json` may stand for the text.
+    fn may_be_encoded_in(&self, json: &[u8]) -> bool {
+        // JSON that has neither is read only once.
+        let Some(rest) = memchr::memchr2(b'\\', b'[', json).and_then(|at| json.get(at..)) else {
+            return false;
+        };
+        let may_have_text = |bytes: Vec<u8>| {
+            // The escapes of tabs and line breaks add letters to the readable form.
+            self.in_json.find(&bytes).is_some()
+                || memchr::memchr3(b'\t', b'\n', b'\r', &bytes).is_some()
+                || self.is_in_bytes(&bytes)
+        };
+        memchr::memchr(b'\\', rest).is_some() || byte_arrays::all_in(rest).any(may_have_text)
+    }
+
+    /// Whether a JSON array of bytes in `payload` has the text. The readable form does not show that
+    /// for an array that is not text, nor for the numbers of one that is.
+    pub(crate) fn is_in_byte_array(&self, program: Option<&Decoder>, payload: &[u8]) -> bool {
+        if may_hold_secrets(program) || !begins_as_json(payload) {
+            return false;
+        }
+        let mut arrays = byte_arrays::all_in(payload).peekable();
+        let has_array = arrays.peek().is_some();
+        has_array && self.is_verbatim_in(payload) || arrays.any(|bytes| self.is_in_bytes(&bytes))
+    }
+
+    /// The `bytes` of a command may be JSON with arrays of bytes again. Each level is at most half as
+    /// long as the level above, which limits the recursion.
+    fn is_in_bytes(&self, bytes: &[u8]) -> bool {
+        self.is_verbatim_in(bytes)
+            || begins_as_json(bytes)
+                && byte_arrays::all_in(bytes).any(|inner| self.is_in_bytes(&inner))
+    }
+
+    fn is_verbatim_in(&self, bytes: &[u8]) -> bool {
+        self.in_text.find(bytes).is_some() && readable::text(bytes).contains(&self.text)
+    }
+}
+
+fn begins_as_json(bytes: &[u8]) -> bool {
+    matches!(bytes.trim_ascii_start().first(), Some(b'{' | b'['))
 }
 
 #[cfg(test)]
@@ -66,7 +111,9 @@ mod tests {
     use super::*;
     use crate::decode::{readable, readable_text};
 
-    const PIECES: [&[u8]; 16] = [
+    const PIECES: [&[u8]; 18] = [
+        b"[97,98]",
+        b"[97, 10, 99]",
         b"{\"a\": ",
         b"[",
         b"]",
