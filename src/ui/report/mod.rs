@@ -26,6 +26,7 @@ pub(crate) mod metrics;
 pub mod migration;
 pub mod output;
 pub mod overview;
+mod payload_table;
 pub mod progress;
 pub mod repaired;
 pub(crate) mod rewound;

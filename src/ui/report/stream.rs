@@ -20,6 +20,7 @@ use crate::ui::report::escapes::push_escaped;
 use crate::ui::report::hard_states::HardStates;
 use crate::ui::report::history::History;
 use crate::ui::report::output::{Output, Pipe, Stopped, tell};
+use crate::ui::report::payload_table::PayloadTable;
 use crate::ui::report::table::StreamingTable;
 use crate::ui::report::{
     ErrorNote, Exit, Paint, ShownLine, Source, SourceFile, SourceLine, Summary, SummaryLine,
@@ -100,6 +101,8 @@ impl EntryWithRequest {
 /// How items are printed as text.
 struct Text {
     columns: StreamingTable,
+    /// Takes the place of `columns` for `--payload auto`.
+    payloads: Option<Box<PayloadTable>>,
     items: Items,
     with_group: bool,
     paint: Paint,
@@ -111,24 +114,51 @@ struct Text {
     of_entry: &'static [Column<EntryLine>],
 }
 
+impl Text {
+    fn new(items: Items, with_group: bool, paint: Paint) -> Text {
+        let mut text = Text {
+            columns: StreamingTable::new(&headings(items, &ENTRY_COLUMNS, with_group)),
+            payloads: None,
+            items,
+            with_group,
+            paint,
+            highlighted: Vec::new(),
+            requests: None,
+            of_entry: &ENTRY_COLUMNS,
+        };
+        // Only automatically decoded data is shortened to fit the line. Bytes that the user asked
+        // for explicitly are printed in full.
+        if items == Items::Entries(PayloadMode::Auto) {
+            text.fit_to_terminal();
+            let before = headings(Items::Entries(PayloadMode::None), text.of_entry, with_group);
+            let before = Vec::from_iter(before.into_iter().map(|(heading, _)| heading));
+            text.payloads = Some(Box::new(PayloadTable::new(&before, paint)));
+        }
+        text
+    }
+
+    fn with_highlights(&self, data: String) -> String {
+        // Shortening would cut through the escape sequences of a highlight.
+        let may_be_shortened = self.payloads.is_some() && self.paint.width.is_some();
+        if self.paint.is_colored() && !may_be_shortened {
+            highlight(&data, &self.highlighted, self.paint)
+        } else {
+            data
+        }
+    }
+
+    fn fit_to_terminal(&mut self) {
+        if self.paint.width.is_some_and(|width| width < WIDE_COLUMNS) {
+            self.of_entry = &NARROW_COLUMNS;
+        }
+    }
+}
+
 impl Stream {
     /// Creates a stream. The text form has a group column only if `with_group` is set.
     pub fn new(output: Output, form: Form, items: Items, with_group: bool, paint: Paint) -> Stream {
         let writer = match form {
-            Form::Text => {
-                let columns = StreamingTable::new(&headings(items, &ENTRY_COLUMNS, with_group));
-                let highlighted = Vec::new();
-                let (requests, of_entry) = (None, &ENTRY_COLUMNS);
-                Writer::Text(Text {
-                    columns,
-                    items,
-                    with_group,
-                    paint,
-                    highlighted,
-                    requests,
-                    of_entry,
-                })
-            }
+            Form::Text => Writer::Text(Text::new(items, with_group, paint)),
             Form::Jsonl => {
                 Writer::Jsonl { requests: None, has_hex: items == Items::Entries(PayloadMode::Hex) }
             }
@@ -155,10 +185,11 @@ impl Stream {
         self.writer = Writer::History(Box::new(history), paint);
     }
 
-    /// Prints the rows of a history that were held back. Returns `Break` when nothing more can be written.
+    /// Prints the rows that were held back. Returns `Break` when nothing more can be written.
     pub(crate) fn release(&mut self) -> ControlFlow<()> {
         match &mut self.writer {
             Writer::History(history, _) => self.output.write(&history.release()),
+            Writer::Text(Text { payloads: Some(table), .. }) => self.output.write(&table.release()),
             _ => ControlFlow::Continue(()),
         }
     }
@@ -178,9 +209,7 @@ impl Stream {
         {
             *own = Some(requests);
         } else if let Writer::Text(text) = &mut self.writer {
-            if text.paint.width.is_some_and(|width| width < WIDE_COLUMNS) {
-                text.of_entry = &NARROW_COLUMNS;
-            }
+            text.fit_to_terminal();
             let mut headings = headings(text.items, text.of_entry, text.with_group);
             let has_payload = text.items != Items::Entries(PayloadMode::None);
             headings.insert(headings.len() - usize::from(has_payload), ("request", 0));
@@ -195,6 +224,8 @@ impl Stream {
     pub fn begin(&mut self, source: &Source) -> io::Result<ControlFlow<()>> {
         self.output.flush_periodically()?;
         let flow = match &mut self.writer {
+            // This table prints its headings with its first rows.
+            Writer::Text(Text { payloads: Some(_), .. }) => ControlFlow::Continue(()),
             Writer::Text(text) => {
                 if text.items == Items::Records {
                     let place_column = 0;
@@ -286,11 +317,7 @@ impl Stream {
             let (index, term, size) =
                 (row.index.to_string(), row.term.to_string(), words::size(row.size_bytes));
             let data = words::escaped_except_backslashes(&format!("{} {}", row.key, row.data));
-            let data = if text.paint.is_colored() {
-                highlight(&data, &text.highlighted, text.paint)
-            } else {
-                data
-            };
+            let data = text.with_highlights(data);
             vec![index, term, row.kind.to_owned(), size, "-".to_owned(), "-".to_owned(), data]
         })
     }
@@ -314,6 +341,9 @@ impl Stream {
         match &mut self.writer {
             Writer::Text(text) => {
                 let cells = cells(item, text);
+                if let Some(table) = &mut text.payloads {
+                    return self.output.write(&table.row(cells));
+                }
                 let row = text.columns.row(&cells);
                 self.output.write(&if text.paint.width.is_some() {
                     text.paint.folded(&row)
@@ -382,6 +412,9 @@ impl Stream {
         error: Option<ErrorNote>,
         exit: Exit,
     ) -> Result<(), Stopped> {
+        if let Writer::Text(_) = self.writer {
+            let _reported_by_finish = self.release();
+        }
         if let Writer::Jsonl { .. } = self.writer {
             let last = SummaryLine { items, summary, error, exit: exit.into() };
             // If this write fails, `finish` reports it.
@@ -491,16 +524,7 @@ fn entry_cells(entry: &EntryLine, text: &mut Text, store: Option<&dyn Store>) ->
     if let Items::Entries(payload) = text.items
         && payload != PayloadMode::None
     {
-        let data = payload_text(&entry.payload, payload);
-        // Only automatically decoded data is shortened to fit the line. Bytes that the user asked
-        // for explicitly are printed in full.
-        cells.push(match text.paint.width {
-            Some(width) if payload == PayloadMode::Auto => {
-                shorten(&data, text.columns.last_column_width(width).max(20))
-            }
-            _ if text.paint.is_colored() => highlight(&data, &text.highlighted, text.paint),
-            _ => data,
-        });
+        cells.push(text.with_highlights(payload_text(&entry.payload, payload)));
     }
     cells
 }
@@ -536,14 +560,6 @@ pub fn shown_time(time: &str) -> String {
 pub(super) fn short_time(time: UtcTime) -> String {
     let time = shown_time(&time.to_string());
     time.split_once('.').map(|(seconds, _)| format!("{seconds}Z")).unwrap_or(time)
-}
-
-fn shorten(text: &str, columns: usize) -> String {
-    if text.chars().count() <= columns {
-        return text.to_owned();
-    }
-    let kept: String = text.chars().take(columns.saturating_sub(1)).collect();
-    format!("{kept}…")
 }
 
 /// A payload that is JSON or printable text, on one line.
