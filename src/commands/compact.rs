@@ -125,7 +125,7 @@ fn as_migrate(arguments: &Compact, format: Format) -> Migrate {
         in_place: arguments.in_place,
         group_of: Vec::new(),
         from: None,
-        to: format,
+        to: Some(format),
         group: Default::default(),
         consent: arguments.consent.clone(),
         durability: None,

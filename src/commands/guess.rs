@@ -12,9 +12,12 @@ use clap::{Arg, Command};
 
 pub(super) use self::vocabulary::lists;
 use self::vocabulary::*;
+use crate::commands::help::is_common;
 use crate::store::{Format, unused_name, with_suffix};
-use crate::ui::grammar::{Grammar, Live};
+use crate::ui::flags::target_format;
+use crate::ui::grammar::{Grammar, Live, Target};
 use crate::ui::quote::{new_path, quoted};
+use crate::ui::range;
 use crate::ui::step::Step;
 use crate::vfs::os::OsFs;
 
@@ -43,12 +46,55 @@ pub(super) fn hints(error: &mut clap::Error, arguments: &[OsString]) -> Vec<Step
     if error.kind() == ErrorKind::UnknownArgument {
         // This is the tip to pass the flag as a path, after `--`.
         error.remove(Suggested);
-        let is_usual = |flag: &&Arg| !flag.is_hide_short_help_set() && !flag.is_hide_set();
-        let flags =
-            Vec::from_iter(command.get_arguments().filter(is_usual).flat_map(Arg::get_long));
+        if let Some(meant) = flag_meant(command, error) {
+            // The tip and the usage name a flag that is only spelt alike.
+            error.remove(SuggestedArg);
+            error.remove(Usage);
+            note.get_or_insert(format!("the closest flag is --{meant}"));
+        }
+        let common = command.get_arguments().filter(|flag| is_common(flag));
+        let flags = Vec::from_iter(common.flat_map(Arg::get_long));
         note.get_or_insert(format!("the common flags of {name} are --{}", flags.join(", --")));
     }
     note.map(|note| with_help(note, name)).unwrap_or_default()
+}
+
+/// The hints for a `migrate` command that parses, but needs `--to`.
+pub(super) fn hints_for_missing_format(arguments: &[OsString]) -> Vec<Step> {
+    let mut program = super::command();
+    program.build();
+    corrected(&program, arguments).unwrap_or_else(|| {
+        with_help(format!("--to accepts {}", shown_choices(&format_flag()).join(", ")), "migrate")
+    })
+}
+
+/// The format that the name of `target` is, or ends in.
+pub(super) fn format_in_name(target: &Path) -> Option<Format> {
+    let word = target.extension().unwrap_or(target.as_os_str()).to_str()?;
+    let ignore_case = true;
+    let choices = format_flag().get_possible_values();
+    let choice = choices.iter().find(|choice| choice.matches(word, ignore_case))?;
+    Format::ALL.into_iter().find(|format| format.as_str() == choice.get_name())
+}
+
+/// A flag with the values of `migrate --to`.
+fn format_flag() -> Arg {
+    Arg::new("to").num_args(1).value_parser(target_format())
+}
+
+fn shown_choices(flag: &Arg) -> Vec<String> {
+    let choices = flag.get_possible_values().into_iter().filter(|choice| !choice.is_hide_set());
+    choices.map(|choice| choice.get_name().to_owned()).collect()
+}
+
+/// The flag of `command` that the rejected flag stands for.
+fn flag_meant(command: &Command, error: &clap::Error) -> Option<&'static str> {
+    let rejected = error.get(ContextKind::InvalidArg)?.to_string();
+    let typed = rejected.strip_prefix("--")?;
+    let is_range_end = RANGE_ENDS.iter().any(|flags| lists(flags, typed));
+    let meant = if is_range_end { "index" } else { synonym(FLAGS, typed)? };
+    let is_meant = |flag: &Arg| flag.get_long() == Some(meant) && !flag.is_hide_set();
+    command.get_arguments().any(is_meant).then_some(meant)
 }
 
 fn with_help(note: impl Into<String>, command: &str) -> Vec<Step> {
@@ -124,8 +170,8 @@ fn corrected(program: &Command, arguments: &[OsString]) -> Option<Vec<Step>> {
         _ => return None,
     };
     let (command, implied) = meaning(program, name)?;
-    let (paths, flags, target, notes) = Default::default();
-    let mut guess = Guess { command, paths, flags, target, notes };
+    let (paths, flags, target, range, notes) = Default::default();
+    let mut guess = Guess { command, paths, flags, target, range, notes };
     let mut words = rest.iter().copied().peekable();
     while let Some(word) = words.next() {
         let flag = word.trim_start_matches('-');
@@ -144,6 +190,8 @@ fn corrected(program: &Command, arguments: &[OsString]) -> Option<Vec<Step>> {
         return None;
     }
     guess.flags.extend(implied.map(str::to_owned));
+    guess.add_range();
+    guess.add_views();
     let redirect = guess.place_target()?;
     let own = guess.paths.iter().chain(&guess.flags).map(String::as_str);
     let words = Vec::from_iter(["raftlog", guess.command.get_name()].into_iter().chain(own));
@@ -162,6 +210,8 @@ struct Guess<'c> {
     flags: Vec<String>,
     /// What was given with one of [`TARGET_FLAGS`].
     target: Option<String>,
+    /// What was given with the flags of [`RANGE_ENDS`].
+    range: [Option<String>; 2],
     notes: Vec<String>,
 }
 
@@ -181,6 +231,14 @@ impl<'c> Guess<'c> {
     /// `None` if the meaning of the flag is unknown. `value` consumes the word after it.
     fn add_flag<'w>(&mut self, typed: &str, value: impl FnOnce() -> Option<&'w str>) -> Option<()> {
         let typed = typed.replace('_', "-");
+        // `--from` may also name a format.
+        if self.flag("index").is_some()
+            && !self.flag(&typed).is_some_and(has_fixed_values)
+            && let Some(end) = RANGE_ENDS.iter().position(|flags| lists(flags, &typed))
+        {
+            *self.range.get_mut(end)? = Some(value()?.to_owned());
+            return Some(());
+        }
         let Some(flag) = self.flag(&typed).or_else(|| self.flag(synonym(FLAGS, &typed)?)) else {
             // The flag may be a value itself, as `--csv` is.
             let Some(choice) = self.choice(&typed) else { return self.add_value(&typed, value()?) };
@@ -206,8 +264,62 @@ impl<'c> Guess<'c> {
         Some(())
     }
 
+    /// Adds the flags for the ends of a range, which are indexes or else times.
+    fn add_range(&mut self) {
+        let [first, last] = std::mem::take(&mut self.range);
+        let ends = || first.iter().chain(&last);
+        if ends().next().is_none() {
+            return;
+        }
+        if ends().all(|end| range::number(end).is_ok()) {
+            let indexes = format!("{}..{}", first.unwrap_or_default(), last.unwrap_or_default());
+            self.flags.extend(["--index".to_owned(), indexes]);
+            return;
+        }
+        for (flag, time) in [("--since", first), ("--until", last)] {
+            if let Some(time) = time {
+                self.flags.extend([flag.to_owned(), time]);
+            }
+        }
+    }
+
+    /// Turns a word such as `entries` into its flag, unless a file has that name.
+    fn add_views(&mut self) {
+        if self.paths.len() < 2 || !lists("inspect dump", self.command.get_name()) {
+            return;
+        }
+        for word in std::mem::take(&mut self.paths) {
+            let typed = word.to_lowercase().replace('_', "-");
+            let flag = self.flag(&typed).or_else(|| self.flag(synonym(FLAGS, &typed)?));
+            match flag.and_then(Arg::get_long) {
+                Some(view) if lists(VIEWS, view) && !Path::new(&word).exists() => {
+                    self.flags.push(format!("--{view}"));
+                }
+                _ => self.paths.push(word),
+            }
+        }
+    }
+
+    /// Whether the `value` of one of the [`PREPOSITIONS`] is a path. A word that begins like a format
+    /// is more likely a misspelt one.
+    fn is_path_after(&self, preposition: &str, value: &str) -> bool {
+        let name = self.command.get_name();
+        let has_target = Grammar::of(name).is_some_and(|grammar| grammar.target != Target::None);
+        if preposition == "from" {
+            return has_target && Path::new(value).exists();
+        }
+        let start = value.get(..3).unwrap_or(value).to_lowercase();
+        let is_like_format = Format::ALL.iter().any(|format| format.as_str().starts_with(&start));
+        let is_word = value.starts_with(char::is_alphabetic) && !is_like_format;
+        // What follows `rewind --to` is an index or a time.
+        has_target && name != "rewind" && (value.contains(['/', '.']) || is_word)
+    }
+
     /// Finds the place for a value whose flag does not exist, or does not accept it.
     fn add_value(&mut self, flag: &str, value: &str) -> Option<()> {
+        if lists(PREPOSITIONS, flag) && !self.is_path_after(flag, value) {
+            return None;
+        }
         // With two paths, a wrong guess at the source would write into the node.
         let has_one_path = self.command.get_positionals().count() == 1;
         if let Some(choice) = self.choice(value).filter(|_| lists(VAGUE_FLAGS, flag)) {
@@ -231,6 +343,12 @@ impl<'c> Guess<'c> {
     /// Puts the target where the command accepts it. Returns the redirection that the shell needs.
     fn place_target(&mut self) -> Option<String> {
         let name = self.command.get_name();
+        if let [_, word, _] = self.paths.as_slice()
+            && lists("to into", word)
+            && lists("backup restore migrate", name)
+        {
+            self.paths.remove(1);
+        }
         let is_output = |it: &mut String| {
             it.ends_with(".json") || it.ends_with(".csv") || !Path::new(it).exists()
         };
@@ -284,12 +402,9 @@ impl<'c> Guess<'c> {
         let by_ending = last.and_then(|target| choice_of(to, target.rsplit_once('.')?.1));
         if named.is_some() {
             self.paths.pop();
-            self.paths.pop_if(|word| word.as_str() == "to");
         }
         let format = named.or(by_ending).or_else(|| {
-            let formats = to.get_possible_values();
-            let shown = formats.iter().filter(|it| !it.is_hide_set());
-            let names: Vec<&str> = shown.map(|it| it.get_name()).collect();
+            let names = shown_choices(to);
             let (format, notes) = format::example_for(self.paths.first()?.as_ref(), &names);
             self.notes.extend(notes);
             self.notes.push(format!("--to accepts {}; for example:", names.join(", ")));

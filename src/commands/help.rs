@@ -29,8 +29,18 @@ const GROUPS: [(&str, &[&str]); 7] = [
 
 /// Flags that many people need, although `-h` has no room for them. Every other flag that `-h` omits
 /// is listed under [`ADVANCED`], unless it has a heading of its own.
-const COMMON_FLAGS: [&str; 8] =
-    ["json", "verbose", "payload", "prefix", "until", "limit", "allow-loss", "dir"];
+const COMMON_FLAGS: [&str; 10] = [
+    "json",
+    "verbose",
+    "payload",
+    "prefix",
+    "until",
+    "limit",
+    "allow-loss",
+    "dir",
+    "strategy",
+    "flush",
+];
 
 const EXIT_CODES_SHORT: &str = "\
 Exit codes: 0 ok, 1 findings, 3 warnings, 11 locked; the others: --help";
@@ -89,6 +99,12 @@ fn aliases(program: &clap::Command) -> String {
     };
     let all: Vec<String> = program.get_subcommands().filter_map(of_command).collect();
     format!("{} {}\n\n", heading(program, "Aliases"), all.join(", "))
+}
+
+/// Whether `flag` is in `-h`, or would be if there were room.
+pub(super) fn is_common(flag: &clap::Arg) -> bool {
+    let is_listed = flag.get_long().is_some_and(|name| COMMON_FLAGS.contains(&name));
+    !flag.is_hide_set() && (is_listed || !flag.is_hide_short_help_set())
 }
 
 /// Moves a flag that few people need to its section of `--help`, and out of `-h`.

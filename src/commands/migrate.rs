@@ -1,5 +1,6 @@
 //! `migrate`: copies a log into another format, and suggests what to do with the copy.
 
+mod default_format;
 mod grouped;
 pub(super) mod installing;
 mod other_tables;
@@ -15,7 +16,7 @@ use clap::Args;
 use clap::builder::PossibleValuesParser;
 
 use crate::migrate::Request;
-use crate::migrate::{Destined, Error, LossName, Outcome, Plan, RealTargets, Unconfirmed};
+use crate::migrate::{Destined, Error, Listed, LossName, Outcome, Plan, RealTargets};
 use crate::model::{Durability, GroupId, TimeForm};
 use crate::store::codec::ValueCodec;
 use crate::store::embedded::{KeyRole, NamedKey};
@@ -55,9 +56,12 @@ pub struct Migrate {
     #[arg(long, shared = shared_flags::FROM, hide_short_help = true)]
     #[arg(value_parser = one_of(&Format::ALL, Format::as_str))]
     pub from: Option<Format>,
-    /// Format of DST
+    /// Format of DST [default for an application's redb log: fastlog]
+    ///
+    /// It is required for any other source, and with --in-place or --group-of.
     #[arg(long, alias = "to-format", value_name = "FORMAT", value_parser = target_format())]
-    pub to: Format,
+    #[arg(required_unless_present = "source")]
+    pub to: Option<Format>,
     #[command(flatten)]
     pub group: GroupArgs,
     #[command(flatten)]
@@ -124,6 +128,13 @@ pub struct Migrate {
     pub destined: Option<Destined>,
 }
 
+impl Migrate {
+    /// The format of the target. Without `--to`, [`default_format`] checks that it suits the source.
+    fn format(&self) -> Format {
+        self.to.unwrap_or(Format::FastLog)
+    }
+}
+
 fn named_key(text: &str) -> std::result::Result<NamedKey, String> {
     let (word, name) = text.split_once('=').unwrap_or((text, ""));
     let optional = word.strip_prefix("optional-");
@@ -142,6 +153,7 @@ fn named_key(text: &str) -> std::result::Result<NamedKey, String> {
 
 pub fn run(session: &Session, arguments: &Migrate) -> Result<Exit> {
     session.run("migrate", |answer| {
+        default_format::check_arguments(session, arguments)?;
         check_flags(session, arguments)?;
         if let Some(node) = arguments.source.as_ref().filter(|_| arguments.in_place) {
             answer.sources = Sources::One(source_at(node));
@@ -170,7 +182,7 @@ pub fn run(session: &Session, arguments: &Migrate) -> Result<Exit> {
         answer.next.steps(if request(session, arguments).is_replacement(own, &answer.findings) {
             installing::steps_to_replace(session, &original.opened, target)?
         } else {
-            installing::steps_to_switch(session, own, target, arguments.to)?
+            installing::steps_to_switch(session, own, target, arguments.format())?
         });
         Ok(())
     })
@@ -179,7 +191,7 @@ pub fn run(session: &Session, arguments: &Migrate) -> Result<Exit> {
 fn open_options(session: &Session, arguments: &Migrate) -> OpenOptions {
     let options = session.reading_options(arguments.reading);
     let options = OpenOptions { format: arguments.from, ..options };
-    let keeps_rows = matches!(arguments.to, Format::Redb | Format::FastLog);
+    let keeps_rows = matches!(arguments.format(), Format::Redb | Format::FastLog);
     if keeps_rows { options } else { crate::ui::layout_file::decoding(options) }
 }
 
@@ -190,6 +202,7 @@ fn open<'p>(
     answer: &mut Answer<Migrated>,
 ) -> Result<Original<'p>> {
     let mut original = Original::open(session, path, &open_options(session, arguments), answer)?;
+    default_format::check_source(session, arguments, &original.opened.description)?;
     original.session.refuse_set_aside(&original.opened)?;
     original.opened = original.session.with_newest_commit(original.opened)?;
     Ok(original)
@@ -249,12 +262,12 @@ impl Destination<'_> {
 }
 
 fn request(session: &Session, arguments: &Migrate) -> Request {
-    let mut request = Request::to(arguments.to);
+    let mut request = Request::to(arguments.format());
     request.group = arguments.group.chosen();
     request.allow_loss = arguments.consent.loss.allowed_in_copy();
     request.accept.clone_from(&arguments.consent.accept);
     request.dry_run = arguments.target_args.dry_run;
-    request.durability = arguments.durability.filter(|_| arguments.to == Format::FastLog);
+    request.durability = arguments.durability.filter(|_| arguments.format() == Format::FastLog);
     request.time_form = arguments.time_form;
     request.redb = session.flags.redb.schema();
     request.to_redb_schema.clone_from(&arguments.to_redb_schema);
@@ -270,7 +283,7 @@ fn check_flags(session: &Session, arguments: &Migrate) -> Result<()> {
     let level_flag =
         if context.has_flag("--raft-duration") { "--raft-duration" } else { "--durability" };
     // For raft-fastlog, `report` says where the level belongs.
-    let has_level = arguments.durability.is_some() && arguments.to != Format::RaftFastlog;
+    let has_level = arguments.durability.is_some() && arguments.format() != Format::RaftFastlog;
     let flags = [
         (level_flag, has_level, Format::FastLog),
         ("--other-tables-to", arguments.other_tables_to.is_some(), Format::FastLog),
@@ -281,7 +294,7 @@ fn check_flags(session: &Session, arguments: &Migrate) -> Result<()> {
         ("--time-form", arguments.time_form.is_some(), Format::BoltDb),
     ];
     let wrong =
-        flags.into_iter().find(|(_, is_given, format)| *is_given && arguments.to != *format);
+        flags.into_iter().find(|(_, is_given, format)| *is_given && arguments.format() != *format);
     let Some((flag, _, format)) = wrong else { return Ok(()) };
     let message = format!("{flag} is only for targets of format {format}");
     let hint = format!("leave it out, or use --to {format}");
@@ -302,7 +315,8 @@ pub fn copy(
     request.destined = if arguments.in_place { Some(destined) } else { arguments.destined.clone() };
     // From redb to redb, this consent would drop tables that the copy can keep, so `all` does not give
     // it. In `compact`, it would leave out the whole state machine.
-    let can_keep_tables = (opened.store.format(), arguments.to) == (Format::Redb, Format::Redb)
+    let can_keep_tables = (opened.store.format(), arguments.format())
+        == (Format::Redb, Format::Redb)
         && request.group.is_none();
     if arguments.is_compaction
         || can_keep_tables && !arguments.consent.loss.names(LossName::OtherTables)
@@ -310,7 +324,7 @@ pub fn copy(
         request.allow_loss.retain(|name| *name != LossName::OtherTables);
     }
     refuse_unreadable_format(&request, original, arguments.target.as_deref())?;
-    let target = session.log_target(target_path, arguments.to, arguments.target_args.yes)?;
+    let target = session.log_target(target_path, arguments.format(), arguments.target_args.yes)?;
     let options = request.options_for(opened.into()).map_err(|error| {
         let context = session.context(path).of(&opened.description);
         let mut failure = errors::for_store(error, &context);
@@ -320,7 +334,7 @@ pub fn copy(
     let targets = RealTargets { fs: &session.fs, clock: &session.clock };
     let file = other_tables::chosen(session, arguments, destination.other_tables)?;
     let migrated = request.run_listing(opened.into(), target, file, &targets, &mut session.watch());
-    let (mut outcome, unconfirmed) = migrated.map_err(|error| {
+    let mut listed = migrated.map_err(|error| {
         let context = match other_tables::path_of_error(&error, arguments) {
             Some(file) => session.context(file),
             None => session.context(path).of(&opened.description),
@@ -337,7 +351,7 @@ pub fn copy(
                     .splice(..0, unread::rollback_hints(&context, (opened, &request), plan));
                 failure.hints.splice(..0, other_tables::hints(&context, original, arguments, plan));
             }
-            report(session, arguments, *outcome, Vec::new(), Some(&failure), answer);
+            report(session, arguments, Listed::from(*outcome), Some(&failure), answer);
         }
         if is_unfit {
             unfit::lead_to_mend(&mut failure, &context, answer);
@@ -345,14 +359,19 @@ pub fn copy(
         unread::add_hints(&mut failure, &context, (opened, &request));
         failure
     })?;
-    let groups = outcome.migration.plan.groups.iter().map(|plan| plan.group.clone());
+    let groups = listed.outcome.migration.plan.groups.iter().map(|plan| plan.group.clone());
     let groups: Vec<GroupId> = groups.collect();
-    let plan = &mut outcome.migration.plan;
+    let plan = &mut listed.outcome.migration.plan;
     table_names::add_lost(plan, session.fs.as_ref(), opened);
-    table_names::add_written(plan, session.fs.as_ref(), (arguments.to, &options.sink), target_path);
+    table_names::add_written(
+        plan,
+        session.fs.as_ref(),
+        (arguments.format(), &options.sink),
+        target_path,
+    );
     destination.name_in(plan, arguments);
     let plan = plan.clone();
-    report(session, arguments, outcome, unconfirmed, None, answer);
+    report(session, arguments, listed, None, answer);
     if arguments.target_args.dry_run {
         answer.next.steps((!arguments.in_place).then(|| session.context(path).step_after_plan()));
     } else {
@@ -414,10 +433,10 @@ fn reading_command(
     };
     let pattern = sink.redb_files.as_ref().filter(needs_pattern).map(Names::pattern);
     // The target uses either the source's tables or tables that raftlog detects without flags.
-    let has_same_tables = arguments.to != Format::Redb || sink.redb == source_tables;
+    let has_same_tables = arguments.format() != Format::Redb || sink.redb == source_tables;
     let tables = if has_same_tables { source_tables.clone() } else { RedbSchema::default() };
     // Rows that were copied as bytes can only be read as bytes.
-    let is_in_bytes = (from, arguments.to) == (Format::FastLog, Format::Redb)
+    let is_in_bytes = (from, arguments.format()) == (Format::FastLog, Format::Redb)
         && schemas::of_target(sink).name() == ValueCodec::Raw.as_str();
     let in_bytes = || RedbSchema { codec: Some(ValueCodec::Raw), ..sink.redb.clone() };
     let tables = if is_in_bytes { in_bytes() } else { tables };
@@ -426,7 +445,7 @@ fn reading_command(
         if has_layout_file && LogLayout::is_in(&sink.redb) { source_tables } else { tables };
     let file_pattern = pattern.or(tables.file_pattern.clone());
     let flags = redb_flags(&RedbSchema { file_pattern, ..tables });
-    (arguments.to == Format::Redb && !flags.is_empty())
+    (arguments.format() == Format::Redb && !flags.is_empty())
         .then(|| format!("raftlog inspect {}{flags}", quoted_path(target)))
 }
 
@@ -435,23 +454,26 @@ fn reading_command(
 fn report(
     session: &Session,
     arguments: &Migrate,
-    outcome: Outcome,
-    unconfirmed: Vec<Unconfirmed>,
+    listed: Listed,
     failure: Option<&Failure>,
     answer: &mut Answer<Migrated>,
 ) {
+    let Listed { outcome, unconfirmed, rollback_gaps, .. } = listed;
     let Outcome { mut migration, findings } = outcome;
-    if let (Format::RaftFastlog, Some(level)) = (arguments.to, arguments.durability) {
+    if let (Format::RaftFastlog, Some(level)) = (arguments.format(), arguments.durability) {
         migration.plan.notes.push(format!(
             "a raft-fastlog file does not store a durability level: to use level {level}, start \
              the server with --raft-duration {level}"
         ));
     }
+    let mut shown = migration.clone();
+    shown.plan.notes.extend(migration::rollback_notes(&rollback_gaps, session.out));
+    migration.plan.notes.extend(rollback_gaps.iter().map(ToString::to_string));
     answer.is_plan = arguments.target_args.dry_run;
     answer.text = migration::unconfirmed_text(&unconfirmed, arguments.in_place, session.out);
     answer.text += &match failure.map(|failure| failure.kind.exit()) {
-        None => migration::done_text(&migration, &findings, session.elapsed_ms(), session.out),
-        Some(_) if answer.is_plan => migration::plan_text(&migration.plan, &findings, session.out),
+        None => migration::done_text(&shown, &findings, session.elapsed_ms(), session.out),
+        Some(_) if answer.is_plan => migration::plan_text(&shown.plan, &findings, session.out),
         Some(Exit::Findings) => findings::text(&findings, session.out),
         Some(_) => migration::losses_text(&migration.plan, session.err),
     };

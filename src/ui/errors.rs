@@ -314,6 +314,11 @@ fn not_found(mut failure: Box<Failure>, path: &Path, context: &Context) -> Box<F
     let is_repair = context.arguments.iter().any(|argument| argument == "repair");
     failure.advice.take_if(|advice| is_repair && matches!(advice.remedy, Remedy::Repair(_)));
     if let Some(advice) = &failure.advice {
+        if let Remedy::NameDirectory(dir) = &advice.remedy
+            && let Some(again) = on_directory(dir, context)
+        {
+            return failure.command(again);
+        }
         let hints = remedy::hints(advice);
         return failure.hints(hints);
     }
@@ -350,6 +355,15 @@ fn not_found(mut failure: Box<Failure>, path: &Path, context: &Context) -> Box<F
     } else {
         failure.hint(NO_LOG_LEFT)
     }
+}
+
+/// The command again for the directory `dir` of the log. A node that the operator has not named is
+/// checked before it is changed, so a command that changes a node is not repeated.
+fn on_directory(dir: &Path, context: &Context) -> Option<String> {
+    if context.has("--in-place") || matches!(context.live(), Some(Live::Never(_)) | None) {
+        return None;
+    }
+    context.with_paths(&[if dir.as_os_str().is_empty() { Path::new(".") } else { dir }])
 }
 
 fn is_summary(fs: &dyn Fs, path: &Path) -> bool {

@@ -55,7 +55,7 @@ fn a_guess_gets_a_whole_command_that_runs() {
         ("migrate n1 fastlog", "migrate n1 n1.fastlog --to fastlog"),
         ("migrate n1 boltdb", "migrate n1 n1.boltdb --to boltdb"),
         ("migrate n1.fastlog a", "migrate n1.fastlog a --to redb"),
-        ("migrate a b", "migrate a b --to fastlog"),
+        ("migrate --from a --to b", "migrate a b --to fastlog"),
         ("convert a to fastlog", "migrate a a.fastlog --to fastlog"),
         ("dump n1 --out e.csv", "dump n1 --output csv > e.csv"),
         ("dump n1 e.json", "dump n1 --output json > e.json"),
@@ -91,7 +91,7 @@ fn a_guess_gets_a_whole_command_that_runs() {
     }
     assert_eq!(std::fs::read(case.dir.join("n1/raft/raft.db")).unwrap(), log);
     case.says("verify n1 --checksums", 2, &["always checks"]);
-    case.says("migrate a b", 2, &["raft-wal", "boltdb", "redb"]);
+    case.says("migrate n1 e", 2, &["raft-wal", "boltdb", "redb"]);
 }
 
 #[test]
@@ -114,7 +114,7 @@ fn a_flag_in_the_wrong_place_or_of_another_tool_gets_a_command_that_runs() {
         ("tail -2 n1", "dump --help"),
         ("grep doomed n1", "inspect --help"),
         ("inspect n1 --range 5-7", "inspect n1 --index 5-7"),
-        ("inspect n1 --end-index 3", "inspect n1 --to 3"),
+        ("inspect n1 --end-index 3", "inspect n1 --index ..3"),
         ("tail -n +60 n1", "dump --help"),
         ("tail -f n1", "dump --help"),
         ("jobs n1", "export n1"),

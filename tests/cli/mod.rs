@@ -14,6 +14,7 @@ mod inputs;
 mod json;
 mod migrate;
 mod migrate_in_place;
+mod newcomer;
 mod remedies;
 mod signals;
 mod simulate;

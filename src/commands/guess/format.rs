@@ -1,4 +1,4 @@
-//! The example that `migrate` suggests when `--to` is missing.
+//! The example that `migrate` suggests when `--to` is missing and has no default.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -27,11 +27,12 @@ fn store_at(source: &Path) -> Option<Recognised> {
 
 /// One of the `writable` formats for `source`, if possible another one that its server opens, and
 /// what the operator must know before copying the example.
-pub fn example_for(source: &Path, writable: &[&str]) -> (Format, Vec<String>) {
+pub fn example_for(source: &Path, writable: &[String]) -> (Format, Vec<String>) {
     let Some(found) = store_at(source) else { return (Format::FastLog, Vec::new()) };
     let server = found.server().filter(|it| it.is_known && it.store(found.format).is_some());
     let stores = server.map(|it| it.log.stores).unwrap_or_default();
-    let opened = stores.iter().map(|it| it.format).filter(|it| writable.contains(&it.as_str()));
+    let is_writable = |format: &Format| writable.iter().any(|name| name == format.as_str());
+    let opened = stores.iter().map(|store| store.format).filter(is_writable);
     let usual = if found.format == Format::FastLog { Format::Redb } else { Format::FastLog };
     let format = opened.min_by_key(|format| *format == found.format).unwrap_or(usual);
     let users = stores.iter().map(|it| format!("{} is used {}", it.format, it.opened));

@@ -37,8 +37,10 @@ const NO_MEMBERSHIP: &str = "while a cluster has a leader, change its members wi
                              own tool; recover is for a cluster that has lost its quorum";
 pub const FLAGS: Synonyms = &[
     ("range indexes", "index"),
-    ("end-index", "to"),
-    ("dump logs all", "entries"),
+    ("dump log logs entry all", "entries"),
+    ("vote votes meta metadata", "state"),
+    ("stat statistics", "stats"),
+    ("entries ops operations writes iterations count", "steps"),
     ("wait timeout", "lock-timeout"),
     ("y", "yes"),
     ("n dryrun plan list", "dry-run"),
@@ -87,8 +89,17 @@ pub const NOTES: &[(&str, &str, &str)] = &[
 const NO_OVERWRITING: &str = "raftlog never overwrites a target: if it exists, choose another name";
 /// Flags that people put before the only path of a command.
 pub const PATH_FLAGS: &str = "data-dir datadir raft-dir path db file";
-pub const SOURCE_FLAGS: &str = "source src input";
-pub const TARGET_FLAGS: &str = "out o output target dest dst destination";
+pub const SOURCE_FLAGS: &str = "source src input from";
+pub const TARGET_FLAGS: &str = "out o output target dest dst destination to into";
+/// Of those flags, the ones that may also precede a format, an index or a time.
+pub const PREPOSITIONS: &str = "from to into";
+/// Flags that people use for the two ends of a range of entries.
+pub const RANGE_ENDS: [&str; 2] = [
+    "from start begin min from-index start-index first-index min-index",
+    "to end stop max to-index end-index last-index max-index",
+];
+/// The flags that select what `inspect` and `dump` show, which people also type without dashes.
+pub const VIEWS: &str = "entries state records stats layout";
 /// Flags whose value shows which of [`CHOICES`] was meant.
 pub const VAGUE_FLAGS: &str = "format durability strategy level mode backend type output o";
 /// Flags that have a list of values.

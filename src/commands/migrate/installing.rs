@@ -25,7 +25,7 @@ pub(super) fn in_place(
     answer: &mut Answer<Migrated>,
 ) -> Result<()> {
     let dry_run = arguments.target_args.dry_run;
-    let mut conversion = Conversion::to(arguments.to);
+    let mut conversion = Conversion::to(arguments.format());
     conversion.request = request(session, arguments);
     conversion.target.clone_from(&arguments.target);
     conversion.other_tables_to.clone_from(&arguments.other_tables_to);

@@ -59,7 +59,7 @@ pub(super) fn hints(
 ) -> Vec<Step> {
     let is_refused = |name| plan.losses.iter().any(|loss| loss.name == name && !loss.accepted);
     let hint = other_tables_hint(context.fs.as_ref(), opened.into());
-    let needs_split = is_refused(LossName::OtherTables) && arguments.to == Format::FastLog;
+    let needs_split = is_refused(LossName::OtherTables) && arguments.format() == Format::FastLog;
     let split_to = |file: String| context.rerun_with(&format!("--other-tables-to {file}"));
     if arguments.group.chosen().is_some() {
         Vec::new()

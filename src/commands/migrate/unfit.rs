@@ -8,10 +8,10 @@ use crate::ui::report::migration::Migrated;
 use crate::ui::session::Answer;
 use crate::ui::step::Step;
 
-const MEND: &str = "--to fastlog";
 /// The flags that describe a target in another format.
-const TARGET_FLAGS: [&str; 6] = [
+const TARGET_FLAGS: [&str; 7] = [
     "--to",
+    "--to-format",
     "--to-redb-schema",
     "--redb-format",
     "--redb-key",
@@ -38,9 +38,14 @@ pub(super) fn lead_to_mend(
     if !answer.result.as_ref().is_some_and(begins_at_zero) || !context.has_flag("--to") {
         return failure.hints.push(Step::run(context.on_path("verify")));
     }
+    failure.hints.insert(0, Step::run(with_target_format(context, Format::FastLog)));
+}
+
+/// The command line for a target in another `format`.
+pub(super) fn with_target_format(context: &Context, format: Format) -> String {
     let mut context = context.clone();
     for flag in TARGET_FLAGS {
         context.arguments = context.arguments_without(Some(flag));
     }
-    failure.hints.insert(0, Step::run(context.rerun_with(MEND)));
+    context.rerun_with(&format!("--to {format}"))
 }

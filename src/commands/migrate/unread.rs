@@ -1,5 +1,6 @@
 //! The hints for a redb source of which raftlog has not understood enough.
 
+use crate::commands::migrate::unfit::with_target_format;
 use crate::migrate::layout_file::text_in;
 use crate::migrate::{LossName, Plan, Request};
 use crate::store::codec::ValueCodec;
@@ -28,6 +29,9 @@ pub(super) fn add_hints(
             failure.hints =
                 steps("compare the candidate layout with the application's source code");
         }
+        Kind::Refused if request.has_undecodable_entries(opened.into()) => {
+            failure.hints = hints_for_undecodable(context, opened, request);
+        }
         Kind::Loss if lacks_vote => {
             failure.docs = Some(LossName::Term.as_str().to_owned());
             failure.hints =
@@ -47,6 +51,21 @@ pub(super) fn add_hints(
     }
 }
 
+/// The conversion that keeps the entries in the application's own encoding.
+fn hints_for_undecodable(context: &Context, opened: &OpenStore, request: &Request) -> Vec<Step> {
+    if opened.store.format() == Format::FastLog {
+        let rollback = with_target_format(context, Format::Redb);
+        return vec![Step::both("to return the log to the application's redb tables", rollback)];
+    }
+    let conversion = with_target_format(context, Format::FastLog);
+    let mut hints = vec![Step::both("FastLog stores the entries unchanged", conversion)];
+    if LogLayout::file_in(&request.redb).is_some() {
+        let say = "without the layout file, raftlog may recognise the encoding";
+        hints.push(Step::both(say, context.without(layout_file::FLAG)));
+    }
+    hints
+}
+
 /// The hints that give a record its place, if the rollback of this `plan` would lose it. They come
 /// before the hint that accepts the loss.
 pub(super) fn rollback_hints(
@@ -61,7 +80,9 @@ pub(super) fn rollback_hints(
         return Vec::new();
     }
     let to_do = format!("add the record in which the application stores {}", fields.join(" and "));
-    layout_file::steps(context, &request.redb, &to_do)
+    let mut hints = layout_file::steps(context, &request.redb, &to_do);
+    hints.push(Step::say("if the application stores no such record, accept the loss instead:"));
+    hints
 }
 
 fn has_layout(OpenStore { store, .. }: &OpenStore, request: &Request) -> bool {

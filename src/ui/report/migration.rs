@@ -5,6 +5,7 @@ use serde::Serialize;
 
 use crate::migrate::{GroupPlan, Migration, Plan, Unconfirmed};
 use crate::model::{Findings, IndexRange, Rule};
+use crate::store::embedded::RollbackGap;
 use crate::ui::report::table::detail;
 use crate::ui::report::{Paint, findings, words};
 
@@ -39,6 +40,15 @@ pub(crate) fn unconfirmed_text(
         paint.warning("unconfirmed"),
         words::escaped_except_backslashes(&names)
     )
+}
+
+/// One line that says when a rollback will need more. The details are left to `-v`, and to the rollback.
+pub(crate) fn rollback_notes(gaps: &[RollbackGap], paint: Paint) -> Vec<String> {
+    if gaps.is_empty() || !paint.is_brief {
+        return gaps.iter().map(ToString::to_string).collect();
+    }
+    let state = if gaps.iter().all(|gap| gap.follows_purge) { "purged" } else { "in use" };
+    vec![format!("once the FastLog is {state}, a rollback needs more details (see -v)")]
 }
 
 /// The plan of a dry run as text.

@@ -25,23 +25,27 @@ fn takes_rows(options: &Options) -> bool {
 
 fn refusal(source: Source<'_>, what: String) -> StoreError {
     let way_out = match source.store.format() {
-        Format::FastLog => "roll back with --to redb, and convert that file without --redb-layout",
-        _ => "omit --redb-layout, specify the encoding with --redb-codec, or convert to fastlog",
+        Format::FastLog => "keep the log in FastLog, or roll it back to redb",
+        _ => "convert the log to fastlog, which stores the entries unchanged",
     };
     StoreError::Refused { path: source.path.to_owned(), what, way_out: way_out.to_owned() }
 }
 
-/// Refuses to write undecoded rows as the entries of another program.
-pub(super) fn refuse_rows(source: Source<'_>, options: &Options) -> Result<(), Error> {
+/// Whether the target would get undecoded rows as the entries of another program.
+pub(super) fn has_unusable_rows(source: Source<'_>, options: &Options) -> Result<bool, StoreError> {
     let has_rows = |group: &GroupId| {
         options.group.as_ref().is_none_or(|chosen| chosen == group)
             && source.store.state(group).is_ok_and(|it| it.schema.as_deref() == Some(SCHEMA_NAME))
     };
-    if takes_rows(options) || !source.store.groups()?.iter().any(has_rows) {
+    Ok(!takes_rows(options) && source.store.groups()?.iter().any(has_rows))
+}
+
+pub(super) fn refuse_rows(source: Source<'_>, options: &Options) -> Result<(), Error> {
+    if !has_unusable_rows(source, options)? {
         return Ok(());
     }
     let what =
-        "with a layout, the rows of this log are not decoded, so no server could use the target";
+        "the entries are in the application's own encoding, so no server could use the target";
     Err(refusal(source, what.to_owned()).into())
 }
 

@@ -70,6 +70,8 @@ pub use other_tables::{OtherTables, run_with_other_tables};
 #[doc(hidden)]
 pub use plan::{Compared, Copied, GroupPlan};
 pub use plan::{Loss, Migration, Plan};
+#[doc(hidden)]
+pub use request::Listed;
 pub use request::Request;
 pub(crate) use request::server_of;
 #[doc(hidden)]

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::event::Observer;
+use crate::migrate::decoded::{Decoded, has_unusable_rows};
 use crate::migrate::node_files::Rollback;
 use crate::migrate::other_tables::{SecondFile, split_or_join};
 use crate::migrate::{
@@ -14,7 +15,7 @@ use crate::migrate::{
 use crate::model::remedy::{Wording, facts_only};
 use crate::model::{Code, Durability, Finding, Findings, GroupId, Severity, TimeForm};
 use crate::node::advise;
-use crate::store::embedded::{Instructions, NamedKey, WayBack, rollback_gaps};
+use crate::store::embedded::{Instructions, NamedKey, RollbackGap, WayBack, rollback_gaps};
 use crate::store::redb::described::{LogLayout, SCHEMA_NAME};
 use crate::store::redb::origin;
 use crate::store::servers::{UNKNOWN_PROGRAM, owner_of_commands};
@@ -59,7 +60,33 @@ pub struct Request {
     pub destined: Option<Destined>,
 }
 
+/// The outcome of a migration, and the facts that its notes do not state yet.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Listed {
+    /// The plan, the copy and the findings.
+    pub outcome: Outcome,
+    /// What a rollback has written without an example.
+    pub unconfirmed: Vec<Unconfirmed>,
+    /// What the rollback of a conversion from redb will need.
+    pub rollback_gaps: Vec<RollbackGap>,
+}
+
+impl From<Outcome> for Listed {
+    fn from(outcome: Outcome) -> Listed {
+        Listed { outcome, unconfirmed: Vec::new(), rollback_gaps: Vec::new() }
+    }
+}
+
 impl Request {
+    /// The format that an operator who names none means for `source`: FastLog for the redb log of an
+    /// application. A known server opens only its own formats, so its log has no default.
+    #[doc(hidden)]
+    pub fn default_format(source: &Recognised) -> Option<Format> {
+        let is_of_known_server = source.server().is_some_and(|server| server.is_known);
+        (source.format == Format::Redb && !is_of_known_server).then_some(Format::FastLog)
+    }
+
     /// Migrates every group into the format `to`, and accepts no loss.
     pub fn to(to: Format) -> Request {
         Request {
@@ -128,17 +155,15 @@ impl Request {
         targets: &RealTargets<'_>,
         observer: &mut dyn Observer,
     ) -> Result<Outcome, Error> {
-        let (mut outcome, unconfirmed) =
+        let Listed { mut outcome, unconfirmed, rollback_gaps } =
             self.run_listing(opened, target, other_tables, targets, observer)?;
-        outcome
-            .migration
-            .plan
-            .notes
-            .extend(unconfirmed.iter().map(|it| format!("unconfirmed: {it}")));
+        let notes = &mut outcome.migration.plan.notes;
+        notes.extend(rollback_gaps.iter().map(ToString::to_string));
+        notes.extend(unconfirmed.iter().map(|place| format!("unconfirmed: {place}")));
         Ok(outcome)
     }
 
-    /// Like [`Request::run_on`], but lists what is unconfirmed instead of adding notes.
+    /// Like [`Request::run_on`], but lists the facts about a rollback instead of adding notes.
     ///
     /// # Errors
     /// See [`Error`].
@@ -150,7 +175,7 @@ impl Request {
         other_tables: Option<OtherTables<'_>>,
         targets: &RealTargets<'_>,
         observer: &mut dyn Observer,
-    ) -> Result<(Outcome, Vec<Unconfirmed>), Error> {
+    ) -> Result<Listed, Error> {
         if let Some(what) = self.lacking_backend(opened.description) {
             let way_out = "leave the log unchanged, or convert a copy of it".to_owned();
             return Err(StoreError::Refused {
@@ -184,7 +209,7 @@ impl Request {
         loss_in_node: Option<&(LossKind, String)>,
         targets: &RealTargets<'_>,
         observer: &mut dyn Observer,
-    ) -> Result<(Outcome, Vec<Unconfirmed>), Error> {
+    ) -> Result<Listed, Error> {
         let source = Source {
             store: opened.store,
             path: &opened.description.store,
@@ -216,12 +241,8 @@ impl Request {
         }
         let mut outcome = migrated?;
         outcome.migration.plan.notes.extend(self.notes(opened));
-        outcome
-            .migration
-            .plan
-            .notes
-            .extend(self.notes_about_rollback(targets.fs.as_ref(), source.store)?);
-        Ok((outcome, unconfirmed))
+        let rollback_gaps = self.gaps_of_rollback(targets.fs.as_ref(), source.store)?;
+        Ok(Listed { outcome, unconfirmed, rollback_gaps })
     }
 
     /// What the request and the program say about a rollback of `source`.
@@ -265,17 +286,29 @@ impl Request {
     }
 
     /// What the rollback of a log that leaves redb will need. All groups share their keys.
-    fn notes_about_rollback(
+    fn gaps_of_rollback(
         &self,
         fs: &dyn Fs,
         store: &dyn Store,
-    ) -> Result<Vec<String>, StoreError> {
+    ) -> Result<Vec<RollbackGap>, StoreError> {
         let group = self.group.clone().or(store.groups()?.into_iter().next());
         let leaves_redb = (store.format(), self.to) == (Format::Redb, Format::FastLog);
         let Some(group) = group.filter(|_| leaves_redb) else { return Ok(Vec::new()) };
         // The target exists by now, so a source that cannot be read again only costs these notes.
         let gaps = store.state(&group).and_then(|it| rollback_gaps((fs, store), &group, &it));
-        Ok(gaps.unwrap_or_default().iter().map(ToString::to_string).collect())
+        Ok(gaps.unwrap_or_default())
+    }
+
+    /// Whether the migration is refused because the target needs decoded entries, and the source has
+    /// them only in the application's own encoding.
+    #[doc(hidden)]
+    pub fn has_undecodable_entries(&self, opened: Input<'_>) -> bool {
+        let Ok(options) = self.options_for(opened) else { return false };
+        let source =
+            Source { store: opened.store, path: &opened.description.store, snapshots: None };
+        let decoded = Decoded::for_target(source, &options);
+        let source = decoded.as_ref().map_or(source, |store| Source { store, ..source });
+        has_unusable_rows(source, &options).unwrap_or(false)
     }
 
     /// Why the server of this data directory would not open the target, if it would not.

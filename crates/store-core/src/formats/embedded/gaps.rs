@@ -17,17 +17,20 @@ use raftlog_vfs::Fs;
 pub struct RollbackGap {
     /// The record of an adapter whose key is unknown.
     pub record: Option<Record>,
+    /// Whether a rollback works until entries have been purged from the FastLog.
+    pub follows_purge: bool,
     cause: String,
     advice: String,
 }
 
 impl fmt::Display for RollbackGap {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "a later rollback to redb needs more information: {}; {}",
-            self.cause, self.advice
-        )
+        let rollback = if self.follows_purge {
+            "after the FastLog has been purged, a rollback"
+        } else {
+            "a later rollback"
+        };
+        write!(f, "{rollback} to redb needs more information: {}; {}", self.cause, self.advice)
     }
 }
 
@@ -44,17 +47,10 @@ pub fn rollback_gaps(
     super::record_departure(&mut state, source, group)?;
     let description = RecordedLayout::of(&state);
     if let Some(description) = &description {
-        let advice = |line| {
-            format!(
-                "add `{line}` to its [[record]] in a layout file, and pass that file to --redb-layout"
-            )
-        };
-        let found = description.gaps(&state, &|index| entry_at(source, group, index)).into_iter();
-        gaps.extend(found.map(|(cause, line)| RollbackGap {
-            record: None,
-            cause,
-            advice: advice(line),
-        }));
+        for gap in description.gaps(&state, &|index| entry_at(source, group, index)) {
+            let (follows_purge, advice) = (gap.follows_purge(), gap.advice());
+            gaps.push(RollbackGap { record: None, follows_purge, cause: gap.cause, advice });
+        }
     } else if let Some(layout) = GroupLayout::of(&state) {
         let has_snapshot = layout.whole_record(&state, Record::Snapshot).is_some();
         let records: &[Record] = match layout.is_protobuf() {
@@ -65,6 +61,7 @@ pub fn rollback_gaps(
         };
         let gap = |record: &Record| RollbackGap {
             record: Some(*record),
+            follows_purge: matches!(record, Record::Purged | Record::Snapshot),
             cause: format!(
                 "the key of the record `{}` cannot be determined from the file",
                 record.role()
@@ -89,6 +86,7 @@ pub fn rollback_gaps(
     let stale = refresh_after(&Change::future(&state), (source, group), &mut state, &rows).err();
     gaps.extend(stale.map(|stale| RollbackGap {
         record: None,
+        follows_purge: false,
         cause: format!("the record {:?} may describe the log", stale.name),
         advice: stale.advice(),
     }));

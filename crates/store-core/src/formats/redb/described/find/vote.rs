@@ -385,9 +385,9 @@ fn lone_term(row: &Small<'_>, context: Context) -> Option<Claim> {
     });
     Some(match rival {
         Some(rival) => claim.doubted(format!(
-            "`{}` would give {} instead",
-            rival.field,
-            value_words(&rival.value)
+            "another encoding would give {} (`{}` in a layout file)",
+            value_words(&rival.value),
+            rival.field
         )),
         None if is_far => claim.doubted(FAR_ABOVE),
         None => claim,
@@ -442,9 +442,9 @@ fn lone_vote(row: &Small<'_>, context: Context) -> Option<Claim> {
     };
     Some(match all.iter().find(is_rival) {
         Some(rival) => vote(best).doubted(format!(
-            "`{}` would give {} instead",
-            rival.field,
-            value_words(&rival.value)
+            "another encoding would give {} (`{}` in a layout file)",
+            value_words(&rival.value),
+            rival.field
         )),
         None => vote(best).doubting_zero(),
     })

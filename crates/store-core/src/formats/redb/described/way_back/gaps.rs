@@ -6,28 +6,67 @@ use crate::formats::redb::described::way_back::{Lookup, Returning};
 use crate::formats::redb::note::RedbNote;
 use raftlog_model::{IndexRange, LogState, Term};
 
+/// What a layout lacks for a rollback.
+pub(in crate::formats) struct LayoutGap {
+    pub cause: String,
+    role: Role,
+    /// The field that the layout file must assign to the role.
+    field: String,
+    /// Whether the file has no record with this role, so that the application may store none.
+    is_absent: bool,
+}
+
+impl LayoutGap {
+    fn new(role: Role, cause: String) -> LayoutGap {
+        LayoutGap { cause, role, field: "STEPS".to_owned(), is_absent: false }
+    }
+
+    fn absent(role: Role) -> LayoutGap {
+        let cause = match role {
+            Role::Purged => {
+                "the file does not show where the application records the last purged entry"
+                    .to_owned()
+            }
+            _ => format!("the file does not show where `{}` is stored", role.as_str()),
+        };
+        LayoutGap { is_absent: true, ..LayoutGap::new(role, cause) }
+    }
+
+    pub fn follows_purge(&self) -> bool {
+        matches!(self.role, Role::Purged | Role::PurgedTerm | Role::PurgedLeader)
+    }
+
+    pub fn advice(&self) -> String {
+        let advice = format!(
+            "in a layout file (see docs/redb.md), add `{} = \"{}\"` to its [[record]], and pass \
+             that file to --redb-layout",
+            self.role.as_str(),
+            self.field
+        );
+        if self.is_absent && self.role == Role::Purged {
+            return format!(
+                "if the application stores no such mark, add --allow-loss snapshot-marker to the \
+                 rollback. Otherwise, {advice}"
+            );
+        }
+        advice
+    }
+}
+
 impl RecordedLayout {
-    /// What a rollback of the group with this `state` will lack: the cause, and the line to add.
-    pub(in crate::formats) fn gaps(
-        &self,
-        state: &LogState,
-        lookup: Lookup<'_>,
-    ) -> Vec<(String, String)> {
+    /// What a rollback of the group with this `state` will lack.
+    pub(in crate::formats) fn gaps(&self, state: &LogState, lookup: Lookup<'_>) -> Vec<LayoutGap> {
         let (layout, mut gaps) = (&self.layout, Vec::new());
-        let line = |role: Role| format!("{} = \"STEPS\"", role.as_str());
         let needed = [
             (Role::CurrentTerm, true),
             (Role::Vote, true),
             (Role::Purged, !layout.has(Role::Snapshot)),
             (Role::Commit, !self.no_commit && !RedbNote::read(&state.note).has_shown_commit()),
         ];
-        for (role, _) in
-            needed.into_iter().filter(|(role, is_needed)| *is_needed && !layout.has(*role))
-        {
-            gaps.push((
-                format!("the file does not show where `{}` is stored", role.as_str()),
-                line(role),
-            ));
+        for (role, is_needed) in needed {
+            if is_needed && !layout.has(role) {
+                gaps.push(LayoutGap::absent(role));
+            }
         }
         for record in &layout.records {
             let unknown = record.fields.iter().filter(|(_, field)| field.has_unknown_form());
@@ -37,7 +76,7 @@ impl RecordedLayout {
                     role.as_str(),
                     record.words()
                 );
-                gaps.push((cause, line(*role)));
+                gaps.push(LayoutGap::new(*role, cause));
             }
         }
         // Below 128 both kinds of numbers are the same, and only an index in the rows grows beyond that.
@@ -46,15 +85,17 @@ impl RecordedLayout {
         {
             let cause = "raftlog cannot determine whether the numbers of its records are `varint` \
                 or `bincode`";
-            gaps.push((cause.to_owned(), line(Role::CurrentTerm)));
+            gaps.push(LayoutGap::new(Role::CurrentTerm, cause.to_owned()));
         }
         let failure = |state| Returning::new(state, None, lookup)?.state(lookup).err();
         if gaps.is_empty() {
             let trials =
                 [(with_new_term(state), Role::Vote), (purged(state, lookup), Role::Purged)];
-            let failures =
-                trials.into_iter().filter_map(|(it, role)| Some((failure(it?)?, line(role))));
-            gaps.extend(failures);
+            for (later_state, role) in trials {
+                if let Some(cause) = later_state.and_then(failure) {
+                    gaps.push(LayoutGap::new(role, cause));
+                }
+            }
         }
         // A follower learns a new term without voting in it, except on openraft.
         let unvoted =
@@ -63,10 +104,10 @@ impl RecordedLayout {
                 it.hard.vote = None;
                 failure(it).filter(|_| can_vote)
             });
-        let form = layout.fields(Role::Vote).next().map(|(_, field)| field);
-        gaps.extend(
-            unvoted.zip(form).map(|(why, it)| (why, format!("vote = \"{it}, none VALUE\""))),
-        );
+        if let Some((cause, (_, vote))) = unvoted.zip(layout.fields(Role::Vote).next()) {
+            let field = format!("{vote}, none VALUE");
+            gaps.push(LayoutGap { field, ..LayoutGap::new(Role::Vote, cause) });
+        }
         gaps
     }
 }

@@ -85,12 +85,16 @@ impl Members {
                     let other = unexplained().next().filter(|_| row.topic != Some(Topic::Term))?;
                     return Some((
                         other,
-                        Some(format!("no field name confirms that `{}` is the vote", other.field)),
+                        Some(format!(
+                            "no field name confirms that `{}` is the vote",
+                            other.path.join(".")
+                        )),
                     ));
                 }
             },
         };
-        Some((best, rival.map(|rival| format!("the vote may also be at `{}`", rival.field))))
+        let doubt = |rival: &Leaf| format!("the vote may also be in `{}`", rival.path.join("."));
+        Some((best, rival.map(doubt)))
     }
 
     /// Whether these are the fields of raft-rs, which has the number 0 for no vote.

@@ -1,5 +1,7 @@
 //! Reads term and vote in a record whose fields have no names.
 
+use std::ptr;
+
 use crate::formats::redb::described::field::{Form, Step, Value};
 use crate::formats::redb::described::find::entries::TERM_END;
 use crate::formats::redb::described::find::gather::Small;
@@ -16,6 +18,8 @@ struct Shaped {
     claim: Claim,
     node: Item,
     shape: Shape,
+    /// The names of the term, the vote and the commit index, in the order of the record.
+    order: Vec<&'static str>,
     has_unknown_prefix: bool,
 }
 
@@ -62,7 +66,14 @@ impl Shaped {
                 Shape::Granted => claim,
                 _ => claim.doubting_zero(),
             };
+            let name_of = |item: &Item| match more {
+                _ if ptr::eq(item, term) => Some("term"),
+                _ if ptr::eq(item, node) => Some("vote"),
+                Some((Role::Commit, commit)) if ptr::eq(item, commit) => Some("commit index"),
+                _ => None,
+            };
             Some(Shaped {
+                order: parse.items.iter().filter_map(name_of).collect(),
                 claim,
                 node: node.clone(),
                 shape,
@@ -106,6 +117,20 @@ impl Shaped {
 
     fn id(&self) -> u128 {
         if let Value::Number(id) = self.node.value { id } else { 0 }
+    }
+
+    /// How `rival` differs from this reading, although both give the same term and vote.
+    fn difference_from(&self, rival: &Shaped) -> String {
+        let common_count = self.order.len().min(rival.order.len());
+        for count in 2..=common_count {
+            let [own, other] = [self, rival].map(|shaped| {
+                Vec::from_iter(shaped.order.iter().copied().take(count)).join(" then ")
+            });
+            if own != other {
+                return format!("the order of the values may be {own}, or {other}");
+            }
+        }
+        format!("the vote may also have another encoding (`{}` in a layout file)", rival.node.field)
     }
 
     /// Whether `other` is a reading that a person would weigh against this one.
@@ -206,7 +231,7 @@ pub(super) fn by_shape(row: &Small<'_>, context: Context) -> Option<Claim> {
         Some(rival) if rival.claim.words() != claim.words() => {
             claim.doubted(format!("the same bytes may also mean {}", rival.claim.words()))
         }
-        Some(rival) => claim.doubted(format!("the vote may also be at `{}`", rival.node.field)),
+        Some(rival) => claim.doubted(best.difference_from(rival)),
         None if !is_near(best) => claim.doubted(FAR_ABOVE),
         None if is_alien || !best.is_telling() => {
             claim.doubted("the meaning of these numbers cannot be confirmed")
