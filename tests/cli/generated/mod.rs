@@ -2,6 +2,7 @@
 //! generate, and that the JSON Schemas match their types. `UPDATE=1` rewrites them.
 
 mod bash;
+mod examples;
 mod in_bash;
 mod man;
 
@@ -162,7 +163,8 @@ fn plain_section(page: &str, title: &str) -> String {
 fn pages_show_the_values_of_flags_the_exit_codes_and_pages_that_exist() {
     let (pages, mut program) = (pages(), raftlog::cli::command());
     program.build();
-    assert!(plain_section(&pages["raftlog-migrate.1"], "SYNOPSIS").contains("\n--to FORMAT\n"));
+    let synopsis = plain_section(&pages["raftlog-migrate.1"], "SYNOPSIS");
+    assert!(synopsis.contains("\n[--to FORMAT]\n"), "{synopsis}");
     for command in program.get_subcommands() {
         let page = &pages[&format!("raftlog-{}.1", command.get_name())];
         let [synopsis, options, exits, see_also] =

@@ -1,0 +1,73 @@
+//! Runs every example of `--help`. The manual pages have the same examples.
+
+use std::path::Path;
+
+use super::{pages, plain_section};
+use crate::support::scripts::Shell;
+use crate::support::{fixtures, result_of, skip_if_quick, succeed};
+
+/// Commands whose examples take several seconds each, even in the short form that the script runs.
+const SLOW_COMMANDS: [&str; 2] = ["bench", "simulate"];
+
+fn commands() -> Vec<String> {
+    let program = raftlog::cli::command();
+    program.get_subcommands().map(|command| command.get_name().to_owned()).collect()
+}
+
+/// The section of `--help` with the examples. An empty `command` stands for the program.
+fn section_of(command: &str) -> String {
+    let arguments = Vec::from_iter(command.split_whitespace().chain(["--help"]));
+    let help = succeed(&arguments);
+    let (_, rest) = help.split_once("Examples:\n").expect("examples");
+    rest.split_once("\nUsage: ").expect("the usage").0.to_owned()
+}
+
+/// A command line is indented by two spaces, and continues on the next line after `&&`.
+fn examples_of(command: &str) -> Vec<String> {
+    let section = section_of(command).replace("&&\n  ", "&& ");
+    let lines = section.lines().filter_map(|line| line.strip_prefix("  "));
+    let examples = lines.filter(|line| !line.starts_with(' ') && line.contains("raftlog "));
+    examples.map(str::to_owned).collect()
+}
+
+fn run_examples(command: &str) {
+    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cli/generated/run_example.bash");
+    let examples = examples_of(command);
+    assert!(!examples.is_empty(), "{command} has examples");
+    for example in examples {
+        let shell = Shell(tempfile::tempdir().unwrap());
+        let mut bash = shell.command(r#"bash "$0" "$@""#);
+        let output = bash.arg(&script).arg(fixtures()).arg(&example).output().unwrap();
+        let (code, out, err) = result_of(&output);
+        assert_eq!(code, 0, "{example}\n{out}{err}");
+    }
+}
+
+#[test]
+fn every_example_runs() {
+    run_examples("");
+    for command in commands().iter().filter(|name| !SLOW_COMMANDS.contains(&name.as_str())) {
+        run_examples(command);
+    }
+}
+
+#[test]
+fn every_example_of_a_slow_command_runs() {
+    if !skip_if_quick() {
+        SLOW_COMMANDS.into_iter().for_each(run_examples);
+    }
+}
+
+#[test]
+fn each_manual_page_has_the_examples_of_the_help() {
+    let pages = pages();
+    for command in commands().into_iter().chain([String::new()]) {
+        let name = format!("raftlog-{command}");
+        let page = &pages[&format!("{}.1", name.trim_end_matches('-'))];
+        let section = plain_section(page, "EXAMPLES").replace("*(Aq", "'");
+        let text = section.lines().skip(1).filter(|line| ![".nf", ".fi"].contains(line));
+        let in_page = Vec::from_iter(text.flat_map(str::split_whitespace));
+        let help = section_of(&command);
+        assert_eq!(in_page, Vec::from_iter(help.split_whitespace()), "{name}");
+    }
+}
