@@ -308,8 +308,9 @@ impl<'c> Guess<'c> {
         if preposition == "from" {
             return has_target && Path::new(value).exists();
         }
-        let start = value.get(..3).unwrap_or(value).to_lowercase();
-        let is_like_format = Format::ALL.iter().any(|format| format.as_str().starts_with(&start));
+        let lower_case = value.to_lowercase();
+        let is_like_format =
+            Format::ALL.iter().any(|format| format.as_str().get(..3) == lower_case.get(..3));
         let is_word = value.starts_with(char::is_alphabetic) && !is_like_format;
         // What follows `rewind --to` is an index or a time.
         has_target && name != "rewind" && (value.contains(['/', '.']) || is_word)

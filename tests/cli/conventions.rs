@@ -59,7 +59,7 @@ fn usage_errors_exit_with_2_and_print_nothing_on_stdout() {
         ("verify {} --format csv", "hint: --output json"),
         ("verify {} --format jsonl", "prometheus"),
         ("verify {} --level medium", "invalid value"),
-        ("migrate {} /nowhere/x", "required arguments"),
+        ("migrate {} /nowhere/x.redb", "--to <FORMAT>"),
         ("migrate {} /nowhere/x --to etcd", "invalid value"),
         ("migrate {} /nowhere/x --to fastlog --durability 2", "invalid value"),
         ("migrate {} /nowhere/x --to fastlog --durability -2", "invalid value"),
