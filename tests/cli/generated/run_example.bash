@@ -83,6 +83,8 @@ download*) dkron dkron && mkdir backups && raftlog backup dkron - > backups/raft
     unpack boltdb/cases/vault-mount vault-mount/base.snap last-night.snap ;;
 'raftlog completions '*) mkdir -p .local/share/bash-completion/completions .zfunc .config/fish/completions ;;
 'raftlog man '*) mkdir -p .local/share/man ;;
+# It finds the power cuts that raft-fastlog does not survive.
+'raftlog simulate --engine raft-fastlog') expected=1 ;;
 'raftlog bench --dir '*) mkdir -p var/lib/raft ;;
 esac
 
@@ -95,8 +97,7 @@ with() {
 case $example in
 *--follow*) with --limit 10 ;;
 'raftlog bench --jobs'*) with --rounds 1 && with --log 300x128 ;;
-'raftlog bench --workload '[A-F]' '*) with --rounds 1 && with --seconds 0.01 ;;
-'raftlog bench'*) with --rounds 1 && with --seconds 0.01 && with --log 300x128 ;;
+'raftlog bench'*) with --rounds 1 && with --seconds 0.01 && with --workload A && with --value-size 128 ;;
 'raftlog simulate '*--replay*) ;;
 'raftlog simulate --process'*) with --process 1 ;;
 'raftlog simulate'*) with --points 2 && with --states 1 ;;
