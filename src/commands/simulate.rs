@@ -4,6 +4,7 @@
 //! A mode is a combination of durability level, write order and flush policy. A case names one
 //! power cut of a simulation, so that it can be replayed.
 
+mod experiment;
 mod jobs;
 mod process;
 mod setting;
@@ -20,6 +21,7 @@ use clap::{Args, value_parser};
 
 use crate::event::{Event, Observer};
 use crate::model::{Durability, Severity};
+use crate::simulate::experiment::{Load, with_default_batch};
 use crate::simulate::{
     self, Case, Cases, DiskModel, Engine, Flushing, Mode, Options, Order, Outcome, ShapeText,
     Simulated, Simulation, StepList, TargetJob,
@@ -32,7 +34,7 @@ use crate::ui::location;
 use crate::ui::opening::source_at;
 use crate::ui::quote::quoted_path;
 use crate::ui::report::output::tell;
-use crate::ui::report::simulation::{Answer, Setting};
+use crate::ui::report::simulation::{Additions, Answer, Setting};
 use crate::ui::report::{Exit, Source, document, simulation, words};
 use crate::ui::session::{Session, write_out};
 use crate::ui::step::Step;
@@ -49,7 +51,7 @@ const SHORT_RUN_POINTS: usize = 64;
 #[command(mut_arg("live", |flag| flag.requires("path")))]
 #[command(mut_arg("json", |flag| flag.help("Short for --output json; runs the full test, as --details does")))]
 pub struct Simulate {
-    /// A store or backup whose entry sizes and peak write rate are used for the simulation; it is only read
+    /// A store or backup whose newest entries are appended again and crashed; it is only read
     pub path: Option<PathBuf>,
     /// The log engine to test: FastLog, or the raft-fastlog of Dkron Pro
     ///
@@ -65,11 +67,18 @@ pub struct Simulate {
     #[arg(long, value_name = "STRATEGY", value_delimiter = ',', help_heading = ADVANCED)]
     #[arg(value_parser = one_of(&Order::ALL, Order::as_str))]
     pub strategy: Vec<Order>,
-    /// Flush policies to test: immediate, batch:ENTRIES,MS [default: immediate,batch:8,20]
+    /// Flush policies to test: immediate, batch or batch:ENTRIES,MS
+    ///
+    /// `batch` is FastLog's default batch policy. Without this flag, the tables show immediate, and
+    /// batch where it changes the guarantee. The full test then runs immediate and batch:8,20.
     #[arg(long, value_name = "POLICY", help_heading = ADVANCED)]
     #[arg(value_parser = policies(Flushing::from_str))]
     pub flush: Option<Policies<Flushing>>,
-    /// Workload seed, in hexadecimal
+    /// Entries per second in the experiment [default: the peak of PATH, or 50]
+    #[arg(long, value_name = "N", value_parser = value_parser!(u64).range(1..=100_000_000))]
+    #[arg(conflicts_with_all = ["replay", "process"])]
+    pub rate: Option<u64>,
+    /// Seed for the moment of the crash and for the workload of the test, in hexadecimal
     #[arg(long, value_name = "HEX", default_value = "7f3a", value_parser = seed)]
     #[arg(conflicts_with = "replay", help_heading = ADVANCED)]
     pub seed: Seed,
@@ -156,12 +165,14 @@ pub struct Simulate {
     /// Run the full test, and also write the result to a new HTML file
     #[arg(long, value_name = "FILE.html", conflicts_with = "replay")]
     pub report: Option<PathBuf>,
-    /// Run one case again, such as 7f3a:118:37 or 7f3a+sync-eio@42:9, with the flags printed next
+    /// Run one case again, such as 7f3a:292:0, with the flags printed next
     /// to it
     #[arg(long, value_name = "CASE", help_heading = ADVANCED)]
     pub replay: Option<Case>,
-    /// With --replay: write the files that the simulated crash left into a new directory
-    #[arg(long, value_name = "DIR", requires = "replay", help_heading = ADVANCED)]
+    /// Write each mode's recovered log into a new directory, and print commands that show its loss
+    ///
+    /// With --replay, the directory gets the files that the crash left, before any recovery.
+    #[arg(long, value_name = "DIR")]
     pub keep: Option<PathBuf>,
     /// Test every crash point, mode, device fault and job, and print the results after the table
     ///
@@ -175,6 +186,13 @@ pub struct Simulate {
     pub live: LiveArgs,
     #[command(flatten)]
     pub store: StoreArgs,
+}
+
+/// The result of a simulation, a replay or a run with `--process`.
+struct Done {
+    simulated: Simulation,
+    additions: Additions,
+    text: String,
 }
 
 pub fn run(session: &Session, arguments: &Simulate) -> Result<Exit> {
@@ -193,14 +211,12 @@ pub fn run(session: &Session, arguments: &Simulate) -> Result<Exit> {
     if setting.is_short_run {
         shorten(&mut options, &setting);
     }
-    let mut answer = None;
     let done = refuse_fastlog_flags(arguments).and_then(|()| {
         options.disk = disk_model(session, arguments)?;
         if let (Some(count), Some(dir)) = (arguments.process, &arguments.dir) {
-            let (outcome, text) = process::run(session, &options, count, dir)?;
-            return Ok(((outcome.into(), text), None));
+            return Ok((process::run(session, &options, count, dir)?, None));
         }
-        let source = imitate_store(session, arguments, &mut options, &mut setting)?;
+        let (source, load) = imitate_store(session, arguments, &mut options, &mut setting)?;
         if session.context(Path::new("")).has_flag("--raft-duration")
             && options.engine == Engine::Fastlog
             // Otherwise the server is known, and may not be able to use raft-fastlog.
@@ -212,15 +228,11 @@ pub fn run(session: &Session, arguments: &Simulate) -> Result<Exit> {
         }
         let done = match &arguments.replay {
             Some(case) => replay(session, arguments, &options, case)?,
-            None => {
-                let (simulated, text) = simulate(session, arguments, &options, &mut setting)?;
-                answer = Some(Answer::of(&simulated, &setting));
-                (simulated, text)
-            }
+            None => simulate(session, arguments, &options, load, &mut setting)?,
         };
         Ok((done, source))
     });
-    let ((simulated, text), source) = match done {
+    let (Done { simulated, additions, text }, source) = match done {
         Ok(done) => done,
         // Usage errors are reported on standard error only, never as JSON.
         Err(failure) if !is_json || failure.kind == Kind::Usage => return Err(failure),
@@ -237,6 +249,7 @@ pub fn run(session: &Session, arguments: &Simulate) -> Result<Exit> {
     let worst = outcome.findings.iter().map(|finding| finding.severity).max();
     let exit = match (session.interruption.exit(), worst) {
         (Some(exit), _) => exit,
+        (None, _) if additions.has_violation() => Exit::Findings,
         (None, Some(Severity::Error)) if !setting.is_engine_of_store => Exit::Findings,
         (None, Some(Severity::Error | Severity::Warning)) if arguments.strict => Exit::Findings,
         (None, _) => Exit::Ok,
@@ -244,7 +257,7 @@ pub fn run(session: &Session, arguments: &Simulate) -> Result<Exit> {
     let written = write_out(&match is_json {
         true => document(&simulation::envelope_with(
             &simulated,
-            answer,
+            additions,
             source,
             exit,
             session.elapsed_ms(),
@@ -382,18 +395,23 @@ fn disk_model(session: &Session, arguments: &Simulate) -> Result<DiskModel> {
 }
 
 /// Models the workload on a real log, if the operator gave a store or a workload shape. Returns a
-/// description of the store for the report, or `None` if no store was given.
+/// description of the store for the report, or `None` if no store was given, and the entries for
+/// the experiment.
 fn imitate_store(
     session: &Session,
     arguments: &Simulate,
     options: &mut Options,
     setting: &mut Setting,
-) -> Result<Option<Source>> {
+) -> Result<(Option<Source>, Load)> {
     if let Some(shape) = &arguments.shape {
         options.shape = shape.clone().applied_to(options.shape.clone());
         options.source = Some("the store that the case was modelled on".to_owned());
     }
-    let Some(path) = &arguments.path else { return Ok(None) };
+    let path = arguments.path.as_deref();
+    let failed = |error| errors::for_store(error, &session.context(path.unwrap_or(Path::new(""))));
+    let Some(path) = path else {
+        return Ok((None, Load::new(None, arguments.rate, None, options.seed).map_err(failed)?));
+    };
     let mut source = source_at(path);
     let (_, opened) = session.open_source(path, &session.open_options(), &mut source)?;
     session.refuse_set_aside(&opened)?;
@@ -402,7 +420,6 @@ fn imitate_store(
         setting.is_engine_of_store = true;
     }
     setting.raft_fastlog_users = setting::raft_fastlog_users(&opened);
-    let failed = |error| errors::for_store(error, &session.context(path));
     let log = opened.store.as_ref();
     let shape = simulate::shape_of(log, options.shape.steps).map_err(failed)?;
     options.busiest_second = simulate::busiest_second(log).map_err(failed)?;
@@ -426,22 +443,33 @@ fn imitate_store(
     if setting::can_use_raft_fastlog(&opened) {
         setting.raft_fastlog_command = setting::raft_fastlog_command(arguments, options);
     }
-    Ok(Some(source))
+    let load = Load::new(Some(log), arguments.rate, options.busiest_second, options.seed);
+    Ok((Some(source), load.map_err(failed)?))
 }
 
-/// Simulates all modes. Returns the result and its text.
+/// Runs the experiment, and tests all modes.
 fn simulate(
     session: &Session,
     arguments: &Simulate,
     options: &Options,
+    load: Load,
     setting: &mut Setting,
-) -> Result<(Simulation, String)> {
+) -> Result<Done> {
     let replace_partial = true;
     let report = arguments.report.as_deref();
     let report = report.map(|path| session.target(path, replace_partial)).transpose()?;
-    if arguments.disk.is_none() {
-        setting.measured = Some(setting::measure(session, arguments, options, setting)?);
+    let mut modes = options.modes.clone();
+    if !setting.each_mode {
+        modes = with_default_batch(&modes);
+        for mode in modes.iter().filter(|mode| !options.modes.contains(mode)) {
+            let speed = simulate::estimated_entries_per_s(mode, options.disk);
+            setting.untested_modes.push((*mode, speed));
+        }
     }
+    if arguments.disk.is_none() {
+        setting.measured = Some(setting::measure(session, arguments, options, &modes, setting)?);
+    }
+    setting.experiment = experiment::run(session, arguments, options, &modes, load)?;
     let prints_modes = !session.flags.output.is_json() && arguments.details;
     let watch = RefCell::new(session.watch());
     let closed = Cell::new(false);
@@ -457,10 +485,18 @@ fn simulate(
         session.write_file(target, &simulation::page_with(outcome, &answer, &command))?;
     }
     let mut text = answer.text(&outcome.result, session.out, session.flags.messages.verbose);
+    if let Some(dir) = &arguments.keep {
+        text.push_str(&answer.kept_logs(dir));
+    } else if setting.experiment.is_some() {
+        let command = words::escaped_except_backslashes(&experiment::keep_command(session));
+        text.push_str(&format!("To examine the recovered logs, keep them:\n  {command}\n"));
+    }
     if prints_modes {
         text = text + "\n" + &simulation::details(options, outcome, session.out);
     }
-    Ok((simulated, text))
+    let experiment = setting.experiment.take();
+    let additions = Additions { answer: Some(answer), experiment, ..Additions::default() };
+    Ok(Done { simulated, additions, text })
 }
 
 /// Stops a simulation when nobody reads what it prints.
@@ -478,12 +514,7 @@ impl<W: Observer> Observer for StopWhenClosed<'_, W> {
     }
 }
 
-fn replay(
-    session: &Session,
-    arguments: &Simulate,
-    options: &Options,
-    case: &Case,
-) -> Result<(Simulation, String)> {
+fn replay(session: &Session, arguments: &Simulate, options: &Options, case: &Case) -> Result<Done> {
     // With `--jobs`, the case is a power cut during a job such as `migrate`. Otherwise it is a
     // power cut while the engine was writing.
     let job = options.jobs.first().filter(|_| !arguments.jobs.is_empty());
@@ -498,10 +529,10 @@ fn replay(
     }
     let options = &Options { seed: case.seed, ..options.clone() };
     let found = match job {
-        Some(job) => simulate::replay_job(options, job, case),
-        None => simulate::replay(options, case),
+        Some(job) => simulate::replay_job(options, job, case).map(|found| (found, Vec::new())),
+        None => simulate::replay_with_groups(options, case),
     };
-    let simulate::Found { replayed, findings, image, root } =
+    let (simulate::Found { replayed, findings, image, root }, replayed_groups) =
         found.map_err(errors::for_simulation)?;
     if let Some(dir) = &arguments.keep {
         simulate::save_image(&image, &root, session.fs.as_vfs(), dir).map_err(
@@ -514,8 +545,10 @@ fn replay(
             },
         )?;
     }
-    let text = simulation::replayed(&replayed, &findings, session.out);
-    Ok((Outcome { result: Simulated::of_case(options, replayed), findings }.into(), text))
+    let text = simulation::replayed_with(&replayed, &replayed_groups, &findings, session.out);
+    let outcome = Outcome { result: Simulated::of_case(options, replayed), findings };
+    let additions = Additions { replayed_groups, ..Additions::default() };
+    Ok(Done { simulated: outcome.into(), additions, text })
 }
 
 #[cfg(test)]

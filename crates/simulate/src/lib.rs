@@ -18,8 +18,10 @@ mod compat;
 mod describe;
 mod driver;
 mod engine;
+pub mod experiment;
 mod explore;
 mod faults;
+mod group_loss;
 mod jobs;
 mod latency;
 mod mode;
@@ -47,6 +49,7 @@ mod worst_crash;
 pub use case::Case;
 pub use check::Check;
 pub use cluster::ClusterResult;
+pub use group_loss::{GroupLoss, GroupView};
 pub use jobs::{
     Cuts, FileTree, JobMoment, JobPaths, JobResult, TargetJob, copy_file_tree,
     cut_power_at_every_moment, moments_of_job, replay_job, save_image,
@@ -59,10 +62,10 @@ pub use outcome::{
     Quantiles, Simulated, Summary, Windows, WorkloadShape,
 };
 pub use real_speed::SpeedTest;
-pub use replay::{Error, FirstBad, Found, Replayed, replay};
+pub use replay::{Error, FirstBad, Found, Replayed, replay, replay_with_groups};
 pub use run::{Cases, Simulation, simulate, simulate_with, simulate_without_cases};
 pub use shape::{LogSample, Shape, ShapeText, StepList, busiest_second, sample_of, shape_of};
-pub use throughput::CALLERS;
+pub use throughput::{CALLERS, estimated_entries_per_s};
 pub use worst_crash::WorstCrash;
 
 #[doc(hidden)]

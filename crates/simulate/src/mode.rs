@@ -7,6 +7,7 @@ use std::time::Duration;
 /// The strategy: whether an operation reaches the disk before or after it becomes visible in
 /// memory.
 pub use raftlog_fastlog::policy::Strategy as Order;
+use raftlog_fastlog::policy::{BATCH_ENTRIES, BATCH_INTERVAL};
 use raftlog_model::Durability;
 
 /// The flush policy: when accepted operations are written to the file.
@@ -28,6 +29,14 @@ impl Flushing {
     /// A batch small enough for a short workload to fill.
     pub const SMALL_BATCH: Flushing =
         Flushing::Batch { threshold_entries: 8, interval: Duration::from_millis(20) };
+    /// FastLog's default batch policy.
+    pub const DEFAULT_BATCH: Flushing =
+        Flushing::Batch { threshold_entries: BATCH_ENTRIES, interval: BATCH_INTERVAL };
+
+    /// The shortest value of `--flush` that selects this policy.
+    pub fn short_name(self) -> String {
+        if self == Flushing::DEFAULT_BATCH { "batch".to_owned() } else { self.to_string() }
+    }
 }
 
 impl fmt::Display for Flushing {
@@ -48,6 +57,9 @@ impl FromStr for Flushing {
         if text == "immediate" {
             return Ok(Flushing::Immediate);
         }
+        if text == "batch" {
+            return Ok(Flushing::DEFAULT_BATCH);
+        }
         let batch = || {
             let (threshold, interval) = text.strip_prefix("batch:")?.split_once(',')?;
             let threshold_entries = threshold.parse().ok().filter(|entries| *entries > 0)?;
@@ -59,7 +71,8 @@ impl FromStr for Flushing {
             })
         };
         batch().ok_or_else(|| {
-            "expected 'immediate' or 'batch:THRESHOLD,INTERVAL_MS', as in batch:8,20".to_owned()
+            "expected 'immediate', 'batch' or 'batch:THRESHOLD,INTERVAL_MS', as in batch:8,20"
+                .to_owned()
         })
     }
 }
@@ -124,7 +137,7 @@ mod tests {
         for flushing in [Flushing::Immediate, Flushing::SMALL_BATCH] {
             assert_eq!(flushing.to_string().parse(), Ok(flushing));
         }
-        for wrong in ["", "batch", "batch:", "batch:8", "batch:0,20", "batch:8,x", "batch:8,-1"] {
+        for wrong in ["", "batch:", "batch:8", "batch:0,20", "batch:8,x", "batch:8,-1"] {
             assert!(wrong.parse::<Flushing>().is_err(), "{wrong}");
         }
     }

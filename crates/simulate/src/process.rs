@@ -44,6 +44,16 @@ pub struct ProcessResult {
     pub violations: u64,
 }
 
+/// What the kills did to the entries, in all rounds together.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
+#[non_exhaustive]
+pub struct ProcessEntries {
+    /// Entries that the processes acknowledged.
+    pub acknowledged: u64,
+    /// How many of these entries were lost.
+    pub lost: u64,
+}
+
 /// What a child does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Task {
@@ -177,6 +187,7 @@ pub struct Rounds {
     /// What the log holds.
     held: Model,
     result: ProcessResult,
+    entries: ProcessEntries,
     findings: Vec<Finding>,
 }
 
@@ -194,6 +205,7 @@ impl Rounds {
             submitted: VecDeque::new(),
             held: Model::default(),
             result: ProcessResult::default(),
+            entries: ProcessEntries::default(),
             findings: Vec::new(),
         }
     }
@@ -256,9 +268,28 @@ impl Rounds {
         };
         self.result.recovered += kept.0 as u64;
         self.result.lost += promises.acknowledged.0.saturating_sub(kept.0) as u64;
+        self.count_entries(promises.acknowledged, kept);
         self.held = history.model_after(kept);
         self.submitted.drain(..kept.0.min(self.submitted.len()));
         true
+    }
+
+    /// Counts the entries of a round, while `submitted` still begins with its operations.
+    fn count_entries(&mut self, acknowledged: OpNumber, kept: OpNumber) {
+        for (position, actions) in self.submitted.iter().take(acknowledged.0).enumerate() {
+            for (_, action) in actions {
+                let oracle::Action::Append(entries) = action else { continue };
+                self.entries.acknowledged += entries.len() as u64;
+                if position >= kept.0 {
+                    self.entries.lost += entries.len() as u64;
+                }
+            }
+        }
+    }
+
+    /// The entries of the rounds so far.
+    pub fn entries(&self) -> ProcessEntries {
+        self.entries
     }
 
     /// Records that a child exited before it was killed.

@@ -28,13 +28,14 @@ use crate::workload::{Step, next_entry, payload_len, random_bytes};
 use raftlog_model::{
     Code, Durability, Entry, GroupId, IndexRange, LogIndex, LogState, StableValue, Term,
 };
+use raftlog_store::codec::kind_code;
 use raftlog_store::raft_fastlog::{RaftFastlogStore, Reading};
 use raftlog_store::{LogSource, Store, StoreError};
 use raftlog_vfs::sim::{Dice, Disk, Seed, SimFs};
 use raftlog_vfs::{Clock, OpenMode, Vfs, VfsFile, Writers};
 
 /// Name of the file in the log directory.
-const FILE: &str = "raft.fastlog";
+pub const FILE: &str = "raft.fastlog";
 
 /// A workload modelled on hashicorp/raft: it appends entries, replaces conflicting ones, compacts,
 /// and stores terms and votes. Each call to raft-fastlog is a separate operation. The steps depend
@@ -175,14 +176,14 @@ fn run_steps<'s>(
 /// Writes a log as raft-fastlog's `store.go` does: each change is appended as one record, and a
 /// file that has grown too large is rewritten. A record begins with its type: `(` stores a key, `[`
 /// appends entries, and `]` deletes a range of entries.
-struct Writer {
+pub struct Writer {
     fs: SimFs,
     path: PathBuf,
     file: Box<dyn VfsFile>,
     end_bytes: u64,
     level: Durability,
     /// Whether anything was written since the last sync.
-    is_dirty: bool,
+    pub is_dirty: bool,
     /// Size at which the file is rewritten next.
     rewrite_bytes: u64,
     /// The smallest value of `rewrite_bytes`. In raft-fastlog it is 64 MiB.
@@ -192,7 +193,7 @@ struct Writer {
 impl Writer {
     /// Creates a log. Unlike raft-fastlog, this syncs the directory, because on a real server the
     /// log's directory entry would have reached the disk long ago.
-    fn create(fs: &SimFs, level: Durability, rewrite_bytes: u64) -> io::Result<Writer> {
+    pub fn create(fs: &SimFs, level: Durability, rewrite_bytes: u64) -> io::Result<Writer> {
         fs.create_dir(engine::dir())?;
         let path = engine::dir().join(FILE);
         let file = fs.open(&path, OpenMode::CreateNew)?;
@@ -212,7 +213,7 @@ impl Writer {
 
     /// Writes what one call to raft-fastlog writes. `bounds` are the first and the last index of
     /// the log.
-    fn apply(&mut self, action: &Action, bounds: Option<IndexRange>) -> io::Result<()> {
+    pub fn apply(&mut self, action: &Action, bounds: Option<IndexRange>) -> io::Result<()> {
         match (action, bounds) {
             (Action::Put(key, value), _) => self.append(&set_record(key, &value.bytes)),
             (Action::Append(entries), _) => self.append(&entries_record(entries)),
@@ -228,11 +229,11 @@ impl Writer {
     }
 
     /// Syncs the file if it has changed. At level 0, raft-fastlog does this once a second.
-    fn sync_if_dirty(&mut self) -> io::Result<()> {
+    pub fn sync_if_dirty(&mut self) -> io::Result<()> {
         if std::mem::take(&mut self.is_dirty) { self.file.sync() } else { Ok(()) }
     }
 
-    fn append(&mut self, record: &[u8]) -> io::Result<()> {
+    pub fn append(&mut self, record: &[u8]) -> io::Result<()> {
         self.file.write_at(self.end_bytes, record)?;
         self.end_bytes += record.len() as u64;
         self.is_dirty = true;
@@ -264,7 +265,7 @@ fn set_record(key: &[u8], value: &[u8]) -> Vec<u8> {
     [&b"("[..], &key_len, key, &value_len, value].concat()
 }
 
-/// One record with all entries. The workload has only commands, whose type is 0.
+/// One record with all entries. A kind that hashicorp/raft lacks is stored as a command.
 pub fn entries_record(entries: &[Entry]) -> Vec<u8> {
     let mut record = vec![b'['];
     record.extend_from_slice(&(entries.len() as u64).to_le_bytes());
@@ -272,7 +273,7 @@ pub fn entries_record(entries: &[Entry]) -> Vec<u8> {
         let payload = entry.payload_bytes();
         record.extend_from_slice(&entry.index.0.to_le_bytes());
         record.extend_from_slice(&entry.term.0.to_le_bytes());
-        record.push(0);
+        record.push(kind_code(entry).unwrap_or_default());
         record.extend_from_slice(&(payload.len() as u64).to_le_bytes());
         record.extend_from_slice(payload);
     }
@@ -282,7 +283,7 @@ pub fn entries_record(entries: &[Entry]) -> Vec<u8> {
 /// The content of a raft-fastlog file.
 pub struct Content {
     /// The keys, and the entries that were not deleted.
-    state: State,
+    pub state: State,
     /// Deleted entries that come back when raft-fastlog loads the file.
     ghosts: Vec<Entry>,
 }

@@ -12,8 +12,9 @@ use crate::describe::{calls_before, decisions_text, file_name};
 use crate::engine::{self, recover, with_consequences};
 use crate::explore::sampling_at_point;
 use crate::faults::{DeviceFault, Effect, FaultKind, TriedFault, list_damage, try_after_run};
+use crate::group_loss::{GroupLoss, group_losses};
 use crate::options::{Engine, Options};
-use crate::oracle::{FailedCheck, OpNumber, Promises};
+use crate::oracle::{FailedCheck, OpNumber, Promises, State};
 use crate::outcome::Finding;
 use crate::raft_fastlog;
 use crate::recording::{Record, RunConfig, record_run};
@@ -22,6 +23,7 @@ use crate::trial::{
     AFTER_APPENDING, AFTER_REPLACING, Continuation, moments_of_recovery, second_crash_sampling,
     with_recovery_crash_check,
 };
+#[cfg(test)]
 use crate::workload::Step;
 use raftlog_fastlog::{FastLog, Options as LogOptions};
 use raftlog_vfs::sim::{Choice, Decision, Disk, ImageNo, ImageSampling, SimFs};
@@ -134,9 +136,37 @@ pub(crate) fn no_such_case(what: impl Into<String>) -> Error {
 /// # Errors
 /// When the run has no such moment, or the moment has no such image.
 pub fn replay(options: &Options, case: &Case) -> Result<Found, Error> {
+    replay_with_groups(options, case).map(|(found, _)| found)
+}
+
+/// Like [`replay`], and also returns what the crash left of each group.
+///
+/// # Errors
+/// As [`replay`].
+pub fn replay_with_groups(
+    options: &Options,
+    case: &Case,
+) -> Result<(Found, Vec<GroupLoss>), Error> {
     let options = Options { seed: case.seed, ..options.clone() };
-    let steps = options.steps_of(config_of(&options, case)?);
-    replay_of(&options, &steps, case)
+    let config = config_of(&options, case)?;
+    let record = record_run(&options, config, &options.steps_of(config));
+    let found = replay_record(&options, &record, case)?;
+    let groups = groups_after(&options, &record, case, &found);
+    Ok((found, groups))
+}
+
+fn groups_after(options: &Options, record: &Record, case: &Case, found: &Found) -> Vec<GroupLoss> {
+    let acknowledged = record.points[case.point].must_survive(case).acknowledged;
+    let image = found.image.clone();
+    let recovered = match options.engine {
+        Engine::Fastlog => recover(image, &record.log).map(|log| log.state),
+        Engine::RaftFastlog => raft_fastlog::read(image).map(|content| content.state),
+    };
+    let recovered: State = recovered.unwrap_or_default();
+    let kept = found.replayed.recovered.map(|kept| OpNumber(kept as usize).min(acknowledged));
+    let surviving = kept.map(|kept| record.history.state_after(kept));
+    let surviving = surviving.as_ref().unwrap_or(&recovered);
+    group_losses(&record.history.state_after(acknowledged), &recovered, surviving)
 }
 
 fn config_of(options: &Options, case: &Case) -> Result<RunConfig, Error> {
@@ -147,10 +177,15 @@ fn config_of(options: &Options, case: &Case) -> Result<RunConfig, Error> {
 }
 
 /// Like [`replay`], but with `steps` as the workload.
+#[cfg(test)]
 pub fn replay_of(options: &Options, steps: &[Step], case: &Case) -> Result<Found, Error> {
+    let record = record_run(options, config_of(options, case)?, steps);
+    replay_record(options, &record, case)
+}
+
+fn replay_record(options: &Options, record: &Record, case: &Case) -> Result<Found, Error> {
     let config = config_of(options, case)?;
-    let record = record_run(options, config, steps);
-    let (verdict, decisions) = judge_case(options, &record, case)?;
+    let (verdict, decisions) = judge_case(options, record, case)?;
     let point = &record.points[case.point];
     let promises = point.must_survive(case);
     let is_fastlog = options.engine == Engine::Fastlog;

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use crate::engine;
-use crate::latency::DiskTimes;
+use crate::latency::{DiskModel, DiskTimes};
 use crate::mode::Mode;
 use crate::oracle::Action;
 use raftlog_fastlog::policy::Ack;
@@ -43,6 +43,11 @@ impl Pace {
         let wait = self.waits.get(self.waits.len() * percent / 100);
         wait.map_or(0, |wait| u64::try_from(wait.as_micros()).unwrap_or(u64::MAX))
     }
+}
+
+/// How many small entries a second FastLog appends in `mode` on the simulated `disk`.
+pub fn estimated_entries_per_s(mode: &Mode, disk: DiskModel) -> u64 {
+    pace(mode, disk.times()).unwrap_or_default().entries_per_s()
 }
 
 /// Measures callers that append small entries to one group. The queue has its default length.
@@ -87,7 +92,6 @@ pub fn pace(mode: &Mode, times: DiskTimes) -> Result<Pace, Error> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::latency::DiskModel;
     use crate::mode::{Flushing, Order};
     use raftlog_model::Durability::{self, High, Low, Mid};
 

@@ -6,6 +6,7 @@ use std::path::Path;
 use std::process::{Command, Output, Stdio};
 use std::sync::Arc;
 
+use super::Done;
 use crate::event::{Event, Observer, Phase};
 use crate::model::IoError;
 use crate::simulate::process::{self, ChildMessage as Message, Round, Rounds, Task};
@@ -32,12 +33,7 @@ pub(super) fn run_child(options: &Options, dir: &Path, from: usize) -> Result<Ex
 }
 
 /// Kills `count` children, one after the other, and checks the log after each kill.
-pub(super) fn run(
-    session: &Session,
-    options: &Options,
-    count: u64,
-    dir: &Path,
-) -> Result<(Outcome, String)> {
+pub(super) fn run(session: &Session, options: &Options, count: u64, dir: &Path) -> Result<Done> {
     ensure_empty(session, dir)?;
     let mut rounds = Rounds::new(options.modes.clone(), options.seed);
     let phase = Phase::Killing;
@@ -66,12 +62,14 @@ pub(super) fn run(
         }
     }
     drop(watch);
+    let process_entries = Some(rounds.entries());
     let (result, findings) = rounds.finish();
     let result = Simulated::of_processes(options, result, complete);
     let result = Simulated { elapsed_ms: session.elapsed_ms(), ..result };
     let outcome = Outcome { result, findings };
-    let text = simulation::processes(&outcome, session.out);
-    Ok((outcome, text))
+    let text = simulation::processes_with(&outcome, process_entries, session.out);
+    let additions = simulation::Additions { process_entries, ..Default::default() };
+    Ok(Done { simulated: outcome.into(), additions, text })
 }
 
 /// Creates `dir`, or checks that it is empty.

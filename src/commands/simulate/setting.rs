@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::Simulate;
 use crate::fastlog;
 use crate::model::GroupId;
-use crate::simulate::{DiskModel, Engine, Options, SpeedTest};
+use crate::simulate::{DiskModel, Engine, Mode, Options, SpeedTest};
 use crate::store::servers::{Owner, owner_of_commands};
 use crate::store::{Format, OpenStore};
 use crate::ui::errors;
@@ -74,6 +74,7 @@ pub fn raft_fastlog_command(arguments: &Simulate, options: &Options) -> Option<S
     words
         .extend(arguments.durability.iter().map(|level| format!("--durability {}", level.as_i8())));
     words.extend(arguments.cluster.map(|nodes| format!("--cluster {nodes}")));
+    words.extend(arguments.rate.map(|rate| format!("--rate {rate}")));
     match arguments.disk {
         Some(disk) if disk == DiskModel::default() => {}
         Some(disk) => words.push(format!("--disk {disk}")),
@@ -87,19 +88,19 @@ pub fn disk_dir(arguments: &Simulate) -> &Path {
     arguments.dir.as_deref().unwrap_or(Path::new("."))
 }
 
-/// Runs each mode of the table on the disk of [`disk_dir`].
+/// Runs `modes` on the disk of [`disk_dir`].
 pub fn measure(
     session: &Session,
     arguments: &Simulate,
     options: &Options,
+    modes: &[Mode],
     setting: &Setting,
 ) -> Result<Measured> {
     let dir = disk_dir(arguments);
     let fs = Arc::clone(&session.fs);
     let test = SpeedTest::new(fs, Arc::new(OsClock), setting.payload_bytes());
-    let first = options.modes.first().map(|mode| mode.flushing);
     let mut entries_per_s = Vec::new();
-    for mode in options.modes.iter().filter(|it| setting.each_mode || Some(it.flushing) == first) {
+    for mode in modes {
         if let Some(exit) = session.interruption.exit() {
             return Err(Failure::cancelled(Some(exit)));
         }

@@ -19,6 +19,9 @@ h2 { font-size: 1.1rem; margin: 2.2rem 0 .4rem; }
 p.faint, figcaption { color: var(--faint); font-size: .9rem; }
 figure { margin: 0; }
 svg { display: block; width: 100%; max-width: 34rem; height: auto; }
+.timeline { display: flex; flex-wrap: wrap; column-gap: 1rem; margin-top: 1.2rem;
+  break-inside: avoid; }
+.timeline figcaption { width: 100%; color: var(--ink); }
 svg text { fill: var(--ink); font: 11px system-ui, sans-serif; }
 svg text.name { font-weight: 600; paint-order: stroke; stroke: var(--ground); stroke-width: 4px; }
 svg text.faint { fill: var(--faint); font-size: 10px; }

@@ -7,17 +7,22 @@
 mod advice;
 mod answer;
 mod charts;
+mod experiment;
+mod groups;
 mod levels;
 mod observed;
 mod page;
+mod timeline;
 
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::model::{Order, Severity};
+use crate::simulate::experiment::ExperimentResult;
+use crate::simulate::process::ProcessEntries;
 use crate::simulate::{
-    CALLERS, DiskModel, Engine, Finding, ModeResult, Options, Outcome, Replayed, Simulated,
-    Simulation, Summary,
+    CALLERS, DiskModel, Engine, Finding, GroupLoss, ModeResult, Options, Outcome, Replayed,
+    Simulated, Simulation, Summary,
 };
 use crate::ui::report::table::{Grid, StreamingTable};
 use crate::ui::report::{Envelope, ErrorNote, Exit, Paint, Source, words};
@@ -25,7 +30,7 @@ use crate::ui::report::{Envelope, ErrorNote, Exit, Paint, Source, words};
 pub(crate) use answer::Answer;
 pub use answer::text as answer;
 pub(crate) use levels::{Measured, Setting};
-pub(crate) use observed::Observed;
+use observed::Observed;
 pub use page::page;
 pub(crate) use page::page_with;
 
@@ -59,23 +64,45 @@ pub fn envelope(
 pub(crate) struct Answered<'a> {
     #[serde(flatten)]
     figures: &'a Simulated,
-    /// Which level suits the log on the disk; null with `--replay` and `--process`.
-    answer: Option<Answer>,
+    #[serde(flatten)]
+    additions: Additions,
     /// For each mode and profile, the simulated crash that lost the most acknowledged entries.
     worst_crashes: Vec<Observed>,
 }
 
-/// As [`envelope`], with the answer.
+/// The results that the closed type [`Simulated`] has no fields for.
+#[derive(Default, Serialize, JsonSchema)]
+pub(crate) struct Additions {
+    /// Which level suits the log on the disk; null with `--replay` and `--process`.
+    pub answer: Option<Answer>,
+    /// One crash of the log's entries in each mode; null with `--replay` and `--process`, and after
+    /// a signal.
+    pub experiment: Option<ExperimentResult>,
+    /// With `--replay`, what the crash left of each group.
+    pub replayed_groups: Vec<GroupLoss>,
+    /// With `--process`, what the kills did to the entries; otherwise null.
+    pub process_entries: Option<ProcessEntries>,
+}
+
+impl Additions {
+    /// Whether a crash of the experiment lost more than its mode allows.
+    pub(crate) fn has_violation(&self) -> bool {
+        self.experiment.as_ref().is_some_and(|result| !result.is_within_guarantees())
+    }
+}
+
+/// As [`envelope`], with the additions.
 pub(crate) fn envelope_with(
     simulation: &Simulation,
-    answer: Option<Answer>,
+    additions: Additions,
     source: Option<Source>,
     exit: Exit,
     elapsed_ms: u64,
 ) -> Envelope<Answered<'_>, Summary, Finding> {
     let (outcome, worst_crashes) = (&simulation.outcome, Observed::all(simulation));
-    let Envelope { summary, findings, .. } = envelope(outcome, None, exit, elapsed_ms);
-    let result = Some(Answered { figures: &outcome.result, answer, worst_crashes });
+    let Envelope { mut summary, findings, .. } = envelope(outcome, None, exit, elapsed_ms);
+    summary.promise_kept &= !additions.has_violation();
+    let result = Some(Answered { figures: &outcome.result, additions, worst_crashes });
     Envelope { source, result, ..Envelope::empty("simulate", summary, findings, exit) }
 }
 
@@ -398,6 +425,15 @@ fn levels_text(result: &Simulated) -> String {
 
 /// Renders the result of a run that kills processes instead of simulating power cuts.
 pub fn processes(outcome: &Outcome, paint: Paint) -> String {
+    processes_with(outcome, None, paint)
+}
+
+/// As [`processes`], with the numbers of entries.
+pub(crate) fn processes_with(
+    outcome: &Outcome,
+    entries: Option<ProcessEntries>,
+    paint: Paint,
+) -> String {
     let Some(process) = &outcome.result.process else { return String::new() };
     let kills = words::count(process.rounds, "process kill", "process kills");
     let verdict = match process.violations {
@@ -407,11 +443,17 @@ pub fn processes(outcome: &Outcome, paint: Paint) -> String {
         ),
         _ => format!("{}  not all of {kills} passed the test", paint.bad("FAILED")),
     };
+    let counts = entries.map(|entries| {
+        format!(
+            "  {} acknowledged, {} recovered, {} lost\n",
+            words::count(entries.acknowledged, "entry", "entries"),
+            words::grouped(entries.acknowledged - entries.lost),
+            words::grouped(entries.lost),
+        )
+    });
     format!(
-        "{verdict}\n  {} acknowledged, {} recovered, {} lost\n{}{}",
-        words::count(process.acknowledged, "operation", "operations"),
-        words::grouped(process.recovered),
-        words::grouped(process.lost),
+        "{verdict}\n{}{}{}",
+        counts.unwrap_or_default(),
         findings_text(&outcome.findings, paint),
         stopped_note(&outcome.result, paint),
     )
@@ -495,6 +537,16 @@ fn findings_text(findings: &[Finding], paint: Paint) -> String {
 
 /// A replayed case with all its details.
 pub fn replayed(replayed: &Replayed, findings: &[Finding], paint: Paint) -> String {
+    replayed_with(replayed, &[], findings, paint)
+}
+
+/// As [`replayed`], with what the crash left of each group.
+pub(crate) fn replayed_with(
+    replayed: &Replayed,
+    groups: &[GroupLoss],
+    findings: &[Finding],
+    paint: Paint,
+) -> String {
     let (word, summary) = match findings.iter().max_by_key(|finding| finding.severity) {
         None => (paint.good("ok"), "every guarantee was kept"),
         Some(it) if it.severity == Severity::Error => {
@@ -509,16 +561,9 @@ pub fn replayed(replayed: &Replayed, findings: &[Finding], paint: Paint) -> Stri
         text.push_str(&format!("  fault:     {fault}\n"));
     }
     text.push_str(&format!("  crash:     {}\n", replayed.before));
-    // The line is left out if there is neither a count nor a finding, as when a damaged log was
-    // rightly refused.
-    if replayed.job.is_none() && (replayed.recovered.is_some() || !findings.is_empty()) {
-        let recovered =
-            replayed.recovered.map_or_else(|| "no valid prefix".to_owned(), words::grouped);
-        text.push_str(&format!(
-            "  recovered: {recovered} of {} operations, {} guaranteed\n",
-            words::grouped(replayed.accepted),
-            words::grouped(replayed.promised),
-        ));
+    // A damaged log that was rightly refused has lost nothing.
+    if !groups.is_empty() && (replayed.recovered.is_some() || !findings.is_empty()) {
+        text.push_str(&groups::text(groups));
     }
     text.push_str(&format!("  outcome:   {}\n", words::escaped(&replayed.verdict)));
     if let Some(bad) = &replayed.first_bad {

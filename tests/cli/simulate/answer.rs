@@ -33,8 +33,8 @@ fn unpacked(name: &str) -> (tempfile::TempDir, String) {
 #[test]
 fn the_rows_do_not_depend_on_the_crashes_that_were_tried() {
     let fastlog = answer("");
-    assert_eq!(column(&fastlog, "durability"), [1, 0, -1, 1, 0, -1]);
-    assert_eq!(column(&fastlog, "may_vote_twice"), [false, false, true, false, false, true]);
+    assert_eq!(column(&fastlog, "durability"), [1, 0, -1].repeat(3));
+    assert_eq!(column(&fastlog, "may_vote_twice"), [false, false, true].repeat(3));
     let row = &fastlog["levels"][3];
     assert_eq!((&row["strategy"], &row["power"]["entries"]), (&json!("mem-first"), &json!(1024)));
     let other = answer("--engine raft-fastlog --profile kill");
@@ -124,7 +124,7 @@ fn a_dkron_directory_gets_one_table_for_the_engine_that_dkron_can_use() {
     let (_temp, node) = unpacked("dkron-single");
     let (code, out, err) = run(&format!("simulate {node} --progress never"));
     let lines: Vec<&str> = out.lines().collect();
-    assert_eq!((code, lines.len(), err.as_str()), (0, 17, ""), "{out}");
+    assert_eq!((code, lines.len(), err.as_str()), (0, 33, ""), "{out}");
     assert!(lines[0].starts_with("Stay on BoltDB") && lines[0].contains("Dkron Pro"), "{out}");
     assert!(lines[2].starts_with("--raft-duration"), "{out}");
     for (line, level) in lines[4..].iter().zip(["1", "0", "-1"]) {
@@ -170,7 +170,7 @@ fn a_server_that_can_use_neither_engine_is_told_that_the_table_does_not_apply() 
             case.says(&format!("simulate {node} {one_mode}"), 0, &["disk-first", "recovered"]);
         assert!(table.starts_with(&format!("This table does not apply to {server}")), "{table}");
         let levels = &case.json(&format!("simulate {node} {TINY}"))["result"]["answer"]["levels"];
-        assert_eq!(levels.as_array().map(Vec::len), Some(6));
+        assert_eq!(levels.as_array().map(Vec::len), Some(9));
     }
 }
 

@@ -7,6 +7,7 @@
 
 mod answer;
 mod arguments;
+mod experiment;
 mod output;
 mod promises;
 mod raft_fastlog;

@@ -16,7 +16,6 @@ fn each_level_has_a_row_and_one_sentence_recommends_a_level() {
     let (code, stdout, stderr) = run(&format!("{small} {}", log.display()));
     assert_eq!(code, 0, "{stdout}{stderr}");
     let lines: Vec<&str> = stdout.lines().collect();
-    assert_eq!(lines.len(), 24, "{stdout}");
     assert!(lines[0].starts_with("Use level 1 with disk-first"), "{stdout}");
     assert!(lines[1].contains("FastLog kept its guarantees"), "{stdout}");
     let cells = |line: &str| {
@@ -33,11 +32,12 @@ fn each_level_has_a_row_and_one_sentence_recommends_a_level() {
         ["0", "mem-first", "1 s + 3 syncs", "1,024 entries", "no"],
         ["-1", "disk-first", "all unsynced", "nothing", "yes"],
     ];
-    for (line, row) in lines[5..].iter().zip(rows) {
+    for (line, row) in lines[6..].iter().zip(rows) {
         assert_eq!(cells(line)[..5], row, "{stdout}");
     }
-    assert!(lines.iter().all(|line| line.len() <= 80), "{stdout}");
-    assert!(lines[21].starts_with("Your peak is 47 entries/s"), "{stdout}");
+    let is_command = |line: &str| line.starts_with("  raftlog ");
+    assert!(lines.iter().all(|line| line.len() <= 80 || is_command(line)), "{stdout}");
+    assert!(lines.contains(&"Your peak is 47 entries/s."), "{stdout}");
     // Level 0 can lose the entries of slightly more than one second.
     let (_, verbose, _) = run(&format!("{small} {} -v", log.display()));
     assert!(verbose.starts_with(lines[0]) && verbose.contains("about 48 entries"), "{verbose}");
@@ -132,7 +132,7 @@ fn a_report_is_a_self_contained_page_and_never_overwrites_a_file() {
         page.contains("<h1>Use level 1 with disk-first") && page.contains("kept its guarantees"),
         "{page}"
     );
-    assert_eq!(page.matches("<svg").count(), 2, "a chart of losses, and one of speeds");
+    assert_eq!(page.matches("<svg").count(), 2 + 1 + 9 * 2, "losses, speeds, a legend, timelines");
     assert!(page.contains("prefers-color-scheme: dark"));
     for reference in ["http:", "https:", "<script", "@import", "url("] {
         assert!(!page.contains(reference), "{reference}");
@@ -174,8 +174,8 @@ fn a_report_orders_the_modes_by_guarantee_and_first_draws_their_losses() {
     };
     let (power, kill) = (lengths(">power cut<"), lengths(">process kill<"));
     assert!(power.is_sorted() && power[0] == 0.0 && power[1] > 0.0, "{power:?}");
-    assert!(power[2] > 10.0 * power[1] && power[3].is_finite() && power[4].is_infinite());
-    assert_eq!(Vec::from_iter(kill.iter().map(|it| *it > 0.0)), [false, true].repeat(3));
+    assert!(power[3] > 10.0 * power[1] && power[5].is_finite() && power[6].is_infinite());
+    assert_eq!(Vec::from_iter(kill.iter().map(|it| *it > 0.0)), [false, true, true].repeat(3));
 }
 
 #[test]

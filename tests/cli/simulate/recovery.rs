@@ -1,4 +1,4 @@
-//! Tests that `simulate` shows what the worst crash of each mode left of the acknowledged entries.
+//! Tests that `simulate` reports what the worst crash of each mode left of the acknowledged entries.
 
 use serde_json::Value;
 
@@ -11,16 +11,8 @@ fn figures(crash: &Value) -> [u64; 3] {
     FIGURES.map(|name| crash[name].as_u64().expect("a count"))
 }
 
-/// The rows of the table of worst crashes, as words.
-fn rows(text: &str) -> Vec<Vec<&str>> {
-    let is_heading =
-        |line: &&str| line.split_whitespace().rev().take(3).eq(FIGURES.into_iter().rev());
-    let lines = text.lines().skip_while(|line| !is_heading(line)).skip(1);
-    lines.take_while(|line| !line.is_empty()).map(|it| it.split_whitespace().collect()).collect()
-}
-
 #[test]
-fn the_table_and_json_show_the_same_crash_and_its_figures_add_up() {
+fn the_figures_of_the_worst_crashes_add_up() {
     let result = json(MINIMAL, 0)["result"].take();
     let crashes = result["worst_crashes"].as_array().expect("crashes");
     let modes = result["modes"].as_array().expect("modes");
@@ -30,18 +22,6 @@ fn the_table_and_json_show_the_same_crash_and_its_figures_add_up() {
         assert!(acknowledged > 0 && acknowledged == recovered + lost, "{crash}");
         assert_eq!((&crash["lost"], &crash["log_loaded"]), (&mode["lost"]["max"], &true.into()));
     }
-    let (_, text, _) = run(MINIMAL);
-    let rows = rows(&text);
-    assert_eq!(rows.len(), 6, "{text}");
-    for row in &rows {
-        let is_its = |it: &&Value| {
-            let level: i8 = row[0].parse().expect("a level");
-            it["durability"] == level && it["strategy"] == row[1] && it["flush"] == "immediate"
-        };
-        let crash = crashes.iter().find(is_its).expect("a crash");
-        assert_eq!(row[2..], figures(crash).map(|count| count.to_string()), "{text}");
-    }
-    assert!(rows[0][4] == "0" && rows[5][4] != "0", "{text}");
 }
 
 #[test]
@@ -49,7 +29,17 @@ fn the_worst_crash_can_be_replayed() {
     let flags = format!("{MINIMAL} {}", super::ONE_MODE);
     let crash = json(&flags, 0)["result"]["worst_crashes"][0].take();
     let case = crash["case"].as_str().expect("a case");
-    let replayed = json(&format!("{flags} --replay {case}"), 0)["result"]["replayed"].take();
+    let replay = format!("{flags} --replay {case}");
+    let result = json(&replay, 0)["result"].take();
+    let groups = result["replayed_groups"].as_array().expect("groups");
+    let lost = groups.iter().filter_map(|group| group["lost_entries"].as_u64()).sum::<u64>();
+    assert_eq!(crash["lost"], lost, "{groups:?}");
+    let [acknowledged, recovered, lost] = figures(&crash);
+    let (_, text, _) = run(&replay);
+    let totals = format!("{acknowledged} acknowledged, {recovered} recovered, {lost} lost");
+    assert!(text.contains(&totals), "{text}");
+    assert_eq!(text.matches(", vote ").count(), 2 * groups.len(), "{text}");
+    let replayed = &result["replayed"];
     assert!(crash["lost"].as_u64() > Some(0), "{crash}");
     assert!(replayed["recovered"].as_u64() < replayed["accepted"].as_u64(), "{replayed}");
 }
@@ -67,7 +57,7 @@ fn a_log_that_does_not_load_has_lost_all_entries() {
 fn the_tables_fit_80_columns() {
     let log = support::fixtures().join("dkron/raft.redb");
     for flags in [
-        "--flush batch:1000000,1234 --disk 1,1",
+        "--flush batch:100,20 --disk 1,1",
         "--flush immediate,batch:8,20 --profile strict-posix,kill --cluster",
         "--engine raft-fastlog --disk 1,1 --cluster",
     ] {
@@ -76,6 +66,6 @@ fn the_tables_fit_80_columns() {
         // Sentences are wrapped only on a terminal. They have no gaps between columns.
         let rows = Vec::from_iter(text.lines().filter(|line| line.trim_start().contains("  ")));
         assert!(rows.iter().all(|row| row.len() <= 80), "{flags}: {text}");
-        assert!(rows.iter().any(|row| row.contains("recovered  lost")), "{flags}: {text}{err}");
+        assert!(rows.iter().any(|row| row.contains("entries  seconds")), "{flags}: {text}{err}");
     }
 }

@@ -221,5 +221,5 @@ fn a_flush_that_a_full_disk_refused_may_be_repeated() {
     let (code, stdout, _) = run("simulate --replay 7f3a+call-enospc@28:19:0 --durability 1 \
         --strategy mem-first --flush immediate --steps 16 --without 1,3,5,7-15 --payload-max 0 \
         --shape -:17.17.17.17.18.18.18.18.113.113.113.113.113.113.113.113:16384:6:766f7465");
-    assert!(code == 0 && stdout.contains("4 of 5 operations, 4 guaranteed"), "{stdout}");
+    assert!(code == 0 && stdout.contains("every guarantee was kept"), "{stdout}");
 }

@@ -1,25 +1,23 @@
 //! The short output of `simulate`: which level suits this log on this disk.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::model::{Order, Severity};
+use crate::simulate::experiment::ExperimentResult;
 use crate::simulate::{CALLERS, Check, Finding, LogSample, Outcome, Simulated, Simulation};
 use crate::store::Format;
 use crate::store::raft_fastlog::{PRECAUTIONS, RISKS};
 use crate::ui::optimisation;
 use crate::ui::report::simulation::levels::{Level, Setting, WHOLE_LOG, levels};
 use crate::ui::report::simulation::{
-    Observed, TABLE_COLUMNS, advice, clusters, is_raft_fastlog, narrow_table, observed,
+    TABLE_COLUMNS, advice, clusters, experiment, is_raft_fastlog, narrow_table,
 };
 use crate::ui::report::table::{Grid, labelled};
 use crate::ui::report::{Paint, words};
-
-/// Introduces the table of what was observed.
-pub(super) const OBSERVED: &str =
-    "Entries in the worst simulated crash of each mode (a real one can lose more)";
 
 /// The columns of a table of levels, after those that name the mode.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -61,6 +59,9 @@ pub(crate) struct Answer {
     is_failure_expected: bool,
     #[serde(skip)]
     is_raft_fastlog: bool,
+    /// JSON has it beside the answer.
+    #[serde(skip)]
+    experiment: Option<ExperimentResult>,
 }
 
 /// An input or an assumption of the table.
@@ -77,9 +78,17 @@ impl Answer {
         let outcome = &simulation.outcome;
         let result = &outcome.result;
         let is_kept = result.summary(&outcome.findings, result.elapsed_ms).promise_kept;
-        let levels = levels(result, &Observed::all(simulation), setting);
+        let levels = levels(result, setting);
         let (disk, speed_heading) = disk_names(result, setting);
-        let broken = broken_promises(&outcome.findings);
+        let mut broken = broken_promises(&outcome.findings);
+        if let Some(experiment) = &setting.experiment {
+            let report = experiment::Report {
+                result: experiment,
+                is_raft_fastlog: is_raft_fastlog(result),
+                has_log: setting.log.is_some(),
+            };
+            broken.extend(report.violations());
+        }
         let notes = notes(result, setting, &levels, &disk);
         let is_intact = is_kept && broken.is_empty();
         let (mut cautions, details) = advice_for(result, setting, &levels);
@@ -102,7 +111,19 @@ impl Answer {
             cautions,
             is_failure_expected: setting.is_engine_of_store && !setting.is_strict,
             is_raft_fastlog: is_raft_fastlog(result),
+            experiment: setting.experiment.clone(),
         }
+    }
+
+    pub(super) fn experiment(&self) -> Option<experiment::Report<'_>> {
+        let result = self.experiment.as_ref()?;
+        let has_log = self.log.is_some();
+        Some(experiment::Report { result, is_raft_fastlog: self.is_raft_fastlog, has_log })
+    }
+
+    /// The commands that examine the logs which the experiment has kept in `dir`.
+    pub(crate) fn kept_logs(&self, dir: &Path) -> String {
+        self.experiment().map(|report| report.commands(dir)).unwrap_or_default()
     }
 
     pub(super) fn conclusion(&self) -> &str {
@@ -115,10 +136,14 @@ impl Answer {
 
     /// All rows with their names, the one with the strongest guarantee first.
     pub(super) fn named_levels(&self) -> Vec<(String, &Level)> {
-        let name = |Level { durability, strategy, flush, .. }: &Level| match self.has_batches() {
-            _ if self.is_raft_fastlog => format!("--raft-duration {durability}"),
-            true => format!("level {durability}, {strategy}, {flush}"),
-            false => format!("level {durability}, {strategy}"),
+        let name = |Level { durability, strategy, flush, .. }: &Level| {
+            if self.is_raft_fastlog {
+                format!("--raft-duration {durability}")
+            } else if flush == "immediate" {
+                format!("level {durability}, {strategy}")
+            } else {
+                format!("level {durability}, {strategy}, {flush}")
+            }
         };
         by_guarantee(&self.levels).into_iter().map(|level| (name(level), level)).collect()
     }
@@ -148,14 +173,6 @@ impl Answer {
         tables
     }
 
-    /// The tables of the worst crashes, with their titles.
-    pub(super) fn observed_tables(&self) -> Vec<(Option<String>, Grid)> {
-        let tables = self
-            .by_flush()
-            .map(|(title, levels)| (title, observed::table(&levels, self.is_raft_fastlog)));
-        tables.filter(|(_, table)| !table.is_empty()).collect()
-    }
-
     fn table(&self, levels: &[&Level], columns: Columns) -> Grid {
         let (has_guarantees, has_speeds) =
             (columns != Columns::Speeds, columns != Columns::Guarantees);
@@ -164,7 +181,7 @@ impl Answer {
         let has_peak = has_speeds && levels.iter().any(|it| it.times_busiest_second.is_some());
         let mut headings = Level::headings(self.is_raft_fastlog);
         if has_guarantees {
-            headings.extend(["a power cut\ncan lose", "a process kill\ncan lose"]);
+            headings.extend(["power cut\ncan lose", "process kill\ncan lose"]);
         }
         headings.extend(has_votes.then_some("can vote\ntwice"));
         headings.extend(has_speeds.then_some(self.speed_heading));
@@ -204,12 +221,6 @@ impl Answer {
             title + &narrow_table(&table, paint)
         };
         text.extend(self.tables().into_iter().map(|table| "\n".to_owned() + &rendered(table)));
-        let observed = Vec::from_iter(self.observed_tables().into_iter().map(rendered));
-        if !observed.is_empty() {
-            text.push('\n');
-            text.push_str(&wrapped(&format!("{OBSERVED}:")));
-            text.push_str(&observed.join("\n"));
-        }
         if !self.levels.is_empty() {
             text.push('\n');
             text.extend(self.speed_basis.lines().map(wrapped));
@@ -222,7 +233,12 @@ impl Answer {
         } else {
             text.extend(self.cautions.iter().map(|caution| wrapped(caution)));
         }
-        text + &clusters(result, paint)
+        text.push_str(&clusters(result, paint));
+        if let Some(report) = self.experiment() {
+            text.push('\n');
+            text.push_str(&report.text(paint));
+        }
+        text
     }
 
     fn test_result(&self, is_verbose: bool) -> String {

@@ -8,10 +8,10 @@ use serde::Serialize;
 
 use crate::fastlog::policy::QUEUE_ENTRIES;
 use crate::model::{Durability, Order as _};
+use crate::simulate::experiment::ExperimentResult;
 use crate::simulate::oracle::{AckStage, MayLose, SYNC_INTERVAL, promise_of};
-use crate::simulate::{DiskShape, LogSample, Mode, ModeResult, Order, Simulated, WorstCrash};
+use crate::simulate::{DiskShape, Flush, Flushing, LogSample, Mode, ModeResult, Order, Simulated};
 use crate::store::Format;
-use crate::ui::report::simulation::observed::{Observed, worst_of};
 use crate::ui::report::simulation::{flush_words, is_raft_fastlog};
 use crate::ui::report::words;
 
@@ -26,6 +26,9 @@ const USUAL_PAYLOAD_BYTES: u64 = 100;
 pub(crate) struct Setting {
     /// Whether every flush policy gets rows, and not only the first.
     pub each_mode: bool,
+    /// The modes that get a row although the test does not run them, with their simulated speeds.
+    pub untested_modes: Vec<(Mode, u64)>,
+    pub experiment: Option<ExperimentResult>,
     /// Whether only some power cuts were tried, and nothing else.
     pub is_short_run: bool,
     /// Whether raft-fastlog is simulated because of the store, and not because of `--engine`.
@@ -178,9 +181,6 @@ pub(super) struct Level {
     pub entries_per_s: u64,
     /// `entries_per_s` divided by the log's busiest second; null if that is not known.
     pub times_busiest_second: Option<f64>,
-    /// The only part that depends on the crashes that were tried. JSON has it in `worst_crashes`.
-    #[serde(skip)]
-    pub worst_crash: Option<WorstCrash>,
 }
 
 impl Level {
@@ -226,7 +226,6 @@ impl Level {
             kill_may_lose_vote: mode.promise.vote == AckStage::Accepted.as_str(),
             entries_per_s,
             times_busiest_second: busiest.map(|peak| entries_per_s as f64 / peak.max(1) as f64),
-            worst_crash: None,
         }
     }
 }
@@ -250,12 +249,25 @@ pub(super) fn may_vote_twice(mode: &ModeResult, result: &Simulated) -> bool {
 
 /// The rows, grouped by flush policy and then by strategy. A mode promises the same under every
 /// profile, so it gets one row.
-pub(super) fn levels(result: &Simulated, observed: &[Observed], setting: &Setting) -> Vec<Level> {
+pub(super) fn levels(result: &Simulated, setting: &Setting) -> Vec<Level> {
     let Some(first) = result.modes.first() else { return Vec::new() };
     let modes = result.modes.iter().filter(|mode| mode.profile == first.profile);
-    let mut modes: Vec<_> =
-        modes.filter(|mode| setting.each_mode || mode.flush == first.flush).collect();
+    let mut modes: Vec<ModeResult> =
+        modes.filter(|mode| setting.each_mode || mode.flush == first.flush).cloned().collect();
+    for (mode, entries_per_s) in &setting.untested_modes {
+        modes.extend(batch_row(&modes, mode, *entries_per_s));
+    }
     modes.order_by_key(|mode| (mode.flush.threshold, mode.flush.interval_ms, mode.strategy));
-    let levels = modes.into_iter().map(|mode| Level::of(mode, result, setting));
-    levels.map(|level| Level { worst_crash: worst_of(observed, &level), ..level }).collect()
+    modes.iter().map(|mode| Level::of(mode, result, setting)).collect()
+}
+
+/// The row of `mode`, from the row of the same level and strategy. What else a row takes from the
+/// test does not depend on the flush policy.
+fn batch_row(tested: &[ModeResult], mode: &Mode, entries_per_s: u64) -> Option<ModeResult> {
+    let Flushing::Batch { threshold_entries, interval } = mode.flushing else { return None };
+    let immediate = Mode { flushing: Flushing::Immediate, ..*mode };
+    let row = tested.iter().find(|row| mode_of(row) == Some(immediate))?;
+    let interval_ms = interval.as_millis().try_into().ok();
+    let flush = Flush { policy: "batch", threshold: Some(threshold_entries), interval_ms };
+    Some(ModeResult { flush, entries_per_s, ..row.clone() })
 }

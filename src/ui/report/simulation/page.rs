@@ -3,7 +3,8 @@
 use crate::model::Severity;
 use crate::simulate::{Finding, Outcome, Simulated};
 use crate::ui::report::html::{self, escaped};
-use crate::ui::report::simulation::answer::OBSERVED;
+use crate::ui::report::simulation::experiment::Report;
+use crate::ui::report::simulation::timeline::timelines;
 use crate::ui::report::simulation::{
     Answer, Setting, callers_text, charts, fault_table, flush_words, job_table, levels_text,
     loss_cells, modes_by_guarantee, promise_cell,
@@ -33,7 +34,10 @@ pub(crate) fn page_with(outcome: &Outcome, answer: &Answer, command: &str) -> St
         section("Speed", paragraph(&answer.speed_basis) + &charts::speeds(&levels));
     }
     section("Guarantees and advice", guarantees(answer));
-    section(OBSERVED, tables(answer.observed_tables()));
+    if let Some(report) = answer.experiment() {
+        section("One crash in every mode", experiment(&report));
+        section("Timeline of each mode", timelines(&report));
+    }
     section("Test results for each mode", mode_table(result));
     section("Device faults, and damage to the closed log", fault_table(result).html());
     section("Other jobs, with a power cut at each file system call", job_table(result).html());
@@ -76,6 +80,11 @@ fn tables(tables: Vec<(Option<String>, Grid)>) -> String {
         body.push_str(&table.html());
     }
     body
+}
+
+fn experiment(report: &Report<'_>) -> String {
+    let description = paragraph(&report.description().join(" "));
+    description + &tables(report.tables()) + &paragraph(&report.caveats().join(" "))
 }
 
 fn guarantees(answer: &Answer) -> String {
