@@ -296,7 +296,9 @@ fn next_step(session: &Session, arguments: &Simulate, setting: &Setting) -> Opti
         Some(Step::both("to plan the move to BoltDB, stop the server and run", plan))
     } else {
         let is_estimate = arguments.disk.is_some() && !context.has_flag("--disk");
-        let is_choosing = setting.is_short_run && setting.server_note.is_none();
+        // A command with `--keep` cannot be repeated, because its directory exists now.
+        let is_choosing =
+            setting.is_short_run && setting.server_note.is_none() && arguments.keep.is_none();
         let say = "to measure the speeds, choose a directory on the disk of the log";
         (is_estimate && is_choosing).then(|| Step::both(say, context.rerun_with("--dir DIR")))
     }
@@ -487,7 +489,7 @@ fn simulate(
     let mut text = answer.text(&outcome.result, session.out, session.flags.messages.verbose);
     if let Some(dir) = &arguments.keep {
         text.push_str(&answer.kept_logs(dir));
-    } else if setting.experiment.is_some() {
+    } else if setting.experiment.is_some() && !asks_for_a_test(arguments) {
         let command = words::escaped_except_backslashes(&experiment::keep_command(session));
         text.push_str(&format!("To examine the recovered logs, keep them:\n  {command}\n"));
     }

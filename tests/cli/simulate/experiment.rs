@@ -113,7 +113,7 @@ fn the_printed_commands_keep_the_logs_and_show_what_they_lost() {
         let shell = Shell::new();
         let digests = "find d -type f | sort | xargs cksum";
         let before = shell.run(0, digests);
-        let printed = shell.run(0, &format!("raftlog simulate {log} {TINY} --rate 5"));
+        let printed = shell.run(0, &format!("raftlog simulate {log} --rate 5"));
         let keep = raftlog_commands(&printed)[0];
         let printed = shell.run(0, &format!("{keep} --quiet"));
         let commands = raftlog_commands(&printed);

@@ -35,8 +35,7 @@ fn each_level_has_a_row_and_one_sentence_recommends_a_level() {
     for (line, row) in lines[6..].iter().zip(rows) {
         assert_eq!(cells(line)[..5], row, "{stdout}");
     }
-    let is_command = |line: &str| line.starts_with("  raftlog ");
-    assert!(lines.iter().all(|line| line.len() <= 80 || is_command(line)), "{stdout}");
+    assert!(lines.iter().all(|line| line.len() <= 80), "{stdout}");
     assert!(lines.contains(&"Your peak is 47 entries/s."), "{stdout}");
     // Level 0 can lose the entries of slightly more than one second.
     let (_, verbose, _) = run(&format!("{small} {} -v", log.display()));
