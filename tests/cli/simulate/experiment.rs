@@ -115,7 +115,7 @@ fn the_printed_commands_keep_the_logs_and_show_what_they_lost() {
         let before = shell.run(0, digests);
         let printed = shell.run(0, &format!("raftlog simulate {log} --rate 5"));
         let keep = raftlog_commands(&printed)[0];
-        let printed = shell.run(0, &format!("{keep} --quiet"));
+        let printed = shell.run(0, &format!("{keep} {TINY} --quiet"));
         let commands = raftlog_commands(&printed);
         assert_eq!(commands.len(), 6, "{printed}");
         let found = shell.run(0, &format!("raftlog simulate {log} {TINY} --rate 5 --json -q"));
