@@ -49,7 +49,7 @@ _raftlog_flags() {
         'backup') flags='--compression --alone --exclude --live --pause --dry-run --yes --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'restore') flags='--in-place --allow-loss --dry-run --yes --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'diff') flags='--group --unnamed --index --ignore --live --pause --alone --reading --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
-        'simulate') flags='--engine --durability --strategy --flush --seed --profile --torn --disk --steps --points --states --no-psow --cluster --without --payload-max --shape --process --dir --no-faults --jobs --report --replay --keep --details --strict --pause --wal-dir --lock-timeout --output --progress -q --quiet -v --verbose --live --json --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
+        'simulate') flags='--engine --durability --strategy --flush --rate --seed --profile --torn --disk --steps --points --states --no-psow --cluster --without --payload-max --shape --process --dir --no-faults --jobs --report --replay --keep --details --strict --pause --wal-dir --lock-timeout --output --progress -q --quiet -v --verbose --live --json --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'summary') flags='--host --live --pause --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'compare') flags='--live --pause --group --unnamed --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'recover') flags='--write --copy-log --member --address --server --group --unnamed --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --allow-loss --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
@@ -275,6 +275,7 @@ _raftlog_flag() {
         simulate:--durability | simulate:--raft-duration) kind=list choices='-1 0 1' needed=1 ;;
         simulate:--strategy) kind=list choices='disk-first mem-first' needed=1 ;;
         simulate:--flush) kind=text needed=1 ;;
+        simulate:--rate) kind=text needed=1 ;;
         simulate:--seed) kind=text needed=1 ;;
         simulate:--profile) kind=list choices='strict-posix ext4-ordered xfs no-reorder kill drop' needed=1 ;;
         simulate:--torn) kind=choice choices='no sectors bytes' needed=1 ;;

@@ -87,7 +87,7 @@ hex\t'all bytes in hexadecimal'
 base64\t'all bytes in base64'
 utf8\t'as text, or base64 if it is not text; etcd requests are decoded, with values but without passwords'
 auto\t'decoded if raftlog recognises the application, else base64 (text output shows JSON and text as such); for etcd only the method, the key and the size of the value; includes the secrets of Consul and Nomad'
-readable\t'human-readable: decoded with values, or as text; without tokens and passwords of Consul, etcd and Nomad'"
+readable\t'human-readable: decoded with values, or as text, also in JSON arrays of bytes; without tokens and passwords of Consul, etcd and Nomad'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
 loader\t''"
@@ -202,7 +202,7 @@ hex\t'all bytes in hexadecimal'
 base64\t'all bytes in base64'
 utf8\t'as text, or base64 if it is not text; etcd requests are decoded, with values but without passwords'
 auto\t'decoded if raftlog recognises the application, else base64 (text output shows JSON and text as such); for etcd only the method, the key and the size of the value; includes the secrets of Consul and Nomad'
-readable\t'human-readable: decoded with values, or as text; without tokens and passwords of Consul, etcd and Nomad'"
+readable\t'human-readable: decoded with values, or as text, also in JSON arrays of bytes; without tokens and passwords of Consul, etcd and Nomad'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
 loader\t''"
@@ -317,7 +317,7 @@ hex\t'all bytes in hexadecimal'
 base64\t'all bytes in base64'
 utf8\t'as text, or base64 if it is not text; etcd requests are decoded, with values but without passwords'
 auto\t'decoded if raftlog recognises the application, else base64 (text output shows JSON and text as such); for etcd only the method, the key and the size of the value; includes the secrets of Consul and Nomad'
-readable\t'human-readable: decoded with values, or as text; without tokens and passwords of Consul, etcd and Nomad'"
+readable\t'human-readable: decoded with values, or as text, also in JSON arrays of bytes; without tokens and passwords of Consul, etcd and Nomad'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
 loader\t''"
@@ -444,7 +444,7 @@ hex\t'all bytes in hexadecimal'
 base64\t'all bytes in base64'
 utf8\t'as text, or base64 if it is not text; etcd requests are decoded, with values but without passwords'
 auto\t'decoded if raftlog recognises the application, else base64 (text output shows JSON and text as such); for etcd only the method, the key and the size of the value; includes the secrets of Consul and Nomad'
-readable\t'human-readable: decoded with values, or as text; without tokens and passwords of Consul, etcd and Nomad'"
+readable\t'human-readable: decoded with values, or as text, also in JSON arrays of bytes; without tokens and passwords of Consul, etcd and Nomad'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l redb-layout -d 'Layout file that describes where a redb log stores its terms and vote; `inspect --layout` prints one' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
@@ -869,7 +869,7 @@ pebble\t''
 badger\t''
 lmdb\t''
 dqlite\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l to -d 'Format of DST' -r -f -a "redb\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l to -d 'Format of DST [default for an application\'s redb log: fastlog]' -r -f -a "redb\t''
 fastlog\t''
 boltdb\t''
 raft-fastlog\t''
@@ -1045,7 +1045,7 @@ pebble\t''
 badger\t''
 lmdb\t''
 dqlite\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l to -d 'Format of DST' -r -f -a "redb\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l to -d 'Format of DST [default for an application\'s redb log: fastlog]' -r -f -a "redb\t''
 fastlog\t''
 boltdb\t''
 raft-fastlog\t''
@@ -1588,8 +1588,9 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l durability 
 1\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l strategy -d 'Strategies to test [default: both]' -r -f -a "disk-first\t''
 mem-first\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l flush -d 'Flush policies to test: immediate, batch:ENTRIES,MS [default: immediate,batch:8,20]' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l seed -d 'Workload seed, in hexadecimal' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l flush -d 'Flush policies to test: immediate, batch or batch:ENTRIES,MS' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l rate -d 'Entries per second in the experiment [default: the peak of PATH, or 50]' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l seed -d 'Seed for the moment of the crash and for the workload of the test, in hexadecimal' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l profile -d 'What the file system may do with unsynced writes [default: strict-posix]' -r -f -a "strict-posix\t''
 ext4-ordered\t''
 xfs\t''
@@ -1615,8 +1616,8 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l dir -d 'A d
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l child -d 'Run as a child process of --process, starting at this operation' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l jobs -d 'Commands during which the power is cut: migrate-FORMAT, backup, restore, repair, rewind, archive, or none [default: all]' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l report -d 'Run the full test, and also write the result to a new HTML file' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l replay -d 'Run one case again, such as 7f3a:118:37 or 7f3a+sync-eio@42:9, with the flags printed next to it' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l keep -d 'With --replay: write the files that the simulated crash left into a new directory' -r -f -a "(__fish_complete_directories)"
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l replay -d 'Run one case again, such as 7f3a:292:0, with the flags printed next to it' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l keep -d 'Write each mode\'s recovered log into a new directory, and print commands that show its loss' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r

@@ -86,7 +86,7 @@ fn vault_is_said_not_to_start_only_if_no_release_opens_its_state() {
 fn a_state_without_its_position_may_be_brought_up_to_date_by_a_whole_log() {
     let case = Case::of("vault-writes");
     change(&case, "good/vault.db", b"latest_indexes", |bytes| bytes[9] ^= 1);
-    assert_eq!(outcome(&case, "good"), "R118 unknown unknown restore-or-continue");
+    assert_eq!(outcome(&case, "good"), "R118 unknown unknown rebuild");
 }
 
 #[test]

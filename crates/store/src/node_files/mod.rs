@@ -15,14 +15,14 @@ use crate::servers::{Owner, Recognised, all};
 use raftlog_store_core::app_files::AppFiles;
 use raftlog_vfs::{Fs, parent_of};
 
+pub(crate) use crate::servers::set_aside::LOG_DIRECTORIES;
 pub use copies::inserted_folder;
 pub(crate) use copies::{copy_folders, is_copy_of};
 pub use foreign::{is_application_file, is_reserved, is_text_log, unrelated};
+pub(crate) use names::STORE_DIRECTORIES;
 pub use names::{
     IMMUTABLE_SNAPSHOTS, LOG_DIR, LOG_FILE, VOTE, log_folder, may_lead_to_node, state_names,
 };
-pub(crate) use crate::servers::set_aside::LOG_DIRECTORIES;
-pub(crate) use names::STORE_DIRECTORIES;
 use names::{needed_files, written_at_start};
 pub use own_files::OwnFiles;
 

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use crate::formats::raft_engine;
 use crate::node_files::Role;
+use crate::servers::set_aside::LOG_DIRECTORIES;
 use crate::servers::{Owner, all, original_of};
 use crate::target::CHANGES_FOLDER;
 use raftlog_vfs::{has_file_system_name, parent_of};
