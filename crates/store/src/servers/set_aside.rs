@@ -29,8 +29,10 @@ pub(crate) fn has_date(name: &[u8]) -> bool {
     let numbers = name.split(|byte| !byte.is_ascii_digit()).filter(|digits| !digits.is_empty());
     let numbers = Vec::from_iter(numbers);
     let is_timestamp = |digits: &&[u8]| digits.len() == 10 && digits.starts_with(b"1");
+    let is_day_in_parts =
+        |parts: &[&[u8]]| matches!(parts, [[_, _, _, _], ..]) && begins_with_day(&parts.concat());
     numbers.iter().any(|digits| begins_with_day(digits) || is_timestamp(digits))
-        || numbers.windows(3).any(|parts| begins_with_day(&parts.concat()) && parts[0].len() == 4)
+        || numbers.windows(3).any(is_day_in_parts)
 }
 
 fn begins_with_day(digits: &[u8]) -> bool {
