@@ -206,11 +206,11 @@ fn every_json_array_of_bytes_is_searched_but_only_text_is_shown_as_text() {
     let shell = with_logs();
     let inner = json!({ "value": b"nested" }).to_string();
     let payloads = [
-        json!(b"alone").to_string(),
+        json!(b"all alone").to_string(),
         json!({ "data": b"\x00\x07binary\xff" }).to_string(),
         json!({ "data": inner.as_bytes() }).to_string(),
         serde_json::to_string_pretty(&json!([{ "data": "zw\u{f6}lf\n".as_bytes() }])).unwrap(),
-        json!({ "voters": [1, 2, 3], "ids": [9, 10], "sizes": [97, 98, 256], "none": [] })
+        json!({ "voters": [101, 102, 103], "ids": [9, 10], "sizes": [97, 98, 256], "none": [] })
             .to_string(),
     ];
     shell.write_log(&payloads.each_ref().map(String::as_bytes));
@@ -221,7 +221,7 @@ fn every_json_array_of_bytes_is_searched_but_only_text_is_shown_as_text() {
     }
     assert!(found(&shell, "f.db", "ab").is_empty());
     let shown = entries(&shell, "f.db --payload readable");
-    assert_eq!(shown[0]["data"], "alone");
+    assert_eq!(shown[0]["data"], "all alone");
     assert_eq!(shown[3]["data"][0]["data"], "zw\u{f6}lf\n");
     for unchanged in [1, 4] {
         let stored: Value = serde_json::from_str(&payloads[unchanged]).unwrap();

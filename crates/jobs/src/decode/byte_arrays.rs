@@ -3,6 +3,12 @@
 
 use serde_json::Value;
 
+/// A shorter array may be a list of node ids or scores, unless its field says otherwise.
+const UNNAMED_BYTES_MIN: usize = 8;
+/// How the names of fields with bytes end.
+const FIELDS_OF_BYTES: [&str; 10] =
+    ["body", "bytes", "cmd", "command", "content", "context", "data", "key", "payload", "value"];
+
 /// The bytes of each array in `json` that holds only numbers from 0 to 255. The JSON is not parsed,
 /// so that a search need not decode every payload.
 pub(super) fn all_in(json: &[u8]) -> impl Iterator<Item = Vec<u8>> {
@@ -32,12 +38,25 @@ fn elements(json: &[u8]) -> Option<Vec<u8>> {
 
 /// Replaces each array of bytes that is text with that text.
 pub(super) fn replace_with_text(value: &mut Value) {
+    replace_below(value, false);
+}
+
+/// `is_bytes` says whether the name of the field suggests bytes.
+fn replace_below(value: &mut Value, is_bytes: bool) {
     match value {
-        Value::Array(list) => match as_text(list) {
-            Some(text) => *value = Value::String(text),
-            None => list.iter_mut().for_each(replace_with_text),
-        },
-        Value::Object(fields) => fields.values_mut().for_each(replace_with_text),
+        Value::Array(list) => {
+            let may_be_text = is_bytes || list.len() >= UNNAMED_BYTES_MIN;
+            match as_text(list).filter(|_| may_be_text) {
+                Some(text) => *value = Value::String(text),
+                None => list.iter_mut().for_each(|element| replace_below(element, is_bytes)),
+            }
+        }
+        Value::Object(fields) => {
+            for (name, field) in fields {
+                let name = name.to_ascii_lowercase();
+                replace_below(field, FIELDS_OF_BYTES.iter().any(|word| name.ends_with(word)));
+            }
+        }
         _ => {}
     }
 }
