@@ -23,7 +23,7 @@ use crate::trial::{
     AFTER_APPENDING, AFTER_REPLACING, Continuation, moments_of_recovery, second_crash_sampling,
     with_recovery_crash_check,
 };
-#[cfg(test)]
+#[cfg(all(test, feature = "planted"))]
 use crate::workload::Step;
 use raftlog_fastlog::{FastLog, Options as LogOptions};
 use raftlog_vfs::sim::{Choice, Decision, Disk, ImageNo, ImageSampling, SimFs};
@@ -177,7 +177,7 @@ fn config_of(options: &Options, case: &Case) -> Result<RunConfig, Error> {
 }
 
 /// Like [`replay`], but with `steps` as the workload.
-#[cfg(test)]
+#[cfg(all(test, feature = "planted"))]
 pub fn replay_of(options: &Options, steps: &[Step], case: &Case) -> Result<Found, Error> {
     let record = record_run(options, config_of(options, case)?, steps);
     replay_record(options, &record, case)

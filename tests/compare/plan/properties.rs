@@ -1,6 +1,8 @@
 //! Seeded damage to one, two or all logs of a cluster. `follow` checks that no printed command is
 //! refused, and that the commands end with a leader.
 
+#![allow(clippy::print_stdout, reason = "the output of a failed test names its seed")]
+
 use std::collections::BTreeSet;
 
 use fastrand::Rng;
