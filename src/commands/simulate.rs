@@ -489,7 +489,7 @@ fn simulate(
     let mut text = answer.text(&outcome.result, session.out, session.flags.messages.verbose);
     if let Some(dir) = &arguments.keep {
         text.push_str(&answer.kept_logs(dir));
-    } else if setting.experiment.is_some() && !asks_for_a_test(arguments) {
+    } else if setting.experiment.is_some() {
         let command = words::escaped_except_backslashes(&experiment::keep_command(session));
         text.push_str(&format!("To examine the recovered logs, keep them:\n  {command}\n"));
     }
@@ -547,7 +547,7 @@ fn replay(session: &Session, arguments: &Simulate, options: &Options, case: &Cas
             },
         )?;
     }
-    let text = simulation::replayed_with(&replayed, &replayed_groups, &findings, session.out);
+    let text = simulation::replayed_with(&replayed, Some(&replayed_groups), &findings, session.out);
     let outcome = Outcome { result: Simulated::of_case(options, replayed), findings };
     let additions = Additions { replayed_groups, ..Additions::default() };
     Ok(Done { simulated: outcome.into(), additions, text })

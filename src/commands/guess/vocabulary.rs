@@ -77,6 +77,12 @@ pub const NOTES: &[(&str, &str, &str)] = &[
     ("inspect dump", "PATH", "give one store at a time; for several, use diff or compare"),
     ("inspect dump", "kind", "--kind selects Raft's entry types; to find a request, use --grep"),
     ("inspect dump verify", "force", "to read the log of a running server, use --live"),
+    (
+        "simulate",
+        "duration seconds time",
+        "the experiment runs for about a simulated minute; --rate sets its load",
+    ),
+    ("simulate", "group", "the experiment uses the longest group of the log"),
     ("backup migrate restore", "verify check checksum", "the result is always verified"),
     ("backup", "gzip zstd compress c z", "to compress, end the name in .tar.gz or .tar.zst"),
     ("backup", "encrypt password passphrase", "raftlog does not encrypt archives; use age or gpg"),

@@ -7,7 +7,7 @@ use super::Simulate;
 use crate::fastlog;
 use crate::model::GroupId;
 use crate::simulate::{DiskModel, Engine, Mode, Options, SpeedTest};
-use crate::store::servers::{Owner, owner_of_commands};
+use crate::store::servers::{Owner, owner_of_requests};
 use crate::store::{Format, OpenStore};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
@@ -20,7 +20,7 @@ use crate::vfs::os::OsClock;
 /// The server that wrote the log. Commands alone count only in a format that this server opens.
 fn server_of(opened: &OpenStore) -> Option<Owner> {
     let by_commands = || {
-        let server = owner_of_commands(opened.store.as_ref(), &GroupId::Unnamed);
+        let server = owner_of_requests(opened.store.as_ref(), &GroupId::Unnamed);
         server.filter(|server| server.store(opened.description.format).is_some())
     };
     opened.description.server().filter(|server| server.is_known).or_else(by_commands)

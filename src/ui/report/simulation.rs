@@ -21,8 +21,8 @@ use crate::model::{Order, Severity};
 use crate::simulate::experiment::ExperimentResult;
 use crate::simulate::process::ProcessEntries;
 use crate::simulate::{
-    CALLERS, DiskModel, Engine, Finding, GroupLoss, ModeResult, Options, Outcome, Replayed,
-    Simulated, Simulation, Summary,
+    CALLERS, DiskModel, Engine, Finding, Flushing, GroupLoss, ModeResult, Options, Outcome,
+    Replayed, Simulated, Simulation, Summary,
 };
 use crate::ui::report::table::{Grid, StreamingTable};
 use crate::ui::report::{Envelope, ErrorNote, Exit, Paint, Source, words};
@@ -122,6 +122,13 @@ pub(crate) fn details(options: &Options, outcome: &Outcome, paint: Paint) -> Str
     let mut text = header(options, paint) + &rows.heading(paint);
     let groups = options.shape.groups.len() as u64;
     text.extend(modes_by_guarantee(&outcome.result).into_iter().map(|mode| rows.row(mode, groups)));
+    if options.modes.iter().any(|mode| mode.flushing == Flushing::SMALL_BATCH) {
+        text += &paint.folded(&format!(
+            "{} is a small policy for this test. The default, {}, can lose more.\n",
+            Flushing::SMALL_BATCH,
+            Flushing::DEFAULT_BATCH
+        ));
+    }
     text + &footer(outcome, paint)
 }
 
@@ -443,17 +450,19 @@ pub(crate) fn processes_with(
         ),
         _ => format!("{}  not all of {kills} passed the test", paint.bad("FAILED")),
     };
-    let counts = entries.map(|entries| {
-        format!(
-            "  {} acknowledged, {} recovered, {} lost\n",
-            words::count(entries.acknowledged, "entry", "entries"),
-            words::grouped(entries.acknowledged - entries.lost),
-            words::grouped(entries.lost),
-        )
-    });
+    let (acknowledged, recovered, lost) = match entries {
+        Some(ProcessEntries { acknowledged, lost, .. }) => {
+            (words::count(acknowledged, "entry", "entries"), acknowledged - lost, lost)
+        }
+        None => {
+            let operations = words::count(process.acknowledged, "operation", "operations");
+            (operations, process.recovered, process.lost)
+        }
+    };
     format!(
-        "{verdict}\n{}{}{}",
-        counts.unwrap_or_default(),
+        "{verdict}\n  {acknowledged} acknowledged, {} recovered, {} lost\n{}{}",
+        words::grouped(recovered),
+        words::grouped(lost),
         findings_text(&outcome.findings, paint),
         stopped_note(&outcome.result, paint),
     )
@@ -537,13 +546,23 @@ fn findings_text(findings: &[Finding], paint: Paint) -> String {
 
 /// A replayed case with all its details.
 pub fn replayed(replayed: &Replayed, findings: &[Finding], paint: Paint) -> String {
-    replayed_with(replayed, &[], findings, paint)
+    replayed_with(replayed, None, findings, paint)
+}
+
+/// The released type [`Replayed`] counts only operations.
+fn recovered_operations(replayed: &Replayed) -> String {
+    let recovered = replayed.recovered.map_or_else(|| "no valid prefix".to_owned(), words::grouped);
+    format!(
+        "  recovered: {recovered} of {} operations, {} guaranteed\n",
+        words::grouped(replayed.accepted),
+        words::grouped(replayed.promised),
+    )
 }
 
 /// As [`replayed`], with what the crash left of each group.
 pub(crate) fn replayed_with(
     replayed: &Replayed,
-    groups: &[GroupLoss],
+    groups: Option<&[GroupLoss]>,
     findings: &[Finding],
     paint: Paint,
 ) -> String {
@@ -562,8 +581,12 @@ pub(crate) fn replayed_with(
     }
     text.push_str(&format!("  crash:     {}\n", replayed.before));
     // A damaged log that was rightly refused has lost nothing.
-    if !groups.is_empty() && (replayed.recovered.is_some() || !findings.is_empty()) {
-        text.push_str(&groups::text(groups));
+    if replayed.job.is_none() && (replayed.recovered.is_some() || !findings.is_empty()) {
+        match groups {
+            Some([]) => {}
+            Some(groups) => text.push_str(&groups::text(groups)),
+            None => text.push_str(&recovered_operations(replayed)),
+        }
     }
     text.push_str(&format!("  outcome:   {}\n", words::escaped(&replayed.verdict)));
     if let Some(bad) = &replayed.first_bad {

@@ -184,6 +184,22 @@ fn a_stopped_experiment_has_no_result() {
 }
 
 #[test]
+fn the_levels_differ_in_a_shortened_run_too() {
+    // At this rate, the limit on entries would end the run just after the kernel's write-back.
+    let found = experiment("--rate 1760 --durability 0,-1 --strategy disk-first --flush immediate");
+    let [level_0, level_minus_1] = [0, 1].map(|row| &modes(&found)[row]["power"]);
+    assert!(number(&level_minus_1["lost_s"]) > 10.0 * number(&level_0["lost_s"]), "{found}");
+    assert_eq!(level_minus_1["vote_survived"], false);
+}
+
+#[test]
+fn a_copy_of_the_log_of_dkron_is_simulated_on_its_own_engine() {
+    let case = support::case::Case::of("dkron-single");
+    assert!(case.shell("mkdir copy && cp raft/raft.db copy").status.success());
+    case.says("simulate copy/raft.db", 0, &["raft-fastlog"]);
+}
+
+#[test]
 fn a_planted_missing_sync_changes_the_table() {
     let load = Load::new(None, Some(10), None, Seed(1)).expect("generated");
     let modes = [Durability::High, Durability::Mid]
@@ -193,6 +209,7 @@ fn a_planted_missing_sync_changes_the_table() {
     experiment.mount = |fs| Arc::new(WithoutSyncs(fs));
     let planted = experiment.run(&modes, &|| false).expect("a result");
     assert!(sound.is_within_guarantees());
+    assert!(!planted.is_within_guarantees());
     for (sound, planted) in sound.modes.iter().zip(&planted.modes) {
         assert!(planted.power.lost_entries > sound.power.lost_entries + 100, "{:?}", planted.power);
         assert_eq!(planted.power.vote_survived, Some(false));

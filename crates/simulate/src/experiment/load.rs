@@ -1,10 +1,12 @@
 //! The entries of the experiment, and the times at which they arrive.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use super::WRITE_BACK_AFTER;
 use raftlog_model::{
     Candidate, Entry, EntryHead, GroupId, HardState, IndexRange, LogIndex, Term, Vote,
 };
@@ -13,6 +15,9 @@ use raftlog_vfs::sim::{Dice, Seed};
 
 /// The longest run, in seconds. The seed moves the crash within its last sixth.
 const RUN_SECONDS: u64 = 60;
+/// A shortened run does not end at these times. The kernel would just have written back the entries or
+/// the vote, and level -1 would look as safe as level 0.
+const LUCKY_SECONDS: Range<u64> = WRITE_BACK_AFTER.as_secs()..WRITE_BACK_AFTER.as_secs() * 7 / 5;
 /// Entries per second, if neither the caller nor the log gives a rate.
 const USUAL_RATE: u64 = 50;
 /// The payload of a generated entry, if the log has no entry to go by.
@@ -111,7 +116,10 @@ impl Load {
             rate = (fitting / RUN_SECONDS).clamp(1, rate);
         }
         let fitting = fitting.min(rate.saturating_mul(RUN_SECONDS));
-        let count = fitting - Dice::new(seed).below(fitting / 6 + 1);
+        let mut count = fitting - Dice::new(seed).below(fitting / 6 + 1);
+        if LUCKY_SECONDS.contains(&(count / rate)) {
+            count -= rate * (LUCKY_SECONDS.end - LUCKY_SECONDS.start + 1);
+        }
 
         let mut entries = Vec::new();
         let mut replaced_payloads = 0;

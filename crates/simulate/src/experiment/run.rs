@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::logs::{self, Log};
 use super::machine::Machine;
-use super::{Error, Experiment, Load, Progress};
+use super::{Error, Experiment, Load, Progress, WRITE_BACK_AFTER};
 use crate::mode::Mode;
 use raftlog_vfs::sim::{Disk, Profile, SimClock, SimFs};
 
@@ -128,9 +128,11 @@ impl Run<'_> {
     }
 
     /// The node votes after three quarters of the run. That is after the kernel's write-back, and so
-    /// long before the crash that the vote's sync does not hide what level 0 loses.
+    /// long before the crash that the vote's sync does not hide what level 0 loses. A run that ends before
+    /// the write-back begins with the vote.
     fn vote_if_due(&mut self) -> Result<(), Error> {
-        let is_due = self.progress.acknowledged * 4 >= self.load.entries.len() * 3;
+        let is_due = self.crash_at < WRITE_BACK_AFTER
+            || self.progress.acknowledged * 4 >= self.load.entries.len() * 3;
         if is_due && !self.record.is_vote_acknowledged {
             self.log.store(&self.load.state_after_vote())?;
             self.record.is_vote_acknowledged = !self.machine.has_crashed();
