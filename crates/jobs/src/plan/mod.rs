@@ -144,6 +144,12 @@ impl Planner<'_> {
                 keep_out_of_election(comparison, &path.to_string_lossy());
             }
         }
+        if has_majority
+            && let Some(comparison) = comparison
+            && let Some(Some(of_voters)) = &without_backups
+        {
+            count_as_voters(comparison, of_voters);
+        }
         Ok(plan)
     }
 
@@ -326,6 +332,30 @@ fn can_vote(view: &NodeView) -> bool {
 
 fn is_of_other_cluster(view: &NodeView) -> bool {
     view.left_out.as_ref().is_some_and(|why| why.kind == LeftOutKind::OtherCluster)
+}
+
+/// Counts the nodes that look like copies only beside a backup, as the plan does. The verdict would otherwise
+/// say that the nodes which the plan starts cannot elect a leader.
+fn count_as_voters(comparison: &mut Comparison, of_voters: &Comparison) {
+    let cluster = &mut comparison.outcome.cluster;
+    let [verdict] = cluster.groups.as_mut_slice() else { return };
+    if verdict.conflict.is_some() {
+        return;
+    }
+    for view in &mut cluster.nodes {
+        if view.why_not.as_ref().is_none_or(|why| why.kind != WhyNotKind::UnknownMember) {
+            continue;
+        }
+        let voters = &of_voters.outcome.cluster.nodes;
+        let Some(voter) = voters.iter().find(|voter| voter.path == view.path) else { continue };
+        // A backup may have entries that this node lacks.
+        if voter.may_lead == Some(true) && verdict.most_complete.contains(&view.path) {
+            view.votes = voter.votes;
+            view.may_lead = voter.may_lead;
+            view.why_not = None;
+            verdict.may_lead.push(view.path.clone());
+        }
+    }
 }
 
 /// Adds what only the journal of the node at `path` shows: the others need its vote, but must not get it.
