@@ -489,6 +489,9 @@ fn simulate(
     let mut text = answer.text(&outcome.result, session.out, session.flags.messages.verbose);
     if let Some(dir) = &arguments.keep {
         text.push_str(&answer.kept_logs(dir));
+    } else if setting.experiment.is_some() && asks_for_a_test(arguments) {
+        // The command would repeat the whole test, so it is not offered.
+        text.push_str("To examine the recovered logs, add --keep DIR.\n");
     } else if setting.experiment.is_some() {
         let command = words::escaped_except_backslashes(&experiment::keep_command(session));
         text.push_str(&format!("To examine the recovered logs, keep them:\n  {command}\n"));
