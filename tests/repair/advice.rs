@@ -407,6 +407,6 @@ fn a_useful_command_is_suggested_for_an_unrecognised_file() {
     let log = raft_engine::unpacked("tikv", dir.path());
     let file = log.join("0000000000000001.raftlog");
     let (code, _, err) = result_of(&raftlog(["inspect", text(&file)]));
-    let verify = format!("hint: raftlog verify {}\n", text(&log));
-    assert!(code == 10 && err.contains(&verify), "{code} {err}");
+    let inspect = format!("hint: raftlog inspect {}\n", text(&log));
+    assert!(code == 10 && err.contains(&inspect), "{code} {err}");
 }
