@@ -13,7 +13,7 @@ use crate::store::open::app_files::app_files_at;
 use crate::store::open::recognise;
 use crate::store::servers::usual_format_at;
 use crate::store::target::placeholder::Placeholder;
-use crate::store::{Format, Found, OpenError, OpenOptions, Recognised, StoreError};
+use crate::store::{Format, Found, Input, OpenError, OpenOptions, Recognised, StoreError};
 use crate::vfs::{FileKind, Fs, parent_of};
 
 /// A log, which need not exist.
@@ -66,6 +66,16 @@ impl Node {
     /// # Errors
     /// `Unrecognised` if nothing is there, or something that is not a node.
     pub fn at(fs: &Arc<dyn Fs>, path: &Path, options: &OpenOptions) -> Result<Node, Error> {
+        Node::with_log(fs, path, options, None)
+    }
+
+    /// As [`Node::at`]. If the caller has the node's `log` open, it is not read again.
+    pub(crate) fn with_log(
+        fs: &Arc<dyn Fs>,
+        path: &Path,
+        options: &OpenOptions,
+        log: Option<Input<'_>>,
+    ) -> Result<Node, Error> {
         let mut changes = journal::concerning(fs.as_ref(), path)?;
         let (description, mut logs) = match recognise(fs, path, options) {
             Ok(Found::Store(found)) => (Some(*found), Vec::new()),
@@ -91,7 +101,7 @@ impl Node {
             if changes.is_empty() && found.copy_folder(fs.as_ref(), path).is_none() {
                 changes = journal::concerning(fs.as_ref(), &found.store)?;
                 if changes.is_empty()
-                    && let Some(placeholder) = distant_placeholder(fs, found)
+                    && let Some(placeholder) = distant_placeholder(fs, found, log)
                 {
                     changes = journal::concerning(fs.as_ref(), &placeholder)?;
                 }
@@ -339,13 +349,21 @@ impl Node {
 }
 
 /// The journal of a conversion stays with the old log, which may be in another folder than the FastLog.
-fn distant_placeholder(fs: &Arc<dyn Fs>, found: &Recognised) -> Option<PathBuf> {
+fn distant_placeholder(
+    fs: &Arc<dyn Fs>,
+    found: &Recognised,
+    log: Option<Input<'_>>,
+) -> Option<PathBuf> {
     // Reading the record takes a pass over the log.
     let is_near = Placeholder::near(fs.as_ref(), &found.store, &found.store).is_some();
     if found.format != Format::FastLog || is_near {
         return None;
     }
-    Some(app_files_at(fs, &found.store, &found.path)?.placeholder?.path)
+    let files = match log.filter(|log| log.description.store == found.store) {
+        Some(log) => log.app_files(fs.as_ref()),
+        None => app_files_at(fs, &found.store, &found.path),
+    };
+    Some(files?.placeholder?.path)
 }
 
 fn home_of_unfinished(error: &OpenError) -> Option<&Path> {

@@ -185,7 +185,9 @@ impl Planner<'_> {
         is_wanted: impl Fn(&Recorded) -> bool,
         observer: &mut dyn Observer,
     ) -> Option<(Recorded, bool)> {
-        let node = Node::at(self.fs, path, &self.request.check.open).ok()?;
+        let subject = self.subjects.iter().find(|(name, _)| Path::new(name) == path);
+        let log = subject.and_then(|(_, subject)| subject.ok()?.open_log());
+        let node = Node::with_log(self.fs, path, &self.request.check.open, log).ok()?;
         let change = node.last_change().filter(|change| is_wanted(change))?;
         let state = self.request.check.run(self.fs, self.clock, path, observer).node?;
         let has_advanced = gate::has_advanced(change, &state);

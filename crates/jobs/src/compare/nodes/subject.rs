@@ -47,6 +47,10 @@ impl<'s> Compared<'s> {
         matches!(self, Compared::Live(_) | Compared::Summary(Summary { is_live: true, .. }))
     }
 
+    pub(crate) fn open_log(self) -> Option<Input<'s>> {
+        self.origin().ok()?.store()
+    }
+
     pub(super) fn origin(self) -> Result<Origin<'s>, &'s str> {
         match self {
             Compared::Store(source) | Compared::Live(source) => Ok(Origin::Store(source)),
