@@ -175,8 +175,10 @@ impl<'s> Checker<'s> {
     /// false, and [`Checker::check_entry`] must check them one by one.
     pub fn check_run(&mut self, run: &HeadRun) -> bool {
         let (first, last) = (run.range.first(), run.range.last());
-        let Some(previous) = self.previous else { return false };
-        let follows = previous.index.next() == Some(first) && previous.term <= run.term;
+        let follows = match self.previous {
+            Some(previous) => previous.index.next() == Some(first) && previous.term <= run.term,
+            None => self.may_begin_with(run),
+        };
         let snapshot = self.state.snapshot.as_ref();
         let contains_snapshot_end =
             snapshot.is_some_and(|snapshot| run.range.contains(snapshot.index));
@@ -193,6 +195,25 @@ impl<'s> Checker<'s> {
         // A run does not record the location of its last entry.
         self.previous_place = None;
         true
+    }
+
+    /// Whether no rule objects to a log that begins with `run`. In a store with many groups, this saves a
+    /// read for each group.
+    fn may_begin_with(&self, run: &HeadRun) -> bool {
+        let head = EntryHead {
+            index: run.range.first(),
+            term: run.term,
+            kind: run.kind,
+            kind_code: run.kind_code,
+            payload_len_bytes: run.payload_bytes_max,
+            extensions_len_bytes: 0,
+            place: None,
+        };
+        let mut findings = Findings::default();
+        self.check_first(&head, &mut findings);
+        self.check_term_after_snapshot(&head, &mut findings);
+        self.check_entry_alone(&head, &mut findings);
+        findings.total() == 0
     }
 
     /// Records that something before the next entry could not be read. That damage has its own
