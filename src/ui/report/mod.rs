@@ -9,6 +9,7 @@ pub mod cluster;
 pub(crate) mod contents;
 pub(crate) mod diagnosis;
 pub mod difference;
+mod entry_json;
 mod envelope;
 pub(crate) mod escapes;
 mod exit;

@@ -16,6 +16,7 @@ use crate::inspect::{
 use crate::model::{EntryKind, Finding, Findings, Place, Rule, Severity};
 use crate::store::Store;
 use crate::ui::report::Advised;
+use crate::ui::report::entry_json::EntryJson;
 use crate::ui::report::escapes::push_escaped;
 use crate::ui::report::hard_states::HardStates;
 use crate::ui::report::history::History;
@@ -58,7 +59,7 @@ pub struct Stream {
 enum Writer {
     Text(Text),
     History(Box<History>, Paint),
-    Jsonl { requests: Option<Headlines>, has_hex: bool },
+    Jsonl { requests: Option<Headlines>, has_hex: bool, entries: EntryJson },
     Csv { names: Vec<&'static str>, writer: Box<csv::Writer<Pipe>>, requests: Option<Headlines> },
 }
 
@@ -159,9 +160,11 @@ impl Stream {
     pub fn new(output: Output, form: Form, items: Items, with_group: bool, paint: Paint) -> Stream {
         let writer = match form {
             Form::Text => Writer::Text(Text::new(items, with_group, paint)),
-            Form::Jsonl => {
-                Writer::Jsonl { requests: None, has_hex: items == Items::Entries(PayloadMode::Hex) }
-            }
+            Form::Jsonl => Writer::Jsonl {
+                requests: None,
+                has_hex: items == Items::Entries(PayloadMode::Hex),
+                entries: EntryJson::default(),
+            },
             Form::Csv => {
                 let writer = Box::new(csv::Writer::from_writer(output.pipe()));
                 Writer::Csv { names: csv_names(items), writer, requests: None }
@@ -298,7 +301,11 @@ impl Stream {
                 self.shown_count += 1;
                 return self.output.write(&history.rows(entry, store));
             }
-            Writer::Jsonl { requests: Some(requests), has_hex } => (requests, *has_hex),
+            Writer::Jsonl { requests: None, entries, .. } => {
+                self.shown_count += 1;
+                return self.output.fill(|buffer| entries.write(entry, buffer));
+            }
+            Writer::Jsonl { requests: Some(requests), has_hex, .. } => (requests, *has_hex),
             Writer::Csv { names, requests: Some(requests), .. } => {
                 (requests, names.contains(&"data_hex"))
             }
