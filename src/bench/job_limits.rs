@@ -1,6 +1,7 @@
 //! The baselines ("limits") for `bench --jobs`: how fast the machine can read, copy or compress the
 //! same bytes. Each job (a raftlog command) is timed relative to its baseline.
 
+use std::ops::Bound;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -87,6 +88,21 @@ pub fn copy_and_sync(fs: &dyn Fs, path: &Path, to: &Path) -> Result<(), IoError>
     target.sync_data().map_err(io_error("sync", to))?;
     let parent = parent_of(to);
     fs.sync_dir(parent).map_err(io_error("sync", parent))
+}
+
+/// Creates a redb file with `count` copies of `row` in the fastest way that the library has: with its
+/// default cache, in one transaction, and through a cursor at the end of the table.
+pub fn redb_bulk_insert(path: &Path, count: u64, row: &[u8]) -> Result<(), redb::Error> {
+    let database = redb::Database::create(path)?;
+    let transaction = database.begin_write()?;
+    let mut table = transaction.open_table(redb::TableDefinition::<u64, &[u8]>::new("logs"))?;
+    let mut cursor = table.upper_bound_mut(Bound::<u64>::Unbounded)?;
+    for index in 1..=count {
+        cursor.insert_before(index, row)?;
+    }
+    cursor.close()?;
+    drop(table);
+    Ok(transaction.commit()?)
 }
 
 /// Reads the files at `path`, and returns the CRC-32 of all bytes.

@@ -11,8 +11,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::bench::job_limits::{
-    compressor, copy_and_sync, files_at, io_error, prepare_machine, read_and_crc, run_shell,
-    tar_and_compress,
+    compressor, copy_and_sync, files_at, io_error, prepare_machine, read_and_crc, redb_bulk_insert,
+    run_shell, tar_and_compress,
 };
 use crate::bench::jobs::list::{Job, Limit, PeerTarget, choose_jobs};
 use crate::bench::rounds::{Measured, check_free_space, notify, run_rounds};
@@ -190,7 +190,8 @@ impl Run<'_, '_> {
         let writing_bytes = if job_output.is_some() { total_file_bytes(fs, &log)? } else { 0 };
         let prepare = || -> Result<(), Error> {
             prepare_machine(fs, &limit_output, writing_bytes)?;
-            if job_output.is_none() || matches!(job.limit, Limit::Shell(_)) {
+            if job_output.is_none() || matches!(job.limit, Limit::Shell(_) | Limit::RedbBulkInsert)
+            {
                 // Read everything once, so that the job and its limit both read from memory.
                 std::hint::black_box(read_and_crc(fs, &log)?);
             }
@@ -213,6 +214,13 @@ impl Run<'_, '_> {
                 std::hint::black_box(read_and_crc(fs, &log)?);
             }
             Limit::TarAndCompress => tar_and_compress(&log, &limit_output, compressor())?,
+            Limit::RedbBulkInsert => {
+                let inserted = redb_bulk_insert(&limit_output, shape.entries, &shape.sample_row());
+                inserted.map_err(|error| Error::Engine {
+                    engine: "redb",
+                    message: error.to_string(),
+                })?;
+            }
             Limit::Shell(command) => {
                 let (result, archive) = (job_output.clone(), job.archive(self.dir));
                 let paths = [

@@ -58,6 +58,14 @@ impl LogShape {
         self.write_with(create(fs, format, path, &SinkOptions::default())?, &self.state(), entry)
     }
 
+    /// The value that [`LogShape::write`] stores in redb for the last entry.
+    pub(super) fn sample_row(&self) -> Vec<u8> {
+        let entry = self.entry_with(self.entries, Some(self.text_and_noise(self.entries)));
+        let mut row = Vec::new();
+        let _commands_always_fit = ValueCodec::RaftLog.encode(&entry, &mut row);
+        row
+    }
+
     /// Writes a log of this size into a redb file. `schema` names the project whose tables and
     /// encoding to use.
     ///

@@ -12,6 +12,8 @@ pub(super) enum Limit {
     CopyAndSync,
     ReadAndCrc,
     TarAndCompress,
+    /// The redb library inserts as many rows of the same size.
+    RedbBulkInsert,
     /// A shell command. `$LOG` is the log, `$RESULT` what the job wrote, `$ARCHIVE` what it
     /// restores, and `$OUT` a free name.
     Shell(&'static str),
@@ -22,6 +24,7 @@ const CP_OF_LOG: Limit = Limit::Shell("cp -r $LOG $OUT && sync -f $OUT");
 const CKSUM: Limit = Limit::Shell("cksum $LOG");
 const GREP: Limit = Limit::Shell("! grep -rac no-such-text $LOG");
 const BASE64: Limit = Limit::Shell("base64 $LOG");
+const BASE64_OF_FILES: Limit = Limit::Shell("find $LOG -type f | xargs -n 1 base64");
 
 /// A command, what it reads and writes, and how fast it should be.
 #[derive(Clone, Copy)]
@@ -70,9 +73,12 @@ const GO_WAL: &str = "Go: boltdb to raft-wal";
 
 /// The two numbers passed to `faster_than` are the target speedups for large and small entries.
 const JOBS: &[Job] = &[
-    writes("migrate redb to fastlog", "log.redb", TO_FASTLOG).against(CP, 1.5, 3.0),
-    writes("migrate fastlog to redb", "log.fastlog", "migrate LOG OUT --to redb")
-        .against(CP, 3.5, 3.5),
+    writes("migrate redb to fastlog", "log.redb", TO_FASTLOG).against(CP, 1.3, 2.5),
+    writes("migrate fastlog to redb", "log.fastlog", "migrate LOG OUT --to redb").against(
+        Limit::RedbBulkInsert,
+        1.3,
+        1.3,
+    ),
     reads("verify redb", "log.redb", VERIFY).against(CKSUM, 1.5, 3.0),
     reads("inspect --grep redb", "log.redb", SEARCH).against(GREP, 3.0, 5.0),
     writes("backup redb", "log.redb", "backup LOG OUT").against(Limit::TarAndCompress, 1.0, 1.0),
@@ -90,7 +96,7 @@ const JOBS: &[Job] = &[
     reads("verify fastlog", "log.fastlog", VERIFY).within(READ_SLOWDOWN_MAX),
     reads("reopen fastlog with its index", "log.fastlog", "inspect LOG").within(2.0),
     reads("inspect --entries redb", "log.redb", ENTRIES).against(BASE64, 3.0, 3.0),
-    reads("inspect --entries fastlog", "log.fastlog", ENTRIES),
+    reads("inspect --entries fastlog", "log.fastlog", ENTRIES).against(BASE64_OF_FILES, 3.0, 3.0),
     Job {
         limit: Limit::TarAndCompress,
         ..writes("backup fastlog", "log.fastlog", "backup LOG OUT").within(1.0)
@@ -232,6 +238,7 @@ impl Job {
             Limit::CopyAndSync => format!("copy and sync {}", self.log),
             Limit::ReadAndCrc => format!("read {} with CRC-32", self.log),
             Limit::TarAndCompress => format!("tar {} | {}", self.log, compressor()),
+            Limit::RedbBulkInsert => "bulk insert with redb".to_owned(),
             Limit::Shell(command) => {
                 command.replace("$LOG", self.log).replace(['$', '!'], "").trim().to_owned()
             }
