@@ -27,6 +27,7 @@ mod jobs;
 mod keys;
 mod locks;
 mod memory;
+mod one_pass;
 mod ownership;
 mod raft_engine;
 mod raft_fastlog;

@@ -26,13 +26,34 @@ pub fn calls(dir: &Path, arguments: &[&str]) -> Option<Vec<String>> {
 /// Runs the real binary, and makes its `nth` sync of `path` fail with EIO (1 is the first). Returns
 /// `None` if the test has to be skipped.
 pub fn with_failing_sync(path: &Path, nth: u32, arguments: &[&str]) -> Option<Output> {
+    with_failing_call("fsync", path, nth, arguments)
+}
+
+/// As [`with_failing_sync`], for any system call. Each thread counts its own calls.
+pub fn with_failing_call(call: &str, path: &Path, nth: u32, arguments: &[&str]) -> Option<Output> {
     if skip_if_unavailable() {
         return None;
     }
     let mut strace = Command::new("strace");
-    strace.args(["-f", "-o", "/dev/null", "-e", &format!("inject=fsync:error=EIO:when={nth}")]);
+    strace.args(["-f", "-o", "/dev/null", "-e", &format!("inject={call}:error=EIO:when={nth}")]);
     strace.arg("-P").arg(path).arg(env!("CARGO_BIN_EXE_raftlog")).args(arguments);
     Some(strace.stdin(Stdio::null()).output().expect("strace runs"))
+}
+
+/// Runs the real binary, which must succeed. Returns how many bytes it has read from `path`, or `None`
+/// if the test has to be skipped.
+pub fn bytes_read_from(path: &Path, arguments: &[&str]) -> Option<u64> {
+    if skip_if_unavailable() {
+        return None;
+    }
+    let trace = tempfile::NamedTempFile::new().expect("a file");
+    let mut strace = Command::new("strace");
+    strace.args(["-f", "-s", "0", "-e", "trace=read,pread64", "-o"]).arg(trace.path());
+    strace.arg("-P").arg(path).arg(env!("CARGO_BIN_EXE_raftlog")).args(arguments);
+    let output = strace.stdin(Stdio::null()).output().expect("strace runs");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let trace = fs::read_to_string(trace.path()).expect("the trace");
+    Some(trace.lines().filter_map(|line| line.rsplit_once("= ")?.1.parse::<u64>().ok()).sum())
 }
 
 fn skip_if_unavailable() -> bool {

@@ -1,5 +1,5 @@
 //! Writes a copy of a log as a new store. This is faster than appending to a running log, because
-//! the files are synced only once, at the end.
+//! the writer waits for a sync only once, at the end.
 //!
 //! A copy must not be more fragile than its source, so one bad sector costs only a few entries, and
 //! no state. "A copied log" in FORMAT.md describes the result.
@@ -18,8 +18,8 @@ use crate::policy::Ack;
 use crate::tail::{Tail, check_size};
 use crate::watermarks::OpNo;
 use crate::writer::Writer;
-use crate::{Error, Fill, Options, Refusal, Stepping};
-use raftlog_model::{Entry, GroupId, IndexRange, LogState};
+use crate::{EarlySync, Error, Fill, Options, Refusal, Stepping};
+use raftlog_model::{AsEntryRef, Entry, EntryRef, GroupId, IndexRange, LogState};
 use raftlog_vfs::{Clock, Held, Vfs};
 
 /// The most that the entries lost with one sector may weigh, unless it is a single entry. A bad
@@ -46,6 +46,7 @@ pub struct BulkWriter {
     /// The weight of the frames that reach into the sector in which `pending` ends.
     sector_weight: usize,
     written_bytes: u64,
+    early_sync: EarlySync<Error>,
     names: BTreeMap<GroupId, GroupNo>,
     /// The state of each group, in the order of their numbers, with the bounds of the entries that
     /// were appended. The last group is the current one.
@@ -110,6 +111,7 @@ impl BulkWriter {
             pending: Payload::of_lone_frames(Vec::new()),
             sector_weight: 0,
             written_bytes: 0,
+            early_sync: EarlySync::default(),
             names: BTreeMap::new(),
             states: Vec::new(),
             failure: None,
@@ -147,6 +149,12 @@ impl BulkWriter {
     /// `Refused` for a gap in the indexes or an entry that is too large, `Io`. The entries
     /// before the refused one may have been written.
     pub fn append(&mut self, entries: &[Entry]) -> Result<(), Error> {
+        self.append_borrowed(&Vec::from_iter(entries.iter().map(Entry::as_entry_ref)))
+    }
+
+    /// As [`BulkWriter::append`].
+    #[doc(hidden)]
+    pub fn append_borrowed(&mut self, entries: &[EntryRef<'_>]) -> Result<(), Error> {
         let group = self.group();
         let state = self.states.last().ok_or(Refusal::UnknownGroup { group })?;
         let mut previous =
@@ -240,8 +248,16 @@ impl BulkWriter {
         // Nobody waits for this batch, so it needs no operation number.
         let batch = tail.add(payload, &self.writer.syncs, (OpNo(0), Ack::Written), None);
         let written = self.writer.write(Duration::ZERO, std::slice::from_ref(&batch), false).1;
+        let written = written.and_then(|()| self.sync_early(batch.bytes.len() as u64));
         written.inspect_err(|error| self.failure = Some(error.clone()))?;
         Ok(Arc::into_inner(batch.bytes).unwrap_or_default())
+    }
+
+    fn sync_early(&mut self, written_bytes: u64) -> Result<(), Error> {
+        let Some(active) = &self.writer.active else { return Ok(()) };
+        let file = Arc::clone(&active.file);
+        // This sync is not needed for safety, because `seal` syncs every segment. Its error is needed.
+        self.early_sync.after_write(written_bytes, move || Ok(file.sync()?))
     }
 
     /// Repeats the state of all groups in a base. Term and vote then survive the loss of either
@@ -275,6 +291,7 @@ impl BulkWriter {
         if !self.states.is_empty() {
             self.write_base()?;
         }
+        self.early_sync.finish()?;
         self.writer.seal(Duration::ZERO, true)?;
         // The count starts with the anchor, the small file that lists the segments in use. The loop
         // adds the segments.
@@ -289,7 +306,7 @@ impl BulkWriter {
 }
 
 /// How many of `entries` go into the next frame, and their weight. A heavy entry gets its own.
-fn next_frame(entries: &[Entry]) -> (usize, usize) {
+fn next_frame(entries: &[EntryRef<'_>]) -> (usize, usize) {
     let (mut count, mut weight) = (0, 0usize);
     for entry in entries {
         let with_entry = weight.saturating_add(content_len(entry)).saturating_add(ENTRY_WEIGHT);

@@ -10,7 +10,10 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 
-use crate::format::{FRAME_HEADER_BYTES, Found, GroupNo, LogUid, SegmentNo, records_of_checked};
+use crate::format::{
+    EntriesRecord, FRAME_HEADER_BYTES, Found, GroupNo, LogUid, Op, Record, Records, SegmentNo,
+    records_of_checked,
+};
 use crate::index::Span;
 use crate::options::Memory;
 use crate::runs::{Publisher, Runs};
@@ -63,6 +66,32 @@ impl Block {
                 next = end_of(place, records.end);
                 if let Some(part) = span.part_in(place, frame.get(records)?) {
                     return Some(part);
+                }
+            }
+            None
+        })
+    }
+
+    /// The records of a wide span that this block has, from the frame at `from` on. Their positions are
+    /// relative to the block.
+    #[inline]
+    pub(super) fn wide_records(
+        &self,
+        span: Span,
+        from: FramePlace,
+    ) -> impl Iterator<Item = EntriesRecord<'_>> {
+        let mut place = from;
+        std::iter::from_fn(move || {
+            while span.covers(place) {
+                let start = self.records_at(place)? - FRAME_HEADER_BYTES;
+                let records = records_of_checked(self.bytes.get(start..)?)?;
+                place = end_of(place, records.end);
+                let mut records = Records::starting(
+                    self.bytes.get(..start + records.end)?,
+                    start + records.start,
+                );
+                if let Some(Record { op: Op::Entries(entries), .. }) = records.next_record().ok()? {
+                    return Some(entries);
                 }
             }
             None

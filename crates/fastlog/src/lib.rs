@@ -28,6 +28,7 @@ mod core;
 mod counters;
 mod damage_search;
 mod disk;
+mod early_sync;
 mod error;
 mod events;
 mod extended_options;
@@ -84,6 +85,8 @@ pub use batch::{AppliedAndSynced, Batch};
 #[doc(hidden)]
 pub use bulk::{BulkReport, BulkWriter};
 pub use counters::Counters;
+#[doc(hidden)]
+pub use early_sync::EarlySync;
 pub use error::{Error, Refusal};
 pub use extended_options::ExtendedOptions;
 #[doc(hidden)]
@@ -98,7 +101,7 @@ pub use open::RecoveryReport;
 pub use options::{FILL_AHEAD_BYTES, QUEUE_BYTES, SEGMENT_BYTES, Stepping};
 pub use options::{Fill, Memory, Options, PastCache};
 #[doc(hidden)]
-pub use read::PlacedEntry;
+pub use read::{PlacedEntry, SpanReader, SpanVisitor};
 #[doc(hidden)]
 pub use records::{RecordView, Standing};
 #[doc(hidden)]

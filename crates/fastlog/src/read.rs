@@ -4,6 +4,10 @@
 //! The index consists of chunks, and each chunk holds spans. A [`Span`] locates consecutive entries
 //! that are stored in the same record or, if it is wide, in a series of small frames.
 
+mod spans;
+
+pub use spans::{SpanReader, SpanVisitor};
+
 use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
@@ -17,8 +21,8 @@ use crate::format::{
 use crate::index::{BETWEEN_SPANS_BYTES, Chunk, Span, Stretch};
 use crate::segment::{Files, FramePlace, READ_BYTES, SegmentReader};
 use raftlog_model::{
-    Code, Entry, EntryHead, EntryKind, Fault, FaultKind, HeadRun, IndexRange, IoError, LogIndex,
-    Place, SharedBytes,
+    Code, Entry, EntryHead, Fault, FaultKind, HeadRun, IndexRange, IoError, LogIndex, Place,
+    SharedBytes,
 };
 
 /// How many bytes a running log reads for each byte of entries, if that saves calls.
@@ -107,6 +111,8 @@ pub(super) struct RangeReader {
     reader: Option<SegmentReader>,
     /// How many bytes may be read for each byte of entries.
     spread: u64,
+    /// Whether adjacent small frames share a buffer. Each of their entries keeps all of it in memory.
+    joins_frames: bool,
     /// The most recently used segment path, with its segment number.
     path: Option<(SegmentNo, Arc<Path>)>,
 }
@@ -152,6 +158,7 @@ impl RangeReader {
         };
         RangeReader {
             spread,
+            joins_frames: false,
             source,
             group,
             next: Some(range.first()),
@@ -217,23 +224,12 @@ impl RangeReader {
         Some(self.next_view().transpose()?.and_then(|(view, span)| self.placed(&view, &span)))
     }
 
-    /// Skips the entries that `keep` rejects by their index, kind and payload. They are checked like
-    /// all others, but cost no allocation.
-    pub(super) fn next_kept(
-        &mut self,
-        keep: impl Fn(LogIndex, EntryKind, &[u8]) -> bool,
-    ) -> Option<Result<PlacedEntry, Error>> {
-        loop {
-            let (view, span) = match self.next_view().transpose()? {
-                Ok(next) => next,
-                Err(error) => return Some(Err(error)),
-            };
-            let payload = self.frame.as_ref().zip(view.payload.clone());
-            let payload = payload.and_then(|(frame, range)| frame.records.get(range));
-            if keep(view.index, view.kind, payload.unwrap_or_default()) {
-                return Some(self.placed(&view, &span));
-            }
-        }
+    /// Moves past the entry `index` of `span`, which ends at the offset `end` in the frame's records.
+    #[inline]
+    fn continue_after(&mut self, index: LogIndex, end: usize, span: &Span) {
+        self.next = index.next();
+        let is_last = index == span.range.last();
+        self.cursor = (index.next().unwrap_or(index), if is_last { 0 } else { end });
     }
 
     #[inline]
@@ -298,8 +294,7 @@ impl RangeReader {
             let place = self.place_of(&span, self.records_at() + at, 0);
             return Err(Fault::new(Code::UNDECODABLE, kind).at(place).at_index(index).into());
         };
-        let is_last = index == span.range.last();
-        self.cursor = (index.next().unwrap_or(index), if is_last { 0 } else { view.span.end });
+        self.continue_after(index, view.span.end, &span);
         Ok(Some((view, span)))
     }
 
@@ -395,6 +390,11 @@ impl RangeReader {
 
     fn frame_from_file(&mut self, index: LogIndex, span: &Span) -> Result<Frame, Error> {
         let place = span.frame;
+        if self.joins_frames
+            && let Some(frame) = self.read_with_next_frames(index, span)?
+        {
+            return Ok(frame);
+        }
         let is_buffered = self.reader.as_ref().is_some_and(|it| it.holds(place, least_bytes(span)));
         if !is_buffered {
             if let Some(part) = self.read_own_part(index, place) {
@@ -416,10 +416,11 @@ impl RangeReader {
     }
 
     /// Reads only this group's entries from `index` on, if the frame is known to be shared.
-    fn read_own_part(&self, index: LogIndex, place: FramePlace) -> Option<Frame> {
+    fn read_own_part(&mut self, index: LogIndex, place: FramePlace) -> Option<Frame> {
         let pieces = self.source.files.shared_frames.get(place)?;
         let own = self.chunk.as_ref()?.part_of_frame(index, self.spread)?;
         let (file, part_at) = (self.source.files.segment(place.segment).ok()?, Some(own.start));
+        self.path = Some((place.segment, Arc::clone(&file.path)));
         Some(Frame { place, records: pieces.read(&file, place.offset, own)?, part_at })
     }
 

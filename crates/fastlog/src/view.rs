@@ -14,7 +14,7 @@ use crate::error::group_words;
 use crate::fault::{refuse_newer, unreadable_words};
 use crate::format::{Anchor, ChainHead, GroupNo, LogUid, SegmentNo, Sequence, VERSION_WITH_GAPS};
 use crate::index::Chunk;
-use crate::read::{Lookup, PlacedEntry, RangeReader, Source};
+use crate::read::{Lookup, PlacedEntry, RangeReader, Source, SpanReader};
 use crate::recovery::{Case, TornTail, Verdict, judge, judge_damage};
 use crate::removed::Removed;
 use crate::segment::{Files, FramePlace};
@@ -383,16 +383,10 @@ impl LogView {
         std::iter::from_fn(move || reader.as_mut()?.next_entry())
     }
 
-    /// Like [`LogView::entries`], but only those that `keep` accepts by their index, kind and payload.
+    /// Like [`LogView::entries`], but faster for small entries.
     #[doc(hidden)]
-    pub fn sifted<K: Fn(LogIndex, raftlog_model::EntryKind, &[u8]) -> bool>(
-        &self,
-        group: &GroupId,
-        range: IndexRange,
-        keep: K,
-    ) -> impl Iterator<Item = Result<PlacedEntry, Error>> + use<K> {
-        let mut reader = self.range_reader(group, range);
-        std::iter::from_fn(move || reader.as_mut()?.next_kept(&keep))
+    pub fn spans(&self, group: &GroupId, range: IndexRange) -> SpanReader {
+        SpanReader::new(self.range_reader(group, range))
     }
 
     /// Like [`LogView::entries`], but without the entries' data.

@@ -39,7 +39,8 @@ impl BatchWriter {
     /// Writes the buffered entries. Call it before the next group and before [`Self::seal`].
     pub(crate) fn write_batch(&mut self) -> Result<(), StoreError> {
         if !self.batch.is_empty() {
-            append(self.sink.as_mut(), &self.batch)?;
+            check_memory_to_encode(self.bytes)?;
+            self.sink.append(&self.batch)?;
         }
         self.batch.clear();
         self.bytes = 0;
@@ -55,13 +56,11 @@ impl BatchWriter {
     }
 }
 
-/// Adds a batch to the current group of `sink`, if there is enough memory for that.
-pub(crate) fn append(sink: &mut dyn LogSink, batch: &[Entry]) -> Result<(), StoreError> {
-    let bytes = |entry: &Entry| entry.payload_bytes().len() + entry.extensions_bytes().len();
+/// Checks that there is enough memory to give a sink entries with this many bytes.
+pub(crate) fn check_memory_to_encode(bytes: usize) -> Result<(), StoreError> {
     // A sink encodes the batch, and may copy the result once more.
-    let memory = check_memory(batch.iter().map(bytes).sum::<usize>().saturating_mul(2));
-    memory.map_err(|error| IoError::new("encode", "an entry", error))?;
-    sink.append(batch)
+    let memory = check_memory(bytes.saturating_mul(2));
+    Ok(memory.map_err(|error| IoError::new("encode", "an entry", error))?)
 }
 
 /// Why a written target is not published.
@@ -105,13 +104,10 @@ impl Rejection {
     }
 }
 
-/// Compares the written entries with the expected ones, which `adjust` changes first. After each
-/// equal entry, calls `on_equal` with the size of its payload in bytes.
+/// Compares the written entries with the expected ones. After each equal entry, calls `on_equal` with
+/// the size of its payload in bytes.
 pub(crate) fn compare_entries(
-    (mut expected, adjust): (
-        impl Iterator<Item = Result<Located, StoreError>>,
-        impl Fn(&mut Entry),
-    ),
+    mut expected: impl Iterator<Item = Result<Located, StoreError>>,
     mut written: Entries<'_>,
     fields: &EntryFields,
     mut on_equal: impl FnMut(u64) -> Result<(), Stopped>,
@@ -119,13 +115,12 @@ pub(crate) fn compare_entries(
     let different = |difference| Err(Rejection::Different(difference));
     // Entries are large, so they are compared where the readers have put them.
     loop {
-        let mut next = expected.next();
+        let next = expected.next();
         let expected = match next {
-            Some(Ok(Located { ref mut entry, .. })) => entry,
+            Some(Ok(Located { ref entry, .. })) => entry,
             Some(Err(error)) => return Err(error.into()),
             None => break,
         };
-        adjust(expected);
         let (index, next) = (expected.index, written.next());
         let found = match next {
             Some(Ok(Located { ref entry, .. })) => entry,

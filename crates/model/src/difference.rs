@@ -4,7 +4,10 @@
 use std::fmt;
 
 use crate::shared::same_bytes;
-use crate::{AppendTime, Entry, LogState, SharedBytes, StableValue};
+use crate::{
+    AppendInstant, AppendTime, AsEntryRef, Entry, EntryKind, EntryRef, LogState, SharedBytes,
+    StableValue, Term, TimeForm, Zone,
+};
 
 /// A part in which two logs differ.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -97,41 +100,73 @@ impl EntryFields {
 impl Entry {
     /// The first field in which two entries differ, in the order of [`EntryFields`].
     pub fn difference(&self, other: &Entry, fields: &EntryFields) -> Option<Field> {
-        let same = |a: &Option<SharedBytes>, b: &Option<SharedBytes>| {
-            same_bytes(a.as_deref().unwrap_or_default(), b.as_deref().unwrap_or_default())
-                && (!fields.nil_payload || a.is_some() == b.is_some())
-        };
-        if fields.term && self.term != other.term {
-            return Some(Field::Term);
-        }
-        let same_kind = self.kind == other.kind;
-        let compares_codes = fields.kind_code || self.kind == crate::EntryKind::Unknown;
-        let same_code = !compares_codes || self.kind_code == other.kind_code;
-        if fields.kind && !(same_kind && same_code) {
-            return Some(Field::Kind);
-        }
-        if fields.payload && !same(&self.payload, &other.payload) {
-            return Some(Field::Payload);
-        }
-        if fields.extensions && !same(&self.extra.extensions, &other.extra.extensions) {
-            return Some(Field::Extensions);
-        }
-        let (a, b) = (&self.extra.appended_at, &other.extra.appended_at);
-        if fields.appended_at && !same_time(a, b, fields.time_form) {
-            return Some(Field::AppendedAt);
-        }
-        (fields.note && self.extra.note != other.extra.note).then_some(Field::Note)
+        self.as_entry_ref().difference(&other.as_entry_ref(), fields)
     }
 }
 
-/// Whether two append times are the same moment. With `time_form`, they must also have the same
-/// encoding and zone.
-fn same_time(a: &AppendTime, b: &AppendTime, time_form: bool) -> bool {
-    if time_form {
-        return a == b;
+impl<'b> EntryRef<'b> {
+    /// As [`Entry::difference`].
+    #[inline]
+    pub fn difference(&self, other: &EntryRef<'_>, fields: &EntryFields) -> Option<Field> {
+        let one = self.normalised(fields);
+        let other = other.normalised(fields);
+        let same = |a: Option<&[u8]>, b: Option<&[u8]>| {
+            a.is_some() == b.is_some() && same_bytes(a.unwrap_or_default(), b.unwrap_or_default())
+        };
+        if one.term != other.term {
+            Some(Field::Term)
+        } else if one.kind != other.kind || one.kind_code != other.kind_code {
+            Some(Field::Kind)
+        } else if !same(one.payload, other.payload) {
+            Some(Field::Payload)
+        } else if !same(one.extensions, other.extensions) {
+            Some(Field::Extensions)
+        } else if one.appended_at != other.appended_at {
+            Some(Field::AppendedAt)
+        } else if !same_bytes(one.note, other.note) {
+            Some(Field::Note)
+        } else {
+            None
+        }
     }
-    let moment = |time: &AppendTime| time.instant().map(|at| (at.unix_seconds, at.nanoseconds));
-    moment(a) == moment(b)
+
+    /// The entry with a fixed value in place of everything that `fields` does not compare. Two entries
+    /// count as equal if these forms are identical, so a digest of this form can stand for the entry.
+    #[inline(always)]
+    pub fn normalised(&self, fields: &EntryFields) -> EntryRef<'b> {
+        let is_distinct_from_nil = |bytes: &&[u8]| fields.nil_payload || !bytes.is_empty();
+        let compares_code = fields.kind && (fields.kind_code || self.kind == EntryKind::Unknown);
+        EntryRef {
+            index: self.index,
+            term: if fields.term { self.term } else { Term(0) },
+            kind: if fields.kind { self.kind } else { EntryKind::Unknown },
+            kind_code: if compares_code { self.kind_code } else { None },
+            appended_at: normalised_time(self.appended_at, fields),
+            payload: if fields.payload { self.payload.filter(is_distinct_from_nil) } else { None },
+            extensions: if fields.extensions {
+                self.extensions.filter(is_distinct_from_nil)
+            } else {
+                None
+            },
+            note: if fields.note { self.note } else { &[] },
+        }
+    }
+}
+
+#[inline]
+fn normalised_time(time: AppendTime, fields: &EntryFields) -> AppendTime {
+    if !fields.appended_at {
+        return AppendTime::Absent;
+    }
+    if fields.time_form {
+        return time;
+    }
+    match time.instant() {
+        Some(instant) => {
+            AppendTime::At(AppendInstant { form: TimeForm::New, zone: Zone::Utc, ..*instant })
+        }
+        None => AppendTime::Absent,
+    }
 }
 
 /// Which parts of two states are compared, and how strictly.

@@ -185,6 +185,7 @@ impl Meter {
     ///
     /// # Errors
     /// [`Stopped`] when the observer wants the job to stop.
+    #[inline]
     pub fn entry(&mut self, bytes: u64, observer: &mut dyn Observer) -> Result<(), Stopped> {
         self.entries(EntryCount(1), bytes, observer)
     }
@@ -193,6 +194,7 @@ impl Meter {
     ///
     /// # Errors
     /// [`Stopped`] when the observer wants the job to stop.
+    #[inline]
     pub fn entries(
         &mut self,
         entries: EntryCount,

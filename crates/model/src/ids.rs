@@ -22,11 +22,13 @@ pub struct Term(pub u64);
 
 impl LogIndex {
     /// The next index, or `None` after the largest number.
+    #[inline]
     pub fn next(self) -> Option<LogIndex> {
         self.0.checked_add(1).map(LogIndex)
     }
 
     /// The previous index, or `None` before 0.
+    #[inline]
     pub fn previous(self) -> Option<LogIndex> {
         self.0.checked_sub(1).map(LogIndex)
     }
@@ -66,36 +68,43 @@ impl IndexRange {
     pub const ALL: IndexRange = IndexRange { first: LogIndex(0), last: LogIndex(u64::MAX) };
 
     /// The range from `first` to `last`, or `None` if `first` is greater.
+    #[inline]
     pub fn new(first: LogIndex, last: LogIndex) -> Option<IndexRange> {
         (first <= last).then_some(IndexRange { first, last })
     }
 
     /// The range of one index.
+    #[inline]
     pub fn single(index: LogIndex) -> IndexRange {
         IndexRange { first: index, last: index }
     }
 
     /// The first index.
+    #[inline]
     pub fn first(self) -> LogIndex {
         self.first
     }
 
     /// The last index.
+    #[inline]
     pub fn last(self) -> LogIndex {
         self.last
     }
 
     /// Whether `index` is in the range.
+    #[inline]
     pub fn contains(self, index: LogIndex) -> bool {
         self.first <= index && index <= self.last
     }
 
     /// The indexes that are in both ranges, or `None` if there are none.
+    #[inline]
     pub fn intersection(self, other: IndexRange) -> Option<IndexRange> {
         IndexRange::new(self.first.max(other.first), self.last.min(other.last))
     }
 
     /// The number of indexes.
+    #[inline]
     pub fn count(self) -> u64 {
         (self.last.0 - self.first.0).saturating_add(1)
     }

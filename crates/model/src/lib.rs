@@ -15,6 +15,7 @@ mod fault;
 mod fault_code;
 mod finding;
 mod findings;
+mod flat_entry;
 mod ids;
 #[cfg(feature = "json")]
 mod json;
@@ -45,6 +46,8 @@ pub use finding::Finding;
 #[doc(hidden)]
 pub use finding::StoredFinding;
 pub use findings::Findings;
+#[doc(hidden)]
+pub use flat_entry::{AsEntryRef, EntryRanges, EntryRef, FlatEntry};
 pub use ids::{GroupId, IndexRange, LogId, LogIndex, Term};
 #[cfg(feature = "json")]
 #[doc(hidden)]

@@ -43,6 +43,15 @@ impl SharedBytes {
         })
     }
 
+    /// Whether both are the same part of the same buffer.
+    #[doc(hidden)]
+    #[inline]
+    pub fn is_clone_of(&self, other: &SharedBytes) -> bool {
+        self.buffer.as_ref().map(Arc::as_ptr) == other.buffer.as_ref().map(Arc::as_ptr)
+            && self.start == other.start
+            && self.end == other.end
+    }
+
     /// A copy with a buffer of its own.
     pub fn detached(&self) -> SharedBytes {
         SharedBytes::from(self.to_vec())

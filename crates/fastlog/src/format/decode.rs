@@ -181,6 +181,12 @@ impl<'a> Records<'a> {
         Records { payload, at: 0 }
     }
 
+    /// Begins with the record at the offset `at`. All positions are relative to the start of `bytes`.
+    #[inline]
+    pub(crate) fn starting(bytes: &'a [u8], at: usize) -> Records<'a> {
+        Records { payload: bytes, at }
+    }
+
     /// The next record, or `None` after the last one.
     ///
     /// # Errors

@@ -13,8 +13,8 @@ use crate::format::{
     GroupNo, Masked, Salt, SegmentNo, Sequence, TEXT_MAX,
 };
 use raftlog_model::{
-    ByteOrder, Candidate, Entry, GroupId, HardState, IndexRange, LogId, LogIndex, LogState,
-    SnapshotNote, StableMap, StableValue,
+    AsEntryRef, ByteOrder, Candidate, Entry, EntryRef, GroupId, HardState, IndexRange, LogId,
+    LogIndex, LogState, SnapshotNote, StableMap, StableValue,
 };
 
 // Record types. `Op` in `decode.rs` describes them.
@@ -182,7 +182,7 @@ impl Payload {
     pub(crate) fn lone_entries(
         &mut self,
         group: GroupNo,
-        entries: &[Entry],
+        entries: &[EntryRef<'_>],
     ) -> Result<(), TooLarge> {
         let Some(first) = entries.first() else { return Ok(()) };
         self.reserve(entries)?;
@@ -281,10 +281,10 @@ impl Payload {
     }
 
     /// Checks the entries and allocates memory for them. Returns the length of their contents.
-    fn reserve(&mut self, entries: &[Entry]) -> Result<usize, TooLarge> {
+    fn reserve(&mut self, entries: &[impl AsEntryRef]) -> Result<usize, TooLarge> {
         let mut content_bytes = 0usize;
         for entry in entries {
-            content_bytes = content_bytes.saturating_add(checked_len(entry)?);
+            content_bytes = content_bytes.saturating_add(checked_len(&entry.as_entry_ref())?);
         }
         // Allow for two records per frame: one with the entries that fit below the frame's target
         // size, and one with the entry that crosses that size.
@@ -538,12 +538,13 @@ impl Payload {
 }
 
 #[inline(always)]
-fn put_entries(out: &mut Vec<u8>, first: LogIndex, entries: &[Entry]) {
+fn put_entries(out: &mut Vec<u8>, first: LogIndex, entries: &[impl AsEntryRef]) {
     put_varint(out, entries.len() as u64);
     put_varint(out, first.0);
     let mut previous = None;
     for entry in entries {
-        put_entry(out, entry, previous);
+        let entry = entry.as_entry_ref();
+        put_entry(out, &entry, previous);
         previous = Some(entry.term);
     }
 }

@@ -7,8 +7,8 @@ use std::ops::Range;
 use crate::format::wire::{Malformed, PayloadReader, put_varint, put_zigzag};
 use crate::format::{ENTRY_CONTENT_MAX, TooLarge};
 use raftlog_model::{
-    AppendInstant, AppendTime, Entry, EntryExtra, EntryKind, LogIndex, SharedBytes, Term, TimeForm,
-    Zone,
+    AppendInstant, AppendTime, AsEntryRef, Entry, EntryExtra, EntryKind, EntryRanges, EntryRef,
+    LogIndex, SharedBytes, Term, TimeForm, Zone,
 };
 
 // Flags of an entry.
@@ -47,11 +47,11 @@ const KINDS: [EntryKind; 9] = [
 
 /// The total length of the payload, the extensions and the note (see [`EntryExtra`]).
 /// [`ENTRY_CONTENT_MAX`] is the limit for this total.
-pub(crate) fn content_len(entry: &Entry) -> usize {
-    let extra = &entry.extra;
-    len_of(&entry.payload)
-        .saturating_add(len_of(&extra.extensions))
-        .saturating_add(extra.note.len())
+#[inline(always)]
+pub(crate) fn content_len(entry: &impl AsEntryRef) -> usize {
+    let entry = entry.as_entry_ref();
+    let len = entry.payload_bytes().len().saturating_add(entry.extensions_bytes().len());
+    len.saturating_add(entry.note.len())
 }
 
 /// Length of a payload or extensions field; 0 if it is nil.
@@ -64,20 +64,21 @@ pub(crate) fn len_of(bytes: &Option<SharedBytes>) -> usize {
 pub(super) fn count_fitting(entries: &[Entry], room: usize) -> usize {
     let mut bytes = 0usize;
     let fits = |entry: &&Entry| {
-        bytes = bytes.saturating_add(content_len(entry));
+        bytes = bytes.saturating_add(content_len(*entry));
         bytes <= room
     };
     entries.iter().take_while(fits).count().max(1)
 }
 
 /// Like [`content_len`], but fails if the entry is too large or its append time is invalid.
-pub(super) fn checked_len(entry: &Entry) -> Result<usize, TooLarge> {
+#[inline(always)]
+pub(super) fn checked_len(entry: &EntryRef<'_>) -> Result<usize, TooLarge> {
     let len = content_len(entry);
     if len > ENTRY_CONTENT_MAX {
         return Err(TooLarge { what: "entry", len, limit: ENTRY_CONTENT_MAX });
     }
     let count = |number: u32| usize::try_from(number).unwrap_or(usize::MAX);
-    match entry.extra.appended_at {
+    match entry.appended_at {
         AppendTime::At(at) if at.nanoseconds > NANOSECONDS_MAX => Err(TooLarge {
             what: TooLarge::NANOSECONDS,
             len: count(at.nanoseconds),
@@ -89,47 +90,48 @@ pub(super) fn checked_len(entry: &Entry) -> Result<usize, TooLarge> {
 
 /// Appends an encoded entry to `out`. `previous` is the term of the entry before it in the same
 /// record.
-pub(super) fn put_entry(out: &mut Vec<u8>, entry: &Entry, previous: Option<Term>) {
-    let extra = &entry.extra;
+#[inline(always)]
+pub(super) fn put_entry(out: &mut Vec<u8>, entry: &EntryRef<'_>, previous: Option<Term>) {
     let same_term = previous == Some(entry.term);
     let flag = |set: bool, flag: u8| if set { flag } else { 0 };
-    let time = match extra.appended_at {
+    let time = match entry.appended_at {
         AppendTime::Absent => 0,
         AppendTime::Nil => TIME_NIL,
         AppendTime::At(_) => TIME_AT,
     };
-    out.push(
-        flag(entry.payload.is_some(), HAS_PAYLOAD)
-            | flag(extra.extensions.is_some(), HAS_EXTENSIONS)
-            | flag(!extra.note.is_empty(), HAS_NOTE)
-            | flag(entry.kind_code.is_some(), HAS_KIND_CODE)
-            | flag(same_term, SAME_TERM)
-            | time,
-    );
+    let flags = flag(entry.payload.is_some(), HAS_PAYLOAD)
+        | flag(entry.extensions.is_some(), HAS_EXTENSIONS)
+        | flag(!entry.note.is_empty(), HAS_NOTE)
+        | flag(entry.kind_code.is_some(), HAS_KIND_CODE)
+        | flag(same_term, SAME_TERM)
+        | time;
     let kind = KINDS.iter().position(|kind| *kind == entry.kind);
-    out.push(kind.and_then(|kind| u8::try_from(kind).ok()).unwrap_or_default());
+    out.extend_from_slice(&[
+        flags,
+        kind.and_then(|kind| u8::try_from(kind).ok()).unwrap_or_default(),
+    ]);
     if !same_term {
         put_varint(out, entry.term.0);
     }
     if let Some(code) = entry.kind_code {
         put_varint(out, u64::from(code));
     }
-    if let AppendTime::At(instant) = extra.appended_at {
+    if let AppendTime::At(instant) = entry.appended_at {
         put_time(out, instant);
     }
     if let Some(payload) = &entry.payload {
         put_varint(out, payload.len() as u64);
     }
-    if let Some(extensions) = &extra.extensions {
+    if let Some(extensions) = &entry.extensions {
         put_varint(out, extensions.len() as u64);
     }
-    if !extra.note.is_empty() {
-        put_varint(out, extra.note.len() as u64);
+    if !entry.note.is_empty() {
+        put_varint(out, entry.note.len() as u64);
     }
     out.extend_from_slice(entry.payload_bytes());
-    if extra.extensions.is_some() || !extra.note.is_empty() {
+    if entry.extensions.is_some() || !entry.note.is_empty() {
         out.extend_from_slice(entry.extensions_bytes());
-        out.extend_from_slice(&extra.note);
+        out.extend_from_slice(entry.note);
     }
 }
 
@@ -214,12 +216,23 @@ impl EntryView {
         })
     }
 
+    /// The entry without its own position in the frame.
+    #[doc(hidden)]
+    #[inline]
+    pub fn into_ranges(self) -> EntryRanges {
+        let EntryView {
+            index, term, kind, kind_code, appended_at, payload, extensions, note, ..
+        } = self;
+        EntryRanges { index, term, kind, kind_code, appended_at, payload, extensions, note }
+    }
+
     /// Decodes the entry `index`, which begins at byte `at` of a frame's payload. `previous` is the
     /// term of the previous entry in the record. It is needed because an entry does not store its
     /// term if the term is unchanged.
     ///
     /// # Errors
     /// The first invalid field.
+    #[inline]
     pub fn decode(
         frame_payload: &[u8],
         at: usize,
@@ -292,7 +305,7 @@ impl<'a> EntryWalk<'a> {
     ///
     /// # Errors
     /// The first invalid field. Do not call this again after an error.
-    #[inline]
+    #[inline(always)]
     pub fn next_entry(&mut self) -> Result<Option<EntryView>, Malformed> {
         if self.entries_left == 0 {
             return if self.reader.bytes_left() == 0 {

@@ -197,6 +197,7 @@ pub fn seal_frame(bytes: &mut [u8], frame: &Frame, salt: Salt) -> Masked {
 
 /// Where the records are in the frame at the start of `bytes`, which was checked before. The range
 /// ends with the frame, and is empty for a filler.
+#[inline]
 pub(crate) fn records_of_checked(bytes: &[u8]) -> Option<Range<usize>> {
     let header = bytes.first_chunk::<FRAME_HEADER_BYTES>()?;
     let end = usize::try_from(u32_at(header, LEN_AT)).ok()?.checked_add(FRAME_HEADER_BYTES)?;

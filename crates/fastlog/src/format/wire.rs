@@ -19,6 +19,22 @@ pub struct Malformed {
     pub newer: bool,
 }
 
+/// The value and the length of the varint at the start of `bytes`. The length is 0 if the varint is
+/// truncated, or has more than 64 bits. Unlike an `Option`, two numbers are returned in registers.
+fn long_varint(bytes: &[u8]) -> (u64, usize) {
+    // An append time has two numbers of about five bytes. With a fixed length, this loop is unrolled.
+    if let Some(bytes) = bytes.first_chunk::<8>() {
+        let mut value = 0;
+        for (position, byte) in bytes.iter().enumerate() {
+            value |= u64::from(byte & 0x7f) << (7 * position);
+            if *byte < 0x80 {
+                return (value, position + 1);
+            }
+        }
+    }
+    split_varint(bytes).map_or((0, 0), |(value, after)| (value, bytes.len() - after.len()))
+}
+
 /// Reads the fields of a payload in order, and never past its end.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct PayloadReader<'a> {
@@ -27,24 +43,29 @@ pub(super) struct PayloadReader<'a> {
 }
 
 impl<'a> PayloadReader<'a> {
+    #[inline(always)]
     pub(super) fn starting(bytes: &'a [u8], at: usize) -> PayloadReader<'a> {
         PayloadReader { bytes, at: at.min(bytes.len()) }
     }
 
+    #[inline(always)]
     pub(super) fn at(&self) -> usize {
         self.at
     }
 
+    #[inline(always)]
     pub(super) fn bytes_left(&self) -> usize {
         self.bytes.len() - self.at
     }
 
     /// The error for an invalid field `what` that begins at the next byte.
+    #[inline(always)]
     pub(super) fn malformed(&self, what: &'static str) -> Malformed {
         Malformed { what, at: self.at, newer: false }
     }
 
     /// Like [`PayloadReader::malformed`], for a value that a newer version may have written.
+    #[inline(always)]
     pub(super) fn malformed_or_newer(&self, what: &'static str) -> Malformed {
         Malformed { what, at: self.at, newer: true }
     }
@@ -56,6 +77,7 @@ impl<'a> PayloadReader<'a> {
         Ok(byte)
     }
 
+    #[inline(always)]
     pub(super) fn u32(&mut self, what: &'static str) -> Result<u32, Malformed> {
         let value = u32_at(self.bytes, self.at).ok_or(self.malformed(what))?;
         self.at += 4;
@@ -74,16 +96,15 @@ impl<'a> PayloadReader<'a> {
                 self.at += 2;
                 Ok(u64::from(low & 0x7f) | u64::from(*high) << 7)
             }
-            _ => self.long_varint(what),
+            rest => {
+                let (value, len) = long_varint(rest.unwrap_or_default());
+                if len == 0 {
+                    return Err(self.malformed(what));
+                }
+                self.at += len;
+                Ok(value)
+            }
         }
-    }
-
-    /// A varint of one or more bytes, with a value of at most 64 bits.
-    fn long_varint(&mut self, what: &'static str) -> Result<u64, Malformed> {
-        let rest = self.bytes.get(self.at..).unwrap_or_default();
-        let (value, after) = split_varint(rest).ok_or(self.malformed(what))?;
-        self.at = self.bytes.len() - after.len();
-        Ok(value)
     }
 
     #[inline(always)]
@@ -128,7 +149,7 @@ impl<'a> PayloadReader<'a> {
         if is_present { self.len(ENTRY_CONTENT_MAX, what).map(Some) } else { Ok(None) }
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn take(&mut self, len: usize, what: &'static str) -> Result<&'a [u8], Malformed> {
         let end = self.at.checked_add(len).ok_or(self.malformed(what))?;
         let taken = self.bytes.get(self.at..end).ok_or(self.malformed(what))?;

@@ -1,22 +1,19 @@
 //! Compares one group across two stores by reading both logs side by side in index order.
 
-use std::cmp::Ordering;
 use std::collections::BTreeSet;
-use std::iter::Peekable;
+use std::ops::Range;
 use std::thread::Scope;
 
 use crate::archive::Sha;
 use crate::compare::fields::ComparedFields;
+use crate::compare::side_by_side::read_side_by_side;
 use crate::compare::{Error, FirstDifference, GroupDifference};
 use crate::event::{Meter, Observer};
 use crate::model::{
-    AppendTime, Entry, Field, Findings, GroupId, IndexRange, LogIndex, LogState, StateDifference,
+    AppendTime, EntryRef, Field, Findings, GroupId, IndexRange, LogIndex, LogState, StateDifference,
 };
-use crate::store::ahead::{Ahead, read_ahead};
+use crate::store::ahead::Ahead;
 use crate::store::{Store, StoreError};
-
-/// The entries of one log, read ahead by another thread.
-pub(super) type Log<'scope> = Peekable<Ahead<'scope>>;
 
 /// One of the stores, and the damage that was found in it.
 pub(super) struct Side<'s> {
@@ -94,62 +91,44 @@ impl<'s> Side<'s> {
         Ok(())
     }
 
-    /// Starts reading the entries of `group` on another thread.
+    /// Starts reading the entries of `group` on another thread. The store must have that group.
     pub(super) fn log<'scope>(
         &mut self,
         scope: &'scope Scope<'scope, '_>,
         group: &GroupId,
-        state: &GroupState,
         range: IndexRange,
-    ) -> Result<Option<Log<'scope>>, Error>
+    ) -> Result<Ahead<'scope>, Error>
     where
         's: 'scope,
     {
-        if state.0.is_none() {
-            return Ok(None);
-        }
-        match self.store.entries(self.own_name(group), range) {
-            Ok(entries) => Ok(Some(read_ahead(scope, entries).peekable())),
-            Err(error) => self.add_damage(error).map(|()| None),
+        match self.store.batches(self.own_name(group), range) {
+            Ok(batches) => Ok(Ahead::start(scope, batches)),
+            Err(error) => self.add_damage(error).map(|()| Ahead::default()),
         }
     }
 
-    /// Returns the index of the next readable entry, and leaves the entry in `log`. Any damage
-    /// before that entry is added to the findings.
-    pub(super) fn peek(&mut self, log: &mut Option<Log<'_>>) -> Result<Option<LogIndex>, Error> {
-        let Some(log) = log else { return Ok(None) };
+    /// As [`Ahead::ready`], but any damage before the next entry is added to the findings.
+    pub(super) fn skip_damage(&mut self, log: &mut Ahead<'_>) -> Result<Range<usize>, Error> {
         loop {
-            match log.peek() {
-                None => return Ok(None),
-                Some(Ok(located)) => return Ok(Some(located.entry.index)),
-                Some(Err(_)) => {}
-            }
-            if let Some(Err(error)) = log.next() {
-                self.add_damage(error)?;
+            match log.ready() {
+                Ok(positions) => return Ok(positions),
+                Err(error) => self.add_damage(error)?,
             }
         }
-    }
-
-    /// Removes and returns the entry at which [`Side::peek`] stopped.
-    pub(super) fn take(&mut self, log: &mut Option<Log<'_>>) -> Option<Entry> {
-        let located = log.as_mut()?.next()?.ok()?;
-        self.findings.extend(located.faults);
-        Some(located.entry)
     }
 }
 
-/// Both stores, and the first difference between them.
-pub(super) struct Sides<'c, 's> {
-    pub(super) a: &'c mut Side<'s>,
-    pub(super) b: &'c mut Side<'s>,
+/// Compares the groups of two stores, and keeps the first difference between them.
+pub(super) struct Differ<'c> {
     pub(super) fields: &'c ComparedFields,
     pub(super) first_difference: Option<FirstDifference>,
 }
 
-impl Sides<'_, '_> {
+impl Differ<'_> {
     /// Compares `group`. Without a range, only its state is compared.
     pub(super) fn compare_group(
         &mut self,
+        sides: &mut [Side<'_>; 2],
         group: &GroupId,
         (state_a, state_b): &(GroupState, GroupState),
         range: Option<IndexRange>,
@@ -163,42 +142,26 @@ impl Sides<'_, '_> {
         };
         let Some(range) = range else { return Ok(counts) };
         std::thread::scope(|scope| {
-            let log_a = self.a.log(scope, group, state_a, range)?;
-            let log_b = self.b.log(scope, group, state_b, range)?;
-            self.compare_logs(&mut counts, (log_a, log_b), meter, observer)
+            let mut logs = [Ahead::default(), Ahead::default()];
+            for ((side, state), log) in sides.iter_mut().zip([state_a, state_b]).zip(&mut logs) {
+                if state.0.is_some() {
+                    *log = side.log(scope, group, range)?;
+                }
+            }
+            let read = read_side_by_side(sides, &mut logs, meter, observer, |_, row| {
+                self.compare_entries(&mut counts, row[0].as_ref(), row[1].as_ref());
+            });
+            read.map_err(|failure| failure.error)
         })?;
         Ok(counts)
-    }
-
-    fn compare_logs(
-        &mut self,
-        counts: &mut GroupDifference,
-        (mut log_a, mut log_b): (Option<Log<'_>>, Option<Log<'_>>),
-        meter: &mut Meter,
-        observer: &mut dyn Observer,
-    ) -> Result<(), Error> {
-        loop {
-            let (next_a, next_b) = (self.a.peek(&mut log_a)?, self.b.peek(&mut log_b)?);
-            let order = match (next_a, next_b) {
-                (None, None) => return Ok(()),
-                (Some(_), None) => Ordering::Less,
-                (None, Some(_)) => Ordering::Greater,
-                (Some(a), Some(b)) => a.cmp(&b),
-            };
-            let a = order.is_le().then(|| self.a.take(&mut log_a)).flatten();
-            let b = order.is_ge().then(|| self.b.take(&mut log_b)).flatten();
-            let bytes = a.as_ref().or(b.as_ref()).map_or(0, |entry| entry.payload_bytes().len());
-            self.compare_entries(counts, a.as_ref(), b.as_ref());
-            meter.entry(bytes as u64, observer)?;
-        }
     }
 
     /// Compares the entries at one index. At least one store has an entry there.
     fn compare_entries(
         &mut self,
         counts: &mut GroupDifference,
-        a: Option<&Entry>,
-        b: Option<&Entry>,
+        a: Option<&EntryRef<'_>>,
+        b: Option<&EntryRef<'_>>,
     ) {
         let (field, index) = match (a, b) {
             (Some(a), Some(b)) => {
@@ -263,7 +226,7 @@ impl Sides<'_, '_> {
 }
 
 /// The value of a field, as it is printed. Binary data is printed as its size and digest.
-fn field_text(entry: &Entry, field: &Field) -> Option<String> {
+fn field_text(entry: &EntryRef<'_>, field: &Field) -> Option<String> {
     let digest = |bytes: &[u8]| {
         let digest = Sha::of(&[bytes]);
         format!("{} bytes, sha256 {digest}", bytes.len())
@@ -274,15 +237,15 @@ fn field_text(entry: &Entry, field: &Field) -> Option<String> {
             Some(code) => format!("{} ({code})", entry.kind.as_str()),
             None => entry.kind.as_str().to_owned(),
         }),
-        Field::Payload => entry.payload.as_deref().map(digest),
-        Field::Extensions => entry.extra.extensions.as_deref().map(digest),
-        Field::AppendedAt => match &entry.extra.appended_at {
+        Field::Payload => entry.payload.map(digest),
+        Field::Extensions => entry.extensions.map(digest),
+        Field::AppendedAt => match &entry.appended_at {
             AppendTime::At(at) => {
                 Some(format!("{}.{:09} s since 1970", at.unix_seconds, at.nanoseconds))
             }
             AppendTime::Absent | AppendTime::Nil => None,
         },
-        Field::Note => Some(digest(&entry.extra.note)),
+        Field::Note => Some(digest(entry.note)),
         Field::Presence => Some(format!("term {}, {}", entry.term, digest(entry.payload_bytes()))),
         Field::State(_) | Field::Snapshot => None,
     }

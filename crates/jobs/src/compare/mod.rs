@@ -35,6 +35,7 @@ pub mod nodes;
 mod outline;
 #[doc(hidden)]
 pub mod recover;
+mod side_by_side;
 mod state_machine;
 pub mod summary;
 
@@ -44,7 +45,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::compare::fields::ComparedFields;
-use crate::compare::group::{GroupState, Side, Sides};
+use crate::compare::group::{Differ, GroupState, Side};
 use crate::event::{EntryCount, Meter, Observer, Phase, Stopped};
 use crate::model::{Findings, GroupId, IndexRange, LogIndex, Order, Selection};
 use crate::store::embedded::WayBack;
@@ -212,14 +213,16 @@ pub fn diff(
     }
     let mut meter =
         Meter::start(Phase::Comparing, None, Some(EntryCount(entries_total)), observer)?;
-    let mut sides =
-        Sides { a: &mut side_a, b: &mut side_b, fields: &fields, first_difference: None };
+    let mut sides = [side_a, side_b];
+    let mut differ = Differ { fields: &fields, first_difference: None };
     let mut differences = Vec::new();
     for (group, states, range) in &parts {
-        differences.push(sides.compare_group(group, states, *range, &mut meter, observer)?);
+        differences
+            .push(differ.compare_group(&mut sides, group, states, *range, &mut meter, observer)?);
     }
     meter.finish(observer)?;
-    let first_difference = sides.first_difference.take();
+    let first_difference = differ.first_difference;
+    let [side_a, side_b] = sides;
     let is_readable = !side_a.unreadable && !side_b.unreadable;
     let are_equal = differences.iter().all(|group| {
         let has_same_indexes =

@@ -44,8 +44,9 @@ use crate::compare::nodes::ahead::GroupsAhead;
 use crate::compare::nodes::merge::LogMerge;
 use crate::compare::nodes::subject::{Entrant, Origin};
 use crate::compare::nodes::verdict::judge;
+use crate::compare::side_by_side::Failure;
 use crate::compare::{Error, chosen_groups};
-use crate::event::{EntryCount, Meter, Observer, Phase, Stopped};
+use crate::event::{EntryCount, Meter, Observer, Phase};
 use crate::model::remedy::{Loss, Procedure, Remedy, Wording};
 use crate::model::{
     Finding, Findings, GroupId, HardStateView, IndexRange, LogIndex, Rule, SnapshotView, Term,
@@ -440,25 +441,6 @@ impl ComparedNode<'_> {
         let has_lost_records = self.has_lost_records();
         let groups = self.content.logs.iter().map(|log| &log.group);
         groups.filter(move |group| !(has_lost_records && group.name().is_some_and(is_placeholder)))
-    }
-}
-
-/// Why comparing the logs failed.
-struct Failure {
-    /// The node that could not be read, if that is the reason.
-    node: Option<usize>,
-    error: Error,
-}
-
-impl From<Error> for Failure {
-    fn from(error: Error) -> Failure {
-        Failure { node: None, error }
-    }
-}
-
-impl From<Stopped> for Failure {
-    fn from(stopped: Stopped) -> Failure {
-        Error::from(stopped).into()
     }
 }
 

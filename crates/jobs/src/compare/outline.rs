@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::decode::meaning;
-use crate::model::{Dialect, Entry, IndexRange, LogIndex, Term};
+use crate::model::{Dialect, EntryRef, IndexRange, LogIndex, Term};
 
 /// Consecutive entries of one term.
 pub(super) type Run = (IndexRange, Term);
@@ -60,7 +60,7 @@ impl<'m> Outliner<'m> {
         }
     }
 
-    pub fn add(&mut self, entry: &Entry) {
+    pub fn add(&mut self, entry: &EntryRef<'_>) {
         let (index, runs) = (entry.index, &mut self.outline.runs);
         match runs.last_mut() {
             Some((range, _)) if index <= range.last() => return,

@@ -13,14 +13,11 @@ use crate::inspect::{
 use crate::model::{
     Dialect, Entry, EntryKind, Fault, GroupId, IndexRange, LogIndex, Selection, Term,
 };
-use crate::store::ahead::read_ahead;
+use crate::store::ahead::Ahead;
 use crate::store::open::memberships;
 use crate::store::servers::decoders::{Decoder, Trail};
 use crate::store::servers::{owner_of_keys, owner_of_requests};
 use crate::store::{HeadPiece, Located, Store};
-
-/// A search sees at least one of so many entries, so that it shows progress and can be stopped.
-const SIFTED_MAX: u64 = 256;
 
 /// A request is joined from its chunks up to this size. The servers' own limits are a megabyte or less.
 pub(super) const JOINED_BYTES_MAX: usize = 64 << 20;
@@ -60,47 +57,10 @@ pub fn show_entries(
         }
         stream.to_skip = range.skipped;
         stream.decoding = decoding_of(store, &group, options);
-        let (search, decoding) =
-            (options.filter.text.as_deref().map(RawSearch::new), stream.decoding);
-        let keep = |index: LogIndex, kind, payload: &[u8]| {
-            index.0.is_multiple_of(SIFTED_MAX)
-                || search.as_ref().is_none_or(|it| it.may_match(decoding, kind, payload))
-        };
-        let can_sift = search.is_some() && decoding.0.is_none();
-        let sifted = can_sift.then(|| store.sifted(&group, range.indexes, &keep)).flatten();
-        let (is_sifted, mut previous) = (sifted.is_some(), None);
-        std::thread::scope(|scope| {
-            let (mut ahead, mut sifted) = (None, sifted);
-            let entries: &mut dyn Iterator<Item = _> = match &mut sifted {
-                Some(sifted) => sifted,
-                None => ahead.insert(read_ahead(scope, store.entries(&group, range.indexes)?)),
-            };
-            for located in entries {
-                flow = match located {
-                    Ok(located) => {
-                        let index = located.entry.index.0;
-                        let before = previous.replace(index).filter(|_| is_sifted);
-                        let count =
-                            before.map_or(1, |before| index.saturating_sub(before).min(SIFTED_MAX));
-                        meter.entries(
-                            EntryCount(count),
-                            count * located.entry.payload_bytes().len() as u64,
-                            observer,
-                        )?;
-                        stream.withheld_bytes = store.withheld_bytes(located.entry.index);
-                        stream.entry(&group, located, range.terms)
-                    }
-                    Err(error) => {
-                        let fault = fault_or_error(error)?;
-                        let is_reported = opening.iter().any(|known| fault.repeats(known));
-                        if is_reported { flow } else { stream.finding(fault) }
-                    }
-                };
-                if flow.is_break() {
-                    break;
-                }
-            }
-            Ok::<_, Error>(())
+        let batches = store.batches(&group, range.indexes)?;
+        flow = std::thread::scope(|scope| {
+            let entries = Ahead::start(scope, batches);
+            stream.log(store, (&group, entries), range.terms, &mut meter, observer)
         })?;
     }
     // With these options only part of the log may have been read. If no entry was found there,
@@ -286,6 +246,57 @@ impl<'v> Stream<'v> {
         }
     }
 
+    /// Passes the selected entries of a group to the visitor, and the damage between them.
+    fn log(
+        &mut self,
+        store: &dyn Store,
+        (group, mut entries): (&GroupId, Ahead<'_>),
+        terms: (Term, Term),
+        meter: &mut Meter,
+        observer: &mut dyn Observer,
+    ) -> Result<ControlFlow<()>, Error> {
+        loop {
+            let positions = match entries.ready() {
+                Ok(ready) if ready.is_empty() => return Ok(ControlFlow::Continue(())),
+                Ok(ready) => entries.advance_to(ready.end),
+                Err(error) => {
+                    let fault = fault_or_error(error)?;
+                    let is_reported =
+                        store.opening_faults().iter().any(|known| fault.repeats(known));
+                    if !is_reported && self.finding(fault).is_break() {
+                        return Ok(ControlFlow::Break(()));
+                    }
+                    continue;
+                }
+            };
+            let batch = entries.batch();
+            for position in positions {
+                let Some(entry) = batch.get(position) else { break };
+                meter.entry(entry.payload_bytes().len() as u64, observer)?;
+                if self.is_at_limit() {
+                    return Ok(ControlFlow::Break(()));
+                }
+                if self.may_match(entry.kind, entry.payload_bytes())
+                    && let Some(located) = batch.located(position)
+                {
+                    self.withheld_bytes = store.withheld_bytes(entry.index);
+                    if self.entry(group, located, terms).is_break() {
+                        return Ok(ControlFlow::Break(()));
+                    }
+                }
+            }
+        }
+    }
+
+    fn is_at_limit(&self) -> bool {
+        self.options.limit.is_some_and(|limit| self.streamed.items >= limit)
+    }
+
+    /// False only if the entry certainly lacks the text of the filter.
+    fn may_match(&self, kind: EntryKind, payload: &[u8]) -> bool {
+        self.search.as_ref().is_none_or(|search| search.may_match(self.decoding, kind, payload))
+    }
+
     /// Passes a finding to the visitor.
     pub(super) fn finding(&mut self, fault: Fault) -> ControlFlow<()> {
         let flow = (self.visit)(EntryItem::Finding(&fault));
@@ -297,9 +308,7 @@ impl<'v> Stream<'v> {
     /// If the filter asks for a key, but it is unknown which key the entry writes, the result is
     /// `None` and the entry is counted as `keyless`.
     fn matching_payload(&mut self, entry: &Entry) -> Option<PayloadView> {
-        let may_match =
-            |search: &RawSearch| search.may_match(self.decoding, entry.kind, entry.payload_bytes());
-        if !self.search.as_ref().is_none_or(may_match) {
+        if !self.may_match(entry.kind, entry.payload_bytes()) {
             return None;
         }
         let (decoding, wanted) = (self.decoding, self.options.wanted());
@@ -351,7 +360,7 @@ impl<'v> Stream<'v> {
         located: Located,
         (first_term, last_term): (Term, Term),
     ) -> ControlFlow<()> {
-        if self.options.limit.is_some_and(|limit| self.streamed.items >= limit) {
+        if self.is_at_limit() {
             return ControlFlow::Break(());
         }
         let Located { entry, place, faults } = located;
@@ -402,10 +411,7 @@ impl<'v> Stream<'v> {
         }
         (self.visit)(EntryItem::Entry(&line))?;
         self.streamed.items += 1;
-        match self.options.limit {
-            Some(limit) if self.streamed.items >= limit => ControlFlow::Break(()),
-            _ => ControlFlow::Continue(()),
-        }
+        if self.is_at_limit() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     }
 }
 

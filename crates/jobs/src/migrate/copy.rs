@@ -1,41 +1,84 @@
-//! Copies the groups of a source into the target, and compares the target with the source.
+//! Writes the groups of a source into the target, and keeps a digest of each batch.
 
-use crate::copy::{Rejection, append};
+use std::time::Duration;
+
+use crate::copy::check_memory_to_encode;
 use crate::event::{EntryCount, Meter, Observer, Phase};
+use crate::migrate::Error;
+use crate::migrate::digest::{BatchDigest, Hasher};
 use crate::migrate::group::Group;
-use crate::migrate::halves::compare_in_halves;
 use crate::migrate::prepare::index_count;
-use crate::migrate::{Compared, Error, Options, TargetMaker};
-use crate::model::{Code, Field, GroupId, IndexRange, LogState, Severity};
-use crate::store::ahead::in_batches;
-use crate::store::redb::{differ_in_style_only, recorded_tables};
+use crate::model::{GroupId, IndexRange};
+use crate::store::ahead::for_each_batch;
 use crate::store::target::Sealed;
-use crate::store::{Format, LogSink, Store, StoreError};
+use crate::store::{EntryBatch, LogSink, Store, StoreError};
 
-/// Copies every group into `sink` and completes the target. A second thread reads ahead in the
-/// source while this thread writes.
-pub(super) fn copy(
-    source: &dyn Store,
-    groups: &[Group],
-    mut sink: Box<dyn LogSink>,
-    observer: &mut dyn Observer,
-) -> Result<Sealed, Error> {
-    let mut meter = Meter::start(Phase::Copying, None, Some(index_count(groups)), observer)?;
-    for group in groups {
-        sink.begin_group(&group.written_as, &group.written_state())?;
-        let (entries, fit) = (group.entries(source, IndexRange::ALL)?, group.fit);
-        in_batches(
-            entries,
-            move |entry| fit.reduce_entry(entry),
-            |batch| {
-                append(sink.as_mut(), batch).map_err(|error| with_group(error, &group.id))?;
-                let bytes = batch.iter().map(|entry| entry.payload_bytes().len() as u64).sum();
-                Ok::<_, Error>(meter.entries(EntryCount(batch.len() as u64), bytes, observer)?)
-            },
-        )?;
+/// A target that is being written. Dropping it removes the target.
+pub(super) struct Copier {
+    sink: Box<dyn LogSink>,
+    /// The digests of each group that was begun.
+    pub(super) digests: Vec<Vec<BatchDigest>>,
+    hasher: Hasher,
+    /// When the creation of the target began, by the monotonic clock.
+    pub(super) started: Duration,
+}
+
+impl Copier {
+    pub(super) fn new(started: Duration, sink: Box<dyn LogSink>) -> Copier {
+        Copier { sink, digests: Vec::new(), hasher: Hasher::default(), started }
     }
-    meter.finish(observer)?;
-    Ok(sink.seal()?)
+
+    pub(super) fn begin_group(&mut self, group: &Group) -> Result<(), StoreError> {
+        self.digests.push(Vec::new());
+        self.sink.begin_group(&group.written_as, &group.written_state())
+    }
+
+    /// Writes the next entries of the current group, which were [reduced](super::fit::Fit::reduce).
+    /// Returns their digest, unless there are none.
+    pub(super) fn append(
+        &mut self,
+        group: &Group,
+        batch: &EntryBatch,
+    ) -> Result<Option<BatchDigest>, StoreError> {
+        let Some(digest) = self.hasher.digest(batch, &group.fit.entry_fields()) else {
+            return Ok(None);
+        };
+        check_memory_to_encode(batch.content_bytes())?;
+        self.sink.append_batch(batch).map_err(|error| with_group(error, &group.id))?;
+        if let Some(digests) = self.digests.last_mut() {
+            digests.push(digest);
+        }
+        Ok(Some(digest))
+    }
+
+    /// Copies the groups that were not begun yet, and completes the target. Returns it with the digests
+    /// of all groups.
+    pub(super) fn finish(
+        mut self,
+        source: &dyn Store,
+        groups: &[Group],
+        observer: &mut dyn Observer,
+    ) -> Result<(Sealed, Vec<Vec<BatchDigest>>), Error> {
+        let mut meter = Meter::start(Phase::Copying, None, Some(index_count(groups)), observer)?;
+        let mut report = |digest: &BatchDigest| {
+            meter.entries(EntryCount(digest.entries), digest.payload_bytes, observer)
+        };
+        self.digests.iter().flatten().try_for_each(&mut report)?;
+        for group in groups.iter().skip(self.digests.len()) {
+            self.begin_group(group)?;
+            for_each_batch(group.batches(source, IndexRange::ALL)?, |batch| {
+                if let Some(error) = batch.take_error() {
+                    return Err(Error::from(error));
+                }
+                if let Some(digest) = self.append(group, batch)? {
+                    report(&digest)?;
+                }
+                Ok(())
+            })?;
+        }
+        meter.finish(observer)?;
+        Ok((self.sink.seal()?, self.digests))
+    }
 }
 
 /// Tags a fault with the source's name for the group. In the target, the group may be unnamed.
@@ -43,95 +86,5 @@ fn with_group(error: StoreError, group: &GroupId) -> StoreError {
     match error {
         StoreError::Fault(fault) if fault.group.is_none() => fault.in_group(group).into(),
         other => other,
-    }
-}
-
-/// Opens the written target with `maker` and compares every field of every entry and state with the
-/// source.
-pub(super) fn compare(
-    source: &dyn Store,
-    groups: &[Group],
-    sealed: &Sealed,
-    (options, maker): (&Options, &dyn TargetMaker),
-    observer: &mut dyn Observer,
-) -> Result<Compared, Rejection> {
-    let mut meter = Meter::start(Phase::Comparing, None, Some(index_count(groups)), observer)?;
-    let options = &with_recorded_tables(source, groups, options);
-    let target = maker.reopen(options, &sealed.partial()).map_err(Rejection::of_target)?;
-    check_target(target.as_ref(), groups, options)?;
-    let mut compared = Compared { entries: 0, state_keys: 0, equal: true };
-    for group in groups {
-        let expected = group.written_state();
-        let mut written = target.state(&group.written_as).map_err(Rejection::of_target)?;
-        if options.to == Format::Redb && differ_in_style_only(&expected.note, &written.note) {
-            written.note = expected.note.clone();
-        }
-        compare_states(&expected, &written, group).map_err(|found| found.in_group(&group.id))?;
-        compared.state_keys += expected.stable.len() as u64;
-        compare_in_halves((source, target.as_ref()), group, &mut |count, bytes| {
-            compared.entries += count.0;
-            meter.entries(count, bytes, observer)
-        })
-        .map_err(|found| found.in_group(&group.id))?;
-    }
-    meter.finish(observer)?;
-    Ok(compared)
-}
-
-/// A rollback is read in the tables of its program, whatever a search would find in the file.
-fn with_recorded_tables(source: &dyn Store, groups: &[Group], options: &Options) -> Options {
-    let mut options = options.clone();
-    let is_one_file = options.to == Format::Redb && options.sink.redb_files.is_none();
-    let groups = groups.iter().filter(|_| source.format() == Format::FastLog && is_one_file);
-    let mut tables = groups.map(|group| recorded_tables(&group.written_state()));
-    if let Some(Some(first)) = tables.next()
-        && tables.all(|other| other.as_ref() == Some(&first))
-    {
-        options.sink.redb = first;
-    }
-    options
-}
-
-/// Checks that the target was recognised as the chosen format, has no fault, and has exactly the
-/// groups that were written.
-fn check_target(target: &dyn Store, groups: &[Group], options: &Options) -> Result<(), Rejection> {
-    let different = |difference| Err(Rejection::Different(difference));
-    if target.format() != options.to {
-        return different(format!("it is detected as {}", target.format()));
-    }
-    // A very large term looks like one in the wrong byte order (R125), but the state is compared.
-    let mut faults =
-        target.opening_faults().iter().filter(|fault| fault.code != Code::IMPOSSIBLE_STATE);
-    if let Some(fault) = faults.find(|fault| fault.severity > Severity::Info) {
-        return different(fault.to_string());
-    }
-    let mut present = target.groups().map_err(Rejection::of_target)?;
-    // A single-log format always has one group, even if the source has none. That group must then
-    // be empty.
-    if groups.is_empty() && present == [GroupId::Unnamed] {
-        let state = target.state(&GroupId::Unnamed).map_err(Rejection::of_target)?;
-        let is_empty = state.bounds.is_none() && state.stable.is_empty();
-        present.retain(|_| !is_empty);
-    }
-    if present.iter().ne(groups.iter().map(|group| &group.written_as)) {
-        return different(format!("{} groups instead of {}", present.len(), groups.len()));
-    }
-    Ok(())
-}
-
-/// Compares a group's state in the target with the expected state.
-fn compare_states(expected: &LogState, written: &LogState, group: &Group) -> Result<(), Rejection> {
-    let differences = expected.differences(written, &group.fit.state_fields());
-    let is_allowed = |field: &Field, is_added: bool| {
-        is_added && group.fit.may_add_keys() && matches!(field, Field::State(_))
-    };
-    // `a` is the expected value, and `b` the written one.
-    match differences.into_iter().find(|found| !is_allowed(&found.field, found.a.is_none())) {
-        None => Ok(()),
-        Some(found) => {
-            let shown = |value: Option<String>| value.unwrap_or_else(|| "nothing".to_owned());
-            let (field, expected, written) = (found.field, shown(found.a), shown(found.b));
-            Err(Rejection::Different(format!("{field}: {written} instead of {expected}")))
-        }
     }
 }

@@ -3,10 +3,11 @@
 
 use crate::migrate::LossKind;
 use crate::model::{
-    Candidate, Entry, EntryFields, EntryKind, LogState, SharedBytes, StateFields, TimeForm, Vote,
+    Candidate, EntryFields, EntryKind, EntryRef, FlatEntry, LogState, SharedBytes, StateFields,
+    TimeForm, Vote,
 };
-use crate::store::codec::{HASHICORP_KINDS, convert_append_time, kind_code, kind_of};
-use crate::store::{Profile, VoteForm};
+use crate::store::codec::{HASHICORP_KINDS, code_of_kind, convert_append_time, kind_of};
+use crate::store::{EntryBatch, Profile, VoteForm};
 
 /// A format stores the kind of an entry as a numeric code. If the target does not support a kind,
 /// the entry keeps its code from the source, but with this bit set.
@@ -45,19 +46,19 @@ impl Fit {
     }
 
     /// Calls `lose` for each part of `entry` that is lost.
-    pub(super) fn entry_losses(&self, entry: &Entry, mut lose: impl FnMut(LossKind)) {
+    pub(super) fn entry_losses(&self, entry: &EntryRef<'_>, mut lose: impl FnMut(LossKind)) {
         let holds = &self.target.holds;
         // A row in a codec that raftlog cannot read has its term inside.
         if !holds.terms && !self.keeps_encoding {
             lose(LossKind::TERM);
         }
-        if !holds.appended_at && entry.extra.appended_at.instant().is_some() {
+        if !holds.appended_at && entry.appended_at.instant().is_some() {
             lose(LossKind::APPENDED_AT);
         }
-        if !holds.extensions && entry.extra.extensions.as_ref().is_some_and(|it| !it.is_empty()) {
+        if !holds.extensions && entry.extensions.is_some_and(|bytes| !bytes.is_empty()) {
             lose(LossKind::EXTENSIONS);
         }
-        if !self.keeps_encoding && !entry.extra.note.is_empty() {
+        if !self.keeps_encoding && !entry.note.is_empty() {
             lose(LossKind::UNKNOWN_FIELDS);
         }
     }
@@ -95,8 +96,18 @@ impl Fit {
             && (!self.stores_kind_as_code() || code.is_none_or(is_of_kind))
     }
 
-    /// Removes from `entry` what the target cannot hold, and converts the form of its append time.
-    pub(super) fn reduce_entry(&self, entry: &mut Entry) {
+    /// Removes from each entry what the target cannot hold, and converts the form of its append time.
+    pub(super) fn reduce(&self, batch: &mut EntryBatch) {
+        batch.entries_mut().for_each(|entry| self.reduce_entry(entry));
+        if let Some(form) = self.time_form.filter(|_| self.target.holds.time_form_matters) {
+            batch.convert(|mut located| {
+                convert_append_time(&mut located.entry, form);
+                Ok(located)
+            });
+        }
+    }
+
+    fn reduce_entry<Bytes: Default>(&self, entry: &mut FlatEntry<Bytes>) {
         let holds = &self.target.holds;
         if !self.keeps_kind(entry.kind, entry.kind_code) {
             entry.kind = EntryKind::Unknown;
@@ -106,19 +117,16 @@ impl Fit {
         }
         // An entry that a program has appended to a FastLog has a kind, but no number for it.
         if entry.kind_code.is_none() && self.stores_kind_as_code() {
-            entry.kind_code = kind_code(entry).ok().map(u32::from);
+            entry.kind_code = code_of_kind(entry.kind, None).ok().map(u32::from);
         }
         if !holds.appended_at {
-            entry.extra.appended_at = Default::default();
+            entry.appended_at = Default::default();
         }
         if !holds.extensions {
-            entry.extra.extensions = None;
+            entry.extensions = None;
         }
         if !self.keeps_encoding {
-            entry.extra.note = SharedBytes::default();
-        }
-        if let Some(form) = self.time_form.filter(|_| holds.time_form_matters) {
-            convert_append_time(entry, form);
+            entry.note = Bytes::default();
         }
     }
 

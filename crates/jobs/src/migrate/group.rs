@@ -9,10 +9,9 @@ use crate::migrate::append_times::AppendTimeCounts;
 use crate::migrate::fit::Fit;
 use crate::migrate::{GroupPlan, LossKind, Options};
 use crate::model::{
-    Code, Entry, Fault, GroupId, HeadRun, IndexRange, LogId, LogIndex, LogState, Severity,
-    SnapshotNote,
+    Code, EntryRef, GroupId, HeadRun, IndexRange, LogId, LogIndex, LogState, Severity, SnapshotNote,
 };
-use crate::store::{Entries, Profile, SpaceEstimator, Store, StoreError};
+use crate::store::{Batches, Profile, SpaceEstimator, Store, StoreError};
 
 /// A group of the source. Add all entries in order, then call [`Group::finish`]. After that the
 /// fields and methods describe what is written and what is lost.
@@ -99,19 +98,21 @@ impl Group {
         self.state.bounds
     }
 
-    /// Whether counting the losses requires reading entry contents.
-    pub(super) fn needs_contents(&self) -> bool {
-        !self.fit.holds_every_entry() || self.target.holds.time_form_matters
+    /// Whether the losses and the space can be counted only entry by entry, and not from runs.
+    pub(super) fn needs_each_entry(&self) -> bool {
+        !self.fit.holds_every_entry()
+            || self.target.holds.time_form_matters
+            || !self.space_grows_with_length()
     }
 
     /// Adds the next entry with its contents.
-    pub(super) fn add_entry(&mut self, entry: &Entry) {
+    pub(super) fn add_entry(&mut self, entry: &EntryRef<'_>) {
         let losses = &mut self.losses;
         self.fit.entry_losses(entry, |name| *losses.entry(name).or_default() += 1);
         if self.target.holds.time_form_matters {
-            self.time_counts.add(entry.extra.appended_at, self.fit.time_form);
+            self.time_counts.add(entry.appended_at, self.fit.time_form);
         }
-        self.add_run(&HeadRun::single(&entry.head(None)));
+        self.add_run(&HeadRun::single(&entry.head()));
     }
 
     /// Adds the next entries, which have the same term and kind. Returns false, and adds nothing,
@@ -123,7 +124,7 @@ impl Group {
         let other_bytes = run.encoded_bytes.saturating_sub(run.payload_bytes);
         let longest_bytes = run.payload_bytes_max.saturating_add(other_bytes);
         let bytes_max = self.target.entry_bytes_max;
-        if count > 1 && (longest_bytes > bytes_max || !self.space_grows_with_length()) {
+        if count > 1 && longest_bytes > bytes_max {
             return false;
         }
         let first = run.range.first();
@@ -137,9 +138,12 @@ impl Group {
             self.unfit_reason = None;
             self.last_hole = Some(hole);
         }
-        // `entry_bytes` includes the overhead of one entry only, so add that of the others.
-        let overhead_bytes = self.space.entry_bytes(0).saturating_mul(count - 1);
-        let target_bytes = self.space.entry_bytes(run.encoded_bytes).saturating_add(overhead_bytes);
+        let mut target_bytes = self.space.entry_bytes(run.encoded_bytes);
+        if count > 1 {
+            // `entry_bytes` includes the overhead of one entry only, so add that of the others.
+            let overhead_bytes = self.space.entry_bytes(0).saturating_mul(count - 1);
+            target_bytes = target_bytes.saturating_add(overhead_bytes);
+        }
         let written = &mut self.written;
         written.first.get_or_insert(first);
         written.last = Some(run.range.last());
@@ -230,19 +234,22 @@ impl Group {
         IndexRange::new(first, IndexRange::ALL.last()).unwrap_or(IndexRange::ALL)
     }
 
-    /// The entries in `range` that are copied. An incomplete last write is no entry, and the plan has
-    /// reported it.
-    pub(super) fn entries<'s>(
+    /// The entries in `range` that are copied, as the target can hold them. An
+    /// incomplete last write is neither an entry nor an error, and the plan has reported it.
+    pub(super) fn batches<'s>(
         &self,
         source: &'s dyn Store,
         range: IndexRange,
-    ) -> Result<Entries<'s>, StoreError> {
-        let is_torn =
-            |fault: &Fault| fault.code == Code::TORN_WRITE && fault.severity < Severity::Error;
-        let all = source.entries(&self.id, self.range().intersection(range).unwrap_or(range))?;
-        Ok(Box::new(
-            all.filter(move |read| !matches!(read, Err(StoreError::Fault(it)) if is_torn(it))),
-        ))
+    ) -> Result<Batches<'s>, StoreError> {
+        let mut fill =
+            source.batches(&self.id, self.range().intersection(range).unwrap_or(range))?;
+        let fit = self.fit;
+        Ok(Box::new(move |batch| {
+            let is_last = fill(batch);
+            batch.retain_errors(|error| !is_torn_write(error));
+            fit.reduce(batch);
+            is_last
+        }))
     }
 
     /// Upper bound on the space that the group needs in the target.
@@ -260,6 +267,11 @@ impl Group {
             state_keys: self.fit.reduced_state(&self.state).stable.len() as u64,
         }
     }
+}
+
+fn is_torn_write(error: &StoreError) -> bool {
+    let StoreError::Fault(fault) = error else { return false };
+    fault.code == Code::TORN_WRITE && fault.severity < Severity::Error
 }
 
 /// Whether the snapshot covers all of `hole`.

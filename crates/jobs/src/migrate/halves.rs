@@ -1,5 +1,5 @@
-//! Compares the entries of a group on two threads. Each reads its half from both stores, so no entry
-//! passes from one thread to the other.
+//! Compares the entries of a group in the target with their digests, on two threads. Each reads its own
+//! half, so no entry passes from one thread to the other.
 
 use std::panic::resume_unwind;
 use std::sync::mpsc::channel;
@@ -8,29 +8,71 @@ use std::thread::{Builder, scope};
 
 use crate::copy::{Rejection, compare_entries};
 use crate::event::{EntryCount, Stopped};
-use crate::migrate::fit::Fit;
+use crate::migrate::digest::{BatchDigest, Hasher};
 use crate::migrate::group::Group;
-use crate::model::{IndexRange, LogIndex};
-use crate::store::{Entries, Store};
-
-/// Equal entries are reported when they are this many, or have this many bytes. A group that needs
-/// only one report is not worth a thread.
-const STEP: (u64, u64) = (4_096, 1 << 20);
+use crate::model::{EntryFields, IndexRange, LogIndex};
+use crate::store::ahead::Ahead;
+use crate::store::{Batches, Store, StoreError};
 
 /// Takes a number of equal entries, and the bytes of their payloads.
 type Report<'r> = dyn FnMut(EntryCount, u64) -> Result<(), Stopped> + 'r;
 
 /// Compares every field of the entries of `group`. Of two differences, the earlier one is returned.
 pub(super) fn compare_in_halves(
-    stores: (&dyn Store, &dyn Store),
+    (source, target): (&dyn Store, &dyn Store),
     group: &Group,
+    digests: &[BatchDigest],
     report: &mut Report<'_>,
 ) -> Result<(), Rejection> {
-    let Some([front, back]) = halves(group) else {
-        return Part::of(stores, group, IndexRange::ALL)?.compare(report);
+    match compare_digests(target, group, digests, report) {
+        Ok(()) => Ok(()),
+        Err(Stop::Rejected(rejection)) => Err(rejection),
+        Err(Stop::Mismatch(range)) => {
+            let fields = group.fit.entry_fields();
+            let expected = Ahead::without_thread(group.batches(source, range)?);
+            let written = target.entries(&group.written_as, range).map_err(Rejection::of_target)?;
+            compare_entries(expected, written, &fields, |_| Ok(()))?;
+            // A disk or memory that gives two answers cannot be trusted with the log.
+            Err(Rejection::Different(format!(
+                "the entries from {} on differed when they were first read, but not when they were read again",
+                range.first()
+            )))
+        }
+    }
+}
+
+/// Why a comparison of digests has ended early.
+enum Stop {
+    /// The target differs somewhere in this range, which has at most one batch of the source.
+    Mismatch(IndexRange),
+    Rejected(Rejection),
+}
+
+impl From<Stopped> for Stop {
+    fn from(stopped: Stopped) -> Stop {
+        Stop::Rejected(stopped.into())
+    }
+}
+
+impl Stop {
+    fn unreadable(error: StoreError) -> Stop {
+        Stop::Rejected(Rejection::of_target(error))
+    }
+}
+
+fn compare_digests(
+    target: &dyn Store,
+    group: &Group,
+    digests: &[BatchDigest],
+    report: &mut Report<'_>,
+) -> Result<(), Stop> {
+    let (front_digests, back_digests) = digests.split_at(digests.len() / 2);
+    let Some([front, back]) = front_digests.last().and_then(|last| split_after(last.range.last()))
+    else {
+        return Part::of(target, group, IndexRange::ALL, digests)?.compare(report);
     };
-    let front = Part::of(stores, group, front)?;
-    let back = Mutex::new(Some(Part::of(stores, group, back)?));
+    let front = Part::of(target, group, front, front_digests)?;
+    let back = Mutex::new(Some(Part::of(target, group, back, back_digests)?));
     // This thread does it in the end if the system refuses to start another.
     let compare_back = |report: &mut Report<'_>| {
         let back = back.lock().unwrap_or_else(PoisonError::into_inner).take();
@@ -55,44 +97,72 @@ pub(super) fn compare_in_halves(
 }
 
 /// Two ranges that cover all indexes, so that an entry which the target should not have is found.
-fn halves(group: &Group) -> Option<[IndexRange; 2]> {
-    let plan = group.plan();
-    if plan.entries <= STEP.0 && plan.payload_bytes <= STEP.1 {
-        return None;
-    }
-    let middle = LogIndex(plan.first_index?.0.midpoint(plan.last_index?.0));
+fn split_after(middle: LogIndex) -> Option<[IndexRange; 2]> {
     let all = IndexRange::ALL;
     Some([IndexRange::new(all.first(), middle)?, IndexRange::new(middle.next()?, all.last())?])
 }
 
-/// The entries of a range in both stores.
+/// The entries of a range in the target, and the digests that they should have.
 struct Part<'s> {
-    expected: Entries<'s>,
-    written: Entries<'s>,
-    fit: Fit,
+    range: IndexRange,
+    written: Batches<'s>,
+    digests: &'s [BatchDigest],
+    fields: EntryFields,
 }
 
 impl<'s> Part<'s> {
     fn of(
-        (source, target): (&'s dyn Store, &'s dyn Store),
+        target: &'s dyn Store,
         group: &Group,
         range: IndexRange,
-    ) -> Result<Part<'s>, Rejection> {
-        let written = target.entries(&group.written_as, range).map_err(Rejection::of_target)?;
-        Ok(Part { expected: group.entries(source, range)?, written, fit: group.fit })
+        digests: &'s [BatchDigest],
+    ) -> Result<Part<'s>, Stop> {
+        let written = target.batches(&group.written_as, range).map_err(Stop::unreadable)?;
+        Ok(Part { range, written, digests, fields: group.fit.entry_fields() })
     }
 
-    fn compare(self, report: &mut Report<'_>) -> Result<(), Rejection> {
-        let Part { expected, written, fit } = self;
-        let (mut count, mut bytes) = (0, 0);
-        let expected = (expected, |entry: &mut _| fit.reduce_entry(entry));
-        compare_entries(expected, written, &fit.entry_fields(), |payload_bytes| {
-            (count, bytes) = (count + 1, bytes + payload_bytes);
-            if count < STEP.0 && bytes < STEP.1 {
-                return Ok(());
+    fn compare(self, report: &mut Report<'_>) -> Result<(), Stop> {
+        let Part { range, written, digests, fields } = self;
+        let mismatch = |first, last| Stop::Mismatch(IndexRange::new(first, last).unwrap_or(range));
+        let mut written = Ahead::without_thread(written);
+        let mut hasher = Hasher::default();
+        let mut first_unchecked = range.first();
+        for digest in digests {
+            let last = digest.range.last();
+            hash_next(&mut written, digest.entries, &fields, &mut hasher)
+                .map_err(Stop::unreadable)?;
+            if hasher.finish() != digest.hash {
+                return Err(mismatch(first_unchecked, last));
             }
-            report(EntryCount(std::mem::take(&mut count)), std::mem::take(&mut bytes))
-        })?;
-        Ok(report(EntryCount(count), bytes)?)
+            first_unchecked = last.next().unwrap_or(last);
+            report(EntryCount(digest.entries), digest.payload_bytes)?;
+        }
+        let surplus = written.ready().map_err(Stop::unreadable)?;
+        if surplus.is_empty() { Ok(()) } else { Err(mismatch(first_unchecked, range.last())) }
     }
+}
+
+/// Hashes the next `count` entries, or all that are left. The batches of the target need not end where
+/// those of the source did.
+fn hash_next(
+    written: &mut Ahead<'_>,
+    count: u64,
+    fields: &EntryFields,
+    hasher: &mut Hasher,
+) -> Result<(), StoreError> {
+    let mut left = usize::try_from(count).unwrap_or(usize::MAX);
+    while left > 0 {
+        let ready = written.ready()?;
+        if ready.is_empty() {
+            break;
+        }
+        let positions = written.advance_to(ready.start + left.min(ready.len()));
+        left -= positions.len();
+        for position in positions {
+            if let Some(entry) = written.batch().get(position) {
+                hasher.add(&entry, fields);
+            }
+        }
+    }
+    Ok(())
 }

@@ -1,5 +1,5 @@
-//! Converts the logs of a store to another format, in four steps: plan, copy, compare, publish. To
-//! publish a target is to give it its final name.
+//! Converts the logs of a store to another format, in four steps: plan, copy, compare, publish. The
+//! first two share one pass over the source. To publish a target is to give it its final name.
 //!
 //! [`Request`] makes the choices that depend on the source.
 //!
@@ -24,8 +24,11 @@
 //! ```
 
 mod append_times;
+mod comparison;
 mod copy;
 mod decoded;
+mod digest;
+mod early_copy;
 mod fit;
 mod formats;
 mod group;
@@ -47,6 +50,7 @@ use std::path::{Path, PathBuf};
 
 use crate::copy::Rejection;
 use crate::event::{Observer, Stopped};
+use crate::migrate::copy::Copier;
 use crate::migrate::other_tables::Sharing;
 use crate::migrate::prepare::{Prepared, prepare};
 use crate::model::{Code, Findings, GroupId, TimeForm};
@@ -271,8 +275,8 @@ impl From<Stopped> for Error {
     }
 }
 
-/// Migrates an opened source. The plan, with all losses, is made before a target is created. A dry
-/// run stops there. `maker` creates the target, and reopens it for the comparison.
+/// Migrates an opened source. The copy may begin while the plan is made, unless a refusal is already
+/// certain. A dry run only plans. `maker` creates the target, and reopens it for the comparison.
 ///
 /// # Errors
 /// See [`Error`]. A target that is inside its source, or contains it, is refused. On any error
@@ -347,17 +351,24 @@ fn run_job(
     let target = target.with_permissions_of(owner)?;
     let files = source.store.files().iter().map(|file| file.path.as_path());
     let source_files = SourceFiles::read(files.chain(sharing.second_source()), &target);
-    let Prepared { groups, outcome, .. } = prepare(task, sharing, &target, observer)?;
+    let (Prepared { groups, outcome, .. }, early_copy) = prepare(task, sharing, &target, observer)?;
     let mut outcome = sharing.check_space(outcome)?;
     if options.dry_run {
         return Ok(outcome);
     }
-    let start = clock.monotonic();
-    let sink = sharing.create((options, maker), target.clone(), observer)?;
-    let sealed = copy::copy(source.store, &groups, sink, observer)?;
+    let copier = match early_copy.confirm(&groups)? {
+        Some(copier) => copier,
+        None => Copier::new(
+            clock.monotonic(),
+            sharing.create((options, maker), target.clone(), observer)?,
+        ),
+    };
+    let start = copier.started;
+    let (sealed, digests) = copier.finish(source.store, &groups, observer)?;
     let elapsed = clock.monotonic().saturating_sub(start);
     outcome.migration.copied = Some(Copied::new(&outcome.migration.plan, &sealed, elapsed));
-    match copy::compare(source.store, &groups, &sealed, (options, maker), observer) {
+    match comparison::compare(source.store, &groups, &digests, &sealed, (options, maker), observer)
+    {
         Ok(compared) => outcome.migration.compared = Some(compared),
         Err(Rejection::Failed(error)) => return Err(error.into()),
         Err(Rejection::Different(difference)) => {

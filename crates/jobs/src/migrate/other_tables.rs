@@ -232,6 +232,11 @@ impl Sharing {
         }
     }
 
+    /// Whether [`Sharing::create`] copies other tables into the target.
+    pub(super) fn begins_with_other_tables(&self) -> bool {
+        matches!(self, Sharing::Keep(_) | Sharing::Join { .. })
+    }
+
     /// Creates the target for the log.
     pub(super) fn create(
         &self,

@@ -1,25 +1,26 @@
 //! Plans a migration: reads the source and works out what will be written and what will be lost.
-//! This module writes nothing.
+//! It offers the entries that it reads to an [`EarlyCopy`].
 
 use std::collections::BTreeMap;
 
 use crate::event::{EntryCount, Meter, Observer, Phase};
 use crate::migrate::append_times::AppendTimeCounts;
+use crate::migrate::early_copy::EarlyCopy;
 use crate::migrate::group::Group;
 use crate::migrate::other_tables::Sharing;
 use crate::migrate::{
     ACCEPTABLE, Error, Loss, LossKind, Migration, Options, Outcome, Plan, Source, Task,
     state_machine, unmigrated_snapshots_note, unread,
 };
-use crate::model::{Code, Findings, IndexRange, LogState, Rule};
+use crate::model::{Code, Findings, GroupId, IndexRange, LogState, Rule, Severity};
 use crate::node::{EntryVisitor, Reader};
 use crate::rules::Surroundings;
 use crate::store::embedded::{fold_records, record_departure};
 use crate::store::open::note_in_target;
 use crate::store::target::Target;
 use crate::store::{
-    ENCRYPTED_PAYLOADS, Format, Input, Level, Owner, Profile, Recognised, SUPERSEDED_RECORDS,
-    SpaceEstimator, StoreError,
+    BatchListener, ENCRYPTED_PAYLOADS, EntryBatch, Format, Input, Owner, Profile, Recognised,
+    SUPERSEDED_RECORDS, SpaceEstimator, StoreError,
 };
 use crate::vfs::parent_of;
 
@@ -37,12 +38,12 @@ pub(super) struct Prepared {
 /// # Errors
 /// `Findings`, `Unfit`, `TimeForm`, `Refused` and `Space` mean that the migration must not begin.
 /// They contain the plan. Other errors mean that the source cannot be read.
-pub(super) fn prepare(
-    task @ Task { options, server, maker, .. }: Task<'_>,
+pub(super) fn prepare<'t>(
+    task @ Task { options, maker, .. }: Task<'t>,
     sharing: &Sharing,
-    target: &Target,
+    target: &'t Target,
     observer: &mut dyn Observer,
-) -> Result<Prepared, Error> {
+) -> Result<(Prepared, EarlyCopy<'t>), Error> {
     let profile = maker.profile(options, target.path())?;
     let mut planner = Planner::new(task, sharing, target, profile)?;
     if planner.groups.len() > 1 && !profile.holds.many_groups {
@@ -55,15 +56,20 @@ pub(super) fn prepare(
         let written = (&group.written_as, &group.written_state());
         maker.refuse_group(options, target.path(), written)?;
     }
-    planner.read(observer)?;
+    let mut early_copy = EarlyCopy::new(task, target, planner.room_for_early_copy(sharing));
+    let mut observer = early_copy.progress(observer);
+    planner.read(&mut early_copy, &mut observer)?;
     sharing.add_to_plan(&mut planner.plan, target);
-    planner.finish().check(options, server, target)
+    let server = planner.server;
+    Ok((planner.finish().check(options, server, target)?, early_copy))
 }
 
 /// Collects the parts of a plan while the source is read.
 struct Planner<'p> {
     source: Source<'p>,
     options: &'p Options,
+    /// The program that must be able to read the append times as they are.
+    server: Option<Owner>,
     groups: Vec<Group>,
     /// Losses that concern the whole store, not one group.
     losses: BTreeMap<LossKind, u64>,
@@ -153,17 +159,53 @@ impl<'p> Planner<'p> {
             space_free_bytes: target.fs().free_bytes(parent_of(target.path())).ok().flatten(),
         };
         let findings = Findings::default();
-        Ok(Planner { source, options, groups, losses, objection, findings, plan, space })
+        let server = task.server.filter(|_| options.time_form.is_none());
+        Ok(Planner { source, options, server, groups, losses, objection, findings, plan, space })
+    }
+
+    /// How many bytes of entries may be written before the plan is complete. `None` if nothing may.
+    fn room_for_early_copy(&self, sharing: &Sharing) -> Option<u64> {
+        let store = self.source.store;
+        let errors =
+            store.opening_faults().iter().filter(|fault| fault.severity == Severity::Error);
+        let is_refused = self.expects_refusal(errors.map(|fault| fault.code));
+        if self.options.dry_run || is_refused || sharing.begins_with_other_tables() {
+            return None;
+        }
+        // A target that the plan will refuse for its size must not fill the disk first.
+        let source_bytes: u64 = store.files().iter().map(|file| file.size_bytes).sum();
+        let contents_bytes =
+            self.groups.iter().map(Group::target_bytes).fold(source_bytes, u64::saturating_add);
+        let needed_bytes = self.space.at_most_bytes(index_count(&self.groups).0, contents_bytes);
+        let has_room = self.plan.space_free_bytes.is_none_or(|free| free >= needed_bytes);
+        has_room.then_some(source_bytes)
+    }
+
+    /// Whether the plan so far, or one of these `errors`, stands against the migration.
+    fn expects_refusal(&self, mut errors: impl Iterator<Item = Code>) -> bool {
+        self.objection.is_some()
+            || errors.any(|code| is_refused(code, self.options))
+            || self.losses.keys().any(|loss| !is_accepted_loss(*loss, self.options))
+            || self.groups.iter().any(|group| stands_against(group, self.options))
     }
 
     /// Reads the source, checks it as `verify` does, and counts what would be lost.
-    fn read(&mut self, observer: &mut dyn Observer) -> Result<(), Error> {
+    fn read(
+        &mut self,
+        early_copy: &mut EarlyCopy<'_>,
+        observer: &mut dyn Observer,
+    ) -> Result<(), Error> {
         let Source { store, snapshots, .. } = self.source;
         // Only the log is copied, so its place does not matter.
         let description = &Recognised::of("".as_ref(), store.format());
         let source = Input { store, description, snapshots };
-        let mut reader = Reader::new(source, Level::Full, self.options.group.as_ref(), observer)?;
-        reader.is_for_copy = true;
+        // If single entries can cause a loss, they are copied only after they were counted.
+        let copies_in_check =
+            early_copy.is_active && !self.groups.iter().any(Group::needs_each_entry);
+        let offer: &mut BatchListener<'_> =
+            &mut |id: &GroupId, batch: &mut EntryBatch| early_copy.offer(&self.groups, id, batch);
+        let listener = copies_in_check.then_some(offer);
+        let mut reader = Reader::for_copy(source, self.options.group.as_ref(), listener, observer)?;
         let counts = &reader.check_stats.counts;
         let counted_losses = [
             (SUPERSEDED_RECORDS, LossKind::SUPERSEDED_RECORDS),
@@ -173,30 +215,13 @@ impl<'p> Planner<'p> {
             let count = counts.get(key).filter(|count| **count > 0);
             self.losses.extend(count.map(|count| (name, *count)));
         }
+        if self.expects_refusal(reader.damage.findings.codes_in_error()) {
+            early_copy.abandon();
+        }
         let mut meter =
             Meter::start(Phase::Reading, None, Some(index_count(&self.groups)), observer)?;
-        for group in &mut self.groups {
-            let keeps_encoding = group.fit.keeps_encoding;
-            let adjust = |surroundings: &mut Surroundings| {
-                // Some programs may write a lower term after a higher one. A target that does not
-                // preserve the source's schema is meant for other programs, which reject decreasing
-                // terms.
-                surroundings.terms_may_fall &= keeps_encoding;
-                // The source's library may refuse to append after a hole (missing indexes), but
-                // nothing is appended here. `Group` checks whether the target can hold the hole.
-                surroundings.is_gapless = false;
-            };
-            let (id, state) = (group.id.clone(), reader.state(&group.id)?);
-            let log = if group.needs_contents() {
-                let mut visit = |entry: &_| group.add_entry(entry);
-                let visitor = EntryVisitor::Entry(&mut visit);
-                reader.log(id, state, &adjust, visitor, &mut meter, observer)?
-            } else {
-                let mut visit = |run: &_| group.add_run(run);
-                let visitor = EntryVisitor::Run(&mut visit);
-                reader.log(id, state, &adjust, visitor, &mut meter, observer)?
-            };
-            group.finish(log.state.snapshot.as_ref());
+        for position in 0..self.groups.len() {
+            self.read_group(position, &mut reader, early_copy, &mut meter, observer)?;
         }
         meter.finish(observer)?;
         self.findings.merge(reader.damage.findings);
@@ -214,6 +239,59 @@ impl<'p> Planner<'p> {
         Ok(())
     }
 
+    fn read_group(
+        &mut self,
+        position: usize,
+        reader: &mut Reader<'_>,
+        early_copy: &mut EarlyCopy<'_>,
+        meter: &mut Meter,
+        observer: &mut dyn Observer,
+    ) -> Result<(), Error> {
+        let Planner { groups, options, server, .. } = self;
+        let group = &mut groups[position];
+        let keeps_encoding = group.fit.keeps_encoding;
+        let adjust = |surroundings: &mut Surroundings| {
+            // Some programs may write a lower term after a higher one. A target that does not
+            // preserve the source's schema is meant for other programs, which reject decreasing
+            // terms.
+            surroundings.terms_may_fall &= keeps_encoding;
+            // The source's library may refuse to append after a hole (missing indexes), but
+            // nothing is appended here. `Group` checks whether the target can hold the hole.
+            surroundings.is_gapless = false;
+        };
+        let id = group.id.clone();
+        let state = reader.state(&id)?;
+        let log = if group.needs_each_entry() {
+            let mut visit = |batch: &mut EntryBatch| {
+                let group = &mut groups[position];
+                batch.entries().for_each(|entry| group.add_entry(&entry));
+                let has_unreadable_times =
+                    server.is_some_and(|server| group.time_counts.unreadable_by(server).is_some());
+                if has_unreadable_times || stands_against(group, options) {
+                    early_copy.abandon();
+                }
+                early_copy.offer(groups, &id, batch);
+            };
+            reader.log(
+                id.clone(),
+                state,
+                &adjust,
+                EntryVisitor::Batch(&mut visit),
+                meter,
+                observer,
+            )?
+        } else {
+            let mut visit = |run: &_| group.add_run(run);
+            reader.log(id, state, &adjust, EntryVisitor::Run(&mut visit), meter, observer)?
+        };
+        // Whatever its finding says, an unreadable entry must not simply be missing from the target.
+        if log.is_damaged {
+            early_copy.abandon();
+        }
+        groups[position].finish(log.state.snapshot.as_ref());
+        Ok(())
+    }
+
     /// Assembles the plan.
     fn finish(self) -> Prepared {
         let Planner { options, groups, mut losses, objection, findings, mut plan, .. } = self;
@@ -223,7 +301,7 @@ impl<'p> Planner<'p> {
         let loss = |(name, count): (LossKind, u64)| Loss {
             name: name.into(),
             count,
-            accepted: name.is_only_reported() || options.allow_loss.contains(&name.into()),
+            accepted: is_accepted_loss(name, options),
             meaning: name.meaning().to_owned(),
         };
         let is_accepted = |code: &Code| ACCEPTABLE.contains(code) && options.accept.contains(code);
@@ -247,6 +325,16 @@ pub(super) fn index_count(groups: &[Group]) -> EntryCount {
 fn append_time_counts(groups: &[Group]) -> AppendTimeCounts {
     let counts = groups.iter().map(|group| group.time_counts);
     counts.fold(AppendTimeCounts::default(), AppendTimeCounts::plus)
+}
+
+fn is_accepted_loss(loss: LossKind, options: &Options) -> bool {
+    loss.is_only_reported() || options.allow_loss.contains(&loss.into())
+}
+
+/// Whether the group, as far as it was read, does not fit the target or needs further consent.
+fn stands_against(group: &Group, options: &Options) -> bool {
+    group.unfit_reason.is_some()
+        || group.losses.keys().any(|loss| !is_accepted_loss(*loss, options))
 }
 
 /// Whether a finding with this code blocks the migration. It does if it reports damage, or if it
@@ -275,7 +363,6 @@ impl Prepared {
         if let Some(what) = groups.iter().find_map(|group| group.unfit_reason.clone()) {
             return Err(Error::Unfit { what, outcome });
         }
-        let server = server.filter(|_| options.time_form.is_none());
         let unreadable =
             server.and_then(|server| append_time_counts(&groups).unreadable_by(server));
         if let Some((what, wanted)) = unreadable {

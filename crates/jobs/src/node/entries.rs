@@ -13,7 +13,10 @@ use crate::node::reader::{Damage, fault_if_damage};
 use crate::node::requests::BadRequests;
 use crate::node::times::UnreadableTimes;
 use crate::rules::Checker;
-use crate::store::{HeadPiece, HeadRuns, Input, Located, LocatedHead, Store, StoreError};
+use crate::store::ahead::for_each_batch;
+use crate::store::{
+    EntryBatch, HeadPiece, HeadRuns, Input, Located, LocatedHead, Store, StoreError,
+};
 
 /// A callback for the entries of a log that is being read. Consecutive entries with the same term
 /// and kind form a run, which is read in one step where possible.
@@ -25,6 +28,8 @@ pub(crate) enum EntryVisitor<'e> {
     Head(&'e mut HeadVisitor<'e>),
     /// Receives single entries with their contents.
     Entry(&'e mut (dyn FnMut(&Entry) + 'e)),
+    /// Receives batches of entries after they were checked, and may change them.
+    Batch(&'e mut (dyn FnMut(&mut EntryBatch) + 'e)),
 }
 
 /// Everyone who looks at the entries besides the rules of Raft.
@@ -65,7 +70,7 @@ impl<'e> Onlookers<'e> {
         match &mut self.visitor {
             EntryVisitor::Run(visit) => drop(visit(&HeadRun::single(head))),
             EntryVisitor::Head(visit) => visit(group, head),
-            EntryVisitor::None | EntryVisitor::Entry(_) => {}
+            EntryVisitor::None | EntryVisitor::Entry(_) | EntryVisitor::Batch(_) => {}
         }
     }
 
@@ -107,11 +112,16 @@ impl Pass<'_> {
         observer: &mut dyn Observer,
     ) -> Result<(), StoreError> {
         let (store, group) = (self.store, self.group);
-        if onlookers.need_contents() {
+        if let EntryVisitor::Batch(_) = onlookers.visitor {
+            match store.batches(group, IndexRange::ALL) {
+                Ok(batches) => for_each_batch(batches, |batch| {
+                    self.take_batch(batch, &mut onlookers, meter, observer)
+                })?,
+                Err(error) => self.take(Err(error), &mut onlookers, meter, observer)?,
+            }
+        } else if onlookers.need_contents() {
             for located in or_error(store.entries(group, IndexRange::ALL)) {
-                located.iter().for_each(|located| onlookers.see_entry(located));
-                let piece = located.map(|located| HeadPiece::One(located.into_head()));
-                self.take(piece, &mut onlookers, meter, observer)?;
+                self.take_entry(located, &mut onlookers, meter, observer)?;
             }
         } else {
             let pieces = match onlookers.visitor {
@@ -128,6 +138,48 @@ impl Pass<'_> {
         self.rule_findings.extend(onlookers.requests.into_iter().flat_map(BadRequests::findings));
         self.checker.finish_with(self.rule_findings, &|index| place_of(store, group, index));
         Ok(())
+    }
+
+    fn take_batch(
+        &mut self,
+        batch: &mut EntryBatch,
+        onlookers: &mut Onlookers<'_>,
+        meter: &mut Meter,
+        observer: &mut dyn Observer,
+    ) -> Result<(), StoreError> {
+        let may_be_summarised = batch.is_sound() && !onlookers.need_contents();
+        // Most batches of a long log are a single run.
+        if may_be_summarised
+            && let Some(run) = single_run(batch)
+            && self.membership_to_check(run.kind, run.kind_code) == MembershipPayload::None
+            && self.checker.check_run(&run)
+        {
+            self.log.add_run(&run);
+            let progress =
+                meter.entries(EntryCount(run.range.count()), run.payload_bytes, observer);
+            progress.map_err(|_| StoreError::Stopped)?;
+        } else {
+            for located in batch.take_items() {
+                self.take_entry(located, onlookers, meter, observer)?;
+            }
+        }
+        if let EntryVisitor::Batch(visit) = &mut onlookers.visitor {
+            visit(batch);
+        }
+        Ok(())
+    }
+
+    #[inline]
+    fn take_entry(
+        &mut self,
+        located: Result<Located, StoreError>,
+        onlookers: &mut Onlookers<'_>,
+        meter: &mut Meter,
+        observer: &mut dyn Observer,
+    ) -> Result<(), StoreError> {
+        located.iter().for_each(|located| onlookers.see_entry(located));
+        let piece = located.map(|located| HeadPiece::One(located.into_head()));
+        self.take(piece, onlookers, meter, observer)
     }
 
     #[inline]
@@ -162,8 +214,8 @@ impl Pass<'_> {
     }
 
     /// Checks the entries of a run in one step. If one of them may break a rule, they are checked
-    /// one by one. Often only the first entry needs its own check, for example at the start of a
-    /// log. So after the first entry, this tries once more to check the rest of the run in one
+    /// one by one. Often only the first entry needs its own check, for example after a
+    /// hole. So after the first entry, this tries once more to check the rest of the run in one
     /// step.
     fn check_run(&mut self, run: &HeadRun) -> Result<(), StoreError> {
         let needs_contents =
@@ -247,6 +299,13 @@ impl Pass<'_> {
         }
         Ok(Some(false))
     }
+}
+
+/// The entries of `batch`, if they are one run.
+fn single_run(batch: &EntryBatch) -> Option<HeadRun> {
+    let mut singles = batch.entries().map(|entry| HeadRun::single(&entry.head()));
+    let mut run = singles.next()?;
+    singles.all(|next| run.join(&next)).then_some(run)
 }
 
 /// The items of `found`, or its error as the only item.

@@ -23,7 +23,9 @@ use crate::store::redb::described::SCHEMA_NAME;
 use crate::store::redb::{Unread, places_of_vote, was_read_without_terms};
 use crate::store::servers::libraries::{commit_before_log, reads_from_first_entry};
 use crate::store::snapshots::{Proven, is_hashicorp_format};
-use crate::store::{Examined, Format, Input, Level, Snapshots, StateMark, StoreError};
+use crate::store::{
+    BatchListener, Examined, Format, Input, Level, Snapshots, StateMark, StoreError,
+};
 
 /// Implements [`NodeState::read`].
 pub(super) fn read(
@@ -34,7 +36,8 @@ pub(super) fn read(
     mut visit: Option<&mut HeadVisitor<'_>>,
     observer: &mut dyn Observer,
 ) -> Result<NodeState, StoreError> {
-    let mut reader = Reader::checking(source, level, is_compared, group, observer)?;
+    let purpose = if is_compared { Purpose::Comparison } else { Purpose::Check };
+    let mut reader = Reader::checking(source, level, purpose, group, observer)?;
     reader.damage.findings.extend(source.description.findings.iter().cloned());
     let mut groups = match source.store.groups() {
         Ok(groups) => groups,
@@ -139,6 +142,14 @@ impl Damage {
     }
 }
 
+/// Why a store is read.
+enum Purpose<'p, 'l> {
+    Check,
+    /// Only a node that is compared with others needs the digest of its state.
+    Comparison,
+    Copy(Option<&'p mut BatchListener<'l>>),
+}
+
 /// Reads a node. [`Reader::new`] checks the store and the snapshots, then [`Reader::log`] reads one
 /// log at a time.
 pub(crate) struct Reader<'s> {
@@ -154,7 +165,7 @@ pub(crate) struct Reader<'s> {
     state: Option<StateMark>,
     unread: Unread,
     /// Whether the log is only copied, so that it need not be one on which a node can run.
-    pub(crate) is_for_copy: bool,
+    is_for_copy: bool,
 }
 
 impl<'s> Reader<'s> {
@@ -170,23 +181,34 @@ impl<'s> Reader<'s> {
         group: Option<&GroupId>,
         observer: &mut dyn Observer,
     ) -> Result<Reader<'s>, StoreError> {
-        let is_compared = false;
-        Reader::checking(source, level, is_compared, group, observer)
+        Reader::checking(source, level, Purpose::Check, group, observer)
     }
 
-    /// Only a node that `is_compared` with others needs the digest of its state.
+    /// As [`Reader::new`] at the full level, for a log that is only copied. `listener` gets the entries
+    /// that [the check decodes](Store::examine_with_entries).
+    pub(crate) fn for_copy(
+        source: Input<'s>,
+        group: Option<&GroupId>,
+        listener: Option<&mut BatchListener<'_>>,
+        observer: &mut dyn Observer,
+    ) -> Result<Reader<'s>, StoreError> {
+        Reader::checking(source, Level::Full, Purpose::Copy(listener), group, observer)
+    }
+
     fn checking(
         source: Input<'s>,
         level: Level,
-        is_compared: bool,
+        purpose: Purpose<'_, '_>,
         group: Option<&GroupId>,
         observer: &mut dyn Observer,
     ) -> Result<Reader<'s>, StoreError> {
         let store = source.store;
         let total = store.files().iter().map(|file| file.size_bytes).sum();
-        let check = |progress: &mut dyn FnMut(u64) -> _| match is_compared {
-            true => store.examine(level, progress),
-            false => store.examine_alone(level, progress),
+        let is_for_copy = matches!(purpose, Purpose::Copy(_));
+        let check = |progress: &mut dyn FnMut(u64) -> _| match purpose {
+            Purpose::Comparison => store.examine(level, progress),
+            Purpose::Check | Purpose::Copy(None) => store.examine_alone(level, progress),
+            Purpose::Copy(Some(listener)) => store.examine_with_entries(progress, listener),
         };
         let mut checked = match Meter::over(Phase::Verifying, total, observer, check)
             .map_err(stopped)?
@@ -222,7 +244,7 @@ impl<'s> Reader<'s> {
         };
         Ok(Reader {
             unread: store.unread(),
-            is_for_copy: false,
+            is_for_copy,
             source,
             check_stats,
             damage,

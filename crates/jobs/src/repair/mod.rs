@@ -683,7 +683,7 @@ impl Job<'_> {
                 return Err(Rejection::Different(format!("{} of the state", found.field)));
             }
             let entries = written.entries(&group, IndexRange::ALL);
-            let expected = (self.salvage.entries(&group)?, |_: &mut _| {});
+            let expected = self.salvage.entries(&group)?;
             let each = |payload_bytes| meter.entry(payload_bytes, observer);
             let entries = entries.map_err(Rejection::of_target)?;
             compare_entries(expected, entries, &self.salvage.preserved_fields(), each)?;

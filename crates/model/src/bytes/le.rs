@@ -1,16 +1,19 @@
 //! Bounds-checked reads of little-endian integers.
 
 /// The little-endian `u16` at offset `at`; `None` if `bytes` is too short.
+#[inline]
 pub fn u16_at(bytes: &[u8], at: usize) -> Option<u16> {
     bytes.get(at..)?.first_chunk().map(|found| u16::from_le_bytes(*found))
 }
 
 /// Like [`u16_at`], but reads a `u32`.
+#[inline]
 pub fn u32_at(bytes: &[u8], at: usize) -> Option<u32> {
     bytes.get(at..)?.first_chunk().map(|found| u32::from_le_bytes(*found))
 }
 
 /// Like [`u16_at`], but reads a `u64`.
+#[inline]
 pub fn u64_at(bytes: &[u8], at: usize) -> Option<u64> {
     bytes.get(at..)?.first_chunk().map(|found| u64::from_le_bytes(*found))
 }

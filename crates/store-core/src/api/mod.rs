@@ -1,5 +1,6 @@
 //! What all formats have in common: the traits for reading, their errors, options and results.
 
+pub(crate) mod batch;
 mod check;
 mod entries;
 mod error;
@@ -18,6 +19,8 @@ mod view;
 pub use self::redb::{Names, RedbFormat, RedbOrigin, RedbSchema};
 #[doc(hidden)]
 pub use self::redb::{PrintedLayout, Unread};
+#[doc(hidden)]
+pub use batch::{BatchListener, Batches, EntryBatch, FileBytes, batches_of};
 pub use check::{Checked, ENCRYPTED_PAYLOADS, Examined, Level, SUPERSEDED_RECORDS, StateMark};
 pub use entries::{Entries, HeadPiece, HeadRuns, Heads, Located, LocatedHead};
 pub use error::{Choice, NO_SUCH_PATH, StoreError};
@@ -30,4 +33,4 @@ pub use opening::{OpeningStep, OpeningWatch, unwatched};
 pub use options::{OpenOptions, Reading, SinkOptions};
 pub use profile::{HASHICORP_MEMBERSHIPS, Holds, Profile, VoteForm};
 pub use record::{Record, RecordChecksum, RecordRaftState, RecordScan, RecordStatus};
-pub use store::{GroupSnapshot, LogSource, Reach, Sieve, Space, Store, StoreFile};
+pub use store::{GroupSnapshot, LogSource, Reach, Space, Store, StoreFile};

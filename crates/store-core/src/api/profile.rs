@@ -78,6 +78,7 @@ impl Profile {
     /// Whether this format preserves the kind of an entry. `code` is the kind's number in the
     /// source. In a log of hashicorp/raft, that number is all that is stored about the kind, and it
     /// takes one byte.
+    #[inline]
     pub fn keeps_kind(&self, kind: EntryKind, code: Option<u32>) -> bool {
         // An unknown kind is preserved if its number fits in a byte and has no meaning in the
         // target.

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 
 use crate::api::check::finding_of;
 use crate::api::{
-    Checked, Entries, Examined, Format, HeadPiece, HeadRuns, Heads, Level, Profile, RecordScan,
-    StoreError, follow,
+    BatchListener, Batches, Checked, Entries, Examined, Format, HeadPiece, HeadRuns, Heads, Level,
+    Profile, RecordScan, StoreError, batches_of, follow,
 };
 use raftlog_model::{
     Fault, Finding, GroupId, IndexRange, LogId, LogIndex, LogState, Remedy, Server, SnapshotNote,
@@ -44,6 +44,11 @@ pub trait LogSource {
     fn state(&self, group: &GroupId) -> Result<LogState, StoreError>;
     /// The entries of `group` in `range`, in index order.
     fn entries(&self, group: &GroupId, range: IndexRange) -> Result<Entries<'_>, StoreError>;
+    /// The same items as [`LogSource::entries`], in batches.
+    #[doc(hidden)]
+    fn batches(&self, group: &GroupId, range: IndexRange) -> Result<Batches<'_>, StoreError> {
+        Ok(batches_of(self.entries(group, range)?))
+    }
     /// Like [`LogSource::entries`], but without the contents. If the store has an index, no payload
     /// is read.
     fn heads(&self, group: &GroupId, range: IndexRange) -> Result<Heads<'_>, StoreError>;
@@ -90,6 +95,17 @@ pub trait Store: LogSource + RecordScan {
     ) -> Result<Examined, StoreError> {
         self.examine(level, progress)
     }
+    /// As [`Store::examine_alone`] at the full level. If the check decodes the entries of a group, it
+    /// passes them to `listener`, which then need not read them again. Groups come in any order. A check
+    /// may leave out groups, and may leave out entries of a group in which it finds a fault.
+    #[doc(hidden)]
+    fn examine_with_entries(
+        &self,
+        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
+        _listener: &mut BatchListener<'_>,
+    ) -> Result<Examined, StoreError> {
+        self.examine_alone(Level::Full, progress)
+    }
     /// As [`Store::examine`], for [`Store::opening_faults`].
     #[doc(hidden)]
     fn opening_findings(&self) -> Vec<Finding> {
@@ -135,16 +151,6 @@ pub trait Store: LogSource + RecordScan {
     /// such write is known. The entries of that write were never acknowledged, so it is not a fault
     /// if the stored term and vote are missing, or are older than these entries.
     fn unfinished_from(&self, _group: &GroupId) -> Option<LogIndex> {
-        None
-    }
-    /// The entries that `keep` accepts, and all errors. `None` unless that is quicker than to read all.
-    #[doc(hidden)]
-    fn sifted<'s>(
-        &'s self,
-        _group: &GroupId,
-        _range: IndexRange,
-        _keep: Sieve<'s>,
-    ) -> Option<Entries<'s>> {
         None
     }
     /// If an entry is encrypted or damaged, [`LogSource::entries`] may omit its payload. This
@@ -272,10 +278,6 @@ pub struct StoreFile {
     /// The file size.
     pub size_bytes: u64,
 }
-
-/// Decides by its index, kind and payload whether an entry is wanted.
-#[doc(hidden)]
-pub type Sieve<'s> = &'s (dyn Fn(LogIndex, raftlog_model::EntryKind, &[u8]) -> bool + Sync);
 
 /// What [`Store::reach_back`] knows of the earlier entries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

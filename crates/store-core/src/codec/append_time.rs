@@ -75,6 +75,7 @@ pub(super) fn decode(bytes: &[u8]) -> Result<AppendInstant, FaultKind> {
 
 /// A fast path for the old form with a zone offset in whole minutes. On `None`, the caller must
 /// fall back to [`decode`].
+#[inline]
 pub(super) fn decode_usual(bytes: &[u8; 15]) -> Option<AppendInstant> {
     let [1, rest @ ..] = bytes else { return None };
     let (instant, nanoseconds) = decode_old(rest, 0).ok()?;
@@ -102,6 +103,7 @@ fn out_of_range() -> FaultKind {
 
 /// Reads the old form after its version byte. `east_seconds` is the seconds part of the zone
 /// offset. Returns the nanoseconds separately, because they may be negative or exceed a second.
+#[inline]
 fn decode_old(after_version: &[u8], east_seconds: i32) -> Result<(AppendInstant, i64), FaultKind> {
     let seconds = i64::from_be_bytes(array_at(after_version, 0));
     let nanoseconds = i32::from_be_bytes(array_at(after_version, 8));

@@ -11,7 +11,8 @@ use std::ops::Range;
 
 use crate::codec::{DecodedHead, DecodedLog};
 use raftlog_model::{
-    Entry, EntryExtra, EntryHead, EntryKind, FaultKind, LogIndex, SharedBytes, Term,
+    AppendTime, Entry, EntryExtra, EntryHead, EntryKind, EntryRanges, EntryRef, FaultKind,
+    LogIndex, SharedBytes, Term,
 };
 
 /// First byte of a long-form note. In the encodings that need this form, no value begins with this
@@ -42,7 +43,46 @@ pub(super) enum Suffix {
     Varying,
 }
 
+impl Suffix {
+    /// Whether a note can leave out these bytes `after` the payload.
+    fn is_usual(self, after: &[u8]) -> bool {
+        match self {
+            Suffix::None => true,
+            Suffix::Usual([]) => after.is_empty(),
+            Suffix::Usual(usual) => after == usual,
+            Suffix::Varying => false,
+        }
+    }
+}
+
 impl ParsedEntry {
+    /// The entry as ranges in `value`. `None` if it has a fault, or if its note needs the long form.
+    pub(super) fn usual_ranges(
+        self,
+        value: &[u8],
+        key: LogIndex,
+        suffix: Suffix,
+    ) -> Option<EntryRanges> {
+        if self.index != key.0 || self.end != value.len() {
+            return None;
+        }
+        let note = match &self.payload {
+            None => 0..value.len(),
+            Some(payload) if suffix.is_usual(value.get(payload.end..)?) => 0..payload.start,
+            Some(_) => return None,
+        };
+        Some(EntryRanges {
+            index: key,
+            term: Term(self.term),
+            kind: self.kind,
+            kind_code: self.kind_code,
+            appended_at: AppendTime::Absent,
+            payload: self.payload,
+            extensions: None,
+            note,
+        })
+    }
+
     /// Builds the entry's head: its description without the payload. `len_bytes` is the length of
     /// the value that was parsed, and `key` is the index under which that value is stored.
     pub(super) fn head(self, len_bytes: usize, key: LogIndex) -> DecodedHead {
@@ -76,12 +116,7 @@ impl ParsedEntry {
             Some(range) => {
                 let before = slice(0..range.start);
                 let after = value.get(range.end..).unwrap_or_default();
-                let is_usual = match suffix {
-                    Suffix::None => true,
-                    Suffix::Usual(usual) => after == usual,
-                    Suffix::Varying => false,
-                };
-                let note = if is_usual { before } else { long_note(&before, after) };
+                let note = if suffix.is_usual(after) { before } else { long_note(&before, after) };
                 (Some(slice(range)), note)
             }
         };
@@ -105,11 +140,11 @@ fn long_note(before: &[u8], after: &[u8]) -> SharedBytes {
 /// Appends the value from which `entry` was decoded. Fails if the entry's note is truncated, or
 /// missing because the entry comes from another format.
 pub(super) fn write_value(
-    entry: &Entry,
+    entry: &EntryRef<'_>,
     suffix: Suffix,
     out: &mut Vec<u8>,
 ) -> Result<(), FaultKind> {
-    let note = &*entry.extra.note;
+    let note = entry.note;
     if note.is_empty() {
         return Err(FaultKind::field(
             "the data around the payload of an entry",
@@ -117,7 +152,7 @@ pub(super) fn write_value(
             "missing: the entry comes from another format",
         ));
     }
-    let Some(payload) = entry.payload.as_deref() else {
+    let Some(payload) = entry.payload else {
         out.extend_from_slice(note);
         return Ok(());
     };

@@ -28,9 +28,9 @@ pub(crate) use bincode2::put_bincode2_number;
 pub use bincode2::read_bincode2_number;
 pub use decoded::{DecodedHead, DecodedLog, entry_faults};
 pub use openraft::{DecodedVote, Encoding, LeaderIdForm};
-#[doc(hidden)]
-pub use raft_log::usual_head;
 pub use raft_log::{HASHICORP_KINDS, INDEX_USUAL_MIN, decode, decode_in, kind_of, peer_list};
+#[doc(hidden)]
+pub use raft_log_write::code_of_kind;
 pub use raft_log_write::{encode, kind_code};
 pub use raft_protobuf::{Flavor, hard_state_of as raft_hard_state, kind_of as raft_kind_of};
 pub use sofa::raft_meta;

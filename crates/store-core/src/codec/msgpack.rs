@@ -79,16 +79,19 @@ impl<'a> Reader<'a> {
     }
 
     /// The bytes of a token's range.
+    #[inline]
     pub(crate) fn bytes_of(&self, range: &Range<usize>) -> &'a [u8] {
         self.bytes.get(range.clone()).unwrap_or_default()
     }
 
     /// The bytes that were not read yet.
+    #[inline]
     pub(super) fn rest(&self) -> &'a [u8] {
         self.bytes.get(self.at..).unwrap_or_default()
     }
 
     /// Reads `len` bytes, and returns their range.
+    #[inline]
     pub(super) fn take(&mut self, len: u64) -> Result<Range<usize>, FaultKind> {
         match usize::try_from(len) {
             Ok(len) if len <= self.bytes.len() - self.at => {
@@ -271,6 +274,7 @@ fn integer(number: i64) -> Token {
 }
 
 /// Appends text or bytes as go-msgpack does without `WriteExt`: it uses neither str8 nor bin.
+#[inline]
 pub(super) fn write_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
     // No msgpack-based store can hold a value above 4 GiB.
     let len = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
@@ -295,6 +299,7 @@ pub(super) fn write_map(out: &mut Vec<u8>, pairs: usize) {
 /// Appends a code and a length. A length below `short_end` is added to `short_code`, so that code
 /// and length share a single byte. A greater length is written as two bytes after the code
 /// `medium`, or as four bytes after `long`.
+#[inline]
 fn write_header(
     out: &mut Vec<u8>,
     len: u32,

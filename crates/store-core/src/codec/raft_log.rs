@@ -10,7 +10,7 @@ use crate::codec::msgpack::{Reader, Token};
 use crate::codec::note::{Fields, Note};
 use crate::codec::{DecodedLog, append_time};
 use raftlog_model::{
-    AppendTime, Entry, EntryExtra, EntryHead, EntryKind, FaultKind, LogIndex, SharedBytes, Term,
+    AppendTime, Entry, EntryExtra, EntryKind, EntryRanges, FaultKind, LogIndex, SharedBytes, Term,
 };
 
 /// Lowest index that hashicorp/raft ever writes.
@@ -39,6 +39,7 @@ pub(super) const KINDS: [EntryKind; 6] = [
 ];
 
 /// The entry kind for a raft.Log type code.
+#[inline]
 pub fn kind_of(code: u8) -> EntryKind {
     KINDS.get(usize::from(code)).copied().unwrap_or(EntryKind::Unknown)
 }
@@ -96,26 +97,26 @@ pub fn decode_in(
     }
 }
 
-/// The head of an entry that has the usual form, and no fault if `usual_min` is the lowest index.
-/// Unlike [`decode_in`], it shares no buffer.
-pub fn usual_head(value: &[u8], key: LogIndex, usual_min: LogIndex) -> Option<EntryHead> {
-    let parts = decode_usual(value, key).filter(|_| key >= usual_min)?;
-    let len = |range: &Option<Range<usize>>| range.as_ref().map_or(0, |range| range.len() as u64);
-    Some(EntryHead {
+/// The entry in `value`, if it has the usual form. Its ranges are relative to `value`.
+#[inline(always)]
+pub(super) fn usual_ranges(value: &[u8], key: LogIndex) -> Option<EntryRanges> {
+    let parts = decode_usual(value, key)?;
+    Some(EntryRanges {
         index: key,
         term: Term(parts.term),
         kind: kind_of(parts.kind),
         kind_code: Some(parts.kind.into()),
-        payload_len_bytes: len(&parts.data),
-        extensions_len_bytes: len(&parts.extensions),
-        place: None,
+        appended_at: parts.time,
+        payload: parts.data,
+        extensions: parts.extensions,
+        note: 0..0,
     })
 }
 
 /// A fast path for values as raft-boltdb writes them: all fields, sorted by name (older versions
 /// omit AppendedAt). Returns `None` for any other layout, or if the stored index differs from
 /// `key`; the caller then falls back to [`decode_any`].
-#[inline]
+#[inline(always)]
 fn decode_usual(value: &[u8], key: LogIndex) -> Option<Parts<'_>> {
     /// The header of a 15-byte msgpack string, which is how raft-boltdb stores a time.
     const TIME_HEADER: &[u8] = b"\xaf";

@@ -5,7 +5,7 @@ use crate::codec::append_time;
 use crate::codec::msgpack::{Reader, Token, write_bytes, write_map, write_nil, write_unsigned};
 use crate::codec::note::{Fields, Note};
 use crate::codec::raft_log::KINDS;
-use raftlog_model::{AppendTime, Entry, EntryKind, FaultKind};
+use raftlog_model::{AppendTime, AsEntryRef, Entry, EntryKind, EntryRef, FaultKind};
 
 /// Appends the encoded `entry`. An entry that raft-boltdb wrote is reproduced exactly, using its
 /// note (`extra.note`), which holds whatever `Entry` has no field for. Without a note, all fields
@@ -15,17 +15,44 @@ use raftlog_model::{AppendTime, Entry, EntryKind, FaultKind};
 /// If the entry cannot be written: its note is damaged, or hashicorp/raft cannot represent its kind
 /// or its time zone. `out` is then unchanged.
 pub fn encode(entry: &Entry, out: &mut Vec<u8>) -> Result<(), FaultKind> {
+    encode_borrowed(&entry.as_entry_ref(), out)
+}
+
+pub(super) fn encode_borrowed(entry: &EntryRef<'_>, out: &mut Vec<u8>) -> Result<(), FaultKind> {
     let start = out.len();
-    let written = write(entry, out);
+    let written = if entry.note.is_empty() { write_usual(entry, out) } else { write(entry, out) };
     if written.is_err() {
         out.truncate(start);
     }
     written
 }
 
-fn write(entry: &Entry, out: &mut Vec<u8>) -> Result<(), FaultKind> {
-    let note = Note::read(&entry.extra.note)?;
-    let fields = note.fields.unwrap_or_else(|| Fields::usual(entry.extra.appended_at));
+/// A fast path for an entry without a note, which has all fields and no others.
+fn write_usual(entry: &EntryRef<'_>, out: &mut Vec<u8>) -> Result<(), FaultKind> {
+    let note = Note::default();
+    // 0x85 begins a map of five fields, and 0x86 a map of six. The byte before a name is 0xa0 plus
+    // the length of the name.
+    if entry.appended_at == AppendTime::Absent {
+        out.push(0x85);
+    } else {
+        out.extend_from_slice(b"\x86\xaaAppendedAt");
+        write_field(entry, &note, Fields::APPENDED_AT, out)?;
+    }
+    out.extend_from_slice(b"\xa4Data");
+    write_field(entry, &note, Fields::DATA, out)?;
+    out.extend_from_slice(b"\xaaExtensions");
+    write_field(entry, &note, Fields::EXTENSIONS, out)?;
+    out.extend_from_slice(b"\xa5Index");
+    write_field(entry, &note, Fields::INDEX, out)?;
+    out.extend_from_slice(b"\xa4Term");
+    write_field(entry, &note, Fields::TERM, out)?;
+    out.extend_from_slice(b"\xa4Type");
+    write_field(entry, &note, Fields::TYPE, out)
+}
+
+fn write(entry: &EntryRef<'_>, out: &mut Vec<u8>) -> Result<(), FaultKind> {
+    let note = Note::read(entry.note)?;
+    let fields = note.fields.unwrap_or_else(|| Fields::usual(entry.appended_at));
     let mut unknown = Vec::with_capacity(note.unknown.len());
     for pair in &note.unknown {
         unknown.push((name_of(pair)?, *pair));
@@ -61,8 +88,9 @@ fn name_of(pair: &[u8]) -> Result<&[u8], FaultKind> {
     }
 }
 
+#[inline(always)]
 fn write_field(
-    entry: &Entry,
+    entry: &EntryRef<'_>,
     note: &Note<'_>,
     field: Fields,
     out: &mut Vec<u8>,
@@ -72,12 +100,12 @@ fn write_field(
         None => write_nil(out),
     };
     match field {
-        Fields::DATA => bytes_or_nil(entry.payload.as_deref(), out),
-        Fields::EXTENSIONS => bytes_or_nil(entry.extra.extensions.as_deref(), out),
+        Fields::DATA => bytes_or_nil(entry.payload, out),
+        Fields::EXTENSIONS => bytes_or_nil(entry.extensions, out),
         Fields::INDEX => write_unsigned(out, note.index.unwrap_or(entry.index.0)),
         Fields::TERM => write_unsigned(out, entry.term.0),
-        Fields::TYPE => write_unsigned(out, kind_code(entry)?.into()),
-        _ => match (&entry.extra.appended_at, note.time) {
+        Fields::TYPE => write_unsigned(out, code_of_kind(entry.kind, entry.kind_code)?.into()),
+        _ => match (&entry.appended_at, note.time) {
             (AppendTime::At(_), Some(as_read)) => write_bytes(out, as_read),
             (AppendTime::At(instant), None) => {
                 let time = append_time::encode(instant)?;
@@ -91,11 +119,16 @@ fn write_field(
 
 /// The hashicorp/raft type code for the entry's kind. An unknown kind keeps its original code.
 pub fn kind_code(entry: &Entry) -> Result<u8, FaultKind> {
-    let known = KINDS.iter().position(|kind| *kind == entry.kind);
-    let code = match entry.kind {
-        EntryKind::Unknown => entry.kind_code.and_then(|code| u8::try_from(code).ok()),
+    code_of_kind(entry.kind, entry.kind_code)
+}
+
+/// As [`kind_code`], for an entry with this kind and this `original` code.
+pub fn code_of_kind(kind: EntryKind, original: Option<u32>) -> Result<u8, FaultKind> {
+    let known = KINDS.iter().position(|known| *known == kind);
+    let code = match kind {
+        EntryKind::Unknown => original.and_then(|code| u8::try_from(code).ok()),
         _ => known.and_then(|code| u8::try_from(code).ok()),
     };
     let expected = "a kind that raft.Log defines";
-    code.ok_or_else(|| FaultKind::field("kind of an entry", expected, entry.kind.as_str()))
+    code.ok_or_else(|| FaultKind::field("kind of an entry", expected, kind.as_str()))
 }

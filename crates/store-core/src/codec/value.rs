@@ -6,10 +6,12 @@ use std::ops::Range;
 use crate::codec::framed::{ParsedEntry, Suffix, write_value};
 use crate::codec::openraft::{self, Encoding, LeaderIdForm};
 use crate::codec::raft_protobuf::{self, Flavor};
-use crate::codec::{DecodedHead, DecodedLog, decode_in, encode, json, projects, sofa};
+use crate::codec::{
+    DecodedHead, DecodedLog, decode_in, json, projects, raft_log, raft_log_write, sofa,
+};
 use raftlog_model::{
-    Dialect, Entry, EntryKind, FaultKind, HardState, LogId, LogIndex, NodeIds, SharedBytes, Term,
-    Vote,
+    AsEntryRef, Dialect, Entry, EntryKind, EntryRanges, EntryRef, FaultKind, HardState, LogId,
+    LogIndex, NodeIds, SharedBytes, Term, Vote,
 };
 
 /// How the entries of a table are encoded.
@@ -252,6 +254,29 @@ impl ValueCodec {
         Ok(self.parse(bytes, key)?.decoded(buffer, value, key, self.suffix()))
     }
 
+    /// Like [`ValueCodec::decode_in`], but returns ranges in `page`. `None` if the entry has a fault or
+    /// an unusual form, for which the caller needs `decode_in`. An index below `usual_min` is a fault.
+    #[doc(hidden)]
+    #[inline(always)]
+    pub fn usual_ranges(
+        self,
+        page: &[u8],
+        value: Range<usize>,
+        key: LogIndex,
+        usual_min: LogIndex,
+    ) -> Option<EntryRanges> {
+        if key < usual_min {
+            return None;
+        }
+        let start = value.start;
+        let bytes = page.get(value)?;
+        let entry = match self {
+            ValueCodec::RaftLog => raft_log::usual_ranges(bytes, key)?,
+            _ => self.parse(bytes, key).ok()?.usual_ranges(bytes, key, self.suffix())?,
+        };
+        Some(entry.map(|range| start + range.start..start + range.end))
+    }
+
     /// Like [`ValueCodec::decode_in`], but without the payload.
     pub fn head_in(
         self,
@@ -299,9 +324,15 @@ impl ValueCodec {
     /// # Errors
     /// When the entry cannot be written in this encoding; `out` is then unchanged.
     pub fn encode(self, entry: &Entry, out: &mut Vec<u8>) -> Result<(), FaultKind> {
+        self.encode_borrowed(&entry.as_entry_ref(), out)
+    }
+
+    /// As [`ValueCodec::encode`].
+    #[doc(hidden)]
+    pub fn encode_borrowed(self, entry: &EntryRef<'_>, out: &mut Vec<u8>) -> Result<(), FaultKind> {
         let start = out.len();
         let written = match self {
-            ValueCodec::RaftLog => return encode(entry, out),
+            ValueCodec::RaftLog => return raft_log_write::encode_borrowed(entry, out),
             ValueCodec::Raw => {
                 out.extend_from_slice(entry.payload_bytes());
                 return Ok(());
@@ -319,7 +350,7 @@ impl ValueCodec {
     /// is missing or truncated.
     pub(crate) fn join(self, entry: &Entry) -> Option<Vec<u8>> {
         let mut row = Vec::with_capacity(entry.extra.note.len() + entry.payload_bytes().len() + 2);
-        write_value(entry, self.suffix(), &mut row).ok().map(|()| row)
+        write_value(&entry.as_entry_ref(), self.suffix(), &mut row).ok().map(|()| row)
     }
 
     /// Builds the note and payload of an entry in which node 1 proposes the command `text`. Tests
@@ -332,7 +363,12 @@ impl ValueCodec {
     }
 
     /// Checks that `out[start..]` decodes to an entry with the term and kind of `entry`.
-    fn check_written(self, entry: &Entry, out: &[u8], start: usize) -> Result<(), FaultKind> {
+    fn check_written(
+        self,
+        entry: &EntryRef<'_>,
+        out: &[u8],
+        start: usize,
+    ) -> Result<(), FaultKind> {
         let found = self.parse(out.get(start..).unwrap_or_default(), entry.index)?;
         let description =
             |kind: EntryKind, term: u64| format!("a {} of term {term}", kind.as_str());

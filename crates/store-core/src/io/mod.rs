@@ -1,5 +1,7 @@
 //! Reading and locking files, whatever is in them.
 
+#[doc(hidden)]
+pub mod feed;
 pub mod files;
 pub mod handover;
 pub mod lock;

@@ -2,108 +2,68 @@
 //!
 //! The caller gets the same entries and errors in the same order, but does not wait for the disk.
 //! Memory use is bounded: at most `WAITING_MAX` batches are queued, one more is being read and one
-//! is in use. A batch is full when it reaches `BATCH_BYTES` or `BATCH_ENTRIES`.
+//! is in use.
 
-use std::collections::VecDeque;
+use std::ops::Range;
 use std::panic::resume_unwind;
-use std::path::Path;
-use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel, sync_channel};
 use std::thread::{Builder, Scope, ScopedJoinHandle};
 
-use crate::api::{Entries, Located, StoreError};
+use crate::api::{Batches, Entries, EntryBatch, Located, StoreError, batches_of};
 use raftlog_model::Entry;
 
-/// A batch with at least this many bytes of payloads and extensions is full.
-const BATCH_BYTES: usize = 1 << 20;
-/// A batch with this many entries is full, however small they are.
-const BATCH_ENTRIES: usize = 4_096;
 /// Maximum number of batches queued for the caller.
 const WAITING_MAX: usize = 2;
 
 type Item = Result<Located, StoreError>;
-type Batch = VecDeque<Item>;
-/// Replaces the contents of a batch with the next ones. Returns whether it is the last batch.
-type Fill<'scope, B> = Box<dyn FnMut(&mut B) -> bool + Send + 'scope>;
 
 /// Entries that another thread reads ahead, in the store's order. The thread stops when this value
 /// is dropped.
+#[derive(Default)]
 pub struct Ahead<'scope> {
-    batch: Batch,
-    source: Source<'scope, Batch>,
+    batch: EntryBatch,
+    /// The position of the next entry in `batch`.
+    position: usize,
+    source: Source<'scope>,
 }
 
 /// Where the batches after the current one come from.
-enum Source<'scope, B> {
+#[derive(Default)]
+enum Source<'scope> {
     /// Another thread reads them.
-    Thread(Reader<'scope, B>),
-    /// The system refused to start a thread, so the calling thread reads them.
-    Caller(Fill<'scope, B>),
+    Thread(Reader<'scope>),
+    /// The calling thread reads them.
+    Caller(Batches<'scope>),
     /// There are no more entries.
+    #[default]
     Ended,
 }
 
-struct Reader<'scope, B> {
-    batches: Receiver<B>,
+struct Reader<'scope> {
+    batches: Receiver<EntryBatch>,
     /// Returns used batches to the reader, which reuses their memory.
-    used_batches: Sender<B>,
+    used_batches: Sender<EntryBatch>,
     thread: ScopedJoinHandle<'scope, ()>,
 }
 
 /// Reads `entries` ahead on a thread in `scope`. The calling thread reads the first batch itself.
 pub fn read_ahead<'scope>(
     scope: &'scope Scope<'scope, '_>,
-    mut entries: Entries<'scope>,
+    entries: Entries<'scope>,
 ) -> Ahead<'scope> {
-    let (batch, source) = Source::start(
-        scope,
-        Box::new(move |batch| {
-            let is_last = fill(&mut entries, batch);
-            copy_path(batch);
-            is_last
-        }),
-    );
-    Ahead { batch, source }
+    Ahead::start(scope, batches_of(entries))
 }
 
-/// Passes `entries` to `write` in batches, while another thread reads the next ones and applies
-/// `adjust` to them. The first error ends it.
-///
-/// This is faster than [`read_ahead`]: an entry is not moved again, and the thread that made it also
-/// drops it, so that only one thread changes the reference counts of the buffers.
+/// Passes each batch to `visit`, while another thread reads the next ones.
 #[doc(hidden)]
-pub fn in_batches<E: From<StoreError>>(
-    mut entries: Entries<'_>,
-    adjust: impl Fn(&mut Entry) + Send,
-    mut write: impl FnMut(&[Entry]) -> Result<(), E>,
+pub fn for_each_batch<E>(
+    batches: Batches<'_>,
+    mut visit: impl FnMut(&mut EntryBatch) -> Result<(), E>,
 ) -> Result<(), E> {
-    let fill = move |(batch, error): &mut (Vec<Entry>, Option<StoreError>)| {
-        batch.clear();
-        let mut bytes = 0usize;
-        while bytes < BATCH_BYTES && batch.len() < BATCH_ENTRIES {
-            match entries.next() {
-                Some(Ok(located)) => batch.push(located.entry),
-                last => {
-                    *error = last.and_then(Result::err);
-                    return true;
-                }
-            }
-            if let Some(entry) = batch.last_mut() {
-                adjust(entry);
-                bytes = bytes.saturating_add(content_bytes(entry));
-            }
-        }
-        false
-    };
     std::thread::scope(|scope| {
-        let (mut batch, mut source) = Source::start(scope, Box::new(fill));
+        let Ahead { mut batch, mut source, .. } = Ahead::start(scope, batches);
         loop {
-            if let Some(error) = batch.1.take() {
-                return Err(error.into());
-            }
-            if !batch.0.is_empty() {
-                write(&batch.0)?;
-            }
+            visit(&mut batch)?;
             if !source.advance(&mut batch) {
                 return Ok(());
             }
@@ -111,43 +71,111 @@ pub fn in_batches<E: From<StoreError>>(
     })
 }
 
-impl<'scope, B: Default + Send + 'scope> Source<'scope, B> {
-    /// Returns the first batch, which the calling thread reads, and the source of the others.
-    fn start(scope: &'scope Scope<'scope, '_>, mut fill: Fill<'scope, B>) -> (B, Self) {
-        let mut first = B::default();
-        if fill(&mut first) {
-            return (first, Source::Ended);
+/// As [`for_each_batch`], for owned entries, which `adjust` changes first. The first error ends it.
+/// Only programs that were written for earlier releases call this.
+#[doc(hidden)]
+pub fn in_batches<E: From<StoreError>>(
+    entries: Entries<'_>,
+    adjust: impl Fn(&mut Entry) + Send,
+    mut write: impl FnMut(&[Entry]) -> Result<(), E>,
+) -> Result<(), E> {
+    for_each_batch(batches_of(entries), |batch| {
+        if let Some(error) = batch.take_error() {
+            return Err(error.into());
         }
+        let mut entries = Vec::from_iter(batch.owned_entries());
+        entries.iter_mut().for_each(&adjust);
+        if entries.is_empty() { Ok(()) } else { write(&entries) }
+    })
+}
+
+#[doc(hidden)]
+impl<'scope> Ahead<'scope> {
+    /// As [`read_ahead`].
+    pub fn start(scope: &'scope Scope<'scope, '_>, batches: Batches<'scope>) -> Ahead<'scope> {
+        let mut ahead = Ahead::without_thread(batches);
+        if let Source::Caller(batches) = ahead.source {
+            ahead.source = Source::start(scope, batches);
+        }
+        ahead
+    }
+
+    /// Reads the first batch now, and each further batch when it is needed.
+    pub fn without_thread(batches: Batches<'scope>) -> Ahead<'scope> {
+        let mut batch = EntryBatch::default();
+        let mut source = Source::Caller(batches);
+        source.advance(&mut batch);
+        Ahead { batch, position: 0, source }
+    }
+
+    /// The positions in [`Ahead::batch`] of the next entries; empty at the end of the log.
+    ///
+    /// # Errors
+    /// If the next item is an error. Each error is returned only once.
+    pub fn ready(&mut self) -> Result<Range<usize>, StoreError> {
+        loop {
+            let end = self.batch.error_position().unwrap_or(self.batch.len());
+            if self.position < end {
+                return Ok(self.position..end);
+            }
+            if let Some(error) = self.batch.take_error() {
+                return Err(error);
+            }
+            self.position = 0;
+            if !self.source.advance(&mut self.batch) {
+                return Ok(0..0);
+            }
+        }
+    }
+
+    /// The current batch.
+    #[inline]
+    pub fn batch(&self) -> &EntryBatch {
+        &self.batch
+    }
+
+    /// Moves past the entries before `position`, and returns their positions. They must be
+    /// [ready](Ahead::ready).
+    pub fn advance_to(&mut self, position: usize) -> Range<usize> {
+        std::mem::replace(&mut self.position, position)..position
+    }
+}
+
+impl<'scope> Source<'scope> {
+    /// Starts the reader. If the system refuses a thread, the caller reads the batches.
+    fn start(scope: &'scope Scope<'scope, '_>, fill: Batches<'scope>) -> Self {
         let (to_caller, batches) = sync_channel(WAITING_MAX);
-        let (used_batches, used) = channel();
+        let (used_batches, used) = channel::<EntryBatch>();
         // If a thread cannot start, its closure is dropped with everything it captured. So `fill`
         // is not captured, but sent to the thread after it has started.
-        let (fill_sender, fill_receiver) = channel::<Fill<'scope, B>>();
+        let (fill_sender, fill_receiver) = channel::<Batches<'scope>>();
         let started = Builder::new().name("reader".to_owned()).spawn_scoped(scope, move || {
             let Ok(mut fill) = fill_receiver.recv() else { return };
             loop {
                 let mut batch = used.try_recv().unwrap_or_default();
+                batch.clear();
                 let is_last = fill(&mut batch);
+                batch.detach_paths();
                 if to_caller.send(batch).is_err() || is_last {
                     return;
                 }
             }
         });
-        let source = match started {
+        match started {
             Ok(thread) => match fill_sender.send(fill) {
                 Ok(()) => Source::Thread(Reader { batches, used_batches, thread }),
                 Err(unsent) => Source::Caller(unsent.0),
             },
             Err(_) => Source::Caller(fill),
-        };
-        (first, source)
+        }
     }
 
-    /// Replaces `batch` with the next one. Returns false at the end.
-    fn advance(&mut self, batch: &mut B) -> bool {
+    /// Replaces `batch` with the next one. At the end, empties it and returns false.
+    fn advance(&mut self, batch: &mut EntryBatch) -> bool {
         match self {
-            Source::Ended => return false,
+            Source::Ended => batch.clear(),
             Source::Caller(fill) => {
+                batch.clear();
                 if fill(batch) {
                     *self = Source::Ended;
                 }
@@ -170,60 +198,27 @@ impl<'scope, B: Default + Send + 'scope> Source<'scope, B> {
     }
 }
 
-fn content_bytes(entry: &Entry) -> usize {
-    entry.payload_bytes().len().saturating_add(entry.extensions_bytes().len())
-}
-
-/// Fills an empty batch. Returns whether `entries` is exhausted.
-fn fill(entries: &mut Entries<'_>, batch: &mut Batch) -> bool {
-    let mut bytes = 0usize;
-    while bytes < BATCH_BYTES && batch.len() < BATCH_ENTRIES {
-        let Some(item) = entries.next() else { return true };
-        if let Ok(Located { entry, .. }) = &item {
-            bytes = bytes.saturating_add(content_bytes(entry));
-        }
-        batch.push_back(item);
-    }
-    false
-}
-
-/// Gives a batch its own copy of the file path in each `Place`. If all batches shared one `Arc`,
-/// two threads would change its reference count at every entry and slow each other down.
-fn copy_path(batch: &mut Batch) {
-    let mut replaced: Option<(Arc<Path>, Arc<Path>)> = None;
-    for place in batch.iter_mut().flatten().filter_map(|located| located.place.as_mut()) {
-        match &replaced {
-            Some((shared, copy)) if Arc::ptr_eq(shared, &place.file) => {
-                place.file = Arc::clone(copy);
-            }
-            _ => {
-                let copy: Arc<Path> = Arc::from(&*place.file);
-                replaced = Some((std::mem::replace(&mut place.file, Arc::clone(&copy)), copy));
-            }
-        }
-    }
-}
-
 impl Iterator for Ahead<'_> {
     type Item = Item;
 
     fn next(&mut self) -> Option<Item> {
-        loop {
-            if let Some(item) = self.batch.pop_front() {
-                return Some(item);
-            }
-            if !self.source.advance(&mut self.batch) {
-                return None;
-            }
-        }
+        let position = match self.ready() {
+            Ok(mut positions) => positions.next()?,
+            Err(error) => return Some(Err(error)),
+        };
+        self.advance_to(position + 1);
+        self.batch.located(position).map(Ok)
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::path::Path;
+    use std::sync::Arc;
     use std::sync::atomic::{AtomicUsize, Ordering};
 
     use super::*;
+    use crate::api::batch::{BATCH_BYTES, BATCH_ENTRIES};
     use crate::formats::memory::{entry, located};
     use raftlog_model::{Code, Fault, FaultKind, IoError, Place};
 
@@ -267,9 +262,7 @@ mod tests {
 
     #[test]
     fn without_a_thread_the_caller_reads_the_same_entries() {
-        let mut entries: Entries<'_> = Box::new(with_damage(MANY));
-        let source = Source::Caller(Box::new(move |batch| fill(&mut entries, batch)));
-        let found = labels(Ahead { batch: Batch::new(), source });
+        let found = labels(Ahead::without_thread(batches_of(Box::new(with_damage(MANY)))));
         assert_eq!(found, labels(with_damage(MANY)));
     }
 

@@ -1,6 +1,6 @@
 //! The trait through which every format is written.
 
-use crate::api::{Profile, StoreError};
+use crate::api::{EntryBatch, Profile, StoreError};
 use crate::target::Sealed;
 use raftlog_model::{Entry, GroupId, LogState};
 
@@ -16,6 +16,10 @@ pub trait LogSink {
     fn begin_group(&mut self, group: &GroupId, state: &LogState) -> Result<(), StoreError>;
     /// Appends entries to the current group. Their indexes must ascend.
     fn append(&mut self, batch: &[Entry]) -> Result<(), StoreError>;
+    /// As [`LogSink::append`], for the entries of a batch.
+    fn append_batch(&mut self, batch: &EntryBatch) -> Result<(), StoreError> {
+        self.append(&Vec::from_iter(batch.owned_entries()))
+    }
     /// Completes and syncs everything under the temporary name.
     fn seal(self: Box<Self>) -> Result<Sealed, StoreError>;
 }

@@ -3,11 +3,10 @@
 
 use std::ops::ControlFlow;
 
-use crate::api::Sieve;
 use crate::api::follow::Follow;
 use crate::api::{
-    Entries, Examined, GroupSnapshot, HeadRuns, Heads, Level, LogSource, Profile, Reach, Record,
-    RecordScan, Store, StoreError,
+    BatchListener, Batches, Entries, Examined, GroupSnapshot, HeadRuns, Heads, Level, LogSource,
+    Profile, Reach, Record, RecordScan, Store, StoreError,
 };
 use raftlog_model::remedy::Remedy;
 use raftlog_model::{Fault, Finding, GroupId, IndexRange, LogId, LogIndex, LogState, Server};
@@ -41,6 +40,10 @@ impl LogSource for StoreView {
         self.store.entries(group, range)
     }
 
+    fn batches(&self, group: &GroupId, range: IndexRange) -> Result<Batches<'_>, StoreError> {
+        self.store.batches(group, range)
+    }
+
     fn heads(&self, group: &GroupId, range: IndexRange) -> Result<Heads<'_>, StoreError> {
         self.store.heads(group, range)
     }
@@ -68,6 +71,14 @@ impl Store for StoreView {
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<Examined, StoreError> {
         self.store.examine_alone(level, progress)
+    }
+
+    fn examine_with_entries(
+        &self,
+        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
+        listener: &mut BatchListener<'_>,
+    ) -> Result<Examined, StoreError> {
+        self.store.examine_with_entries(progress, listener)
     }
 
     fn opening_findings(&self) -> Vec<Finding> {
@@ -102,15 +113,6 @@ impl Store for StoreView {
 
     fn unfinished_from(&self, group: &GroupId) -> Option<LogIndex> {
         self.store.unfinished_from(group)
-    }
-
-    fn sifted<'s>(
-        &'s self,
-        group: &GroupId,
-        range: IndexRange,
-        keep: Sieve<'s>,
-    ) -> Option<Entries<'s>> {
-        self.store.sifted(group, range, keep)
     }
 
     fn withheld_bytes(&self, index: LogIndex) -> Option<u64> {

@@ -6,7 +6,8 @@ use std::thread::{Builder, Scope};
 
 use crate::compare::nodes::ComparedNode;
 use crate::model::{GroupId, IndexRange};
-use crate::store::Entries;
+use crate::store::Batches;
+use crate::store::ahead::Ahead;
 
 /// With fewer groups, the thread would cost more than it saves.
 const GROUPS_MIN: usize = 64;
@@ -18,14 +19,16 @@ const BATCH_BYTES: u64 = 1 << 20;
 const BATCHES_AHEAD: usize = 2;
 
 /// The log of one group on each node; `None` if it was not read in advance.
-pub(super) type GroupLogs<'s> = Vec<Option<Entries<'s>>>;
+pub(super) type GroupLogs<'s> = Vec<Option<Ahead<'s>>>;
 type Batch<'s> = Vec<GroupLogs<'s>>;
+/// A batch whose logs are open, but not read yet.
+type Request<'s> = Vec<Vec<Option<Batches<'s>>>>;
 
 pub(super) struct GroupsAhead<'s> {
     nodes: &'s [ComparedNode<'s>],
     /// The groups that the reader has not been given yet.
     unrequested: &'s [GroupId],
-    reader: Option<(Sender<Batch<'s>>, Receiver<Batch<'s>>)>,
+    reader: Option<(Sender<Request<'s>>, Receiver<Batch<'s>>)>,
     ready: std::vec::IntoIter<GroupLogs<'s>>,
 }
 
@@ -62,7 +65,7 @@ impl<'s> GroupsAhead<'s> {
 
     fn request_batch(&mut self) {
         let Some((requests, _)) = &self.reader else { return };
-        let (mut batch, mut entries, mut bytes) = (Batch::new(), 0, 0);
+        let (mut batch, mut entries, mut bytes) = (Request::new(), 0, 0);
         while entries < BATCH_ENTRIES
             && bytes < BATCH_BYTES
             && let Some((group, later)) = self.unrequested.split_first()
@@ -77,7 +80,7 @@ impl<'s> GroupsAhead<'s> {
                 entries += log.entries.max(1);
                 bytes += log.payload_bytes;
                 // The comparison opens the log again, and reports the error.
-                node.source.store()?.store.entries(group, IndexRange::ALL).ok()
+                node.source.store()?.store.batches(group, IndexRange::ALL).ok()
             };
             batch.push(self.nodes.iter().map(open).collect());
         }
@@ -87,13 +90,16 @@ impl<'s> GroupsAhead<'s> {
 }
 
 /// `None` if the system refuses another thread.
-fn start_reader<'s>(scope: &'s Scope<'s, '_>) -> Option<(Sender<Batch<'s>>, Receiver<Batch<'s>>)> {
-    let (requests, requested) = channel::<Batch<'s>>();
+fn start_reader<'s>(
+    scope: &'s Scope<'s, '_>,
+) -> Option<(Sender<Request<'s>>, Receiver<Batch<'s>>)> {
+    let (requests, requested) = channel::<Request<'s>>();
     let (sender, read) = channel();
     let work = move || {
-        for mut batch in requested {
-            for log in batch.iter_mut().flatten() {
-                *log = log.take().map(into_memory);
+        for request in requested {
+            let mut batch = Batch::new();
+            for logs in request {
+                batch.push(logs.into_iter().map(|log| log.map(Ahead::without_thread)).collect());
             }
             if sender.send(batch).is_err() {
                 return;
@@ -102,17 +108,4 @@ fn start_reader<'s>(scope: &'s Scope<'s, '_>) -> Option<(Sender<Batch<'s>>, Rece
     };
     Builder::new().name("reader".to_owned()).spawn_scoped(scope, work).ok()?;
     Some((requests, read))
-}
-
-/// Reads `entries` up to their first error, after which a reader may never end.
-fn into_memory(mut entries: Entries<'_>) -> Entries<'_> {
-    let mut read = Vec::new();
-    while let Some(item) = entries.next() {
-        let has_failed = item.is_err();
-        read.push(item);
-        if has_failed {
-            return Box::new(read.into_iter().chain(entries));
-        }
-    }
-    Box::new(read.into_iter())
 }

@@ -2,17 +2,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::compare::group::{GroupState, Log as Entries, Side};
+use crate::compare::group::Side;
 use crate::compare::nodes::ahead::GroupLogs;
 use crate::compare::nodes::{ComparedNode, Conflict, ConflictKind, ConflictSide, Failure};
+use crate::compare::side_by_side::{Row, read_side_by_side};
 use crate::decode::same_meaning;
 use crate::event::{Meter, Observer};
 use crate::model::EntryKind;
 use crate::model::{
-    Dialect, Entry, EntryFields, Field, GroupId, IndexRange, LogId, LogIndex, LogState, Term,
+    AsEntryRef, Dialect, Entry, EntryFields, EntryRef, Field, GroupId, IndexRange, LogId, LogIndex,
+    LogState, Term,
 };
 use crate::node::Log;
-use crate::store::ahead::read_ahead;
+use crate::store::ahead::Ahead;
 use crate::store::open::memberships;
 use crate::store::servers::questions::Parting;
 
@@ -226,7 +228,8 @@ impl<'n> LogMerge<'n> {
                 if let Some(before) = index.previous().filter(|_| !follows_entry) {
                     self.compare_snapshots(&snapshot_ends, Some(before));
                 }
-                self.compare_entries(index, &row);
+                let borrowed = row.iter().map(|entry| entry.as_ref().map(Entry::as_entry_ref));
+                self.compare_entries(index, &Vec::from_iter(borrowed));
             }
             follows_entry = has_entry;
         }
@@ -245,24 +248,19 @@ impl<'n> LogMerge<'n> {
         std::thread::scope(|scope| {
             let (mut logs, mut ahead) = (Vec::new(), ahead.into_iter());
             for (at, (side, lane)) in sides.iter_mut().zip(&self.lanes).enumerate() {
-                if let Some(entries) = ahead.next().flatten() {
-                    logs.push(Some(read_ahead(scope, entries).peekable()));
-                    continue;
-                }
-                let state = GroupState(lane.log.map(|log| log.state.clone()));
-                let log = side.log(scope, &self.group, &state, IndexRange::ALL);
+                let log = match ahead.next().flatten() {
+                    Some(log) => Ok(log),
+                    None if lane.log.is_some() => side.log(scope, &self.group, IndexRange::ALL),
+                    None => Ok(Ahead::default()),
+                };
                 logs.push(log.map_err(|error| Failure { node: Some(at), error })?);
             }
-            let mut row: Vec<Option<Entry>> = vec![None; self.nodes.len()];
-            while let Some(index) = take_row(sides, &mut logs, &mut row)? {
+            read_side_by_side(sides, &mut logs, meter, observer, |index, row| {
                 if let Some(before) = index.previous() {
                     self.compare_snapshots(&snapshot_ends, Some(before));
                 }
-                self.compare_entries(index, &row);
-                let entry = row.iter().flatten().next();
-                let bytes = entry.map_or(0, |entry| entry.payload_bytes().len());
-                meter.entry(bytes as u64, observer)?;
-            }
+                self.compare_entries(index, row);
+            })?;
             self.compare_snapshots(&snapshot_ends, None);
             Ok(())
         })
@@ -301,7 +299,7 @@ impl<'n> LogMerge<'n> {
     }
 
     /// Compares an index at which some node has an entry.
-    fn compare_entries(&mut self, index: LogIndex, row: &[Option<Entry>]) {
+    fn compare_entries(&mut self, index: LogIndex, row: &Row<'_>) {
         let common_term = self.find_common_entry(index, row).map(|entry| entry.term);
         let entry_count = row.iter().flatten().count();
         let common_count = self.has_common_entry.iter().filter(|has_it| **has_it).count();
@@ -312,8 +310,9 @@ impl<'n> LogMerge<'n> {
                 let committed = lane.snapshot_term_at(index);
                 committed.is_some() && committed == common_term
             });
-        let is_covering =
-            |(lane, entry): (&Lane<'_>, &Option<Entry>)| entry.is_none() && lane.covers(index);
+        let is_covering = |(lane, entry): (&Lane<'_>, &Option<EntryRef<'_>>)| {
+            entry.is_none() && lane.covers(index)
+        };
         let is_covered = self.lanes.iter().zip(row).any(is_covering);
         for ((lane, entry), has_common) in
             self.lanes.iter_mut().zip(row).zip(&self.has_common_entry)
@@ -366,13 +365,15 @@ impl<'n> LogMerge<'n> {
     fn find_common_entry<'r>(
         &mut self,
         index: LogIndex,
-        row: &'r [Option<Entry>],
-    ) -> Option<&'r Entry> {
+        row: &'r Row<'r>,
+    ) -> Option<&'r EntryRef<'r>> {
         let committed = self.snapshot_term_at(index);
-        let may_count = |entry: &&Entry| committed.is_none_or(|term| entry.term == term);
+        let may_count = |entry: &&EntryRef<'_>| committed.is_none_or(|term| entry.term == term);
         let (fields, dialect) = (self.fields, self.dialect);
-        let is_same = |one: &Entry, other: &Entry| is_same_entry(one, other, &fields, dialect);
-        let copies = |one: &Entry| row.iter().flatten().filter(|other| is_same(one, other)).count();
+        let is_same =
+            |one: &EntryRef<'_>, other: &EntryRef<'_>| is_same_entry(one, other, &fields, dialect);
+        let copies =
+            |one: &EntryRef<'_>| row.iter().flatten().filter(|other| is_same(one, other)).count();
         let mut best = row.iter().flatten().find(may_count);
         if let Some(first) = best
             && !row.iter().flatten().all(|entry| is_same(first, entry))
@@ -404,7 +405,7 @@ impl<'n> LogMerge<'n> {
 
     /// Compares the entries of each pair of nodes. If a node's snapshot ends at this index, also
     /// compares the snapshot's term with the other nodes' entries.
-    fn compare_pairs(&mut self, index: LogIndex, row: &[Option<Entry>]) {
+    fn compare_pairs(&mut self, index: LogIndex, row: &Row<'_>) {
         for (a, entry_a) in row.iter().enumerate() {
             let Some(entry_a) = entry_a else { continue };
             for (b, entry_b) in row.iter().enumerate().skip(a + 1) {
@@ -447,7 +448,7 @@ impl<'n> LogMerge<'n> {
         let Some(committed) = self.snapshot_term_at(index) else { return };
         let has_snapshot = |lane: &Lane<'_>| lane.snapshot_term_at(index).is_some();
         let Some(holder) = self.lanes.iter().position(has_snapshot) else { return };
-        let term = |entry: &Option<Entry>| entry.as_ref().map(|entry| entry.term);
+        let term = |entry: &Option<EntryRef<'_>>| entry.as_ref().map(|entry| entry.term);
         let other = row.iter().map(term).enumerate().find_map(|(node, term)| {
             term.filter(|term| *term != committed && node != holder).map(|term| (node, term))
         });
@@ -485,7 +486,7 @@ impl<'n> LogMerge<'n> {
 
 /// Whether two entries are the same. Memberships are compared by their meaning, because each server
 /// of a new cluster encodes the initial membership itself.
-fn is_same_entry(a: &Entry, b: &Entry, fields: &Fields, dialect: Dialect) -> bool {
+fn is_same_entry(a: &EntryRef<'_>, b: &EntryRef<'_>, fields: &Fields, dialect: Dialect) -> bool {
     if std::ptr::eq(a, b) {
         return true;
     }
@@ -499,26 +500,4 @@ fn is_same_entry(a: &Entry, b: &Entry, fields: &Fields, dialect: Dialect) -> boo
         }
         Some(_) => false,
     }
-}
-
-/// Fills `row` with the entries at the next index, one for each log that has an entry there.
-/// Returns this index, or `None` after the end of all logs.
-fn take_row(
-    sides: &mut [Side<'_>],
-    logs: &mut [Option<Entries<'_>>],
-    row: &mut [Option<Entry>],
-) -> Result<Option<LogIndex>, Failure> {
-    let mut lowest: Option<LogIndex> = None;
-    for (at, (side, log)) in sides.iter_mut().zip(logs.iter_mut()).enumerate() {
-        let peeked = side.peek(log).map_err(|error| Failure { node: Some(at), error })?;
-        if let Some(index) = peeked {
-            lowest = Some(lowest.map_or(index, |known| known.min(index)));
-        }
-    }
-    for ((side, log), entry) in sides.iter_mut().zip(logs).zip(row) {
-        // `peek` does not fail here, because the loop above already read this entry.
-        let is_next = lowest.is_some() && side.peek(log).ok().flatten() == lowest;
-        *entry = if is_next { side.take(log) } else { None };
-    }
-    Ok(lowest)
 }

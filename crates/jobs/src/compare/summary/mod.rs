@@ -10,8 +10,9 @@ use xxhash_rust::xxh3::Xxh3;
 
 use crate::archive::Sha256;
 use crate::compare::Error;
-use crate::compare::group::{GroupState, Side};
+use crate::compare::group::Side;
 use crate::compare::outline::{Outline, Outliner, marks};
+use crate::compare::side_by_side::read_side_by_side;
 use crate::event::{EntryCount, Meter, Observer, Phase};
 use crate::model::remedy::Wording;
 use crate::model::{Findings, GroupId, IndexRange};
@@ -230,12 +231,17 @@ pub(super) fn outline_of(
 ) -> Result<Outline, Error> {
     let mut outliner = Outliner::new(marks, memberships(&log.state, side.store.profile()).dialect);
     std::thread::scope(|scope| {
-        let state = GroupState(Some(log.state.clone()));
-        let mut entries = side.log(scope, &log.group, &state, IndexRange::ALL)?;
-        while let Some(entry) = side.peek(&mut entries)?.and_then(|_| side.take(&mut entries)) {
-            outliner.add(&entry);
-            meter.entry(entry.payload_bytes().len() as u64, observer)?;
-        }
+        let entries = side.log(scope, &log.group, IndexRange::ALL)?;
+        let read = read_side_by_side(
+            std::slice::from_mut(side),
+            &mut [entries],
+            meter,
+            observer,
+            |_, row| {
+                row.iter().flatten().for_each(|entry| outliner.add(entry));
+            },
+        );
+        read.map_err(|failure| failure.error)?;
         Ok(outliner.finish())
     })
 }

@@ -9,6 +9,8 @@ fn long_log() -> MemoryStore {
     let mut store = MemoryStore::of(&[(1, 1)]);
     let entries = (1..=ENTRIES).map(|index| Ok(located(entry(index, 1))));
     store.group(&GroupId::Unnamed).1 = entries.collect();
+    // An early copy ends when it is larger than the files of its source.
+    store.files[0].size_bytes = 1 << 20;
     store
 }
 
@@ -107,14 +109,15 @@ fn cancelling_takes_effect_at_once() {
 #[test]
 fn the_first_difference_in_a_long_log_is_found_in_either_half() {
     type Change = fn(&mut MemoryStore);
+    // The first half is four batches of 4,096 entries.
     let changes: [(&str, Change); 6] = [
-        ("term of entry 15000", |store| store.unnamed_entry(14_999).term = Term(9)),
-        ("term of entry 15001", |store| store.unnamed_entry(15_000).term = Term(9)),
+        ("term of entry 16384", |store| store.unnamed_entry(16_383).term = Term(9)),
+        ("term of entry 16385", |store| store.unnamed_entry(16_384).term = Term(9)),
         ("term of entry 14000", |store| {
             store.unnamed_entry(13_999).term = Term(9);
-            store.unnamed_entry(15_000).term = Term(9);
+            store.unnamed_entry(16_384).term = Term(9);
         }),
-        ("entry 15000 is missing", |store| drop(store.group(&GroupId::Unnamed).1.remove(14_999))),
+        ("entry 16384 is missing", |store| drop(store.group(&GroupId::Unnamed).1.remove(16_383))),
         ("entry 30001 is unexpected", |store| {
             store.group(&GroupId::Unnamed).1.push(Ok(located(entry(ENTRIES + 1, 1))));
         }),
@@ -131,4 +134,16 @@ fn the_first_difference_in_a_long_log_is_found_in_either_half() {
         }
         assert_eq!(test.files_except_source(), ["target.failed"]);
     }
+}
+
+#[test]
+fn an_unreadable_entry_is_never_left_out_even_if_its_fault_is_only_a_warning() {
+    let test = test_migration(&MINIMAL_PROFILE);
+    let mut store = sound_log();
+    let fault = Fault::new(Code::UNDECODABLE, FaultKind::Note { found: "x".to_owned() });
+    let warning = fault.as_severity(crate::model::Severity::Warning);
+    store.group(&GroupId::Unnamed).1[2] = Err(Box::new(warning));
+    let result = test.run(&store);
+    assert!(matches!(result, Err(Error::Store(StoreError::Fault(_)))), "{result:?}");
+    assert_eq!(test.files_except_source(), [""; 0]);
 }

@@ -1,4 +1,4 @@
-//! A walk for which a second thread reads and checks the leaves of every other branch.
+//! A walk for which a second thread reads and checks the leaves of every other branch, or of all.
 //!
 //! Both threads walk all branches, so they meet the parents of leaves in the same order. The help
 //! ends at the first page that a sound tree would not have, and the walk reads on by itself. So it
@@ -13,6 +13,15 @@ use crate::containers::btree::walk::{Tree, Visit, VisitOf, Walk};
 /// The helper leaves the rest of a branch to the walk when it holds this many bytes of its leaves.
 const SHARE_BYTES_MAX: u64 = 1 << 20;
 
+/// The branches whose leaves the helper reads.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub enum Help {
+    #[default]
+    EveryOther,
+    /// For a caller that has much work of its own for each leaf.
+    All,
+}
+
 /// A forward [`Walk`] that may have a helper.
 pub struct Helped<T: Tree> {
     walk: Walk<T>,
@@ -23,7 +32,12 @@ pub struct Helped<T: Tree> {
 
 impl<T: Tree> Helped<T> {
     /// `helper` must be a new walk over the same tree as `walk`, with a buffer of its own.
-    pub fn new<'s>(scope: &'s Scope<'s, '_>, walk: Walk<T>, helper: Option<Walk<T>>) -> Helped<T>
+    pub fn new<'s>(
+        scope: &'s Scope<'s, '_>,
+        walk: Walk<T>,
+        helper: Option<Walk<T>>,
+        extent: Help,
+    ) -> Helped<T>
     where
         Walk<T>: Send + 's,
         T::Leaf: Send + 's,
@@ -31,9 +45,14 @@ impl<T: Tree> Helped<T> {
         let shares = helper.and_then(|helper| {
             let (sender, shares) = sync_channel(1);
             let thread = Builder::new().name("walker".to_owned());
-            thread.spawn_scoped(scope, move || help(helper, &sender)).ok().map(|_| shares)
+            thread.spawn_scoped(scope, move || help(helper, extent, &sender)).ok().map(|_| shares)
         });
-        Helped { walk, turns: Turns::default(), shares, ready: Vec::new().into_iter() }
+        Helped {
+            walk,
+            turns: Turns { extent, ..Turns::default() },
+            shares,
+            ready: Vec::new().into_iter(),
+        }
     }
 
     /// As [`Walk::step`].
@@ -73,6 +92,7 @@ enum Turn {
 
 #[derive(Default)]
 struct Turns {
+    extent: Help,
     leaf_depth: Option<usize>,
     is_below_branch: bool,
     is_helpers: bool,
@@ -90,7 +110,7 @@ impl Turns {
                 if !std::mem::take(&mut self.is_below_branch) {
                     return Turn::Same;
                 }
-                self.is_helpers = !self.is_helpers;
+                self.is_helpers = self.extent == Help::All || !self.is_helpers;
                 if self.is_helpers { Turn::Helper } else { Turn::Walk }
             }
             _ => Turn::Irregular,
@@ -98,8 +118,8 @@ impl Turns {
     }
 }
 
-fn help<T: Tree>(mut walk: Walk<T>, shares: &SyncSender<Vec<T::Leaf>>) -> Option<()> {
-    let mut turns = Turns::default();
+fn help<T: Tree>(mut walk: Walk<T>, extent: Help, shares: &SyncSender<Vec<T::Leaf>>) -> Option<()> {
+    let mut turns = Turns { extent, ..Turns::default() };
     loop {
         let visit = walk.step()?;
         match turns.after(&walk, &visit) {
@@ -190,10 +210,11 @@ mod tests {
     }
 
     /// The visits, and how many of them the helper supplied.
-    fn visits(tree: &Numbers, is_helped: bool) -> (Vec<String>, usize) {
+    fn visits(tree: &Numbers, help: Option<Help>) -> (Vec<String>, usize) {
         let walk = || Walk::new(tree, (0, HEIGHT));
         std::thread::scope(|scope| {
-            let mut helped = Helped::new(scope, walk(), is_helped.then(walk));
+            let mut helped =
+                Helped::new(scope, walk(), help.map(|_| walk()), help.unwrap_or_default());
             let (mut found, mut supplied) = (Vec::new(), 0);
             // The odd page may be its own first child.
             while let Some(visit) = helped.step().filter(|_| found.len() < 1_000) {
@@ -211,8 +232,9 @@ mod tests {
     #[test]
     fn the_helper_reads_half_of_a_sound_tree_within_its_memory() {
         let tree = |page_bytes| Numbers { odd: ((0, HEIGHT), Some(HEIGHT)), page_bytes };
-        assert_eq!(visits(&tree(1), true).1, 13 * 4);
-        assert_eq!(visits(&tree(SHARE_BYTES_MAX / 2), true).1, 13 * 2);
+        assert_eq!(visits(&tree(1), Some(Help::EveryOther)).1, 13 * 4);
+        assert_eq!(visits(&tree(1), Some(Help::All)).1, 25 * 4);
+        assert_eq!(visits(&tree(SHARE_BYTES_MAX / 2), Some(Help::EveryOther)).1, 13 * 2);
     }
 
     #[test]
@@ -222,7 +244,14 @@ mod tests {
                 for odd in [None, Some(0), Some(1), Some(2)] {
                     let page_bytes = if key % 2 == 0 { 1 } else { SHARE_BYTES_MAX / 2 };
                     let tree = Numbers { odd: ((key, height), odd), page_bytes };
-                    assert_eq!(visits(&tree, true).0, visits(&tree, false).0, "{:?}", tree.odd);
+                    for help in [Help::EveryOther, Help::All] {
+                        assert_eq!(
+                            visits(&tree, Some(help)).0,
+                            visits(&tree, None).0,
+                            "{:?}",
+                            tree.odd
+                        );
+                    }
                 }
             }
         }

@@ -16,8 +16,8 @@ mod walk;
 pub use catch::{Catch, Catcher, Linked, Pair};
 #[cfg(any(feature = "memory", test))]
 pub use counting_file::CountingFile;
-pub use heads::{HEAD_RUNS_MAX, add_to_runs};
-pub use helped::Helped;
+pub use heads::{CheckedEntries, HEAD_RUNS_MAX};
+pub use helped::{Help, Helped};
 pub use pages::{PageBuffer, Pages};
 pub use salvage::{LeafRun, NewestEntries, Recovered, count_entries};
 pub use set::PageSet;

@@ -10,8 +10,8 @@ use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
 use crate::api::{
-    Entries, Format, Heads, Located, LogSource, Profile, RecordScan, SinkOptions, Store,
-    StoreError, describe_group,
+    Batches, Entries, Format, Heads, Located, LogSource, Profile, RecordScan, SinkOptions, Store,
+    StoreError, batches_of, describe_group,
 };
 use crate::codec::ValueCodec;
 use crate::formats::embedded::rows::entry_at;
@@ -24,7 +24,7 @@ use crate::formats::redb::other_tables::{
     LAYOUT_KEY, StateFile, ends, set_whereabouts, whereabouts,
 };
 use crate::formats::redb::{origin, schemas};
-use raftlog_model::{Entry, GroupId, IndexRange, LogIndex, LogState};
+use raftlog_model::{AsEntryRef, Entry, GroupId, IndexRange, LogIndex, LogState};
 use raftlog_vfs::parent_of;
 
 pub use named::with_hashicorp_keys;
@@ -296,6 +296,19 @@ impl<'s> WayBack<'s> {
         Ok(Ok(Returning { state, layout }))
     }
 
+    /// The converter for the entries in `range`. `None` if the group belongs to no redb schema.
+    fn rows(&self, group: &GroupId, range: IndexRange) -> Result<Option<Rows>, StoreError> {
+        let Ok(Returning { state, mut layout }) = self.returning(group)? else { return Ok(None) };
+        if layout.has_foreign_records(&state) {
+            layout.opaque = Some(true);
+        }
+        let lookup = |index| entry_at(self.store, group, index);
+        let recorded = layout.leaders(&state, &lookup);
+        let previous = range.first().previous().and_then(lookup);
+        let codec = if self.is_in_bytes() { ValueCodec::Raw } else { layout.codec() };
+        Ok(Some(Rows { layout, codec, recorded, previous }))
+    }
+
     /// The state that a redb reader will find, apart from keys that hold an end of the log.
     fn program_state(&self, group: &GroupId) -> Result<LogState, StoreError> {
         let (refusals, is_outline) = (self.refusals(group), self.instructions.is_outline);
@@ -320,6 +333,23 @@ impl<'s> WayBack<'s> {
         }
         let state = returning.with_new_tables(state);
         Ok(if self.is_in_bytes() { returning.in_bytes(state) } else { state })
+    }
+}
+
+/// The entry that a redb reader will find in the row of `located`.
+fn in_row(
+    rows: &mut Rows,
+    located: Located,
+    refusals: &Refusals,
+    is_strict: bool,
+) -> Result<Located, StoreError> {
+    if rows.keeps(&located.entry.as_entry_ref()) {
+        return Ok(located);
+    }
+    match rows.convert(&located.entry) {
+        Ok(entry) => Ok(Located { entry, ..located }),
+        Err(what) if is_strict => Err(refusals.unwritable(&what)),
+        Err(_) => Ok(located),
     }
 }
 
@@ -365,39 +395,39 @@ impl LogSource for WayBack<'_> {
                 }
             })));
         }
-        let Ok(Returning { state, mut layout }) = self.returning(group)? else {
+        let Some(mut rows) = self.rows(group, range)? else {
             return self.store.entries(group, range);
         };
-        if layout.has_foreign_records(&state) {
-            layout.opaque = Some(true);
-        }
-        let lookup = |index| entry_at(self.store, group, index);
-        let recorded = layout.leaders(&state, &lookup);
-        let previous = range.first().previous().and_then(lookup);
-        // An entry that names no leader has that of the entries before it, so these must be read too.
-        let is_unknown = layout.codec().is_of_openraft()
-            && layout.opaque != Some(true)
-            && previous.as_ref().is_some_and(|previous| layout.leader_of(previous).is_none());
-        let read = IndexRange::new(LogIndex(0), range.last()).filter(|_| is_unknown);
+        let read = IndexRange::new(LogIndex(0), range.last()).filter(|_| rows.lacks_leader());
         let entries = self.store.entries(group, read.unwrap_or(range))?;
-        let codec = if self.is_in_bytes() { ValueCodec::Raw } else { layout.codec() };
-        let mut rows = Rows { layout, codec, recorded, previous };
-        let entries = entries.map(move |located| {
-            let located = located?;
-            if rows.keeps(&located.entry) {
-                return Ok(located);
-            }
-            match rows.convert(&located.entry) {
-                Ok(entry) => Ok(Located { entry, ..located }),
-                Err(what) if is_strict => Err(refusals.unwritable(&what)),
-                Err(_) => Ok(located),
-            }
-        });
+        let entries = entries.map(move |located| in_row(&mut rows, located?, &refusals, is_strict));
         let is_before = move |located: &Located| located.entry.index < range.first();
         Ok(match read {
             Some(_) => Box::new(entries.filter(move |found| !found.as_ref().is_ok_and(is_before))),
             None => Box::new(entries),
         })
+    }
+
+    fn batches(&self, group: &GroupId, range: IndexRange) -> Result<Batches<'_>, StoreError> {
+        if self.described(group)?.is_some() {
+            return self.entries(group, range).map(batches_of);
+        }
+        let Some(mut rows) = self.rows(group, range)? else {
+            return self.store.batches(group, range);
+        };
+        if rows.lacks_leader() {
+            return self.entries(group, range).map(batches_of);
+        }
+        let refusals = self.refusals(group);
+        let is_strict = self.is_strict;
+        let mut fill = self.store.batches(group, range)?;
+        Ok(Box::new(move |batch| {
+            let is_last = fill(batch);
+            if !rows.pass_unchanged(batch) {
+                batch.convert(|located| in_row(&mut rows, located, &refusals, is_strict));
+            }
+            is_last
+        }))
     }
 
     fn heads(&self, group: &GroupId, range: IndexRange) -> Result<Heads<'_>, StoreError> {

@@ -10,16 +10,19 @@ use std::sync::Arc;
 
 use crate::api::follow::{Follow, FollowVisit, PollOutcome};
 use crate::api::{
-    Checked, Entries, Format, HeadPiece, HeadRuns, Heads, Level, Located, LocatedHead, LogSource,
-    OpeningStep, OpeningWatch, Profile, Record, RecordChecksum, RecordRaftState, RecordScan,
-    RecordStatus, Sieve, Space, Store, StoreError, StoreFile, describe_group, io_error, unwatched,
+    Batches, Checked, Entries, EntryBatch, FileBytes, Format, HeadPiece, HeadRuns, Heads, Level,
+    Located, LocatedHead, LogSource, OpeningStep, OpeningWatch, Profile, Record, RecordChecksum,
+    RecordRaftState, RecordScan, RecordStatus, Space, Store, StoreError, StoreFile, describe_group,
+    io_error, unwatched,
 };
 use crate::formats::embedded::GroupLayout;
 use crate::formats::fastlog::{PROFILE, store_error};
-use raftlog_fastlog::format::Settings;
+use raftlog_fastlog::format::{EntryView, Settings};
 use raftlog_fastlog::policy::{Flush, Promise, QUEUE_ENTRIES, Strategy};
-use raftlog_fastlog::{Error, Followed, Follower, LogView, PlacedEntry, RecordView, Standing};
-use raftlog_model::{Fault, GroupId, IndexRange, LogState, Place};
+use raftlog_fastlog::{
+    Error, Followed, Follower, LogView, PlacedEntry, RecordView, SpanVisitor, Standing,
+};
+use raftlog_model::{Fault, GroupId, IndexRange, LogState, Place, SharedBytes};
 use raftlog_vfs::{Fs, Vfs};
 
 /// A FastLog directory, opened for reading. Unless it was opened with `live`, no writer can open it
@@ -181,6 +184,21 @@ impl LogSource for FastLogStore {
         Ok(Box::new(entries.map(move |entry| entry.map(located).map_err(&to_error))))
     }
 
+    fn batches(&self, group: &GroupId, range: IndexRange) -> Result<Batches<'_>, StoreError> {
+        let to_error = self.error_converter(group)?;
+        let mut spans = self.view.spans(group, range);
+        Ok(Box::new(move |batch| {
+            while !batch.is_full() {
+                match spans.read(batch) {
+                    Ok(true) => {}
+                    Ok(false) => return true,
+                    Err(error) => batch.push(Err(to_error(error))),
+                }
+            }
+            false
+        }))
+    }
+
     fn heads(&self, group: &GroupId, range: IndexRange) -> Result<Heads<'_>, StoreError> {
         let to_error = self.error_converter(group)?;
         let located = |head| LocatedHead { head, faults: Vec::new() };
@@ -192,6 +210,15 @@ impl LogSource for FastLogStore {
         let to_error = self.error_converter(group)?;
         let runs = self.view.head_runs(group, range);
         Ok(Box::new(runs.map(move |run| run.map(HeadPiece::Run).map_err(&to_error))))
+    }
+}
+
+impl SpanVisitor for EntryBatch {
+    #[inline(always)]
+    fn visit(&mut self, bytes: &SharedBytes, place: &Place, entry: EntryView) -> ControlFlow<()> {
+        let frames = FileBytes { bytes, file: &place.file, offset_bytes: place.offset_bytes };
+        self.push_ranges(frames, entry.span.clone(), entry.into_ranges());
+        if self.is_full() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     }
 }
 
@@ -243,17 +270,6 @@ impl Store for FastLogStore {
     fn follow(&self) -> Option<Box<dyn Follow>> {
         let follower = self.view.follower()?;
         Some(Box::new(FastLogFollow { follower, dir: self.dir.clone() }))
-    }
-
-    fn sifted<'s>(
-        &'s self,
-        group: &GroupId,
-        range: IndexRange,
-        keep: Sieve<'s>,
-    ) -> Option<Entries<'s>> {
-        let to_error = self.error_converter(group).ok()?;
-        let entries = self.view.sifted(group, range, keep);
-        Some(Box::new(entries.map(move |entry| entry.map(located).map_err(&to_error))))
     }
 
     fn history(&self, group: &GroupId) -> Option<IndexRange> {

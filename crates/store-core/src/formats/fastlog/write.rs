@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::api::{Profile, StoreError, io_error};
+use crate::api::{EntryBatch, Profile, StoreError, io_error};
 use crate::formats::fastlog::{PROFILE, store_error};
 use crate::target::{LogSink, PartialTarget, Sealed, Target};
 use raftlog_fastlog::{BulkWriter, Error, Options};
-use raftlog_model::{Durability, Entry, GroupId, LogState};
+use raftlog_model::{AsEntryRef, Durability, Entry, EntryRef, GroupId, LogState};
 use raftlog_vfs::{Fs, Vfs};
 
 /// A FastLog directory that is being written under its temporary name.
@@ -41,6 +41,16 @@ impl FastLogSink {
         Ok(FastLogSink { writer, group: None, partial })
     }
 
+    fn append_all<'e>(
+        &mut self,
+        entries: impl Iterator<Item = EntryRef<'e>>,
+    ) -> Result<(), StoreError> {
+        if self.group.is_none() {
+            return Err(self.refused("entries before any group"));
+        }
+        self.writer.append_borrowed(&Vec::from_iter(entries)).map_err(|error| self.error(error))
+    }
+
     fn error(&self, error: Error) -> StoreError {
         store_error(self.partial.target().path(), error)
     }
@@ -68,10 +78,11 @@ impl LogSink for FastLogSink {
     }
 
     fn append(&mut self, batch: &[Entry]) -> Result<(), StoreError> {
-        if self.group.is_none() {
-            return Err(self.refused("entries before any group"));
-        }
-        self.writer.append(batch).map_err(|error| self.error(error))
+        self.append_all(batch.iter().map(Entry::as_entry_ref))
+    }
+
+    fn append_batch(&mut self, batch: &EntryBatch) -> Result<(), StoreError> {
+        self.append_all(batch.entries())
     }
 
     fn seal(self: Box<Self>) -> Result<Sealed, StoreError> {

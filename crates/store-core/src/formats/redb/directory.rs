@@ -7,9 +7,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::api::{
-    Checked, Choice, Entries, Format, HeadRuns, Heads, Level, LogSource, Names, PrintedLayout,
-    Profile, Record, RecordScan, RedbSchema, Space, Store, StoreError, StoreFile, Unread,
-    describe_group, fault_with_message,
+    BatchListener, Batches, Checked, Choice, Entries, Examined, Format, HeadRuns, Heads, Level,
+    LogSource, Names, PrintedLayout, Profile, Record, RecordScan, RedbSchema, Space, Store,
+    StoreError, StoreFile, Unread, batches_of, describe_group, fault_with_message,
 };
 use crate::formats::redb::described::RecordedLayout;
 use crate::formats::redb::read::{FileLayout, RedbStore, holds_log, tables_without_log};
@@ -195,6 +195,36 @@ impl RedbDirectory {
         lines
     }
 
+    /// Implements [`Store::check`] and, with a `listener`, [`Store::examine_with_entries`].
+    fn check_with(
+        &self,
+        level: Level,
+        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
+        mut listener: Option<&mut BatchListener<'_>>,
+    ) -> Result<Checked, StoreError> {
+        let mut all = Checked::default();
+        for (group, contents) in &self.members {
+            let Contents::Store(store) = contents else {
+                all.faults.extend(contents.damage(group));
+                continue;
+            };
+            let before = all.checked_bytes;
+            let mut stopped = false;
+            let mut report = |bytes: u64| {
+                let flow = progress(before.saturating_add(bytes));
+                stopped = flow.is_break();
+                flow
+            };
+            all.add(store.check_with(level, &mut report, listener.as_deref_mut())?);
+            if stopped {
+                break;
+            }
+        }
+        all.faults.extend(self.files.iter().filter(|file| file.size_bytes == 0).map(empty_file));
+        all.faults.extend(self.unrelated_files.faults.iter().cloned());
+        Ok(all)
+    }
+
     fn member(&self, group: &GroupId) -> Result<&Contents, StoreError> {
         self.members.get(group).ok_or_else(|| StoreError::NotFound {
             path: self.files.first().map(|file| file.path.clone()).unwrap_or_default(),
@@ -364,6 +394,13 @@ impl LogSource for RedbDirectory {
         }
     }
 
+    fn batches(&self, group: &GroupId, range: IndexRange) -> Result<Batches<'_>, StoreError> {
+        match self.member(group)? {
+            Contents::Store(store) => store.batches(group, range),
+            _ => self.entries(group, range).map(batches_of),
+        }
+    }
+
     fn heads(&self, group: &GroupId, range: IndexRange) -> Result<Heads<'_>, StoreError> {
         match self.member(group)? {
             Contents::Store(store) => store.heads(group, range),
@@ -413,27 +450,16 @@ impl Store for RedbDirectory {
         level: Level,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<Checked, StoreError> {
-        let mut all = Checked::default();
-        for (group, contents) in &self.members {
-            let Contents::Store(store) = contents else {
-                all.faults.extend(contents.damage(group));
-                continue;
-            };
-            let before = all.checked_bytes;
-            let mut stopped = false;
-            let one = store.check(level, &mut |bytes| {
-                let flow = progress(before.saturating_add(bytes));
-                stopped = flow.is_break();
-                flow
-            })?;
-            all.add(one);
-            if stopped {
-                break;
-            }
-        }
-        all.faults.extend(self.files.iter().filter(|file| file.size_bytes == 0).map(empty_file));
-        all.faults.extend(self.unrelated_files.faults.iter().cloned());
-        Ok(all)
+        self.check_with(level, progress, None)
+    }
+
+    fn examine_with_entries(
+        &self,
+        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
+        listener: &mut BatchListener<'_>,
+    ) -> Result<Examined, StoreError> {
+        let checked = self.check_with(Level::Full, progress, Some(listener))?;
+        Ok(Examined::of(checked, |fault| self.remedy(fault)))
     }
 
     fn remedy(&self, fault: &Fault) -> Option<Remedy> {

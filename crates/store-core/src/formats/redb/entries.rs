@@ -2,15 +2,17 @@
 //! and its faults. If several Raft groups share a table, each key contains a group number, and the
 //! entries of other groups are skipped.
 
+use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::api::{Located, LocatedHead, StoreError};
-use crate::codec::{ValueCodec, entry_faults, usual_head};
+use crate::api::{EntryBatch, FileBytes, Located, LocatedHead, StoreError};
+use crate::codec::entry_faults;
+use crate::containers::btree::CheckedEntries;
 use crate::formats::redb::page::Leaf;
 use crate::formats::redb::page_reader::{Damaged, Pages, Visit, Walk};
 use crate::formats::redb::schema::GroupLog;
-use raftlog_model::{Code, EntryHead, Fault, FaultKind, GroupId, IndexRange, LogIndex, Place};
+use raftlog_model::{Code, EntryRanges, Fault, FaultKind, GroupId, IndexRange, LogIndex, Place};
 
 /// A page that may have rows of a log.
 pub enum LogPage {
@@ -91,12 +93,26 @@ impl<'p> EntryWalk<'p> {
         let file = Arc::from(&**pages.path());
         EntryWalk { file, log, group: group.clone(), range, leaf: None, is_done: false }
     }
-}
 
-impl Iterator for EntryWalk<'_> {
-    type Item = Result<Located, StoreError>;
+    /// Implements [`Batches`](crate::api::Batches).
+    pub fn fill(&mut self, batch: &mut EntryBatch) -> bool {
+        while !batch.is_full() {
+            let read = self.next_row(|row| match row.usual_ranges() {
+                Some((stored, entry)) => batch.push_ranges(row.page(), stored, entry),
+                None => batch.push(row.entry()),
+            });
+            match read {
+                Some(Ok(())) => {}
+                Some(Err(error)) => batch.push(Err(error)),
+                None => return true,
+            }
+        }
+        false
+    }
 
-    fn next(&mut self) -> Option<Self::Item> {
+    /// Calls `read` with the next row of the log.
+    #[inline]
+    fn next_row<T>(&mut self, read: impl FnOnce(Row<'_>) -> T) -> Option<Result<T, StoreError>> {
         let log_pages = self.log.as_mut()?;
         while !self.is_done {
             if let Some((leaf, next)) = &mut self.leaf
@@ -110,8 +126,15 @@ impl Iterator for EntryWalk<'_> {
                 if group > log.group_number || is_own && index > Some(self.range.last()) {
                     self.is_done = true;
                 } else if index.is_none() || is_own && index >= Some(self.range.first()) {
-                    // For a key without an index, `entry_in` returns a fault.
-                    return Some(entry_in(&self.file, (&self.group, log), leaf, (row, index)));
+                    // For a key without an index, `Row::entry` returns a fault.
+                    return Some(Ok(read(Row {
+                        file: &self.file,
+                        group: &self.group,
+                        log,
+                        leaf,
+                        row,
+                        index,
+                    })));
                 }
                 continue;
             }
@@ -134,63 +157,99 @@ impl Iterator for EntryWalk<'_> {
     }
 }
 
-/// The entry in a row, or the fault of the row.
-pub fn entry_at(
-    pages: &Pages,
-    (group, log): (&GroupId, &GroupLog),
-    leaf: &Leaf,
-    row: usize,
-) -> Result<Located, StoreError> {
-    entry_in(pages.path(), (group, log), leaf, (row, log.key.index(leaf.key(row))))
-}
+impl Iterator for EntryWalk<'_> {
+    type Item = Result<Located, StoreError>;
 
-fn entry_in(
-    file: &Arc<Path>,
-    (group, log): (&GroupId, &GroupLog),
-    leaf: &Leaf,
-    (row, index): (usize, Option<LogIndex>),
-) -> Result<Located, StoreError> {
-    let value = log.value_range(leaf, row);
-    let stored = value.clone().or_else(|| leaf.value_range(row)).unwrap_or_default();
-    let place = leaf.place_of(file, &stored);
-    let fault = |kind| {
-        let fault = Fault::new(Code::UNDECODABLE, kind).at(place.clone()).in_group(group);
-        StoreError::from(Fault { index, ..fault })
-    };
-    let wrong = |what, expected: &str, found| {
-        fault(FaultKind::Field { what, expected: expected.to_owned(), found })
-    };
-    let Some(index) = index else {
-        let found = format!("{} bytes", leaf.key(row).len());
-        return Err(wrong("key of an entry", "an index of 8 bytes", found));
-    };
-    let Some(value) = value else {
-        let found = format!("{} bytes long, but its length prefix disagrees", stored.len());
-        return Err(wrong("value of an entry", "the length in its prefix", found));
-    };
-    let decoded = log.codec.decode_in(leaf.buffer(), value, index).map_err(&fault)?;
-    let faults = entry_faults(&decoded.head(), log.index_usual_min, &place, group);
-    Ok(Located { entry: decoded.entry, place: Some(place), faults })
-}
-
-/// The head and the stored length of the entry in a row, if it has no fault.
-pub fn sound_head(
-    pages: &Pages,
-    (group, log): (&GroupId, &GroupLog),
-    leaf: &Leaf,
-    row: usize,
-) -> Option<(EntryHead, u64)> {
-    let (index, value) = (log.key.index(leaf.key(row))?, log.value_range(leaf, row)?);
-    let bytes = leaf.buffer().get(value).filter(|_| log.codec == ValueCodec::RaftLog);
-    if let Some(bytes) = bytes
-        && let Some(head) = usual_head(bytes, index, log.index_usual_min)
-    {
-        return Some((head, bytes.len() as u64));
+    fn next(&mut self) -> Option<Self::Item> {
+        self.next_row(|row| row.entry()).map(|read| read?)
     }
-    let located =
-        entry_at(pages, (group, log), leaf, row).ok().filter(|it| it.faults.is_empty())?;
-    let stored_bytes = located.place.as_ref().map_or(0, |place| place.len_bytes);
-    Some((located.into_head().head, stored_bytes))
+}
+
+/// Passes the entries of a leaf to `checked`. Returns `false` at the first row that has a fault.
+pub fn check_leaf(
+    pages: &Pages,
+    (group, log): (&GroupId, &GroupLog),
+    leaf: &Leaf,
+    checked: &mut CheckedEntries<'_>,
+) -> bool {
+    for row in 0..leaf.row_count() {
+        let row = Row::at(pages, (group, log), leaf, row);
+        if let Some((stored, entry)) = row.usual_ranges() {
+            checked.push_ranges(row.page(), stored, entry);
+        } else if !checked.push_if_sound(row.entry()) {
+            return false;
+        }
+    }
+    true
+}
+
+/// A row of a log's table.
+#[derive(Clone, Copy)]
+struct Row<'r> {
+    file: &'r Arc<Path>,
+    group: &'r GroupId,
+    log: &'r GroupLog,
+    leaf: &'r Leaf,
+    /// Its number in the leaf.
+    row: usize,
+    /// The index in its key.
+    index: Option<LogIndex>,
+}
+
+impl<'r> Row<'r> {
+    #[inline]
+    fn at(
+        pages: &'r Pages,
+        (group, log): (&'r GroupId, &'r GroupLog),
+        leaf: &'r Leaf,
+        row: usize,
+    ) -> Row<'r> {
+        Row { file: pages.path(), group, log, leaf, row, index: log.key.index(leaf.key(row)) }
+    }
+
+    fn page(self) -> FileBytes<'r> {
+        FileBytes {
+            bytes: self.leaf.buffer(),
+            file: self.file,
+            offset_bytes: self.leaf.offset_bytes,
+        }
+    }
+
+    /// The range of the value in the page, and its entry. `None` if the row needs [`Row::entry`].
+    #[inline(always)]
+    fn usual_ranges(self) -> Option<(Range<usize>, EntryRanges)> {
+        let Row { log, leaf, row, index, .. } = self;
+        let value = log.value_range(leaf, row)?;
+        let entry =
+            log.codec.usual_ranges(leaf.buffer(), value.clone(), index?, log.index_usual_min)?;
+        Some((value, entry))
+    }
+
+    /// The entry in the row, or the fault of the row.
+    fn entry(self) -> Result<Located, StoreError> {
+        let Row { file, group, log, leaf, row, index } = self;
+        let value = log.value_range(leaf, row);
+        let stored = value.clone().or_else(|| leaf.value_range(row)).unwrap_or_default();
+        let place = leaf.place_of(file, &stored);
+        let fault = |kind| {
+            let fault = Fault::new(Code::UNDECODABLE, kind).at(place.clone()).in_group(group);
+            StoreError::from(Fault { index, ..fault })
+        };
+        let wrong = |what, expected: &str, found| {
+            fault(FaultKind::Field { what, expected: expected.to_owned(), found })
+        };
+        let Some(index) = index else {
+            let found = format!("{} bytes", leaf.key(row).len());
+            return Err(wrong("key of an entry", "an index of 8 bytes", found));
+        };
+        let Some(value) = value else {
+            let found = format!("{} bytes long, but its length prefix disagrees", stored.len());
+            return Err(wrong("value of an entry", "the length in its prefix", found));
+        };
+        let decoded = log.codec.decode_in(leaf.buffer(), value, index).map_err(&fault)?;
+        let faults = entry_faults(&decoded.head(), log.index_usual_min, &place, group);
+        Ok(Located { entry: decoded.entry, place: Some(place), faults })
+    }
 }
 
 /// Like [`EntryWalk`], but without payloads. If a whole table was read, and its stored row count is

@@ -4,18 +4,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::containers::btree::{HEAD_RUNS_MAX, add_to_runs};
-use crate::formats::redb::entries::sound_head;
+use crate::containers::btree::{CheckedEntries, HEAD_RUNS_MAX};
+use crate::formats::redb::entries::check_leaf;
 use crate::formats::redb::page::Leaf;
 use crate::formats::redb::page_reader::Pages;
 use crate::formats::redb::search::Log;
+use crate::io::feed::Feed;
 use raftlog_model::{Fault, GroupId, HeadRun, Severity};
 
 /// The heads of each log that was read completely.
 pub type KnownHeads = BTreeMap<GroupId, Vec<HeadRun>>;
 
-/// Adds the heads in the next leaf of a log to its runs. Returns `false` if a row has a fault.
-pub type LeafReader<'a> = Box<dyn FnMut(&Leaf, &mut Vec<HeadRun>) -> bool + Send + 'a>;
+/// Decodes the entries in the next leaf of a log. Returns `false` if a row has a fault.
+pub type LeafReader<'a> = Box<dyn FnMut(&Leaf, &mut CheckedEntries<'_>) -> bool + Send + 'a>;
 
 /// Collects heads from the leaves of logs, in key order.
 pub struct Collector<'a> {
@@ -37,11 +38,8 @@ impl<'a> Collector<'a> {
             }
             Log::Named(assigned, _) => {
                 for (group, log) in assigned.logs().filter(|(_, log)| log.group_number.is_none()) {
-                    let read: LeafReader<'a> = Box::new(move |leaf, runs| {
-                        (0..leaf.row_count()).all(|row| {
-                            let head = sound_head(pages, (group, log), leaf, row);
-                            head.map(|(head, bytes)| add_to_runs(runs, &head, bytes)).is_some()
-                        })
+                    let read: LeafReader<'a> = Box::new(move |leaf, checked| {
+                        check_leaf(pages, (group, log), leaf, checked)
                     });
                     logs.insert(&*log.table.name, (group, read, Vec::new()));
                 }
@@ -50,11 +48,14 @@ impl<'a> Collector<'a> {
         Collector { logs, runs_left: HEAD_RUNS_MAX }
     }
 
-    /// Adds the next leaf of a table.
-    pub fn add_leaf(&mut self, table: &str, leaf: &Leaf) {
-        let Some((_, read, runs)) = self.logs.get_mut(table) else { return };
+    /// Adds the next leaf of a table, and passes its entries to `feed`.
+    pub fn add_leaf(&mut self, table: &str, leaf: &Leaf, mut feed: Option<&mut Feed>) {
+        let Some((group, read, runs)) = self.logs.get_mut(table) else { return };
         let before = runs.len();
-        let is_sound = read(leaf, runs);
+        if let Some(feed) = &mut feed {
+            feed.continue_in(group);
+        }
+        let is_sound = read(leaf, &mut CheckedEntries { runs, feed });
         match self.runs_left.checked_sub(runs.len() - before).filter(|_| is_sound) {
             Some(left) => self.runs_left = left,
             None => _ = self.logs.remove(table),

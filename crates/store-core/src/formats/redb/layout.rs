@@ -150,6 +150,7 @@ impl KeyForm {
     }
 
     /// The index in the key of an entry.
+    #[inline]
     pub fn index(self, key: &[u8]) -> Option<LogIndex> {
         let number = match self {
             KeyForm::U64 => u64_at(key, 0),
@@ -161,20 +162,27 @@ impl KeyForm {
     }
 
     /// The group in the key of an entry, if one table has the entries of many groups.
+    #[inline]
     pub fn group(self, key: &[u8]) -> Option<u64> {
         (self == KeyForm::Pair).then(|| u64_at(key, 0)).flatten()
     }
 
     /// The key of an entry, the inverse of [`KeyForm::index`] and [`KeyForm::group`].
     pub fn entry_key(self, group: Option<u64>, index: LogIndex) -> Vec<u8> {
+        let mut key = Vec::new();
+        self.put_entry_key(group, index, &mut key);
+        key
+    }
+
+    /// Appends the [key of an entry](KeyForm::entry_key).
+    pub(crate) fn put_entry_key(self, group: Option<u64>, index: LogIndex, out: &mut Vec<u8>) {
         match self {
-            KeyForm::Bytes | KeyForm::Array => index.0.to_be_bytes().to_vec(),
+            KeyForm::Bytes | KeyForm::Array => out.extend_from_slice(&index.0.to_be_bytes()),
             KeyForm::Pair => {
-                let mut key = group.unwrap_or_default().to_le_bytes().to_vec();
-                key.extend_from_slice(&index.0.to_le_bytes());
-                key
+                out.extend_from_slice(&group.unwrap_or_default().to_le_bytes());
+                out.extend_from_slice(&index.0.to_le_bytes());
             }
-            _ => index.0.to_le_bytes().to_vec(),
+            _ => out.extend_from_slice(&index.0.to_le_bytes()),
         }
     }
 
@@ -254,6 +262,7 @@ impl ValueForm {
     /// The range of the value within the stored bytes. A `Vec<u8>` begins with its length. A length
     /// below 254 is one byte. A larger one is stored as 254 and a little-endian u16, or as 255 and
     /// a little-endian u32. `None` if the length is wrong.
+    #[inline]
     pub fn content(self, stored: &[u8]) -> Option<Range<usize>> {
         if self != ValueForm::Vec {
             return Some(0..stored.len());

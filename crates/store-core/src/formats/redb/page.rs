@@ -72,6 +72,7 @@ enum Sizes {
 
 impl Positions {
     /// End of the n-th value; `None` if the stored offset cannot be read, or on overflow.
+    #[inline(always)]
     fn end(&self, bytes: &[u8], n: usize) -> Option<usize> {
         match self.sizes {
             Sizes::Recorded { at } => {
@@ -81,6 +82,7 @@ impl Positions {
         }
     }
 
+    #[inline(always)]
     fn range(&self, bytes: &[u8], n: usize) -> Option<Range<usize>> {
         let start = match n.checked_sub(1) {
             Some(before) => self.end(bytes, before)?,
@@ -256,6 +258,7 @@ impl Leaf {
     }
 
     /// Where the n-th value is in the page.
+    #[inline(always)]
     pub fn value_range(&self, n: usize) -> Option<Range<usize>> {
         self.values.range(&self.bytes, n)
     }

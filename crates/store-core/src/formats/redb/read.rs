@@ -6,18 +6,18 @@ use std::sync::{Arc, OnceLock};
 
 use crate::api::describe_group;
 use crate::api::{
-    Checked, Entries, Format, HeadPiece, HeadRuns, Heads, Level, Located, LogSource, Names,
-    PrintedLayout, Profile, Record, RecordScan, RedbFormat, RedbSchema, Space, Store, StoreError,
-    StoreFile, Unread, fault_with_message, io_error,
+    BatchListener, Batches, Checked, Entries, Examined, Format, HeadPiece, HeadRuns, Heads, Level,
+    Located, LogSource, Names, PrintedLayout, Profile, Record, RecordScan, RedbFormat, RedbSchema,
+    Space, Store, StoreError, StoreFile, Unread, batches_of, fault_with_message, io_error,
 };
 use crate::codec::ValueCodec;
-use crate::containers::btree::PageBuffer;
+use crate::containers::btree::{Help, PageBuffer};
 use crate::formats::redb::commit::{
     ChosenCommit, choose_commit, ensure_supported_version, first_damage,
 };
 use crate::formats::redb::described::{self, Hint, Reading, RecordedLayout};
 use crate::formats::redb::directory::UnrelatedFiles;
-use crate::formats::redb::entries::HeadWalk;
+use crate::formats::redb::entries::{EntryWalk, HeadWalk};
 use crate::formats::redb::format::{HEADER_BYTES, Header, PAGE_BYTES, Slot};
 use crate::formats::redb::heads::{Collector, KnownHeads};
 use crate::formats::redb::layout::Layout;
@@ -29,9 +29,10 @@ use crate::formats::redb::page_reader::{Pages, Visit};
 use crate::formats::redb::schema::{AssignedTables, TableRoles};
 use crate::formats::redb::schemas::{self, Schema};
 use crate::formats::redb::search::{Log, search, search_named, state_of};
-use crate::formats::redb::survey::{ReadPage, survey};
+use crate::formats::redb::survey::{ReadPage, survey, survey_with_help};
 use crate::formats::redb::tables::{Table, read_tables};
 use crate::formats::redb::{length, scan, stable};
+use crate::io::feed::feed_to;
 use crate::io::handover::hand_over;
 use raftlog_model::remedy::Remedy;
 use raftlog_model::{
@@ -271,6 +272,75 @@ impl RedbStore {
             Log::Named(_, unread) => Vec::from_iter(described::unread_vote(unread)),
         };
         warnings.into_iter().map(|warning| warning.at(whole_file.clone())).collect()
+    }
+
+    /// Implements [`Store::check`] and, with a `listener`, [`Store::examine_with_entries`].
+    pub(super) fn check_with(
+        &self,
+        level: Level,
+        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
+        listener: Option<&mut BatchListener<'_>>,
+    ) -> Result<Checked, StoreError> {
+        let mut checked = Checked { faults: self.faults.clone(), ..Checked::default() };
+        checked.faults.extend(self.warnings());
+        let mut heads = (level == Level::Full).then(|| Collector::new(&self.pages, &self.log));
+        let help = if listener.is_some() { Help::All } else { Help::EveryOther };
+        let (mut feed, mut outlet) = listener.map(feed_to).unzip();
+        let collect = |(table, leaf): (Arc<str>, Leaf)| {
+            heads.iter_mut().for_each(|heads| heads.add_leaf(&table, &leaf, feed.as_mut()));
+        };
+        let found = hand_over(collect, |pass| {
+            let mut name = Arc::from("");
+            survey_with_help(&self.pages, &self.commit, &self.roles, level, help, &mut |page| {
+                if let (Some(table), Visit::Leaf(leaf)) = (page.owner.table, page.visit) {
+                    if *name != *table.name {
+                        name = Arc::from(table.name.as_str());
+                    }
+                    pass((Arc::clone(&name), leaf.clone()), leaf.buffer().len());
+                }
+                if let Some(outlet) = &mut outlet {
+                    outlet.deliver();
+                }
+                progress(page.checked_bytes)
+            })
+        })?;
+        let Some(found) = found else { return Ok(checked) };
+        if let Some((outlet, feed)) = outlet.zip(feed)
+            && !found.damaged
+        {
+            outlet.finish(feed);
+        }
+        // Cache the heads of sound logs. Skip this if some damage went unreported, because we then
+        // cannot tell which logs are sound.
+        if let Some(heads) = heads.filter(|_| found.unreported_damage == 0) {
+            self.heads.get_or_init(|| heads.into_known(&found.faults));
+        }
+        let known = KnownFaults::of(&self.faults);
+        checked.faults.extend(found.faults.into_iter().filter(|fault| !known.has(fault)));
+        if found.unreported_damage > 0 {
+            let found = format!("{} more pages are damaged", found.unreported_damage);
+            let whole_file = self.pages.place(0, self.pages.size_bytes());
+            checked.faults.push(fault_with_message(Code::DAMAGED_DATABASE, found).at(whole_file));
+        }
+        if checked.faults.iter().all(|fault| fault.severity < Severity::Error)
+            && self.log.groups() == [GroupId::Unnamed]
+            && let Ok(state) = self.state(&GroupId::Unnamed)
+        {
+            let others = self.tables.iter().filter(|table| self.roles.of(&table.name).is_none());
+            let (others, codec) = (others.cloned().collect::<Vec<_>>(), self.schema().codec);
+            checked.faults.extend(fault_if_behind(&self.pages, &others, &state, codec)?);
+        }
+        checked.checked_bytes = found.used_bytes + HEADER_BYTES as u64;
+        checked.counts = vec![
+            ("pages", found.pages),
+            ("tables", found.tables),
+            ("multimap tables", found.multimaps),
+            ("system tables", found.system_tables),
+        ];
+        if level == Level::Full {
+            checked.counts.push(("rows", found.rows));
+        }
+        Ok(checked)
     }
 
     fn no_group(&self, group: &GroupId) -> StoreError {
@@ -519,6 +589,15 @@ impl LogSource for RedbStore {
         self.log.entries(&self.pages, group, range).ok_or_else(|| self.no_group(group))
     }
 
+    fn batches(&self, group: &GroupId, range: IndexRange) -> Result<Batches<'_>, StoreError> {
+        let Log::Named(assigned, _) = &self.log else {
+            return self.entries(group, range).map(batches_of);
+        };
+        let tables = assigned.groups.get(group).ok_or_else(|| self.no_group(group))?;
+        let mut walk = EntryWalk::new(&self.pages, tables.log.as_ref(), group, range);
+        Ok(Box::new(move |batch| walk.fill(batch)))
+    }
+
     fn heads(&self, group: &GroupId, range: IndexRange) -> Result<Heads<'_>, StoreError> {
         let Log::Named(assigned, _) = &self.log else {
             return Ok(Box::new(self.entries(group, range)?.map(|it| it.map(Located::into_head))));
@@ -560,56 +639,16 @@ impl Store for RedbStore {
         level: Level,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<Checked, StoreError> {
-        let mut checked = Checked { faults: self.faults.clone(), ..Checked::default() };
-        checked.faults.extend(self.warnings());
-        let mut heads = (level == Level::Full).then(|| Collector::new(&self.pages, &self.log));
-        let collect = |(table, leaf): (Arc<str>, Leaf)| {
-            heads.iter_mut().for_each(|heads| heads.add_leaf(&table, &leaf));
-        };
-        let found = hand_over(collect, |pass| {
-            let mut name = Arc::from("");
-            survey(&self.pages, &self.commit, &self.roles, level, &mut |page| {
-                if let (Some(table), Visit::Leaf(leaf)) = (page.owner.table, page.visit) {
-                    if *name != *table.name {
-                        name = Arc::from(table.name.as_str());
-                    }
-                    pass((Arc::clone(&name), leaf.clone()), leaf.buffer().len());
-                }
-                progress(page.checked_bytes)
-            })
-        })?;
-        let Some(found) = found else { return Ok(checked) };
-        // Cache the heads of sound logs. Skip this if some damage went unreported, because we then
-        // cannot tell which logs are sound.
-        if let Some(heads) = heads.filter(|_| found.unreported_damage == 0) {
-            self.heads.get_or_init(|| heads.into_known(&found.faults));
-        }
-        let known = KnownFaults::of(&self.faults);
-        checked.faults.extend(found.faults.into_iter().filter(|fault| !known.has(fault)));
-        if found.unreported_damage > 0 {
-            let found = format!("{} more pages are damaged", found.unreported_damage);
-            let whole_file = self.pages.place(0, self.pages.size_bytes());
-            checked.faults.push(fault_with_message(Code::DAMAGED_DATABASE, found).at(whole_file));
-        }
-        if checked.faults.iter().all(|fault| fault.severity < Severity::Error)
-            && self.log.groups() == [GroupId::Unnamed]
-            && let Ok(state) = self.state(&GroupId::Unnamed)
-        {
-            let others = self.tables.iter().filter(|table| self.roles.of(&table.name).is_none());
-            let (others, codec) = (others.cloned().collect::<Vec<_>>(), self.schema().codec);
-            checked.faults.extend(fault_if_behind(&self.pages, &others, &state, codec)?);
-        }
-        checked.checked_bytes = found.used_bytes + HEADER_BYTES as u64;
-        checked.counts = vec![
-            ("pages", found.pages),
-            ("tables", found.tables),
-            ("multimap tables", found.multimaps),
-            ("system tables", found.system_tables),
-        ];
-        if level == Level::Full {
-            checked.counts.push(("rows", found.rows));
-        }
-        Ok(checked)
+        self.check_with(level, progress, None)
+    }
+
+    fn examine_with_entries(
+        &self,
+        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
+        listener: &mut BatchListener<'_>,
+    ) -> Result<Examined, StoreError> {
+        let checked = self.check_with(Level::Full, progress, Some(listener))?;
+        Ok(Examined::of(checked, |fault| self.remedy(fault)))
     }
 
     fn remedy(&self, fault: &Fault) -> Option<Remedy> {

@@ -69,6 +69,7 @@ impl GroupLog {
     }
 
     /// Where the encoded entry of a row is in a leaf; `None` if the value does not fit its type.
+    #[inline(always)]
     pub fn value_range(&self, leaf: &Leaf, row: usize) -> Option<Range<usize>> {
         let stored = leaf.value_range(row)?;
         let content = self.value.content(leaf.buffer().get(stored.clone())?)?;

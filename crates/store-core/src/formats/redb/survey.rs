@@ -4,7 +4,7 @@
 use std::ops::ControlFlow;
 
 use crate::api::{Level, StoreError, fault_with_message};
-use crate::containers::btree::{Helped, PageBuffer, PageSet};
+use crate::containers::btree::{Help, Helped, PageBuffer, PageSet};
 use crate::formats::redb::format::{Child, PAGE_BYTES, PageNumber, Root, Slot};
 use crate::formats::redb::page::{Leaf, Shape};
 use crate::formats::redb::page_reader::{Pages, ShapedTree, Visit, walk};
@@ -81,8 +81,20 @@ pub fn survey(
     level: Level,
     each_page: &mut dyn FnMut(ReadPage<'_>) -> ControlFlow<()>,
 ) -> Result<Option<Survey>, StoreError> {
+    survey_with_help(pages, commit, roles, level, Help::EveryOther, each_page)
+}
+
+/// As [`survey`]. `help` says how much of a long table a second thread reads.
+pub fn survey_with_help(
+    pages: &Pages,
+    commit: &Slot,
+    roles: &TableRoles,
+    level: Level,
+    help: Help,
+    each_page: &mut dyn FnMut(ReadPage<'_>) -> ControlFlow<()>,
+) -> Result<Option<Survey>, StoreError> {
     let (buffer, seen, found) = Default::default();
-    let mut surveyor = Surveyor { pages, roles, level, buffer, seen, found, each_page };
+    let mut surveyor = Surveyor { pages, roles, level, help, buffer, seen, found, each_page };
     match surveyor.run(commit) {
         Ok(()) => Ok(Some(surveyor.found)),
         Err(StoreError::Stopped) => Ok(None),
@@ -95,6 +107,7 @@ struct Surveyor<'a> {
     pages: &'a Pages,
     roles: &'a TableRoles,
     level: Level,
+    help: Help,
     /// All trees share this buffer, and therefore its read budget. This limits how many bytes are
     /// read if many trees refer to the same long page.
     buffer: PageBuffer,
@@ -197,7 +210,12 @@ impl Surveyor<'_> {
         let helper = (is_long && level == Level::Full).then(|| walk(self.pages, shape, root));
         let walk = walk(self.pages, shape, root).with_buffer(self.buffer.clone());
         std::thread::scope(|scope| {
-            self.check_pages(Helped::new(scope, walk, helper), level, owner, &mut visit_leaf)
+            self.check_pages(
+                Helped::new(scope, walk, helper, self.help),
+                level,
+                owner,
+                &mut visit_leaf,
+            )
         })
     }
 

@@ -3,13 +3,13 @@
 
 use std::ops::Range;
 
-use crate::api::{Located, StoreError, fault_with_message};
-use crate::codec::{INDEX_USUAL_MIN, decode_in, entry_faults, usual_head};
+use crate::api::{EntryBatch, FileBytes, Located, StoreError, fault_with_message};
+use crate::codec::{INDEX_USUAL_MIN, ValueCodec, decode_in, entry_faults};
 use crate::containers::bolt::{Element, Leaf, PageId, Pages, Root, Visit, Walk, buckets_including};
-use crate::containers::btree::{HEAD_RUNS_MAX, add_to_runs};
+use crate::containers::btree::{CheckedEntries, HEAD_RUNS_MAX};
 use crate::formats::boltdb::LOGS;
 use raftlog_model::{
-    Code, EntryKind, Fault, FaultKind, GroupId, HeadRun, IndexRange, LogIndex, Severity,
+    Code, EntryKind, EntryRanges, Fault, FaultKind, GroupId, IndexRange, LogIndex, Severity,
 };
 
 /// The only Raft group in a raft-boltdb file.
@@ -38,12 +38,32 @@ impl<'p> EntryWalk<'p> {
         let walk = Walk::new(pages, logs.clone()).starting_at(&range.first().0.to_be_bytes());
         EntryWalk { pages, walk, range, leaf: None, is_done: false }
     }
-}
 
-impl Iterator for EntryWalk<'_> {
-    type Item = Result<Located, StoreError>;
+    /// Implements [`Batches`](crate::api::Batches).
+    pub fn fill(&mut self, batch: &mut EntryBatch) -> bool {
+        let pages = self.pages;
+        while !batch.is_full() {
+            let read = self.next_element(|leaf, element, index| {
+                match usual_ranges(leaf, &element, index) {
+                    Some(entry) => batch.push_ranges(page_of(pages, leaf), element.value, entry),
+                    None => batch.push(entry_at(pages, leaf, &element, index)),
+                }
+            });
+            match read {
+                Some(Ok(())) => {}
+                Some(Err(error)) => batch.push(Err(error)),
+                None => return true,
+            }
+        }
+        false
+    }
 
-    fn next(&mut self) -> Option<Self::Item> {
+    /// Calls `read` with the next element of the log, and the index in its key.
+    #[inline]
+    fn next_element<T>(
+        &mut self,
+        read: impl FnOnce(&Leaf, Element, Option<LogIndex>) -> T,
+    ) -> Option<Result<T, StoreError>> {
         while !self.is_done {
             let next = self.leaf.as_mut().and_then(|(leaf, next)| {
                 *next += 1;
@@ -53,7 +73,7 @@ impl Iterator for EntryWalk<'_> {
                 match index_of(leaf.slice(&element.key)) {
                     Some(index) if index > self.range.last() => self.is_done = true,
                     Some(index) if index < self.range.first() => {}
-                    index => return Some(entry_at(self.pages, leaf, &element, index)),
+                    index => return Some(Ok(read(leaf, element, index))),
                 }
                 continue;
             }
@@ -78,6 +98,29 @@ impl Iterator for EntryWalk<'_> {
         }
         None
     }
+}
+
+impl Iterator for EntryWalk<'_> {
+    type Item = Result<Located, StoreError>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        let pages = self.pages;
+        self.next_element(|leaf, element, index| entry_at(pages, leaf, &element, index))
+            .map(|read| read?)
+    }
+}
+
+fn page_of<'p>(pages: &'p Pages, leaf: &'p Leaf) -> FileBytes<'p> {
+    FileBytes { bytes: leaf.buffer(), file: pages.path(), offset_bytes: leaf.offset_bytes }
+}
+
+/// The entry in an element, as ranges in its leaf. `None` if the element needs [`entry_at`].
+#[inline]
+fn usual_ranges(leaf: &Leaf, element: &Element, index: Option<LogIndex>) -> Option<EntryRanges> {
+    if element.is_bucket {
+        return None;
+    }
+    ValueCodec::RaftLog.usual_ranges(leaf.buffer(), element.value.clone(), index?, USUAL_MIN)
 }
 
 /// Decodes the entry in an element of a leaf. `index` is the index in its key.
@@ -115,23 +158,18 @@ pub(super) fn entry_at(
     }
 }
 
-/// Adds the entries of a leaf, without their payloads, to `runs`. A run summarises consecutive
-/// entries that differ only in length. Returns false if an entry has a fault, or if there are too
-/// many runs.
-pub fn add_runs(pages: &Pages, leaf: &Leaf, runs: &mut Vec<HeadRun>) -> bool {
-    leaf.elements().all(|element| {
+/// Passes the entries of a leaf to `checked`. Returns false if an entry has a fault, or if there are
+/// too many runs.
+pub fn check_leaf(pages: &Pages, leaf: &Leaf, mut checked: CheckedEntries<'_>) -> bool {
+    for element in leaf.elements() {
         let index = index_of(leaf.slice(&element.key));
-        let usual = index.filter(|_| !element.is_bucket);
-        let usual =
-            usual.and_then(|index| usual_head(leaf.slice(&element.value), index, USUAL_MIN));
-        let head = usual.or_else(|| {
-            let located = entry_at(pages, leaf, &element, index).ok()?;
-            located.faults.is_empty().then(|| located.into_head().head)
-        });
-        let Some(head) = head else { return false };
-        add_to_runs(runs, &head, element.value.len() as u64);
-        runs.len() <= HEAD_RUNS_MAX
-    })
+        if let Some(entry) = usual_ranges(leaf, &element, index) {
+            checked.push_ranges(page_of(pages, leaf), element.value, entry);
+        } else if !checked.push_if_sound(entry_at(pages, leaf, &element, index)) {
+            return false;
+        }
+    }
+    checked.runs.len() <= HEAD_RUNS_MAX
 }
 
 /// Finds entries that may have lost disk sectors: some of their sectors contain only zeros, and the
@@ -140,7 +178,7 @@ pub fn add_runs(pages: &Pages, leaf: &Leaf, runs: &mut Vec<HeadRun>) -> bool {
 /// proves the damage.
 pub fn zeroed_sectors(pages: &Pages, leaf: &Leaf) -> Vec<Fault> {
     let entry = |element: Element| {
-        let offset = pages.value_place(leaf, &element).offset_bytes;
+        let offset = leaf.offset_bytes.saturating_add(element.value.start as u64);
         let zeros = zeroed_sectors_in(leaf.slice(&element.value), offset)?;
         let found = format!(
             "{} bytes are zero: one or more whole disk sectors.\nBoltDB has no checksums, so \

@@ -9,20 +9,21 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
 use crate::api::{
-    Checked, Entries, Format, HeadPiece, HeadRuns, Heads, Level, Located, LogSource, Profile,
-    Record, RecordScan, Space, Store, StoreError, StoreFile, fault_with_message, io_error,
-    reject_named_group,
+    BatchListener, Batches, Checked, Entries, Examined, Format, HeadPiece, HeadRuns, Heads, Level,
+    Located, LogSource, Profile, Record, RecordScan, Space, Store, StoreError, StoreFile,
+    fault_with_message, io_error, reject_named_group,
 };
 use crate::codec::{hard_state, integer_fault, stable_value};
 use crate::containers::bolt::{
     Bucket, Leaf, Metas, NEW_FILE_TRANSACTION_ID, Pages, Root, Survey, Visit, Walk,
     buckets_including, mend_metas, read_metas, survey,
 };
-use crate::containers::btree::PageBuffer;
-use crate::formats::boltdb::entries::{EntryWalk, add_runs, bounds, zeroed_sectors};
+use crate::containers::btree::{CheckedEntries, PageBuffer};
+use crate::formats::boltdb::entries::{EntryWalk, bounds, check_leaf, zeroed_sectors};
 use crate::formats::boltdb::{
     CONF, LOGS, NAME_OF_CONF, PROFILE, has_similar_bucket, has_similar_name, scan,
 };
+use crate::io::feed::feed_to;
 use crate::io::handover::hand_over;
 use crate::salvage::CorrectedView;
 use raftlog_model::remedy::{Remedy, RepairEffect};
@@ -189,17 +190,51 @@ impl BoltDbStore {
         )]
     }
 
+    /// Implements [`Store::check`] and, with a `listener`, [`Store::examine_with_entries`].
+    fn check_with(
+        &self,
+        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
+        listener: Option<&mut BatchListener<'_>>,
+    ) -> Result<Checked, StoreError> {
+        let mut checked = Checked { faults: self.faults.clone(), ..Checked::default() };
+        let Some(found) = self.survey(progress, listener)? else { return Ok(checked) };
+        let known = KnownFaults::of(&self.faults);
+        let is_new = |fault: &&Fault| !known.has(fault);
+        checked.faults.extend(found.faults.iter().filter(is_new).cloned());
+        if found.unreported_faults > 0 {
+            let found = format!("{} more errors in the page structure", found.unreported_faults);
+            let all = self.pages.place(0, self.pages.size_bytes());
+            checked
+                .faults
+                .push(Fault::new(Code::DAMAGED_DATABASE, FaultKind::Note { found }).at(all));
+        }
+        checked.checked_bytes = found.used_bytes;
+        checked.counts = vec![
+            ("branch pages", found.branches),
+            ("leaf pages", found.leaves),
+            ("overflow pages", found.overflow_pages),
+            ("buckets", found.buckets),
+            ("inline buckets", found.inline_buckets),
+            ("elements", found.elements),
+        ];
+        checked.counts.extend(found.free_pages.map(|count| ("free pages", count)));
+        Ok(checked)
+    }
+
     /// Checks all pages and caches the result. Returns `None` if `progress` stopped the check.
     fn survey(
         &self,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
+        listener: Option<&mut BatchListener<'_>>,
     ) -> Result<Option<&Survey>, StoreError> {
         if let Some((known, _)) = self.surveyed.get() {
             return Ok(Some(known));
         }
         let (mut runs, mut zeroed) = (Some(Vec::new()), Vec::new());
+        let (mut feed, mut outlet) = listener.map(feed_to).unzip();
         let decode = |leaf: Leaf| {
-            if !runs.as_mut().is_some_and(|runs| add_runs(&self.pages, &leaf, runs)) {
+            let checked = runs.as_mut().map(|runs| CheckedEntries { runs, feed: feed.as_mut() });
+            if !checked.is_some_and(|checked| check_leaf(&self.pages, &leaf, checked)) {
                 runs = None;
             }
             if zeroed.len() < ZEROED_MAX {
@@ -211,6 +246,9 @@ impl BoltDbStore {
                 if bucket == LOGS {
                     pass(leaf.clone(), leaf.buffer().len());
                 }
+                if let Some(outlet) = &mut outlet {
+                    outlet.deliver();
+                }
             };
             survey(&self.pages, &self.metas.used, &mut visit_leaf, progress)
         })?;
@@ -218,6 +256,11 @@ impl BoltDbStore {
             found.faults.extend(zeroed);
             let is_damaged = found.faults.iter().any(|fault| fault.severity == Severity::Error);
             let runs = runs.filter(|_| !is_damaged && found.unreported_faults == 0);
+            if let Some((outlet, feed)) = outlet.zip(feed)
+                && runs.is_some()
+            {
+                outlet.finish(feed);
+            }
             &self.surveyed.get_or_init(|| (found, runs)).0
         }))
     }
@@ -298,6 +341,12 @@ impl LogSource for BoltDbStore {
         Ok(Box::new(EntryWalk::new(&self.pages, &self.logs, range)))
     }
 
+    fn batches(&self, group: &GroupId, range: IndexRange) -> Result<Batches<'_>, StoreError> {
+        reject_named_group(self.pages.path(), group)?;
+        let mut walk = EntryWalk::new(&self.pages, &self.logs, range);
+        Ok(Box::new(move |batch| walk.fill(batch)))
+    }
+
     fn heads(&self, group: &GroupId, range: IndexRange) -> Result<Heads<'_>, StoreError> {
         reject_named_group(self.pages.path(), group)?;
         let walk = EntryWalk::new(&self.pages, &self.logs, range);
@@ -362,33 +411,20 @@ impl Store for BoltDbStore {
         _level: Level,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<Checked, StoreError> {
-        let mut checked = Checked { faults: self.faults.clone(), ..Checked::default() };
-        let Some(found) = self.survey(progress)? else { return Ok(checked) };
-        let known = KnownFaults::of(&self.faults);
-        let is_new = |fault: &&Fault| !known.has(fault);
-        checked.faults.extend(found.faults.iter().filter(is_new).cloned());
-        if found.unreported_faults > 0 {
-            let found = format!("{} more errors in the page structure", found.unreported_faults);
-            let all = self.pages.place(0, self.pages.size_bytes());
-            checked
-                .faults
-                .push(Fault::new(Code::DAMAGED_DATABASE, FaultKind::Note { found }).at(all));
-        }
-        checked.checked_bytes = found.used_bytes;
-        checked.counts = vec![
-            ("branch pages", found.branches),
-            ("leaf pages", found.leaves),
-            ("overflow pages", found.overflow_pages),
-            ("buckets", found.buckets),
-            ("inline buckets", found.inline_buckets),
-            ("elements", found.elements),
-        ];
-        checked.counts.extend(found.free_pages.map(|count| ("free pages", count)));
-        Ok(checked)
+        self.check_with(progress, None)
+    }
+
+    fn examine_with_entries(
+        &self,
+        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
+        listener: &mut BatchListener<'_>,
+    ) -> Result<Examined, StoreError> {
+        let checked = self.check_with(progress, Some(listener))?;
+        Ok(Examined::of(checked, |fault| self.remedy(fault)))
     }
 
     fn space(&self) -> Result<Space, StoreError> {
-        let found = self.survey(&mut |_| ControlFlow::Continue(()))?;
+        let found = self.survey(&mut |_| ControlFlow::Continue(()), None)?;
         let pages = found.map_or(0, |found| found.reached_pages);
         let file_bytes = self.pages.size_bytes();
         let live_bytes = pages.saturating_mul(self.pages.page_bytes()).min(file_bytes);

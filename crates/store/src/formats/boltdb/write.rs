@@ -2,13 +2,14 @@
 
 use std::io;
 
-use crate::api::{Profile, StoreError, io_error};
-use crate::codec::{encode, stable_to_store};
+use crate::api::{EntryBatch, Profile, StoreError, io_error};
+use crate::codec::{ValueCodec, stable_to_store};
 use crate::containers::bolt::{BucketValue, PAGE_BYTES_USUAL, Writer, key_length_error};
 use crate::formats::boltdb::{CONF, LOGS, PROFILE};
 use crate::target::{LogSink, PartialTarget, Sealed, Target};
 use raftlog_model::{
-    ByteOrder, Code, Entry, Fault, FaultKind, GroupId, IoError, LogIndex, LogState,
+    AsEntryRef, ByteOrder, Code, Entry, EntryRef, Fault, FaultKind, GroupId, IoError, LogIndex,
+    LogState,
 };
 
 /// File mode, as raft-boltdb sets it.
@@ -54,11 +55,30 @@ impl BoltDbSink {
         IoError::new("write", self.partial.path(), source).into()
     }
 
-    fn put(&mut self, entry: &Entry) -> Result<(), StoreError> {
+    fn append_all<'e>(
+        &mut self,
+        entries: impl Iterator<Item = EntryRef<'e>>,
+    ) -> Result<(), StoreError> {
+        if self.conf.is_none() {
+            return Err(self.partial.refused("entries before any group".to_owned()));
+        }
+        for entry in entries {
+            if self.previous.is_some_and(|previous| previous >= entry.index) {
+                return Err(self
+                    .partial
+                    .refused(format!("indexes are not in ascending order at {}", entry.index)));
+            }
+            self.put(&entry)?;
+            self.previous = Some(entry.index);
+        }
+        Ok(())
+    }
+
+    fn put(&mut self, entry: &EntryRef<'_>) -> Result<(), StoreError> {
         let key = entry.index.0.to_be_bytes();
         let put = self.writer.put(&key, |out| {
             let start = out.len();
-            encode(entry, out).map_err(PutError::Entry)?;
+            ValueCodec::RaftLog.encode_borrowed(entry, out).map_err(PutError::Entry)?;
             let (value, limit) = ((out.len() - start) as u64, PROFILE.entry_bytes_max);
             let what = "size of an encoded entry";
             if value > limit {
@@ -103,19 +123,11 @@ impl LogSink for BoltDbSink {
     }
 
     fn append(&mut self, batch: &[Entry]) -> Result<(), StoreError> {
-        if self.conf.is_none() {
-            return Err(self.partial.refused("entries before any group".to_owned()));
-        }
-        for entry in batch {
-            if self.previous.is_some_and(|previous| previous >= entry.index) {
-                return Err(self
-                    .partial
-                    .refused(format!("indexes are not in ascending order at {}", entry.index)));
-            }
-            self.put(entry)?;
-            self.previous = Some(entry.index);
-        }
-        Ok(())
+        self.append_all(batch.iter().map(Entry::as_entry_ref))
+    }
+
+    fn append_batch(&mut self, batch: &EntryBatch) -> Result<(), StoreError> {
+        self.append_all(batch.entries())
     }
 
     fn seal(mut self: Box<Self>) -> Result<Sealed, StoreError> {

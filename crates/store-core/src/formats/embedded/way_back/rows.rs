@@ -1,8 +1,9 @@
 //! The entries of a group that goes back in a named encoding.
 
+use crate::api::EntryBatch;
 use crate::codec::{Flavor, ValueCodec, kind_of};
 use crate::formats::embedded::GroupLayout;
-use raftlog_model::{Candidate, Entry, SharedBytes, Term};
+use raftlog_model::{Candidate, Entry, EntryFields, EntryRef, LogIndex, SharedBytes, Term};
 
 /// Turns the entries of a group, in order, into those that a redb reader will find.
 pub(super) struct Rows {
@@ -57,11 +58,49 @@ impl Rows {
         Ok(found)
     }
 
+    /// Whether the previous entry names no leader. It then has the leader of the entries before it, so
+    /// these must be read too.
+    pub(super) fn lacks_leader(&self) -> bool {
+        self.layout.codec().is_of_openraft()
+            && self.layout.opaque != Some(true)
+            && self
+                .previous
+                .as_ref()
+                .is_some_and(|previous| self.layout.leader_of(previous).is_none())
+    }
+
+    /// Moves past the entries of `batch`, if [`Rows::convert`] would change none of them. Returns
+    /// whether it did.
+    pub(super) fn pass_unchanged(&mut self, batch: &EntryBatch) -> bool {
+        let mut row = Vec::new();
+        if !batch.entries().all(|entry| self.keeps(&entry) || self.is_read_back(&entry, &mut row)) {
+            return false;
+        }
+        if let Some(last) = batch.owned_entries().next_back() {
+            self.previous = Some(last);
+        }
+        true
+    }
+
+    /// Whether the entry is stored in the parts that a reader finds in its row. `row` is scratch space.
+    fn is_read_back(&self, entry: &EntryRef<'_>, row: &mut Vec<u8>) -> bool {
+        row.clear();
+        if entry.note.is_empty() || self.layout.codec().encode_borrowed(entry, row).is_err() {
+            return false;
+        }
+        let Some(found) = self.codec.usual_ranges(row, 0..row.len(), entry.index, LogIndex(0))
+        else {
+            return false;
+        };
+        let found = found.map(|range| row.get(range).unwrap_or_default());
+        found.difference(entry, &EntryFields::EXACT).is_none()
+    }
+
     /// Whether the entry is already as its row would give it back.
-    pub(super) fn keeps(&self, entry: &Entry) -> bool {
+    pub(super) fn keeps(&self, entry: &EntryRef<'_>) -> bool {
         let code = entry.kind_code.and_then(|code| u8::try_from(code).ok());
         self.layout.codec() == ValueCodec::RaftLog
-            && entry.extra.note.is_empty()
+            && entry.note.is_empty()
             && code.map(kind_of) == Some(entry.kind)
     }
 }

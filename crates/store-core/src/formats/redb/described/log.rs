@@ -5,7 +5,6 @@ mod groups;
 use crate::api::{
     Entries, Located, PrintedLayout, RedbFormat, StoreError, Unread, fault_with_message,
 };
-use crate::containers::btree::add_to_runs;
 use crate::formats::redb::described::field::Value;
 use crate::formats::redb::described::find::{
     Hint, Lacks, find, place_of_purge_mark, places_of_vote,
@@ -268,13 +267,16 @@ impl DescribedLog {
                 .as_ref()
                 .filter(|it| it.log.key.is_ordered() && !it.log.key.has_group())?;
             let (reader, log) = (self.reader(rows), &rows.log);
-            let read: LeafReader<'l> = Box::new(move |leaf, runs| {
+            let read: LeafReader<'l> = Box::new(move |leaf, checked| {
                 (0..leaf.row_count()).all(|row| {
                     let Some((_, index)) = log.entry_key(leaf.key(row)) else { return true };
                     let Row { value, place, .. } = log.row(pages, (leaf, row), index);
                     let Ok(entry) = reader.entry(index, value) else { return false };
-                    add_to_runs(runs, &entry.head(None), place.len_bytes);
-                    true
+                    checked.push_if_sound(Ok(Located {
+                        entry,
+                        place: Some(place),
+                        faults: Vec::new(),
+                    }))
                 })
             });
             Some((&*log.table.name, &rows.group, read))

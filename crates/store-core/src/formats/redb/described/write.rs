@@ -4,7 +4,7 @@ use crate::formats::redb::described::key::KeyPattern;
 use crate::formats::redb::described::recorded::{RecordedLayout, table_names};
 use crate::formats::redb::types::{TableTypes, Type};
 use crate::formats::redb::write::{TargetTable, Transaction};
-use raftlog_model::{Entry, GroupId, LogState};
+use raftlog_model::{EntryRef, GroupId, LogState};
 
 /// Writes one group. Each error is a line that says what the tables cannot hold.
 pub struct Writer {
@@ -54,7 +54,7 @@ impl Writer {
                     )
                 })?;
                 transaction.values.extend_from_slice(&stored);
-                transaction.add_key(key);
+                transaction.add_key(&key);
             }
         }
         let log = &layout.log;
@@ -82,7 +82,7 @@ impl Writer {
         self.table.is_appended &= !is_shared(&self.table.name);
     }
 
-    pub fn put(&self, entry: &Entry, transaction: &mut Transaction) -> Result<(), String> {
+    pub fn put(&self, entry: &EntryRef<'_>, transaction: &mut Transaction) -> Result<(), String> {
         let index = entry.index;
         let key = self.key.write(&self.group, Some(index));
         let key =
@@ -92,7 +92,7 @@ impl Writer {
             .ok_or_else(|| format!("entry {index} is not a valid value of the log table's type"))?;
         transaction.continue_table(&self.table);
         transaction.values.extend_from_slice(&stored);
-        transaction.add_key(key);
+        transaction.add_key(&key);
         Ok(())
     }
 }

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use crate::api::{
-    Entries, HeadRuns, Heads, LogSource, Profile, Record, RecordScan, Store, StoreError, Unread,
+    BatchListener, Batches, Entries, Examined, HeadRuns, Heads, LogSource, Profile, Record,
+    RecordScan, Store, StoreError, Unread, batches_of,
 };
 use crate::formats::redb::other_tables::keys::after_split;
 use raftlog_model::{GroupId, IndexRange, LogIndex, LogState, Order};
@@ -78,6 +79,13 @@ impl LogSource for LogView<'_> {
         }
     }
 
+    fn batches(&self, group: &GroupId, range: IndexRange) -> Result<Batches<'_>, StoreError> {
+        match self.added.contains_key(group) {
+            true => Ok(batches_of(Box::new(std::iter::empty()))),
+            false => self.store.batches(group, range),
+        }
+    }
+
     fn heads(&self, group: &GroupId, range: IndexRange) -> Result<Heads<'_>, StoreError> {
         match self.added.contains_key(group) {
             true => Ok(Box::new(std::iter::empty())),
@@ -101,6 +109,14 @@ impl RecordScan for LogView<'_> {
 
 impl Store for LogView<'_> {
     crate::forward_files_to!(store);
+
+    fn examine_with_entries(
+        &self,
+        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
+        listener: &mut BatchListener<'_>,
+    ) -> Result<Examined, StoreError> {
+        self.store.examine_with_entries(progress, listener)
+    }
 
     fn unfinished_from(&self, group: &GroupId) -> Option<LogIndex> {
         self.store.unfinished_from(group)

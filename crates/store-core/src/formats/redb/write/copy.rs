@@ -85,7 +85,7 @@ impl RedbSink {
         }
         self.transaction.continue_table(table);
         self.transaction.values.extend_from_slice(value);
-        self.transaction.add_key(key.to_vec());
+        self.transaction.add_key(key);
         self.flush_if_full()
     }
 

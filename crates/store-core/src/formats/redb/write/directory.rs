@@ -2,7 +2,7 @@
 
 use std::path::{Component, Path, PathBuf};
 
-use crate::api::{Names, Profile, RedbFormat, StoreError};
+use crate::api::{EntryBatch, Names, Profile, RedbFormat, StoreError};
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::schemas::{self, Schema};
 use crate::formats::redb::write::RedbSink;
@@ -129,6 +129,13 @@ impl LogSink for RedbDirectorySink {
                 let what = "entries before any group".to_owned();
                 Err(self.target_schema().out_of_order(what))
             }
+        }
+    }
+
+    fn append_batch(&mut self, batch: &EntryBatch) -> Result<(), StoreError> {
+        match &mut self.current {
+            Some((_, file)) => file.append_batch(batch),
+            None => Err(self.target_schema().out_of_order("entries before any group".to_owned())),
         }
     }
 

@@ -2,8 +2,8 @@
 //!
 //! In the default schema, values are encoded exactly as in raft-boltdb. In other schemas, they are
 //! written as they were read. Transactions are limited in size, so that memory use does not grow
-//! with the log. Nothing is synced before the database is closed, because until then the file has a
-//! temporary name.
+//! with the log. Nothing waits for a sync before the database is closed, because until then the file
+//! has a temporary name.
 
 #[cfg_attr(not(feature = "redb"), allow(dead_code))]
 mod backend;
@@ -23,7 +23,7 @@ pub use target_schema::{TargetSchema, refuse_group};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::api::{Profile, RedbFormat, StoreError, io_error};
+use crate::api::{EntryBatch, Profile, RedbFormat, StoreError, io_error};
 use crate::formats::redb::described;
 use crate::formats::redb::format::{HEADER_BYTES, Header};
 use crate::formats::redb::layout::{KeyForm, LogTables};
@@ -33,7 +33,10 @@ use crate::formats::redb::schemas::Schema;
 use crate::formats::redb::write::backend::SharedFile;
 use crate::formats::redb::write::writer::{Writer, create_database};
 use crate::target::{LogSink, PartialTarget, Sealed, Target};
-use raftlog_model::{Code, Entry, Fault, GroupId, IoError, LogIndex, LogState};
+use raftlog_fastlog::EarlySync;
+use raftlog_model::{
+    AsEntryRef, Code, Entry, EntryRef, Fault, GroupId, IoError, LogIndex, LogState,
+};
 use raftlog_vfs::{VfsFile, read_exact_at};
 
 /// Argument of [`TargetTable::of_forms`]: the table holds entries.
@@ -45,14 +48,22 @@ const TRANSACTION_ROWS_MAX: usize = 1 << 16;
 
 pub struct TableRows {
     pub table: TargetTable,
-    /// The key of each row, and the end of its value in [`Transaction::values`].
-    pub rows: Vec<(Vec<u8>, usize)>,
+    pub rows: Vec<RowEnds>,
+}
+
+/// Where a row ends in [`Transaction::keys`] and in [`Transaction::values`].
+#[derive(Clone, Copy, Default)]
+pub struct RowEnds {
+    pub key: usize,
+    pub value: usize,
 }
 
 #[derive(Default)]
 pub struct Transaction {
     /// The tables, in the order they were begun. Rows are only added to the last one.
     pub tables: Vec<TableRows>,
+    /// The keys of all rows, concatenated.
+    pub keys: Vec<u8>,
     /// The values of all rows, concatenated.
     pub values: Vec<u8>,
     /// Number of rows. A new table counts as one, because it takes space too.
@@ -60,6 +71,14 @@ pub struct Transaction {
 }
 
 impl Transaction {
+    /// Removes all rows and tables, and keeps the memory for the next transaction.
+    fn clear(&mut self) {
+        self.tables.clear();
+        self.keys.clear();
+        self.values.clear();
+        self.row_count = 0;
+    }
+
     /// Begins a table, which is created even if it stays empty.
     pub fn begin_table(&mut self, table: TargetTable) {
         self.tables.push(TableRows { table, rows: Vec::new() });
@@ -77,10 +96,16 @@ impl Transaction {
     }
 
     /// Adds a row to the last table. The row's value must already have been appended to `values`.
-    pub fn add_key(&mut self, key: Vec<u8>) {
-        let end = self.values.len();
+    pub fn add_key(&mut self, key: &[u8]) {
+        self.keys.extend_from_slice(key);
+        self.end_row();
+    }
+
+    /// Adds a row whose key and value have both been appended.
+    fn end_row(&mut self) {
+        let ends = RowEnds { key: self.keys.len(), value: self.values.len() };
         if let Some(table) = self.tables.last_mut() {
-            table.rows.push((key, end));
+            table.rows.push(ends);
             self.row_count += 1;
         }
     }
@@ -110,6 +135,7 @@ pub struct RedbSink {
     /// The last index that was appended to the current log.
     last: Option<LogIndex>,
     transaction: Transaction,
+    early_sync: EarlySync<std::io::Error>,
     partial: PartialTarget,
 }
 
@@ -150,6 +176,7 @@ impl RedbSink {
             log: None,
             last: None,
             transaction: Transaction::default(),
+            early_sync: EarlySync::default(),
             partial,
         }
     }
@@ -161,16 +188,22 @@ impl RedbSink {
     }
 
     fn flush(&mut self) -> Result<(), StoreError> {
-        let transaction = std::mem::take(&mut self.transaction);
+        let transaction = &self.transaction;
         let exact =
             |TableRows { table, .. }: &TableRows| Some((table.name.clone(), table.classes?));
         self.classes.extend(transaction.tables.iter().filter_map(exact));
         let written = match &mut self.writer {
             _ if transaction.tables.is_empty() => return Ok(()),
-            Some(writer) => writer.write(&transaction),
+            Some(writer) => writer.write(transaction),
             None => Err(std::io::ErrorKind::BrokenPipe.into()),
         };
-        written.map_err(|error| self.failed(error))
+        let bytes = transaction.values.len() as u64;
+        self.transaction.clear();
+        written.map_err(|error| self.failed(error))?;
+        let file = Arc::clone(&self.file);
+        // This sync is not needed for safety, because `close` syncs the whole file. Its error is needed.
+        let synced = self.early_sync.after_write(bytes, move || file.file().sync_data());
+        synced.map_err(io_error("sync", self.partial.path()))
     }
 
     fn flush_if_full(&mut self) -> Result<(), StoreError> {
@@ -181,7 +214,23 @@ impl RedbSink {
         }
     }
 
-    fn put(&mut self, entry: &Entry) -> Result<(), StoreError> {
+    fn append_all<'e>(
+        &mut self,
+        entries: impl Iterator<Item = EntryRef<'e>>,
+    ) -> Result<(), StoreError> {
+        for entry in entries {
+            if self.last.is_some_and(|last| last >= entry.index) {
+                return Err(self
+                    .target_schema()
+                    .out_of_order(format!("indexes are out of order at {}", entry.index)));
+            }
+            self.put(&entry)?;
+            self.last = Some(entry.index);
+        }
+        Ok(())
+    }
+
+    fn put(&mut self, entry: &EntryRef<'_>) -> Result<(), StoreError> {
         let transaction = &mut self.transaction;
         match &self.log {
             None => {
@@ -200,14 +249,15 @@ impl RedbSink {
                     fault.at_term(entry.term).in_group(group)
                 };
                 let (start, values) = (transaction.values.len(), &mut transaction.values);
-                self.schema.codec.encode(entry, values).map_err(fault)?;
+                self.schema.codec.encode_borrowed(entry, values).map_err(fault)?;
                 if let Some(row) =
                     style.as_ref().and_then(|style| style.apply(values.get(start..)?))
                 {
                     values.splice(start.., row);
                 }
                 transaction.continue_table(table);
-                transaction.add_key(key.entry_key(Some(*group_number), entry.index));
+                key.put_entry_key(Some(*group_number), entry.index, &mut transaction.keys);
+                transaction.end_row();
             }
         }
         self.flush_if_full()
@@ -252,6 +302,7 @@ impl RedbSink {
         // the classes that were just written. Replace those with the older classes.
         type_classes::use_older_types(file, self.format, (&self.foreign, &self.classes))
             .map_err(io_error("write", self.partial.path()))?;
+        self.early_sync.finish().map_err(io_error("sync", self.partial.path()))?;
         file.sync().map_err(io_error("sync", self.partial.path()))?;
         file.size().map_err(io_error("access", self.partial.path()))
     }
@@ -288,16 +339,11 @@ impl LogSink for RedbSink {
     }
 
     fn append(&mut self, batch: &[Entry]) -> Result<(), StoreError> {
-        for entry in batch {
-            if self.last.is_some_and(|last| last >= entry.index) {
-                return Err(self
-                    .target_schema()
-                    .out_of_order(format!("indexes are out of order at {}", entry.index)));
-            }
-            self.put(entry)?;
-            self.last = Some(entry.index);
-        }
-        Ok(())
+        self.append_all(batch.iter().map(Entry::as_entry_ref))
+    }
+
+    fn append_batch(&mut self, batch: &EntryBatch) -> Result<(), StoreError> {
+        self.append_all(batch.entries())
     }
 
     fn seal(mut self: Box<Self>) -> Result<Sealed, StoreError> {

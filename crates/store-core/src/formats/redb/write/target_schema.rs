@@ -139,7 +139,7 @@ impl TargetSchema<'_> {
                 for (row, value) in rows {
                     let key = key.record_key(group_number, &row, format == RedbFormat::V2);
                     transaction.values.extend_from_slice(&value);
-                    transaction.add_key(key.map_err(|_| self.no_table_error(group))?);
+                    transaction.add_key(&key.map_err(|_| self.no_table_error(group))?);
                 }
             }
         }

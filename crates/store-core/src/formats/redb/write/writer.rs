@@ -9,7 +9,7 @@ use std::sync::Arc;
 use crate::api::RedbFormat;
 use crate::formats::redb::write::backend::{Backend, SharedFile};
 use crate::formats::redb::write::table::KeyOrder;
-use crate::formats::redb::write::{TableRows, TargetTable, Transaction};
+use crate::formats::redb::write::{RowEnds, TableRows, TargetTable, Transaction};
 
 /// Memory for cached pages. redb's default is 1 GiB.
 const CACHE_BYTES: usize = 16 << 20;
@@ -133,20 +133,21 @@ macro_rules! version {
             impl Writer for $redb::Database {
                 fn write(&mut self, batch: &Transaction) -> io::Result<()> {
                     let transaction = self.begin_write().map_err(failed)?;
-                    let mut start = 0;
+                    let mut start = RowEnds::default();
                     for TableRows { table, rows } in &batch.tables {
                         let TargetTable { name, order, value, is_appended, .. } = table;
                         OPEN_TABLE.set(Some(table.clone()));
                         let definition =
                             $redb::TableDefinition::<Stored<KEY>, Stored<VALUE>>::new(name);
                         let mut $table = transaction.open_table(definition).map_err(failed)?;
-                        let mut $rows = rows.iter().map(|(key, end)| {
-                            let bytes = batch.values.get(start..*end).unwrap_or_default();
+                        let mut $rows = rows.iter().map(|end| {
+                            let key = batch.keys.get(start.key..end.key).unwrap_or_default();
+                            let bytes = batch.values.get(start.value..end.value).unwrap_or_default();
                             start = *end;
                             if matches!(order, KeyOrder::Arrival) {
-                                NEWEST_KEY.with_borrow_mut(|newest| newest.clone_from(key));
+                                NEWEST_KEY.with_borrow_mut(|newest| key.clone_into(newest));
                             }
-                            Ok::<_, io::Error>((key.as_slice(), value.encode(bytes)?))
+                            Ok::<_, io::Error>((key, value.encode(bytes)?))
                         });
                         if *is_appended {
                             $append

@@ -1,0 +1,52 @@
+//! Reports a step of the plan as copying, once that step has begun to write the target.
+
+use std::cell::Cell;
+use std::ops::ControlFlow;
+use std::rc::Rc;
+
+use crate::event::{Event, Observer, Phase};
+
+pub(super) struct ShownAsCopying<'o> {
+    observer: &'o mut dyn Observer,
+    /// Whether the current step has written to the target.
+    has_written: Rc<Cell<bool>>,
+    /// The event with which copying would start in the current step; `None` once it has started.
+    start: Option<Event>,
+}
+
+impl<'o> ShownAsCopying<'o> {
+    pub(super) fn new(observer: &'o mut dyn Observer, has_written: Rc<Cell<bool>>) -> Self {
+        ShownAsCopying { observer, has_written, start: None }
+    }
+}
+
+impl Observer for ShownAsCopying<'_> {
+    fn on(&mut self, event: &Event) -> ControlFlow<()> {
+        let is_copying = self.start.is_none();
+        match *event {
+            Event::Started { total_bytes, total_entries, .. } => {
+                self.has_written.set(false);
+                self.start =
+                    Some(Event::Started { phase: Phase::Copying, total_bytes, total_entries });
+                self.observer.on(event)
+            }
+            Event::Advanced { bytes, entries, .. } if is_copying => {
+                self.observer.on(&Event::Advanced { phase: Phase::Copying, bytes, entries })
+            }
+            Event::Finished { .. } if is_copying => {
+                self.observer.on(&Event::Finished { phase: Phase::Copying })
+            }
+            Event::Advanced { phase, .. } => {
+                self.observer.on(event)?;
+                if self.has_written.get()
+                    && let Some(start) = self.start.take()
+                {
+                    self.observer.on(&Event::Finished { phase })?;
+                    self.observer.on(&start)?;
+                }
+                ControlFlow::Continue(())
+            }
+            Event::Finished { .. } | Event::Noted { .. } => self.observer.on(event),
+        }
+    }
+}
