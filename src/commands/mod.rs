@@ -59,8 +59,9 @@ pub use help::command;
 /// Inspects, verifies, backs up, converts and repairs Raft logs.
 ///
 /// raftlog recognises a store by its content, not by its name. It modifies a node only with
-/// --in-place, apply, revert and recover --write, and keeps the files that it replaces. A target is
-/// renamed to its final name only after it is complete and has been compared with its source.
+/// --in-place, apply, revert, recover --write and recover --copy-log, and keeps the files that it
+/// replaces until you run discard. A target is renamed to its final name only after it is complete
+/// and has been compared with its source.
 #[derive(Debug, Parser)]
 #[command(name = "raftlog", version, disable_help_subcommand = true)]
 #[command(arg_required_else_help = true, subcommand_required = true)]
