@@ -78,6 +78,14 @@ fn a_finding_in_the_last_entry_removes_the_copy_unless_it_is_accepted() {
     assert!(matches!(result, Err(migrate::Error::Findings { .. })), "{result:?}");
     assert_eq!(targets.created.get(), 1);
     assert_eq!(names_in(dir.path()), ["source"]);
+
+    let leftover = dir.path().join("target.partial");
+    fs::write(&leftover, "from an interrupted run").unwrap();
+    let arguments = ["migrate", text(&source), text(&target), "--to", "fastlog", "--yes", "--json"];
+    json(1, &arguments);
+    assert_eq!(fs::read_to_string(&leftover).unwrap(), "from an interrupted run");
+    fs::remove_file(leftover).unwrap();
+
     options.accept.push(Code::FALLING_TERM);
     assert_eq!(
         targets.migrate(&source, &target, &options).unwrap().migration.plan.accepted,
@@ -151,7 +159,10 @@ fn the_copy_is_shown_as_copying_and_can_be_cancelled_while_the_source_is_checked
         fn on(&mut self, event: &Event) -> ControlFlow<()> {
             match event {
                 Event::Started { phase, .. } => self.0.push(*phase),
-                Event::Advanced { phase: Phase::Copying, .. } => return ControlFlow::Break(()),
+                Event::Advanced { phase: Phase::Copying, entries, .. } => {
+                    assert!(*entries > 0);
+                    return ControlFlow::Break(());
+                }
                 _ => {}
             }
             ControlFlow::Continue(())

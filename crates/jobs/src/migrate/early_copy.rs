@@ -30,7 +30,7 @@ pub(super) struct EarlyCopy<'t> {
     /// The free space is known to suffice for this many more bytes of entries.
     room_bytes: u64,
     /// Shared with the progress display.
-    has_written: Rc<Cell<bool>>,
+    written_entries: Rc<Cell<u64>>,
     /// A failure of the target's disk. It is reported after the plan, whose refusals come first.
     failure: Option<StoreError>,
 }
@@ -49,14 +49,14 @@ impl<'t> EarlyCopy<'t> {
             states: Vec::new(),
             is_active: room_bytes.is_some(),
             room_bytes: room_bytes.unwrap_or_default(),
-            has_written: Rc::default(),
+            written_entries: Rc::default(),
             failure: None,
         }
     }
 
     /// The observer for the steps of the plan.
     pub(super) fn progress<'o>(&self, observer: &'o mut dyn Observer) -> impl Observer + use<'o> {
-        ShownAsCopying::new(observer, Rc::clone(&self.has_written))
+        ShownAsCopying::new(observer, Rc::clone(&self.written_entries))
     }
 
     /// Removes what was written, and ignores all further batches.
@@ -76,7 +76,7 @@ impl<'t> EarlyCopy<'t> {
             Some(left) => self.room_bytes = left,
             None => return self.abandon(),
         }
-        self.has_written.set(true);
+        self.written_entries.update(|written| written + batch.len() as u64);
         if let Err(error) = self.write(groups, batch) {
             self.abandon();
             // Any other error concerns entries that the plan may refuse or leave out.

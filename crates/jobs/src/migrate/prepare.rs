@@ -56,7 +56,7 @@ pub(super) fn prepare<'t>(
         let written = (&group.written_as, &group.written_state());
         maker.refuse_group(options, target.path(), written)?;
     }
-    let mut early_copy = EarlyCopy::new(task, target, planner.room_for_early_copy(sharing));
+    let mut early_copy = EarlyCopy::new(task, target, planner.room_for_early_copy(sharing, target));
     let mut observer = early_copy.progress(observer);
     planner.read(&mut early_copy, &mut observer)?;
     sharing.add_to_plan(&mut planner.plan, target);
@@ -164,12 +164,16 @@ impl<'p> Planner<'p> {
     }
 
     /// How many bytes of entries may be written before the plan is complete. `None` if nothing may.
-    fn room_for_early_copy(&self, sharing: &Sharing) -> Option<u64> {
+    fn room_for_early_copy(&self, sharing: &Sharing, target: &Target) -> Option<u64> {
         let store = self.source.store;
         let errors =
             store.opening_faults().iter().filter(|fault| fault.severity == Severity::Error);
         let is_refused = self.expects_refusal(errors.map(|fault| fault.code));
         if self.options.dry_run || is_refused || sharing.begins_with_other_tables() {
+            return None;
+        }
+        // If the source turns out to be damaged, an interrupted run may have left the best copy.
+        if target.fs().symlink_metadata(&target.partial()).is_ok() {
             return None;
         }
         // A target that the plan will refuse for its size must not fill the disk first.

@@ -8,15 +8,15 @@ use crate::event::{Event, Observer, Phase};
 
 pub(super) struct ShownAsCopying<'o> {
     observer: &'o mut dyn Observer,
-    /// Whether the current step has written to the target.
-    has_written: Rc<Cell<bool>>,
+    /// How many entries the current step has written to the target.
+    written_entries: Rc<Cell<u64>>,
     /// The event with which copying would start in the current step; `None` once it has started.
     start: Option<Event>,
 }
 
 impl<'o> ShownAsCopying<'o> {
-    pub(super) fn new(observer: &'o mut dyn Observer, has_written: Rc<Cell<bool>>) -> Self {
-        ShownAsCopying { observer, has_written, start: None }
+    pub(super) fn new(observer: &'o mut dyn Observer, written_entries: Rc<Cell<u64>>) -> Self {
+        ShownAsCopying { observer, written_entries, start: None }
     }
 }
 
@@ -25,12 +25,14 @@ impl Observer for ShownAsCopying<'_> {
         let is_copying = self.start.is_none();
         match *event {
             Event::Started { total_bytes, total_entries, .. } => {
-                self.has_written.set(false);
+                self.written_entries.set(0);
                 self.start =
                     Some(Event::Started { phase: Phase::Copying, total_bytes, total_entries });
                 self.observer.on(event)
             }
             Event::Advanced { bytes, entries, .. } if is_copying => {
+                // The check of the files counts only bytes.
+                let entries = entries.max(self.written_entries.get());
                 self.observer.on(&Event::Advanced { phase: Phase::Copying, bytes, entries })
             }
             Event::Finished { .. } if is_copying => {
@@ -38,7 +40,7 @@ impl Observer for ShownAsCopying<'_> {
             }
             Event::Advanced { phase, .. } => {
                 self.observer.on(event)?;
-                if self.has_written.get()
+                if self.written_entries.get() > 0
                     && let Some(start) = self.start.take()
                 {
                     self.observer.on(&Event::Finished { phase })?;
