@@ -65,7 +65,21 @@ pub fn run(session: &Session, arguments: &Compare) -> Result<Exit> {
             open_and_compare(session, arguments, &mut answer.sources, Kind::NotFound)?;
         let plan = session.plan(&nodes, comparison.as_mut(), None)?;
         let planned = plan.as_ref().map(|plan| arguments.steps_of(plan, comparison.as_ref()));
-        let Some(mut comparison) = comparison else { return Err(none_opened(nodes, planned)) };
+        // The remedy of a finding does not know the bases.
+        let replaces_remedy = match &plan {
+            Some(Plan::Repair { members, .. }) => members.iter().any(Member::uses_bases),
+            _ => false,
+        };
+        let Some(mut comparison) = comparison else {
+            let mut failure = none_opened(nodes);
+            if let Some(steps) = planned {
+                failure.hints = steps;
+            }
+            if replaces_remedy {
+                failure.advice = None;
+            }
+            return Err(failure);
+        };
         nodes.order_by(|a, b| a.name.cmp(&b.name));
         answer.exit = match comparison.standing() {
             Standing::Sound if comparison.concern().is_none() => Exit::Ok,
@@ -97,10 +111,7 @@ pub fn run(session: &Session, arguments: &Compare) -> Result<Exit> {
         if let Some(steps) = planned {
             answer.next = Next(steps);
         }
-        // The remedy of a finding does not know the bases.
-        if let Some(Plan::Repair { members, .. }) = &plan
-            && members.iter().any(Member::uses_bases)
-        {
+        if replaces_remedy {
             answer.advice = None;
         }
         let status = comparison.status();
@@ -181,18 +192,15 @@ pub fn open_and_compare(
     Ok(Compared { comparison: Some(comparison), nodes })
 }
 
-/// The failure if none of the `nodes` can be opened. The `planned` steps replace its own.
-pub fn none_opened(nodes: Vec<Given>, planned: Option<Vec<Step>>) -> Box<Failure> {
+/// The failure if none of the `nodes` can be opened.
+pub fn none_opened(nodes: Vec<Given>) -> Box<Failure> {
     let failures = nodes.into_iter().filter_map(|node| Some((node.name, node.read.err()?)));
     // A mistyped path is reported first, wherever it stands.
     let first =
         failures.min_by_key(|(name, failure)| (failure.kind != Kind::NotFound, name.clone()));
-    match (first, planned) {
-        (Some((_, failure)), Some(steps)) => {
-            Failure::new(failure.kind, failure.message).hints(steps)
-        }
-        (Some((_, failure)), None) => failure,
-        (None, _) => Failure::new(Kind::Usage, "no node was given"),
+    match first {
+        Some((_, failure)) => failure,
+        None => Failure::new(Kind::Usage, "no node was given"),
     }
 }
 

@@ -101,7 +101,7 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
             }
             damaged::refuse_new_addresses(arguments, &plan, comparison)?;
         }
-        let Some(comparison) = comparison else { return Err(compare::none_opened(nodes, None)) };
+        let Some(comparison) = comparison else { return Err(compare::none_opened(nodes)) };
         if let Some(node) = nodes.iter().find(|node| node.is_partly_changed()) {
             answer.advice = node.read.as_ref().err().and_then(|failure| failure.advice.clone());
             let name = words::path(&node.name);

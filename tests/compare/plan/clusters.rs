@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::{PAGE, application, follow, last_index, later_writes, next_commands, rescue, truncate};
 use crate::support::case::Case;
-use crate::support::skip_if_quick;
+use crate::support::{self, skip_if_quick, text};
 
 #[test]
 fn the_snapshot_of_a_lagging_node_replaces_two_damaged_ones() {
@@ -342,4 +342,19 @@ fn a_conditional_write_after_a_hole_does_not_hide_the_write_before_it() {
     assert!(certain.contains("cGxhaW4=") && uncertain.contains("RkFJTEVE"), "{script}");
     assert!(certain.contains(r#"{"Verb":"delete-tree","Key":"tree/"}"#), "{script}");
     case.says("compare n1 n2 n3", 1, &["later-writes.sh"]);
+}
+
+#[test]
+fn the_finding_is_reported_with_the_plan_if_no_node_can_be_opened() {
+    let dir = tempfile::tempdir().unwrap();
+    let nodes = ["a.redb", "b.redb"].map(|name| dir.path().join(name));
+    for node in &nodes {
+        std::fs::copy(support::redb("redb-damaged", "dmg-table-class"), node).unwrap();
+    }
+    let report = support::json(1, &["compare", text(&nodes[0]), text(&nodes[1]), "--json"]);
+    assert_eq!(report["findings"][0]["code"], "R119");
+    assert_eq!(report["summary"]["errors"], 1);
+    assert_eq!(report["error"]["place"]["file"], text(&nodes[0]));
+    assert_eq!(report["remedy"]["name"], "repair");
+    assert_eq!(next_commands(&report).len(), 3, "two repairs and a comparison: {report}");
 }
