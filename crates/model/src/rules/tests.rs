@@ -110,12 +110,9 @@ fn a_run_of_entries_is_checked_in_one_step_only_if_none_of_them_can_break_a_rule
     let end = LogId { index: LogIndex(9), term: Term(3) };
     let (state, before) = (state(3), [head(1, 3)]);
     assert_eq!(end_of_run(&state, &before, &plain), Some(end));
-    let purged_through = |index| LogState {
-        compacted: Some(LogId { index: LogIndex(index), term: Term(3) }),
-        ..state.clone()
-    };
-    assert_eq!(end_of_run(&purged_through(1), &[], &plain), Some(end));
-    assert_eq!(end_of_run(&purged_through(0), &[], &plain), None, "entry 1 is missing");
+    let snapshot_at = |index| LogState { snapshot: snapshot(index, 3), ..state.clone() };
+    assert_eq!(end_of_run(&snapshot_at(1), &[], &plain), Some(end));
+    assert_eq!(end_of_run(&snapshot_at(0), &[], &plain), None, "entry 1 is missing");
     assert_eq!(end_of_run(&state, &[head(1, 4)], &plain), None, "the term goes down");
     let late = HeadRun { range: IndexRange::new(LogIndex(3), LogIndex(9)).unwrap(), ..plain };
     assert_eq!(end_of_run(&state, &before, &late), None, "entry 2 is missing");

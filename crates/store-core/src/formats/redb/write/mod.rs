@@ -53,6 +53,7 @@ pub struct TableRows {
 
 /// Where a row ends in [`Transaction::keys`] and in [`Transaction::values`].
 #[derive(Clone, Copy, Default)]
+#[cfg_attr(not(feature = "redb"), allow(dead_code))]
 pub struct RowEnds {
     pub key: usize,
     pub value: usize,
