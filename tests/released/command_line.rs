@@ -8,7 +8,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::recorded::{RELEASES, Release};
-use crate::support::{fixtures, names_in, raftlog_in};
+use crate::support::{fixtures, names_in, quick_or_ci, raftlog_in};
 
 #[test]
 fn every_released_command_flag_and_value_is_accepted() {
@@ -105,7 +105,12 @@ fn add_fields(value: &Value, path: &str, fields: &mut BTreeSet<String>) {
 }
 
 fn repeat_runs(release: &Release) {
-    let runs: Vec<Run> = serde_json::from_value(release.json("runs.json")).expect("runs");
+    repeat_first_runs(release, "runs.json", usize::MAX);
+}
+
+fn repeat_first_runs(release: &Release, file: &str, count: usize) {
+    let mut runs: Vec<Run> = serde_json::from_value(release.json(file)).expect("runs");
+    runs.truncate(count);
     for Run { arguments, exit_code, fields, csv_header } in runs {
         let (code, out, err) = raftlog_in(release.dir(), &Vec::from_iter(arguments.split(' ')));
         assert_eq!(code, exit_code, "{arguments}: {out}{err}");
@@ -133,4 +138,16 @@ fn commands_of_0_3_0_have_the_same_exit_codes_and_fields() {
 #[test]
 fn commands_of_0_4_0_have_the_same_exit_codes_and_fields() {
     repeat_runs(&Release::unpack("0.4.0"));
+}
+
+#[test]
+fn commands_of_0_5_0_have_the_same_exit_codes_and_fields() {
+    // The runs begin with flags that 0.5.0 added.
+    repeat_first_runs(&Release::unpack("0.5.0"), "runs.json", quick_or_ci(5, usize::MAX));
+}
+
+/// The program rewrites `--data-dir` before parsing, so `command-lines.txt` cannot list it.
+#[test]
+fn commands_of_0_5_0_accept_a_node_as_data_dir() {
+    repeat_first_runs(&Release::unpack("0.5.0"), "spellings.json", usize::MAX);
 }

@@ -17,10 +17,13 @@ mod paths;
 mod paths_2f32ddd;
 mod recent_stores;
 mod recorded;
+mod routes;
 #[rustfmt::skip]
 mod signatures_6641360;
 #[rustfmt::skip]
 mod signatures_75a4448;
+#[rustfmt::skip]
+mod signatures_87370fa;
 #[rustfmt::skip]
 mod signatures_c82f883;
 mod stores;
@@ -29,6 +32,8 @@ mod stores;
 mod types_6641360;
 #[rustfmt::skip]
 mod types_75a4448;
+#[rustfmt::skip]
+mod types_87370fa;
 #[rustfmt::skip]
 mod types_c82f883;
 

@@ -1,20 +1,23 @@
-//! Files that releases 0.3.0 and 0.4.0 have written. They must be read as those releases read them.
+//! Files that releases 0.3.0 to 0.5.0 have written. They must be read as those releases read them.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use openraft::RaftLogReader;
 use openraft::storage::RaftLogStorage;
 use raftlog::fastlog::{ArchiveDir, Batch, FastLog, Options};
 use raftlog::model::{Entry, GroupId, IndexRange, LogIndex, Term};
-use raftlog_openraft::{LogStore, Postcard};
+use raftlog_openraft::{LogStore, Postcard, Switch};
 use redb::{ReadableDatabase, ReadableTable, TableDefinition};
 use serde_json::Value;
 
 use super::recorded::{RELEASES, Release, assert_includes};
 use crate::embedding::{Types, block_on, log_id};
-use crate::support::{names_in, problem_codes};
+use crate::support::{inspect_entries, names_in, problem_codes};
+
+const RELEASES_WITH_JOURNALS: [&str; 2] = ["0.4.0", "0.5.0"];
 
 /// The relative path and the content of each file below `dir`, apart from the records of changes.
 fn files_in(dir: &Path) -> Vec<(String, Vec<u8>)> {
@@ -62,7 +65,7 @@ fn converted_logs_have_every_entry() {
     }
 }
 
-/// The purge of 0.3.0 has written format 2, and that of 0.4.0 format 3 with a gap.
+/// The purge of 0.3.0 has written format 2, and that of later releases format 3 with a gap.
 #[test]
 fn a_purged_fastlog_has_every_entry_and_accepts_appends() {
     for release in RELEASES.map(Release::unpack) {
@@ -175,26 +178,85 @@ fn summaries_are_compared_with_the_same_result() {
 }
 
 #[test]
-fn a_change_of_0_4_0_is_reverted() {
-    let release = Release::unpack("0.4.0");
-    release.assert_reads_as("changed", "changed");
-    release.run(0, "revert changed");
-    assert_same_files(&release, "changed", "unchanged");
+fn a_change_is_reverted() {
+    for release in RELEASES_WITH_JOURNALS.map(Release::unpack) {
+        release.assert_reads_as("changed", "changed");
+        release.run(0, "revert changed");
+        assert_same_files(&release, "changed", "unchanged");
+    }
 }
 
 #[test]
-fn an_interrupted_change_of_0_4_0_is_reported_and_finished() {
-    let release = Release::unpack("0.4.0");
-    let report = serde_json::from_str(&release.run(1, "verify interrupted --json")).expect("JSON");
-    assert_eq!(problem_codes(&report), ["R137"], "{report:#}");
-    release.run(0, "migrate interrupted --to fastlog --in-place");
-    release.assert_reads_as("interrupted", "changed");
-    release.run(0, "verify interrupted");
+fn an_interrupted_change_is_reported_and_finished() {
+    for release in RELEASES_WITH_JOURNALS.map(Release::unpack) {
+        let report =
+            serde_json::from_str(&release.run(1, "verify interrupted --json")).expect("JSON");
+        assert_eq!(problem_codes(&report), ["R137"], "{report:#}");
+        release.run(0, "migrate interrupted --to fastlog --in-place");
+        release.assert_reads_as("interrupted", "changed");
+        release.run(0, "verify interrupted");
+    }
 }
 
 #[test]
-fn an_interrupted_change_of_0_4_0_is_reverted() {
-    let release = Release::unpack("0.4.0");
-    release.run(0, "revert interrupted");
-    assert_same_files(&release, "interrupted", "unchanged");
+fn an_interrupted_change_is_reverted() {
+    for release in RELEASES_WITH_JOURNALS.map(Release::unpack) {
+        release.run(0, "revert interrupted");
+        assert_same_files(&release, "interrupted", "unchanged");
+    }
+}
+
+#[test]
+fn symbolic_links_in_a_backup_are_restored() {
+    let release = Release::unpack("0.5.0");
+    release.run(0, "verify linked.tar.gz");
+    release.run(0, "restore linked.tar.gz linked");
+    let links = [("members", "serf/local.snapshot"), ("serf/id", "../node-id"), ("gossip", "serf")];
+    for (name, target) in links {
+        let link = release.path("linked").join(name);
+        assert_eq!(fs::read_link(&link).expect(name), Path::new(target));
+        fs::remove_file(link).expect("removed");
+    }
+    assert_same_files(&release, "linked", "n1");
+}
+
+#[test]
+fn a_node_with_the_placeholder_of_raft_wal_is_verified_and_reverted() {
+    let release = Release::unpack_with_links("0.5.0");
+    assert!(release.path("on-wal/raft/raft.db").is_symlink());
+    release.run(0, "verify --strict on-wal");
+    release.assert_reads_as("on-wal", "on-wal");
+    release.run(0, "revert on-wal");
+    assert_same_files(&release, "on-wal", "n1");
+}
+
+#[test]
+fn the_placeholder_of_raft_wal_is_restored_from_a_backup() {
+    let release = Release::unpack("0.5.0");
+    release.run(0, "restore on-wal.tar.gz restored");
+    let target = fs::read_link(release.path("restored/raft/raft.db")).expect("a link");
+    assert_eq!(target, Path::new("raftlog-placeholder/the-log-has-moved-to-wal"));
+    release.assert_reads_as("restored", "on-wal");
+}
+
+/// The application's store is a directory with a log and a file `label`. Of three imported stores,
+/// the placeholder records the second.
+#[test]
+fn an_export_starts_from_the_imported_store_whose_number_the_placeholder_records() {
+    let release = Release::unpack("0.5.0");
+    release.assert_reads_as("imported/store.fastlog", "imported");
+    // Without the number, the export would choose the store that was written last.
+    let unrelated = fs::File::open(release.path("imported/store.imported.3/label")).expect("opens");
+    let written = unrelated.metadata().and_then(|file| file.modified()).expect("a time");
+    unrelated.set_modified(written + Duration::from_secs(60)).expect("a later time");
+    let store = release.path("imported/store");
+    block_on(async {
+        let open = |path: PathBuf| LogStore::<Types, Postcard>::open(path.join("log"));
+        let builder = LogStore::<Types, Postcard>::builder(release.path("imported/store.fastlog"));
+        builder.export_to(&store, open).await.expect("exported");
+    });
+    assert_eq!(fs::read_to_string(store.join("label")).expect("read"), "current");
+    let entries = inspect_entries(&store.join("log"), &["--payload", "base64"], &[0]);
+    let then = release.json("answers/imported.json");
+    assert_includes(&Value::from(entries), &then["entries"], "exported entries");
 }

@@ -7,19 +7,36 @@ use serde_json::Value;
 
 use crate::support::{archives, fixtures, raftlog_in};
 
-pub const RELEASES: [&str; 2] = ["0.3.0", "0.4.0"];
+pub const RELEASES: [&str; 3] = ["0.3.0", "0.4.0", "0.5.0"];
+
+fn archive_of(version: &str) -> PathBuf {
+    fixtures().join(format!("released/{version}.tar.gz"))
+}
 
 /// An unpacked `fixtures/released/VERSION.tar.gz`.
 pub struct Release {
-    version: &'static str,
+    label: String,
     temp: tempfile::TempDir,
 }
 
 impl Release {
-    pub fn unpack(version: &'static str) -> Release {
-        let temp = tempfile::tempdir().expect("a directory");
-        archives::unpack_file(&fixtures().join(format!("released/{version}.tar.gz")), temp.path());
-        Release { version, temp }
+    /// An empty directory for other files of a release. Failures are reported with `label`.
+    pub fn empty(label: &str) -> Release {
+        Release { label: label.to_owned(), temp: tempfile::tempdir().expect("a directory") }
+    }
+
+    pub fn unpack(version: &str) -> Release {
+        let release = Release::empty(version);
+        archives::unpack_file(&archive_of(version), release.dir());
+        release
+    }
+
+    /// Slower than [`Release::unpack`], which writes an empty file in place of a symbolic link.
+    pub fn unpack_with_links(version: &str) -> Release {
+        let release = Release::empty(version);
+        let bytes = archives::inflated(&archive_of(version));
+        tar::Archive::new(bytes.as_slice()).unpack(release.dir()).expect("unpacked");
+        release
     }
 
     pub fn dir(&self) -> &Path {
@@ -61,7 +78,7 @@ impl Release {
 
 impl fmt::Display for Release {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "release {}", self.version)
+        write!(f, "release {}", self.label)
     }
 }
 

@@ -1,0 +1,213 @@
+//! Nodes that release 0.5.0 has moved to FastLog on each route, or created on FastLog. A command that
+//! succeeded on such a node must still succeed, and leave the same entries and state.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::Read;
+use std::path::Path;
+use std::sync::LazyLock;
+
+use redb::{ReadableDatabase, ReadableTable, TableDefinition, TableHandle};
+use serde::Deserialize;
+
+use super::recorded::Release;
+use crate::support::{fixtures, quick_or_ci, raftlog_in};
+
+static NODES: LazyLock<Vec<u8>> = LazyLock::new(|| decompressed("lifecycle-0.5.0.tar.xz"));
+static ANSWERS: LazyLock<Vec<u8>> =
+    LazyLock::new(|| decompressed("answers-lifecycle-0.5.0.tar.xz"));
+
+/// Commands that 0.5.0 has run in sequence on a fresh copy of a node.
+#[derive(Deserialize)]
+struct Procedure {
+    /// The arguments and the exit code, which is 0, or 3 after a warning.
+    runs: Vec<(String, i32)>,
+    /// The path of each resulting log, and the name of the answer that 0.5.0 has read from it.
+    logs: BTreeMap<String, String>,
+}
+
+fn decompressed(fixture: &str) -> Vec<u8> {
+    let file = File::open(fixtures().join("released").join(fixture)).expect(fixture);
+    let mut bytes = Vec::new();
+    liblzma::read::XzDecoder::new(file).read_to_end(&mut bytes).expect("xz");
+    bytes
+}
+
+fn node_names() -> Vec<String> {
+    let mut names = Vec::new();
+    for member in tar::Archive::new(ANSWERS.as_slice()).entries().expect("members") {
+        let member = member.expect("a member");
+        let path = member.path().expect("a path");
+        if let Some(name) = path.to_string_lossy().strip_suffix("/procedures.json") {
+            names.push(name.to_owned());
+        }
+    }
+    assert_eq!(names.len(), 27);
+    names
+}
+
+fn unpack_folder(archive: &[u8], folder: &str, target: &Path) {
+    for member in tar::Archive::new(archive).entries().expect("members") {
+        let mut member = member.expect("a member");
+        let path = member.path().expect("a path").into_owned();
+        if let Ok(relative) = path.strip_prefix(folder) {
+            member.unpack(target.join(relative)).expect("unpacked");
+        }
+    }
+}
+
+/// Repeats the procedure `name` on the node `sample`, or from the level `ci` on every node on which it
+/// succeeded in 0.5.0. Then calls `check` for each of those nodes.
+fn repeat_and_check(name: &str, sample: &str, check: impl Fn(&Release)) {
+    for node in quick_or_ci(vec![sample.to_owned()], node_names()) {
+        let release = Release::empty(&format!("0.5.0, {node}"));
+        unpack_folder(&ANSWERS, &node, release.dir());
+        let procedures = release.json("procedures.json");
+        let Some(procedure) = procedures.get(name) else {
+            assert_ne!(node, sample, "the sample has no procedure {name}");
+            continue;
+        };
+        let procedure = Procedure::deserialize(procedure).expect("a procedure");
+        unpack_folder(&NODES, &format!("0.5.0/{node}"), release.dir());
+        for (command, released_code) in procedure.runs {
+            let (code, out, err) = raftlog_in(release.dir(), &Vec::from_iter(command.split(' ')));
+            // A warning may disappear, but a new warning would stop a script.
+            let succeeded = code == 0 || code == released_code;
+            assert!(succeeded, "{release}: {command}: exit code {code}\n{out}{err}");
+        }
+        for (log, answer) in procedure.logs {
+            release.assert_reads_as(&log, &answer);
+        }
+        check(&release);
+    }
+}
+
+fn repeat(name: &str, sample: &str) {
+    repeat_and_check(name, sample, |_| {});
+}
+
+type Rows = Vec<(String, Vec<u8>)>;
+
+/// `None` if the keys of the table have another type.
+fn rows_of<K: redb::Key + 'static>(read: &redb::ReadTransaction, name: &str) -> Option<Rows> {
+    let table = read.open_table(TableDefinition::<K, &[u8]>::new(name)).ok()?;
+    let mut rows = Vec::new();
+    for row in table.iter().expect("rows") {
+        let (key, value) = row.expect("a row");
+        rows.push((format!("{:?}", key.value()), value.value().to_vec()));
+    }
+    Some(rows)
+}
+
+/// All tables of a file, as the redb library reads them.
+fn tables_of(path: &Path) -> BTreeMap<String, Rows> {
+    let database = redb::ReadOnlyDatabase::open(path).expect("opens");
+    let read = database.begin_read().expect("a transaction");
+    let mut tables = BTreeMap::new();
+    for table in read.list_tables().expect("tables") {
+        let name = table.name();
+        let rows = rows_of::<u64>(&read, name).or_else(|| rows_of::<&str>(&read, name));
+        tables.insert(name.to_owned(), rows.expect(name));
+    }
+    tables
+}
+
+/// Also checks that the file `result` has every table that the rollback of 0.5.0 has written,
+/// including those of the state machine.
+fn repeat_rollback(name: &str, sample: &str, result: &str) {
+    repeat_and_check(name, sample, |release| {
+        let tables = tables_of(&release.path(result));
+        for (table, rows) in tables_of(&release.path("rollback.redb")) {
+            assert_eq!(tables.get(&table), Some(&rows), "{release}: {table}");
+        }
+    });
+}
+
+#[test]
+fn a_node_is_verified_dumped_and_summarised() {
+    repeat("read", "adapter-import-from-openraft-shared");
+}
+
+#[test]
+fn a_node_is_backed_up_and_restored_with_its_state_machine() {
+    repeat_and_check("backup", "script-import-redb-openraft-separate", |release| {
+        for file in ["state.redb", "sm.redb"] {
+            let original = fs::read(release.path("node").join(file)).ok();
+            let restored = fs::read(release.path("restored").join(file)).ok();
+            assert!(restored == original, "{release}: {file}");
+        }
+    });
+}
+
+#[test]
+fn a_live_copy_of_a_node_is_backed_up() {
+    repeat("backup-live", "born-open-openraft-separate");
+}
+
+#[test]
+fn a_fastlog_is_backed_up_without_its_node() {
+    repeat("backup-log", "born-import-from-raft-rs-memory");
+}
+
+#[test]
+fn a_node_is_restored_in_place() {
+    repeat("restore-in-place", "born-open-raft-rs-shared");
+}
+
+#[test]
+fn a_fastlog_is_copied() {
+    repeat("copy", "side_by_side-open-raft-rs-memory");
+}
+
+#[test]
+fn a_repair_of_a_healthy_node_keeps_every_entry() {
+    repeat("repair", "script-import-redb-raft-rs-memory");
+}
+
+#[test]
+fn old_files_are_discarded() {
+    repeat("discard", "runbook-open-openraft-separate");
+}
+
+#[test]
+fn a_node_is_rolled_back_in_place() {
+    repeat_rollback("rollback", "in_place-import-from-openraft-shared", "node/log.redb");
+}
+
+#[test]
+fn a_node_is_rolled_back_to_a_new_file() {
+    repeat_rollback("rollback-copy", "side_by_side-open-openraft-shared", "back.redb");
+}
+
+#[test]
+fn a_node_is_rolled_back_onto_its_placeholder() {
+    repeat_rollback(
+        "rollback-onto-placeholder",
+        "side_by_side-import-redb-raft-rs-shared",
+        "node/log.redb",
+    );
+}
+
+#[test]
+fn a_node_is_rolled_back_after_a_discard() {
+    repeat_rollback(
+        "rollback-after-discard",
+        "adapter-import-redb-raft-rs-memory",
+        "node/log.redb",
+    );
+}
+
+#[test]
+fn a_restored_node_is_rolled_back() {
+    repeat_rollback("rollback-after-restore", "runbook-open-raft-rs-shared", "restored/log.redb");
+}
+
+#[test]
+fn a_rollback_finds_the_log_in_a_directory() {
+    repeat("rollback-directory", "adapter-import-from-openraft-separate");
+}
+
+#[test]
+fn a_rollback_is_reverted() {
+    repeat("revert", "in_place-import-from-raft-rs-shared");
+}
