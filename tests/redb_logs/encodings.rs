@@ -125,6 +125,19 @@ fn a_young_log_is_decided_by_its_membership_or_reported_as_undecided() {
     assert!(!stdout_of(0, &told).contains(UNDECIDED));
 }
 
+/// With these indexes, a command with two strings is also a valid membership in bincode 2.
+#[test]
+fn commands_in_postcard_are_not_taken_for_memberships_in_bincode_2() {
+    let dir = tempfile::tempdir().expect("directory");
+    let row = |index| [&[3, 1], &*varint_of(index), b"\x01\x03key\x05value"].concat();
+    for indexes in [1..=350, 256..=383] {
+        let rows = indexes.map(|index| (index, row(index))).collect();
+        let path = write(dir.path(), ZLAYER, rows, VOTE);
+        let found = evidence(&path);
+        assert!(found.contains("in openraft-postcard ") && !found.contains(UNDECIDED), "{found}");
+    }
+}
+
 #[test]
 fn young_and_old_groups_in_bincode_2_are_one_store() {
     let dir = tempfile::tempdir().expect("directory");

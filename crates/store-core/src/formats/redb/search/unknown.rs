@@ -208,10 +208,15 @@ impl Rows {
                 rows.unread_at_end += usize::from(is_unread && rows.unread == rows.sampled);
                 (rows.sampled, rows.unread) =
                     (rows.sampled + 1, rows.unread + usize::from(is_unread));
+                // Read as bincode 2, the second byte of a postcard index from 256 to 383 is the tag of
+                // a membership. So a row with the wrong index is no evidence.
                 let is_membership = |value| log.codec.is_whole_membership(value);
-                let may_differ = log.codec.look_alike().is_some();
-                rows.memberships +=
-                    usize::from(may_differ && log.value(leaf, row).is_some_and(is_membership));
+                if !is_unread
+                    && log.codec.look_alike().is_some()
+                    && log.value(leaf, row).is_some_and(is_membership)
+                {
+                    rows.memberships += 1;
+                }
             })?;
         }
         Ok(rows)
