@@ -16,9 +16,9 @@
 //! # let temp = tempfile::tempdir()?;
 //! # let target = &temp.path().join("raft.fastlog");
 //! let fs: Arc<dyn Fs> = Arc::new(OsFs);
-//! let source = Path::new("fixtures/dkron/raft.redb");
+//! let source = Path::new("fixtures/rust-app/raft.redb");
 //! let done = Request::to(Format::FastLog).convert(&fs, &OsClock, source, target, &mut Unobserved)?;
-//! assert_eq!(done.migration.copied.map(|copied| copied.entries), Some(613));
+//! assert_eq!(done.migration.copied.map(|copied| copied.entries), Some(350));
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!

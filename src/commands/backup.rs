@@ -9,7 +9,7 @@ use crate::backup::{
     self, BackupOptions, BackupResult, Compression, DatedName, Destination, Exclusion, Request,
     Selection, Stop, is_named_as_tar, is_needed_by_server,
 };
-use crate::commands::no_effect;
+use crate::commands::arguments::no_effect;
 use crate::model::remedy::Remedy;
 use crate::model::{Findings, Rule, Severity};
 use crate::node::NodeState;

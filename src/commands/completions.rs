@@ -2,7 +2,6 @@
 
 use clap::ValueEnum;
 
-use crate::commands::embedded::{Embedded, embedded};
 use crate::ui::failure::Result;
 use crate::ui::report::Exit;
 use crate::ui::session::Session;
@@ -18,11 +17,11 @@ pub enum Shell {
 
 pub fn run(session: &Session, shell: Shell) -> Result<Exit> {
     let script = match shell {
-        Shell::Bash => embedded!("completions/raftlog.bash"),
-        Shell::Elvish => embedded!("completions/raftlog.elv"),
-        Shell::Fish => embedded!("completions/raftlog.fish"),
-        Shell::Powershell => embedded!("completions/_raftlog.ps1"),
-        Shell::Zsh => embedded!("completions/_raftlog"),
+        Shell::Bash => include_str!("../../completions/raftlog.bash"),
+        Shell::Elvish => include_str!("../../completions/raftlog.elv"),
+        Shell::Fish => include_str!("../../completions/raftlog.fish"),
+        Shell::Powershell => include_str!("../../completions/_raftlog.ps1"),
+        Shell::Zsh => include_str!("../../completions/_raftlog"),
     };
-    session.print_text(&script.text()?)
+    session.print_text(script)
 }

@@ -6,7 +6,7 @@ use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{CommandFactory, ValueEnum, ValueHint};
 
 use crate::commands::Arguments;
-use crate::commands::no_effect::is_never_used;
+use crate::commands::arguments::no_effect::is_never_used;
 use crate::ui::flags::{ADVANCED, OutputFormat, REDB};
 
 /// The examples at the top of `--help`, one section per command. Each section starts with the most
@@ -57,11 +57,12 @@ const EXIT_CODES: &str = "Exit codes:
 
 /// The command tree from which help, completions and man pages are generated.
 pub fn command() -> clap::Command {
+    program().mut_subcommands(with_help)
+}
+
+/// The command tree, in which only the program itself has been given to [`with_help`].
+pub(super) fn program() -> clap::Command {
     let command = Arguments::command();
-    let names: Vec<String> =
-        command.get_subcommands().map(|command| command.get_name().to_owned()).collect();
-    let command =
-        names.into_iter().fold(command, |command, name| command.mut_subcommand(name, with_help));
     let template = format!(
         "{TEMPLATE_HEAD}{}{}{}\n{{options}}{{after-help}}",
         grouped_commands(&command),

@@ -3,7 +3,6 @@
 use std::io;
 use std::path::Path;
 
-use crate::commands::embedded::{Embedded, embedded};
 use crate::ui::destination::refuse_standard_output;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::quote::quoted_path;
@@ -13,11 +12,11 @@ use crate::vfs::{OpenMode, read_exact_at};
 
 macro_rules! pages {
     ($($name:literal)*) => {
-        [$((concat!($name, ".1"), embedded!("man/", $name, ".1")),)*]
+        [$((concat!($name, ".1"), include_str!(concat!("../../man/", $name, ".1"))),)*]
     };
 }
 
-const PAGES: [(&str, Embedded); 28] = pages! {
+const PAGES: [(&str, &str); 28] = pages! {
     "raftlog" "raftlog-inspect" "raftlog-verify" "raftlog-migrate" "raftlog-compact"
     "raftlog-backup" "raftlog-restore" "raftlog-repair" "raftlog-diff" "raftlog-compare"
     "raftlog-recover" "raftlog-runbook" "raftlog-bench" "raftlog-formats" "raftlog-explain"
@@ -36,7 +35,7 @@ pub fn run(session: &Session, dir: &Path) -> Result<Exit> {
     let mut names = String::new();
     for (name, page) in PAGES {
         let path = dir.join(name);
-        write_page(session, &path, &page.text()?)?;
+        write_page(session, &path, page)?;
         names.push_str(&format!("{}\n", words::path(&path)));
     }
     session.fs.sync_dir(dir).map_err(session.io_failure("sync", dir))?;

@@ -3,6 +3,7 @@
 //! the text of `--help`, the manual pages and the completions.
 
 mod apply;
+mod arguments;
 mod backup;
 mod bench;
 mod compact;
@@ -11,21 +12,15 @@ mod completions;
 mod diff;
 mod discard;
 mod dump;
-mod embedded;
 mod explain;
 mod export;
 mod formats;
 mod get;
-mod guess;
 mod help;
 mod inspect;
-mod json_error;
-mod line;
 mod ls;
 mod man;
 mod migrate;
-mod no_effect;
-mod parser;
 mod recover;
 mod repair;
 mod restore;
@@ -34,7 +29,6 @@ mod rewind;
 mod runbook;
 mod schema;
 mod simulate;
-mod spelling;
 mod summary;
 mod verify;
 
@@ -43,9 +37,10 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use clap::{Args, Parser, Subcommand, ValueEnum};
+use clap::{Parser, Subcommand, ValueEnum};
 
-use crate::commands::line::Line;
+use crate::commands::arguments::line::Line;
+use crate::commands::arguments::{guess, json_error, no_effect, parser, spelling};
 use crate::ui::destination::refuse_standard_output;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{MessageArgs, OutputArgs, StoreArgs};
@@ -66,18 +61,12 @@ pub use help::command;
 #[command(name = "raftlog", version, disable_help_subcommand = true)]
 #[command(arg_required_else_help = true, subcommand_required = true)]
 struct Arguments {
-    #[command(flatten)]
-    color: ColorArgs,
-    #[command(subcommand)]
-    command: Command,
-}
-
-#[derive(Debug, Args)]
-struct ColorArgs {
     /// When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)
     #[arg(long, global = true, value_name = "WHEN", default_value = "auto")]
     #[arg(display_order = 900, hide_short_help = true)]
     color: Color,
+    #[command(subcommand)]
+    command: Command,
 }
 
 #[derive(Debug, Subcommand)]
@@ -197,7 +186,7 @@ fn guarded(run: impl FnOnce() -> Exit) -> Exit {
 }
 
 fn run_with(mut typed: Vec<OsString>) -> Exit {
-    let program = parser::choose(&mut typed);
+    let program = parser::for_arguments(&mut typed);
     let mut line = Line::of(&program, &typed);
     let (mut to_parse, mut for_hints) = (typed.clone(), typed.clone());
     let mut misplaced_path = None;

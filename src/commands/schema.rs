@@ -1,18 +1,16 @@
-//! `schema`: prints the JSON Schema of a command's output. A test keeps the files current, because the
-//! code that derives them would add 1 MB to the program.
+//! `schema`: prints the JSON Schema of a command's output. A test keeps the files current.
 
-use crate::commands::embedded::{Embedded, embedded};
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::report::Exit;
 use crate::ui::session::Session;
 
 macro_rules! schemas {
     ($($name:literal),*) => {
-        [$(($name, embedded!("schemas/", $name, ".json"))),*]
+        [$(($name, include_str!(concat!("../../schemas/", $name, ".json")))),*]
     };
 }
 
-const SCHEMAS: &[(&str, Embedded)] = &schemas![
+const SCHEMAS: &[(&str, &str)] = &schemas![
     "inspect", "verify", "migrate", "compact", "backup", "restore", "diff", "compare", "recover",
     "simulate", "repair", "formats", "bench", "summary", "rewind", "export", "apply", "revert",
     "discard", "ls", "get", "dump"
@@ -23,5 +21,5 @@ pub fn run(session: &Session, command: &str) -> Result<Exit> {
     let Some((_, schema)) = SCHEMAS.iter().find(|(name, _)| *name == command) else {
         return Err(Failure::new(Kind::Internal, format!("the schema of {command} is missing")));
     };
-    session.print_text(&schema.text()?)
+    session.print_text(schema)
 }

@@ -104,7 +104,7 @@ fn a_full_disk_or_an_error_at_any_call_harms_nothing() {
 /// Leaves out each statement of the executor that makes a sync, and requires that a check then fails.
 #[test]
 fn every_sync_is_needed() {
-    if env!("RAFTLOG_OPT_LEVEL") != "0" {
+    if !cfg!(debug_assertions) {
         return skipped_tests::skip(
             "the backtraces of an optimised build do not show each statement",
         );

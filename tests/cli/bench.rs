@@ -201,11 +201,7 @@ fn the_table_describes_the_workload_and_stderr_estimates_time_and_space() {
     assert!(stdout.lines().all(|line| line.chars().count() <= 100), "{stdout}");
     assert!(stderr.contains("note: 2 measurements, 1 round of 0.01 s each"), "{stderr}");
     assert!(stderr.contains("needs up to"), "{stderr}");
-    assert_eq!(
-        stderr.starts_with("warning: "),
-        matches!(env!("RAFTLOG_OPT_LEVEL"), "0"),
-        "{stderr}"
-    );
+    assert_eq!(stderr.starts_with("warning: "), cfg!(debug_assertions), "{stderr}");
     assert_eq!(temp.bench(&format!("{arguments} --quiet")).2, "");
 }
 

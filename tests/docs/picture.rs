@@ -14,7 +14,7 @@ const COMMANDS: [&str; 4] = [
 ];
 /// The text before each value that varies from run to run, and what the picture shows after it.
 const VARYING: [(&str, &str); 2] =
-    [(" at most ", "268.6 KiB; 60.0 GiB free"), (" synced   ", "69 ms")];
+    [(" at most ", "149.5 KiB; 60.0 GiB free"), (" synced   ", "69 ms")];
 const LINE_HEIGHT: usize = 18;
 const MARGIN: usize = 14;
 
@@ -77,13 +77,13 @@ fn with_fixed_values(line: &str) -> String {
 fn with_fixed_size(line: &str) -> String {
     let Some((before, after)) = line.split_once(" KiB in 2 files") else { return line.to_owned() };
     let label = before.trim_end_matches(|letter: char| letter.is_ascii_digit() || letter == '.');
-    format!("{label}83.8 KiB in 2 files{after}")
+    format!("{label}31.2 KiB in 2 files{after}")
 }
 
 #[test]
 fn the_picture_shows_what_raftlog_prints() {
     let temp = tempfile::tempdir().expect("directory");
-    let sample = support::fixtures().join("dkron/raft.redb");
+    let sample = support::fixtures().join("rust-app/raft.redb");
     std::fs::copy(sample, temp.path().join("raft.redb")).expect("a copy");
     let mut lines: Vec<String> = Vec::new();
     for command in COMMANDS {

@@ -124,7 +124,7 @@ fn the_conversion_script_keeps_the_old_log_if_its_copy_cannot_be_synced() {
     fs::copy(support::fixtures().join("dkron/raft.redb"), &log).expect("log");
     let strace = "strace -f -o /dev/null -e inject=fsync,fdatasync:error=EIO";
     if run_script(&format!("{strace} true"), &data, &backups).status.code() != Some(0) {
-        return skipped_tests::skip("strace cannot be used");
+        return skipped_tests::skip("strace is not installed, or may not trace a process");
     }
     let script = convert.replace("raftlog discard", &format!("{strace} raftlog discard"));
     let (code, out, err) = result_of(&run_script(&script, &data, &backups));
@@ -155,7 +155,7 @@ fn the_first_command_runs_on_the_bundled_fixture() {
     };
     let (code, out, err) = run("");
     assert_eq!((code, err.as_str()), (0, ""), "{out}");
-    assert!(out.contains("613 entries") && out.contains("every field compared: equal"), "{out}");
+    assert!(out.contains("350 entries") && out.contains("every field compared: equal"), "{out}");
     assert_eq!(out.lines().count(), 2, "the verdict and the target, without a note: {out}");
 
     // The command can be repeated.

@@ -2,7 +2,7 @@
 //!
 //! Each call of the standard library's `sort_by` compiles its own copy of a large algorithm. The
 //! methods here give the same order, and share one copy. They allocate, and make an indirect call for
-//! each comparison, so code that runs for each entry uses the standard library.
+//! each comparison, so new and changed code uses the standard library.
 
 use std::cmp::Ordering;
 

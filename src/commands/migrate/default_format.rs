@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::commands::guess;
+use crate::commands::arguments::guess;
 use crate::commands::migrate::{Migrate, open_options};
 use crate::migrate::Request;
 use crate::store::open::recognise;

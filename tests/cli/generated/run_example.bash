@@ -41,6 +41,7 @@ if has /var/backups; then mkdir -p var/backups/raft; fi
 if has /mnt/n1/dkron; then dkron_nodes mnt/ /dkron; fi
 if has ' n1 '; then dkron_nodes '' ''; fi
 if has ' raft.db '; then dkron_log raft.db; fi
+if has ' app.redb '; then cp "$fixtures/rust-app/raft.redb" app.redb; fi
 if has ' raft.redb '; then cp "$fixtures/openraft/raft.redb" .; fi
 if has n1/raft.db; then
     for node in n1 n2 n3; do unpack boltdb/dkron-3node "dkron-3node/$node/raft/raft.db" "$node/raft.db"; done
@@ -48,9 +49,9 @@ fi
 
 # What only some examples need.
 case $example in
-'raftlog diff '*' raft.fastlog')
-    read -r _ _ source _ <<< "$example"
-    raftlog migrate "$source" raft.fastlog --to fastlog ;;
+'raftlog diff '*.fastlog)
+    read -r _ _ source target <<< "$example"
+    raftlog migrate "$source" "$target" --to fastlog ;;
 'raftlog diff a.db '*) dkron_log a.db && cp a.db b.db ;;
 'raftlog inspect wal '*) unpack raft-wal/nomad-wal nomad-wal/server/raft/wal wal ;;
 'raftlog migrate raft.fastlog '*) dkron_log raft.db && raftlog migrate raft.db raft.fastlog --to fastlog ;;

@@ -217,7 +217,7 @@ fn a_measured_disk_gives_every_level_a_real_figure() {
         assert!(disk.contains(&format!(" {wait_us} us")), "{answer}");
         let modelled = result["modes"].as_array().expect("modes");
         assert!(speeds.iter().any(|it| modelled.iter().all(|mode| mode["entries_per_s"] != *it)));
-        assert_eq!(note(answer, "warning").is_some(), matches!(env!("RAFTLOG_OPT_LEVEL"), "0"));
+        assert_eq!(note(answer, "warning").is_some(), cfg!(debug_assertions));
         assert_eq!(std::fs::read_dir(&dir).expect("listed").count(), 0);
     }
 }

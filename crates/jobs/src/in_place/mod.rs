@@ -14,7 +14,7 @@
 //!
 //! # let temp = tempfile::tempdir()?;
 //! # let node = temp.path();
-//! # std::fs::copy("../../fixtures/dkron/raft.redb", node.join("raft.redb"))?;
+//! # std::fs::copy("../../fixtures/rust-app/raft.redb", node.join("raft.redb"))?;
 //! let fs: Arc<dyn Fs> = Arc::new(OsFs);
 //! Conversion::to(Format::FastLog).run(&fs, &OsClock, node, &mut Unobserved)?;
 //! assert!(node.join("raft.redb.fastlog").is_dir());

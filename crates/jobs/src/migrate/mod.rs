@@ -16,10 +16,10 @@
 //! # let temp = tempfile::tempdir()?;
 //! # let dir = temp.path();
 //! let fs: Arc<dyn Fs> = Arc::new(OsFs);
-//! let log = Path::new("../../fixtures/dkron/raft.redb");
+//! let log = Path::new("../../fixtures/rust-app/raft.redb");
 //! let target = dir.join("raft.fastlog");
 //! let done = Request::to(Format::FastLog).convert(&fs, &OsClock, log, &target, &mut Unobserved)?;
-//! assert_eq!(done.migration.copied.map(|copied| copied.entries), Some(613));
+//! assert_eq!(done.migration.copied.map(|copied| copied.entries), Some(350));
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 

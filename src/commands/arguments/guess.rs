@@ -10,7 +10,7 @@ use std::path::Path;
 use clap::error::{ContextKind, ErrorKind};
 use clap::{Arg, Command};
 
-pub(super) use self::vocabulary::lists;
+pub(crate) use self::vocabulary::lists;
 use self::vocabulary::*;
 use crate::commands::help::is_common;
 use crate::store::{Format, unused_name, with_suffix};
@@ -22,13 +22,13 @@ use crate::ui::step::Step;
 use crate::vfs::os::OsFs;
 
 /// The lines to print below a usage error. Removes the tips that they replace from `error`.
-pub(super) fn hints(error: &mut clap::Error, arguments: &[OsString]) -> Vec<Step> {
+pub(crate) fn hints(error: &mut clap::Error, arguments: &[OsString]) -> Vec<Step> {
     use ContextKind::{Suggested, SuggestedArg, SuggestedSubcommand, SuggestedValue, Usage};
     let is_empty = error.get(ContextKind::InvalidValue).is_some_and(|it| it.to_string().is_empty());
     if is_empty && arguments.iter().any(|word| word.is_empty()) {
         return vec![Step::say("that argument is empty; check for an unset shell variable")];
     }
-    let mut program = super::command();
+    let mut program = crate::commands::command();
     program.build();
     let is_unknown = error.kind() == ErrorKind::InvalidSubcommand;
     let help = || help_of_meant(&program, arguments).filter(|_| is_unknown);
@@ -60,8 +60,8 @@ pub(super) fn hints(error: &mut clap::Error, arguments: &[OsString]) -> Vec<Step
 }
 
 /// The hints for a `migrate` command that parses, but needs `--to`.
-pub(super) fn hints_for_missing_format(arguments: &[OsString]) -> Vec<Step> {
-    let mut program = super::command();
+pub(crate) fn hints_for_missing_format(arguments: &[OsString]) -> Vec<Step> {
+    let mut program = crate::commands::command();
     program.build();
     corrected(&program, arguments).unwrap_or_else(|| {
         with_help(format!("--to accepts {}", shown_choices(&format_flag()).join(", ")), "migrate")
@@ -69,7 +69,7 @@ pub(super) fn hints_for_missing_format(arguments: &[OsString]) -> Vec<Step> {
 }
 
 /// The format that the name of `target` is, or ends in.
-pub(super) fn format_in_name(target: &Path) -> Option<Format> {
+pub(crate) fn format_in_name(target: &Path) -> Option<Format> {
     let word = target.extension().unwrap_or(target.as_os_str()).to_str()?;
     let ignore_case = true;
     let choices = format_flag().get_possible_values();

@@ -2,7 +2,7 @@
 
 use std::ffi::OsString;
 
-use crate::commands::line::Line;
+use crate::commands::arguments::line::Line;
 use crate::model::Findings;
 use crate::ui::failure::Failure;
 use crate::ui::opening::source_at;
@@ -12,7 +12,7 @@ use crate::ui::session::{Answer, Session, write_out};
 
 /// Prints `failure` as the output of the command, if `line` asks for JSON. The exit code and the
 /// message on standard error remain if that fails.
-pub(super) fn print(session: &Session, line: &Line, failure: Box<Failure>) {
+pub(crate) fn print(session: &Session, line: &Line, failure: Box<Failure>) {
     let command = line.grammar.command;
     let is_document = line.has_value("output", "json");
     let is_lines = line.has_value("output", "jsonl");
@@ -46,7 +46,7 @@ pub(super) fn print(session: &Session, line: &Line, failure: Box<Failure>) {
 }
 
 /// As [`print`], for `words` that name no command. The field `command` is `unknown`.
-pub(super) fn print_without_command(session: &Session, words: &[OsString], failure: Box<Failure>) {
+pub(crate) fn print_without_command(session: &Session, words: &[OsString], failure: Box<Failure>) {
     let words = words.split(|word| word == "--").next().unwrap_or_default();
     let is_asked = words.iter().any(|word| word == "--json" || word == "--output=json")
         || words.array_windows().any(|[flag, value]| flag == "--output" && value == "json");

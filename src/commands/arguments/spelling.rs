@@ -8,13 +8,13 @@ use std::path::Path;
 
 use clap::Command;
 
-use crate::commands::line::{DATA_DIR, Flag, Line, OUT};
+use crate::commands::arguments::line::{DATA_DIR, Flag, Line, OUT};
 use crate::ui::consent::Consent;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::grammar::{Nodes, Target};
 
 /// A command line in the spelling that the parser knows.
-pub(super) struct Respelled {
+pub(crate) struct Respelled {
     pub line: Line,
     /// Whether hints must be built from this line too. They can replace the value of `--data-dir` or
     /// `--out`, but would not find a target without its flag, or a path after `--allow-loss`.
@@ -23,7 +23,7 @@ pub(super) struct Respelled {
 
 /// `None` if `typed` has no other spelling. Fails if the place of a path is not certain, because the
 /// parser would call `--data-dir` and `--out` unknown.
-pub(super) fn respell(program: &Command, typed: &Line) -> Result<Option<Respelled>> {
+pub(crate) fn respell(program: &Command, typed: &Line) -> Result<Option<Respelled>> {
     let Some(command) = program.find_subcommand(typed.grammar.command) else { return Ok(None) };
     let mut line = typed.clone();
     let mut is_for_hints = false;

@@ -5,8 +5,8 @@ use std::cell::LazyCell;
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::commands::guess::lists;
-use crate::commands::line::Line;
+use crate::commands::arguments::guess::lists;
+use crate::commands::arguments::line::Line;
 use crate::store::open::recognise;
 use crate::store::{Format, Found, OpenOptions};
 use crate::ui::consent::Consent;
@@ -101,14 +101,14 @@ fn simulates_given_disk(line: &Line) -> bool {
 }
 
 /// Whether the help of `command` should leave out `flag`.
-pub(super) fn is_never_used(command: &str, flag: &str) -> bool {
+pub(crate) fn is_never_used(command: &str, flag: &str) -> bool {
     RULES.iter().any(|(commands, flags, when, _)| {
         matches!(when, When::Always) && lists(commands, command) && lists(flags, flag)
     })
 }
 
 /// Prints a note for each flag of `line` that has no effect. `--quiet` promises no output.
-pub(super) fn print_notes(session: &Session, line: &Line) {
+pub(crate) fn print_notes(session: &Session, line: &Line) {
     if line.has("quiet") {
         return;
     }
@@ -143,7 +143,7 @@ pub(super) fn print_notes(session: &Session, line: &Line) {
 }
 
 /// Says that `flag` has no effect, unless `--quiet` is given.
-pub(super) fn print_note(session: &Session, flag: &str, why: &str) {
+pub(crate) fn print_note(session: &Session, flag: &str, why: &str) {
     if !session.flags.messages.quiet {
         tell(&session.err.folded(&format!("note: {flag} has no effect: {why}\n")));
     }

@@ -10,19 +10,19 @@ use clap::{Arg, ArgAction, Command};
 use crate::ui::grammar::{Grammar, Nodes};
 
 /// The flag that every command with a node accepts in place of that argument.
-pub(super) const DATA_DIR: &str = "data-dir";
+pub(crate) const DATA_DIR: &str = "data-dir";
 /// The flag that every command with a target accepts in place of that argument.
-pub(super) const OUT: &str = "out";
+pub(crate) const OUT: &str = "out";
 
 #[derive(Clone, Debug)]
-pub(super) struct Line {
+pub(crate) struct Line {
     pub grammar: Grammar,
     pub flags: Vec<Flag>,
     pub arguments: Vec<OsString>,
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Flag {
+pub(crate) struct Flag {
     /// Its name in the help, without dashes.
     pub name: String,
     /// Whether the parser of the command knows it.
@@ -101,7 +101,7 @@ impl Line {
     }
 }
 
-pub(super) fn is_flag(word: &OsStr) -> bool {
+pub(crate) fn is_flag(word: &OsStr) -> bool {
     word.len() > 1 && word.as_bytes().starts_with(b"-")
 }
 
