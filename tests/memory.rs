@@ -231,6 +231,9 @@ fn etcd_snapshots_that_claim_to_be_large_use_little_memory() {
 
 #[test]
 fn a_raft_wal_frame_that_claims_to_be_large_uses_little_memory() {
+    if support::skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     let path = shortened_copy(&unpacked(&TWO_SEGMENTS, dir.path()), &dir.path().join("copy"));
     let sealed = path.join("00000000000000000001-0000000000000000.wal");

@@ -29,6 +29,9 @@ use crate::support::{
 
 #[test]
 fn every_bundled_directory_matches_the_dump_of_its_library() {
+    if support::skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     for bundled in DUMPED.iter().filter(|one| is_tested(one.fixture)) {
         let path = unpacked(bundled, dir.path());
@@ -108,6 +111,9 @@ fn every_bundled_directory_survives_a_conversion_to_every_format_and_back() {
 
 #[test]
 fn boltdb_files_survive_a_conversion_to_raft_wal_and_back() {
+    if support::skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     for (number, bundled) in
         bolt::DUMPED.iter().enumerate().filter(|(_, one)| is_tested(one.fixture))
@@ -252,6 +258,9 @@ fn one_wrong_byte_in_a_converted_log_is_damage_and_not_a_torn_write() {
 
 #[test]
 fn a_log_without_its_tail_is_an_error_and_not_an_empty_log() {
+    if support::skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     let tail_of = |wal: &Path| {
         let names = contents(wal).into_iter().map(|(path, _)| path);

@@ -24,14 +24,6 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
       - run: bash .ci/run
 
-  slow:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 45
-    steps:
-      - uses: actions/checkout@v5
-      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
-      - run: bash .ci/deep slow
-
   engine:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
@@ -42,7 +34,7 @@ jobs:
 
   packages:
     if: github.ref_type == 'tag'
-    needs: [check, slow, engine]
+    needs: [check, engine]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:

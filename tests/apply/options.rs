@@ -10,10 +10,13 @@ use raftlog::vfs::os::{OsClock, OsFs};
 use serde_json::json;
 
 use super::{Machine, RESCUED, commands};
-use crate::support::archives;
+use crate::support::{archives, skip_if_quick};
 
 #[test]
 fn a_commit_that_redb_rolls_back_needs_only_a_start() {
+    if skip_if_quick() {
+        return;
+    }
     let machine = Machine::with_archive(RESCUED);
     for statement in ["", "--sole-voter"] {
         let node = format!("redb-full-disk {statement}");
@@ -25,6 +28,9 @@ fn a_commit_that_redb_rolls_back_needs_only_a_start() {
 
 #[test]
 fn a_sole_voter_that_has_purged_its_membership_can_say_so() {
+    if skip_if_quick() {
+        return;
+    }
     let machine = Machine::with_archive("repair/single-nodes");
     let node = "fastlog-purged";
     machine.zero_page("fastlog-purged/log.fastlog/00000003.seg", 5);
@@ -47,6 +53,9 @@ fn a_missing_anchor_costs_a_sole_voter_no_entry() {
 
 #[test]
 fn the_files_may_contradict_the_statement() {
+    if skip_if_quick() {
+        return;
+    }
     let machine = Machine::with("repair-vote-lost-says-start");
     let assessment = machine.assessment("n2");
     assert_eq!(
@@ -72,6 +81,9 @@ fn a_missing_log_is_replaced_with_an_empty_one_in_the_term_of_the_snapshot() {
 
 #[test]
 fn a_start_with_the_wrong_setting_is_reverted() {
+    if skip_if_quick() {
+        return;
+    }
     for is_printed in [true, false] {
         let machine = Machine::with_archive(RESCUED);
         machine.json(1, "raftlog verify two-logs --before-start");
@@ -91,6 +103,9 @@ fn a_start_with_the_wrong_setting_is_reverted() {
 
 #[test]
 fn a_converted_log_with_later_writes_is_kept_instead() {
+    if skip_if_quick() {
+        return;
+    }
     let machine = Machine::with_archive(RESCUED);
     machine.run(0, "cp consul-earlier/raft/raft.db two-logs/.raftlog/1/old/raft");
     machine.follow_verify("two-logs");
@@ -110,6 +125,9 @@ fn replacing_the_log_with_a_newer_copy_announces_its_loss() {
 
 #[test]
 fn the_printed_command_succeeds_where_commands_used_to_disagree() {
+    if skip_if_quick() {
+        return;
+    }
     for (fixture, node) in [
         ("etcd-6b-torn-and-old-store-3.7", "6b-torn-and-old-store-3.7"),
         ("dkron-fastlog", "fast-torn"),
@@ -151,6 +169,9 @@ fn one_call_of_the_library_does_what_the_command_does() {
 
 #[test]
 fn a_base_that_cannot_help_promises_nothing() {
+    if skip_if_quick() {
+        return;
+    }
     let machine = Machine::with_archive(RESCUED);
     machine.run(0, "echo text > junk && raftlog backup etcd foreign.tar && raftlog backup consul-earlier old.tar");
     machine.zero_page("consul/raft/raft.db", 27);
@@ -172,6 +193,9 @@ fn a_base_that_cannot_help_promises_nothing() {
 
 #[test]
 fn a_base_with_more_than_a_repair_keeps_is_restored() {
+    if skip_if_quick() {
+        return;
+    }
     let machine = Machine::with_archive("repair/single-nodes");
     let last = machine.last_index("fastlog");
     machine.run(0, "raftlog backup fastlog b.tar");
@@ -188,6 +212,9 @@ fn a_base_with_more_than_a_repair_keeps_is_restored() {
 
 #[test]
 fn a_snapshot_beyond_the_log_shows_a_loss_even_if_the_store_is_missing() {
+    if skip_if_quick() {
+        return;
+    }
     let machine = Machine::with_archive("repair/lost-ends");
     let first = &machine.assessment("etcd")["options"][0];
     assert_eq!(first["loses"], "later-writes", "{first}");

@@ -4,7 +4,7 @@
 use std::fs;
 
 use crate::support::case::Case;
-use crate::support::{apply_command, run_printed};
+use crate::support::{apply_command, run_printed, skip_if_quick};
 
 const NODE: &str = "nomad-bolt";
 const FILE: &str = "server/raft/raft.db";
@@ -31,6 +31,9 @@ fn has_placeholder(case: &Case, node: &str) -> bool {
 
 #[test]
 fn other_commands_accept_the_placeholder_and_leave_it_in_place() {
+    if skip_if_quick() {
+        return;
+    }
     let case = converted();
     for command in [
         "verify NODE --strict",
@@ -49,6 +52,9 @@ fn other_commands_accept_the_placeholder_and_leave_it_in_place() {
 
 #[test]
 fn a_restored_node_has_the_placeholder() {
+    if skip_if_quick() {
+        return;
+    }
     let case = converted();
     succeed(&case, "backup NODE wal.tar.gz --live");
     succeed(&case, "restore wal.tar.gz new");
@@ -65,6 +71,9 @@ fn a_restored_node_has_the_placeholder() {
 
 #[test]
 fn a_boltdb_log_replaces_the_placeholder_and_revert_puts_it_back() {
+    if skip_if_quick() {
+        return;
+    }
     let case = converted();
     for command in
         ["migrate NODE --to boltdb --in-place", "restore bolt.tar.gz NODE --in-place --allow-loss"]
@@ -78,6 +87,9 @@ fn a_boltdb_log_replaces_the_placeholder_and_revert_puts_it_back() {
 
 #[test]
 fn apply_switches_in_both_directions() {
+    if skip_if_quick() {
+        return;
+    }
     let case = converted();
     for (name, format) in [("raft.db", "boltdb"), ("wal", "raft-wal")] {
         let printed =

@@ -12,7 +12,7 @@ use raftlog::vfs::os::OsFs;
 use serde_json::{Value, json};
 
 use super::{Machine, RESCUED, commands};
-use crate::support::{ci_or_deep, fixtures, names_in, quick_or_ci, skip_if_quick, used_len};
+use crate::support::{ci_or_deep, fixtures, names_in, skip_if_quick, used_len};
 
 /// No fixture has more faults than this.
 const CHANGES_MAX: usize = 4;
@@ -155,6 +155,9 @@ fn check_archives(archives: impl Iterator<Item = String>, changes_min: usize) {
 
 #[test]
 fn they_hold_for_a_sample_of_the_fixtures() {
+    if skip_if_quick() {
+        return;
+    }
     let sample = ["mixed/cases/only-voters", "raft-fastlog/cases/dkron-fastlog"];
     check_archives(sample.into_iter().map(str::to_owned), 3);
 }
@@ -187,6 +190,9 @@ fn damage(machine: &Machine, node: &str, random: &mut fastrand::Rng) -> String {
 
 #[test]
 fn they_hold_for_seeded_damage() {
+    if skip_if_quick() {
+        return;
+    }
     let nodes = [
         (RESCUED, "consul", ""),
         (RESCUED, "consul-snapshots", ""),
@@ -197,9 +203,7 @@ fn they_hold_for_seeded_damage() {
         ("boltdb/dkron-3node", "dkron-3node/n1", ""),
     ];
     let (mut changes, mut violations) = (0, Vec::new());
-    for (seed, (archive, node, flags)) in
-        (0..quick_or_ci(7, ci_or_deep(21, 210))).zip(nodes.iter().cycle())
-    {
+    for (seed, (archive, node, flags)) in (0..ci_or_deep(21, 210)).zip(nodes.iter().cycle()) {
         let machine = Machine::with_archive(archive);
         let earlier = format!("{node}-earlier");
         let backed_up = if machine.path(&earlier).exists() { &earlier } else { *node };

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use serde_json::Value;
 
-use crate::support::{self, archives, result_of};
+use crate::support::{self, archives, result_of, skip_if_quick};
 
 const REFUSED: i32 = 12;
 
@@ -67,6 +67,9 @@ impl Site {
 
 #[test]
 fn a_restore_needs_consent_replaces_the_node_and_can_be_reverted() {
+    if skip_if_quick() {
+        return;
+    }
     for server in ["consul", "nomad", "etcd", "vault"] {
         let site = Site::of(server);
         let end = |node: &str| {
@@ -117,6 +120,9 @@ fn later_raft_state_goes_and_other_files_stay() {
 
 #[test]
 fn a_node_that_cannot_be_read_may_lose_anything() {
+    if skip_if_quick() {
+        return;
+    }
     for damage in [
         "echo junk > data/raft/raft.db",
         ": > data/raft/raft.db",
@@ -132,6 +138,9 @@ fn a_node_that_cannot_be_read_may_lose_anything() {
 
 #[test]
 fn an_empty_directory_loses_nothing_and_gets_the_recorded_owner() {
+    if skip_if_quick() {
+        return;
+    }
     for server in ["nomad", "etcd"] {
         let site = Site::of(server);
         site.run(
@@ -148,6 +157,9 @@ fn an_empty_directory_loses_nothing_and_gets_the_recorded_owner() {
 
 #[test]
 fn a_backup_of_a_log_or_a_folder_goes_to_its_place() {
+    if skip_if_quick() {
+        return;
+    }
     for (part, node) in [
         ("raft", "data"),
         ("raft", "data/raft"),
@@ -193,6 +205,9 @@ fn links_stay_and_only_those_of_the_server_are_followed() {
 
 #[test]
 fn the_log_goes_into_the_wal_dir_also_after_a_wipe() {
+    if skip_if_quick() {
+        return;
+    }
     let site = Site::of("etcd");
     site.run(0, "mv data/member/wal fast");
     for wipe in ["", "rm -rf data fast; mkdir data fast"] {
@@ -208,6 +223,9 @@ fn the_log_goes_into_the_wal_dir_also_after_a_wipe() {
 
 #[test]
 fn a_backup_that_was_made_with_a_wal_dir_asks_for_it() {
+    if skip_if_quick() {
+        return;
+    }
     let site = Site::of("etcd");
     site.run(0, "mv data/member/wal fast && raftlog backup data b.tar --wal-dir fast");
     for wipe in ["", "rm -rf data fast; mkdir data fast"] {
@@ -227,6 +245,9 @@ fn a_backup_that_was_made_with_a_wal_dir_asks_for_it() {
 
 #[test]
 fn the_backup_of_another_node_is_refused() {
+    if skip_if_quick() {
+        return;
+    }
     let site = Site::of("consul");
     site.refuses("../nomad/old.tar.zst", "data", "--allow-loss");
     let other = Site::unpacked("keyring-consul", "");
@@ -240,6 +261,9 @@ fn the_backup_of_another_node_is_refused() {
 
 #[test]
 fn a_cluster_with_the_same_ids_is_told_by_its_entries() {
+    if skip_if_quick() {
+        return;
+    }
     let (site, other) = (Site::of("vault"), Site::unpacked("vault-mount", ""));
     site.run(0, &format!("raftlog backup {}/n1 other.tar.gz", other.dir.display()));
     site.refuses("other.tar.gz", "data", "--allow-loss");
@@ -256,6 +280,9 @@ fn a_member_is_told_when_it_may_start() {
 
 #[test]
 fn an_incomplete_damaged_or_unsound_backup_is_refused() {
+    if skip_if_quick() {
+        return;
+    }
     let site = Site::of("vault");
     site.run(3, "raftlog backup old/raft incomplete.tar.gz");
     site.refuses("incomplete.tar.gz", "data", "--allow-loss");

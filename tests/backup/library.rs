@@ -111,6 +111,9 @@ fn listing(dir: &Path) -> Vec<(String, u32, i64, i64, Option<Sha>)> {
 
 #[test]
 fn a_data_directory_is_restored_with_every_byte_mode_and_time() {
+    if support::skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().unwrap();
     let data = data_dir(dir.path());
     let before = listing(&data);
@@ -144,6 +147,9 @@ fn a_single_file_is_restored_below_the_target() {
 
 #[test]
 fn the_same_input_gives_the_same_archive_and_its_reported_digest_matches_sha256sum() {
+    if support::skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().unwrap();
     let data = data_dir(dir.path());
     let (one, two) = (dir.path().join("one"), dir.path().join("two"));
@@ -163,6 +169,9 @@ fn the_same_input_gives_the_same_archive_and_its_reported_digest_matches_sha256s
 
 #[test]
 fn tar_lists_and_unpacks_an_archive() {
+    if support::skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().unwrap();
     let data = data_dir(dir.path());
     let archive = dir.path().join("a.tar.gz");
@@ -230,6 +239,9 @@ fn every_compression_level_reads_back() {
 
 #[test]
 fn a_restore_without_enough_free_space_is_refused_before_it_writes() {
+    if support::skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().unwrap();
     let data = data_dir(dir.path());
     let archive = dir.path().join("a.tar.gz");
@@ -263,6 +275,9 @@ fn a_restore_without_enough_free_space_is_refused_before_it_writes() {
 /// A Dgraph server's newest log file is 256 MiB long, but is sparse: most of it is a hole.
 #[test]
 fn zeros_need_no_free_space_in_a_restore() {
+    if support::skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().unwrap();
     let data = data_dir(dir.path());
     fs::File::create(data.join("preallocated")).unwrap().set_len(16 << 20).unwrap();
@@ -323,6 +338,9 @@ fn a_damaged_store_is_packed_and_the_archive_records_the_damage() {
 
 #[test]
 fn links_and_pipes_are_reported_and_not_packed() {
+    if support::skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().unwrap();
     let data = data_dir(dir.path());
     symlink("/etc/passwd", data.join("raft/link")).unwrap();
@@ -351,6 +369,9 @@ fn links_and_pipes_are_reported_and_not_packed() {
 
 #[test]
 fn a_symlinked_store_is_packed_under_the_path_of_the_link() {
+    if support::skip_if_quick() {
+        return;
+    }
     for linked in ["raft", "raft/raft.db"] {
         let dir = tempfile::tempdir().unwrap();
         let data = data_dir(dir.path());
@@ -367,6 +388,9 @@ fn a_symlinked_store_is_packed_under_the_path_of_the_link() {
 
 #[test]
 fn a_link_to_a_data_directory_is_followed() {
+    if support::skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().unwrap();
     let data = data_dir(dir.path());
     symlink(&data, dir.path().join("link")).unwrap();
@@ -445,6 +469,9 @@ fn a_dry_restore_verifies_and_writes_nothing() {
 
 #[test]
 fn a_stream_is_restored_after_it_was_verified() {
+    if support::skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().unwrap();
     let data = data_dir(dir.path());
     let archive = dir.path().join("a.tar.gz");
@@ -527,6 +554,9 @@ type Change = fn(&Path);
 
 #[test]
 fn a_source_that_changes_while_it_is_packed_is_an_error() {
+    if support::skip_if_quick() {
+        return;
+    }
     let changes: [(&str, Change); 5] = [
         ("grown", |data| append(&data.join("raft/peers.json"), b"x")),
         ("cut", |data| fs::write(data.join("raft/peers.json"), b"[").unwrap()),
@@ -562,6 +592,9 @@ fn append(path: &Path, bytes: &[u8]) {
 
 #[test]
 fn a_locked_store_is_not_packed() {
+    if support::skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().unwrap();
     let data = data_dir(dir.path());
     for held in ["raft/raft.db", "raft/snapshots/1-8-1700000000000/state.bin"] {

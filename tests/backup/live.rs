@@ -48,6 +48,9 @@ fn back_up_beside(shell: &Shell, store: &str, mut write: impl FnMut(u64) + Send)
 
 #[test]
 fn redb_is_caught_while_it_reuses_its_pages() {
+    if support::skip_if_quick() {
+        return;
+    }
     let shell = Shell::new();
     let database = Database::create(shell.path("log.redb")).unwrap();
     let rows = support::redb_builder::openraft_json(20_000);
@@ -94,6 +97,9 @@ fn half_a_record_of_raft_fastlog_is_no_damage() {
 
 #[test]
 fn the_lock_of_a_server_does_not_matter_but_damage_does() {
+    if support::skip_if_quick() {
+        return;
+    }
     let shell = Shell::new();
     let log = File::options().write(true).open(shell.path("d/raft/raft.db")).unwrap();
     log.lock().unwrap();

@@ -6,10 +6,13 @@ use std::os::unix::process::CommandExt;
 
 use crate::support::archives::inflated;
 use crate::support::scripts::Shell;
-use crate::support::{copied_binary, names_in, result_of};
+use crate::support::{copied_binary, names_in, result_of, skip_if_quick};
 
 #[test]
 fn other_compressions_are_read_and_their_damage_is_found() {
+    if skip_if_quick() {
+        return;
+    }
     let shell = Shell::new();
     shell.run(0, "raftlog backup -q d b.tgz");
     let tar = inflated(&shell.path("b.tgz"));
@@ -32,6 +35,9 @@ fn other_compressions_are_read_and_their_damage_is_found() {
 
 #[test]
 fn a_name_gets_what_it_promises_or_a_refusal() {
+    if skip_if_quick() {
+        return;
+    }
     let shell = Shell::new();
     for (name, rest) in [
         ("b.tar.gz.age", "&& age -r"),

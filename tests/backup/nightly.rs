@@ -41,7 +41,7 @@ fn a_backup_is_restored_into_a_new_volume() {
     assert_eq!(names_in(&shell.path("volume")), ["lost+found", "raft"]);
     shell.run(12, "raftlog restore b.tgz volume");
     if !shell.command("unshare -m true").output().is_ok_and(|it| it.status.success()) {
-        return skipped_tests::skip("needs the right to mount");
+        return skipped_tests::skip("this user may not mount a file system");
     }
     let script = "mount -t tmpfs none m && raftlog restore b.tgz m && raftlog diff d m && ls -A m";
     shell.says(0, &format!("mkdir m && unshare -m sh -c '{script}'"), "\nraft\n");

@@ -163,6 +163,9 @@ fn peers_are_measured_if_they_were_built_in() {
 
 #[test]
 fn the_time_and_memory_needed_to_open_a_log_are_reported() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = BenchDir::new();
     let rows = temp.rows("--workload G --engine limit,fastlog --log 300x4KiB");
     let operations: Vec<&str> = rows.iter().filter_map(|row| row["operation"].as_str()).collect();
@@ -180,6 +183,9 @@ fn the_time_and_memory_needed_to_open_a_log_are_reported() {
 
 #[test]
 fn without_the_limit_engine_there_is_no_ratio_and_no_verdict() {
+    if support::skip_if_quick() {
+        return;
+    }
     let rows = BenchDir::new().rows("--workload A --engine fastlog --value-size 128");
     assert_eq!(rows.len(), 1);
     assert!(rows[0]["ops_per_s"]["median"].as_f64() > Some(0.0));
@@ -207,6 +213,9 @@ fn the_table_describes_the_workload_and_stderr_estimates_time_and_space() {
 
 #[test]
 fn invalid_options_are_refused_before_any_file_is_created() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = BenchDir::new();
     for (arguments, code, message) in [
         ("--workload X", 2, "possible values: A, "),
@@ -245,6 +254,9 @@ fn invalid_options_are_refused_before_any_file_is_created() {
 
 #[test]
 fn a_report_is_a_self_contained_page_and_never_overwrites_a_file() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = BenchDir::new();
     let elsewhere = tempfile::tempdir().expect("a directory");
     let page = elsewhere.path().join("bench.html");
@@ -347,6 +359,9 @@ fn two_signals_at_once_count_as_one() {
 
 #[test]
 fn ctrl_c_prints_finished_cells_and_leaves_no_files() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = BenchDir::new();
     let mut child = start_bench(&temp, "limit,fastlog", "1");
     // The second cell has begun once a FastLog store exists.
@@ -377,6 +392,9 @@ fn names_if_present(dir: &Path) -> Vec<String> {
 
 #[test]
 fn jobs_run_on_every_format_and_are_compared_with_the_go_libraries() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = BenchDir::new();
     let go = support::go::interop_with_raft_fastlog();
     let mut arguments = "--jobs --log 300x128 --rounds 1 --json".to_owned();
@@ -468,6 +486,9 @@ fn flags_without_effect_on_the_chosen_workloads_are_refused() {
 
 #[test]
 fn an_ageing_log_is_measured_and_removed() {
+    if support::skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("a directory");
     let flags =
         ["--ageing", "--log", "4000x100", "--rounds", "1", "--dir", support::text(dir.path())];

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use crate::support::{archives, fixtures, raftlog_commands, raftlog_in, text};
+use crate::support::{archives, fixtures, raftlog_commands, raftlog_in, skip_if_quick, text};
 
 fn with_stores(names: &[&str]) -> tempfile::TempDir {
     let temp = tempfile::tempdir().expect("directory");
@@ -35,6 +35,9 @@ fn a_command_of_d_engine_is_named_with_its_key() {
 
 #[test]
 fn nothing_is_suggested_that_has_nothing_to_find() {
+    if skip_if_quick() {
+        return;
+    }
     let temp = with_stores(&["dkron-single"]);
     let simulate = "simulate --steps 24 --states 4 --points 4 --durability -1 --jobs none";
     for command in ["repair dkron-single --out new.db", simulate] {
@@ -60,7 +63,9 @@ fn an_entry_takes_one_line_of_80_columns_and_a_healthy_store_two() {
         let line = format!("stty cols 80; '{raftlog}' {command} --color never --progress never");
         let mut script = Command::new("script");
         let ran = script.args(["-qec", &line, "/dev/null"]).current_dir(temp.path()).output();
-        let Ok(output) = ran else { return skipped_tests::skip("there is no `script` here") };
+        let Ok(output) = ran else {
+            return skipped_tests::skip("`script` is needed for a terminal");
+        };
         let shown = String::from_utf8_lossy(&output.stdout);
         let is_short = (1..=lines_max).contains(&shown.lines().count());
         assert!(output.status.success() && is_short, "{shown}");

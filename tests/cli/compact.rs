@@ -210,7 +210,7 @@ fn a_symlinked_log_is_replaced_behind_its_link() {
     // The new log is on another disk.
     let script = format!("\"$RAFTLOG\" compact {dir} --out \"$1/x.db\" 2>&1 | {APPLY}");
     let Some((code, out, err)) = run_with_tmpfs(&disk, "64m", &script) else {
-        return skipped_tests::skip("nothing can be mounted here");
+        return skipped_tests::skip("this user may not mount a file system");
     };
     assert!(code == 0 && size(&real) < 200_000 && log.is_symlink(), "{out}{err}");
     succeed(&["revert", dir]);
@@ -235,7 +235,7 @@ fn a_full_disk_is_not_suggested_for_the_copy() {
         let script =
             format!("cp -r --sparse=never {raft} \"$1/log\" && \"$RAFTLOG\" {command} \"$1/log\"");
         let Some((_, out, err)) = run_with_tmpfs(&disk, "17m", &script) else {
-            return skipped_tests::skip("nothing can be mounted here");
+            return skipped_tests::skip("this user may not mount a file system");
         };
         assert!(err.contains("--out /ANOTHER_DISK/"), "{out}{err}");
     }
@@ -256,7 +256,7 @@ fn the_printed_commands_replace_a_log_that_is_a_mount_point() {
         text(&dir)
     );
     let Some((code, out, err)) = run_with_tmpfs(&disk, "64m", &script) else {
-        return skipped_tests::skip("nothing can be mounted here");
+        return skipped_tests::skip("this user may not mount a file system");
     };
     assert_eq!(code, 0, "{out}{err}");
     // The log is a directory that is reached through a symlink.

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::support::scripts::Shell;
-use crate::support::{archives, fixtures};
+use crate::support::{archives, fixtures, skip_if_quick};
 
 const TINY: &str = "--steps 2 --states 1 --points 1 --no-faults --jobs none";
 
@@ -47,6 +47,9 @@ fn restore_warns_that_a_changed_file_will_pass_for_sound() {
 
 #[test]
 fn simulate_gives_no_advice_for_another_engine() {
+    if skip_if_quick() {
+        return;
+    }
     let shell = with("dkron-fastlog");
     let simulate = format!("raftlog simulate fast-healthy --engine fastlog --durability 1 {TINY}");
     let printed = shell.run(0, &simulate);
@@ -108,6 +111,9 @@ fn compact_refuses_a_damaged_log() {
 
 #[test]
 fn simulate_reaches_a_running_server_and_a_backup() {
+    if skip_if_quick() {
+        return;
+    }
     let shell = with("dkron-single");
     shell.run(0, "mv dkron-single d");
     let simulate = format!("raftlog simulate d --engine fastlog {TINY}");

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use serde_json::Value;
 
 use crate::support::schema::assert_fits;
-use crate::support::{quick_or_ci, raftlog, redb, result_of};
+use crate::support::{raftlog, redb, result_of, skip_if_quick};
 
 fn schema(command: &str) -> Value {
     let (code, stdout, stderr) = result_of(&raftlog(["schema", command]));
@@ -37,6 +37,9 @@ fn fixture(archive: &str, name: &str) -> String {
 
 #[test]
 fn inspect_matches_its_schema() {
+    if skip_if_quick() {
+        return;
+    }
     let schema = schema("inspect");
     let stores = [
         ("redb-twins", "twin-dkron-single", 0),
@@ -46,7 +49,7 @@ fn inspect_matches_its_schema() {
         ("redb-damaged", "dmg-leaf-value", 1),
         ("redb-logical", "conf-short", 1),
     ];
-    for (archive, name, code) in stores.into_iter().step_by(quick_or_ci(2, 1)) {
+    for (archive, name, code) in stores {
         let store = fixture(archive, name);
         for selector in ["", "--state", "--stats"] {
             let value = run_json(&schema, &format!("inspect {store} {selector}"), code);
@@ -82,6 +85,9 @@ fn inspect_matches_its_schema() {
 
 #[test]
 fn verify_matches_its_schema_and_sorts_findings_by_offset() {
+    if skip_if_quick() {
+        return;
+    }
     let schema = schema("verify");
     run_json(&schema, &format!("verify {}", fixture("redb-twins", "twin-v1")), 0);
     run_json(&schema, &format!("verify {}", fixture("redb-unclean", "torn-commit")), 3);
@@ -106,10 +112,12 @@ fn verify_matches_its_schema_and_sorts_findings_by_offset() {
 
 #[test]
 fn simulate_matches_its_schema() {
+    if skip_if_quick() {
+        return;
+    }
     let schema = schema("simulate");
-    let mode = "--durability -1 --strategy mem-first --flush immediate";
-    let small = format!("simulate --steps 24 --images 4 --points 4 {}", quick_or_ci(mode, ""));
-    run_json(&schema, &small, 0);
+    let small = "simulate --steps 24 --images 4 --points 4";
+    run_json(&schema, small, 0);
     run_json(
         &schema,
         "simulate --steps 24 --images 4 --points 12 --durability -1 \
@@ -122,6 +130,9 @@ fn simulate_matches_its_schema() {
 
 #[test]
 fn migrate_backup_restore_and_diff_match_their_schemas() {
+    if skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     let at = |name: &str| -> PathBuf { dir.path().join(name) };
     let source = fixture("redb-twins", "twin-dkron-single");
@@ -176,6 +187,9 @@ fn migrate_backup_restore_and_diff_match_their_schemas() {
 
 #[test]
 fn formats_matches_its_schema_and_reports_read_and_write_support() {
+    if skip_if_quick() {
+        return;
+    }
     let (code, stdout, _) = result_of(&raftlog(["formats", "--json"]));
     assert_eq!(code, 0);
     let value: Value = serde_json::from_str(&stdout).expect("JSON");

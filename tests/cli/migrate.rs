@@ -11,7 +11,9 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
 use crate::support::stores::{write_large_log, write_store_with_groups};
-use crate::support::{ci_or_deep, quick_or_ci, raftlog, redb, result_of, text, wait_until};
+use crate::support::{
+    ci_or_deep, quick_or_ci, raftlog, redb, result_of, skip_if_quick, text, wait_until,
+};
 
 fn json(arguments: &[&str]) -> Value {
     let output = raftlog(arguments);
@@ -129,6 +131,9 @@ fn a_wrong_source_format_is_refused_and_the_error_names_the_right_one() {
 /// Corrupts one byte of the partial target while raftlog is paused with SIGSTOP.
 #[test]
 fn a_target_that_does_not_read_back_as_written_is_set_aside() {
+    if skip_if_quick() {
+        return;
+    }
     /// An offset that falls within the first segment's entries.
     const OFFSET: u64 = 64 << 10;
     let dir = tempfile::tempdir().expect("a directory");
@@ -195,7 +200,7 @@ fn a_mount_point_is_refused_before_anything_is_copied() {
         let done = output.ok().map(|output| result_of(&output));
         let mounted = done.filter(|(code, _, err)| *code != 99 && !err.starts_with("unshare:"));
         let Some((code, _, stderr)) = mounted else {
-            return skipped_tests::skip("nothing can be mounted here");
+            return skipped_tests::skip("this user may not mount a file system");
         };
         assert_eq!(code, 12, "{stderr}");
         assert!(stderr.contains("is a mount point"), "{stderr}");

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::support::redb_builder::{Rows, write_redb};
 use crate::support::scripts::Shell;
-use crate::support::{archives, fixtures, raftlog_commands};
+use crate::support::{archives, fixtures, raftlog_commands, skip_if_quick};
 
 /// A directory with the logs of three applications, and Dkron's entries in `data/raft.redb`.
 fn with_logs() -> Shell {
@@ -65,6 +65,9 @@ fn words(line: &str) -> Vec<&str> {
 
 #[test]
 fn an_applications_redb_log_is_converted_without_a_format() {
+    if skip_if_quick() {
+        return;
+    }
     let shell = with_logs();
     shell.run(0, "raftlog backup data data.tar");
     for source in ["data/raft.redb", "data", "data.tar", "json-bytes.redb", "openraft.redb"] {
@@ -77,6 +80,9 @@ fn an_applications_redb_log_is_converted_without_a_format() {
 
 #[test]
 fn any_other_conversion_needs_a_format() {
+    if skip_if_quick() {
+        return;
+    }
     let shell = with_logs();
     archives::unpack("dkron-single", shell.0.path());
     shell.run(0, "raftlog backup dkron-single dkron.tar && raftlog migrate data log");
@@ -93,6 +99,9 @@ fn any_other_conversion_needs_a_format() {
 
 #[test]
 fn a_conversion_says_in_one_line_when_a_rollback_needs_more() {
+    if skip_if_quick() {
+        return;
+    }
     let shell = with_logs();
     for (log, flag) in [("json-bytes", "--allow-loss snapshot-marker"), ("openraft", "--redb-key")]
     {
@@ -231,6 +240,9 @@ fn every_json_array_of_bytes_is_searched_but_only_text_is_shown_as_text() {
 
 #[test]
 fn a_first_guess_gets_a_command_that_runs() {
+    if skip_if_quick() {
+        return;
+    }
     let shell = with_logs();
     shell.run(0, "mkdir dir && raftlog migrate data log && raftlog backup data a.tar");
     for (typed, meant) in [
@@ -266,6 +278,9 @@ fn a_misspelt_format_or_an_index_is_not_taken_for_a_target() {
 
 #[test]
 fn a_wrong_flag_of_simulate_leads_to_the_right_one() {
+    if skip_if_quick() {
+        return;
+    }
     let shell = with_logs();
     let short = "--points 1 --states 1 --durability 1";
     let typed = format!("simulate --entries 10 {short}");

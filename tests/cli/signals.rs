@@ -10,7 +10,7 @@ use std::time::Duration;
 use raftlog::store::Format;
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::support::{self, names_in};
+use crate::support::{self, names_in, skip_if_quick};
 
 fn start(arguments: &[&Path]) -> Child {
     Command::new(env!("CARGO_BIN_EXE_raftlog"))
@@ -92,10 +92,13 @@ fn assert_stopped(output: &Output, code: i32, dir: &Path) {
 
 #[test]
 fn signals_stop_every_long_job_and_leave_nothing_behind() {
+    if skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     let source = dir.path().join("log.redb");
     // Enough entries that a job can be stopped halfway, even on a fast machine.
-    let entries = support::quick_or_ci(20_000, 60_000);
+    let entries = 60_000;
     support::stores::write_large_log(Format::Redb, &source, entries, 512);
     let before = fs::metadata(&source).expect("source").modified().expect("time");
     let hangup = if ignores_hangups() { Signal::TERM } else { Signal::HUP };

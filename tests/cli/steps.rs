@@ -6,7 +6,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use crate::support::{archives, fixtures, names_in, quick_or_ci, raftlog_in, without_label};
+use crate::support::{archives, fixtures, names_in, raftlog_in, skip_if_quick, without_label};
 
 /// No command with this path fits on a line of any terminal that is tested.
 const FOLDER: &str = "a folder with a long name, and with spaces at which a terminal could wrap a \
@@ -125,16 +125,13 @@ fn copied(text: &str) -> Vec<&str> {
     text.lines().map(without_label).collect()
 }
 
-/// The damaged fixtures. A quick run takes only those that begin with one of `quick`.
-fn archives(quick: &[&str]) -> Vec<PathBuf> {
+/// The damaged fixtures.
+fn archives() -> Vec<PathBuf> {
     let folders = ["dqlite", "swarm"].map(|folder| fixtures().join(folder));
     let others = folders.iter().flat_map(|dir| names_in(dir).into_iter().map(|it| dir.join(it)));
     let cases = archives::cases().into_iter().filter_map(|name| archives::find(&name));
-    let is_wanted = |path: &PathBuf| {
-        let name = path.file_name().unwrap().to_string_lossy();
-        name.ends_with(".tar.gz") && quick_or_ci(quick.iter().any(|it| name.starts_with(it)), true)
-    };
-    cases.chain(others).filter(is_wanted).collect()
+    let is_archive = |path: &PathBuf| path.to_string_lossy().ends_with(".tar.gz");
+    cases.chain(others).filter(is_archive).collect()
 }
 
 #[track_caller]
@@ -153,13 +150,11 @@ fn assert_changes_no_file(text: &str) {
 
 #[test]
 fn no_command_changes_a_node_through_the_shell_or_drops_its_flags() {
+    if skip_if_quick() {
+        return;
+    }
     let mut checked = 0;
-    for archive in archives(&[
-        "etcd-3c-store-cut-3.7",
-        "etcd-10b",
-        "vault-only-voter-log-deleted",
-        "wal-short",
-    ]) {
+    for archive in archives() {
         let scene = Scene::of(&archive);
         let wal_dir =
             |node: &str| format!("wal{}", scene.nodes.iter().position(|it| it == node).unwrap());
@@ -200,10 +195,13 @@ fn no_command_changes_a_node_through_the_shell_or_drops_its_flags() {
 
 #[test]
 fn a_command_that_is_copied_from_a_terminal_is_the_one_that_a_pipe_shows() {
+    if skip_if_quick() {
+        return;
+    }
     if Command::new("script").args(["-qec", "true", "/dev/null"]).output().is_err() {
         return skipped_tests::skip("`script` is needed for a terminal");
     }
-    let all = archives(&["etcd-10b-one-value-differs-3.6"]).into_iter().enumerate();
+    let all = archives().into_iter().enumerate();
     let mut checked = 0;
     for (_, archive) in
         all.filter(|(at, path)| at % 8 == 0 || path.to_string_lossy().contains("etcd-10b"))

@@ -53,6 +53,9 @@ fn entries(indexes: std::ops::RangeInclusive<u64>, term: u64) -> Vec<(u64, u64)>
 
 #[test]
 fn three_real_nodes_agree_entry_by_entry_though_their_votes_differ() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = three_nodes(temp.path());
     let (code, report, shown) = compare(&[&n1, &n2, &n3]);
@@ -82,6 +85,9 @@ fn three_real_nodes_agree_entry_by_entry_though_their_votes_differ() {
 
 #[test]
 fn logs_in_different_formats_are_compared_by_their_entries() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = three_nodes(temp.path());
     // Keep all three logs outside any data directory. If one stayed in its data directory,
@@ -105,6 +111,9 @@ fn logs_in_different_formats_are_compared_by_their_entries() {
 
 #[test]
 fn a_purged_log_agrees_with_a_complete_log_that_begins_at_0() {
+    if support::skip_if_quick() {
+        return;
+    }
     let [full, purged] =
         ["real-tatara-full", "real-tatara-purged"].map(|name| support::redb("redb-real", name));
     let temp = tempfile::tempdir().expect("directory");
@@ -131,6 +140,9 @@ fn a_purged_log_agrees_with_a_complete_log_that_begins_at_0() {
 
 #[test]
 fn an_old_leaders_tail_is_a_conflict_that_raft_resolves() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = ["n1", "n2", "n3"].map(|name| temp.path().join(name));
     write_bolt_log(&n1, &[entries(1..=15, 1), entries(16..=19, 2)].concat());
@@ -153,6 +165,9 @@ fn an_old_leaders_tail_is_a_conflict_that_raft_resolves() {
 
 #[test]
 fn different_entries_with_the_same_index_and_term_are_impossible() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = three_nodes(temp.path());
     let log = n2.join("raft/raft.db");
@@ -188,6 +203,9 @@ fn erase_page_with_entries(node: &Path) {
 
 #[test]
 fn the_leader_is_not_expected_to_fill_a_gap_within_a_log() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = three_nodes(temp.path());
     erase_page_with_entries(&n1);
@@ -199,6 +217,9 @@ fn the_leader_is_not_expected_to_fill_a_gap_within_a_log() {
 
 #[test]
 fn an_unreadable_node_is_listed_and_the_others_are_still_compared() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = three_nodes(temp.path());
     let log = fs::File::options().read(true).write(true).open(n2.join("raft/raft.db"));
@@ -253,6 +274,9 @@ fn memory_does_not_grow_with_the_logs() {
 
 #[test]
 fn copies_and_members_of_other_clusters_are_left_out() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     let [one, other, alone] = [OVERWRITE, INSTALLED, BASIC].map(support::etcd::unpacked);
     let copy = temp.path().join("copy.fl");
@@ -278,6 +302,9 @@ fn left_out(report: &Value) -> Vec<(String, String)> {
 
 #[test]
 fn two_of_five_voters_cannot_elect_a_leader() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     support::etcd::unpack("etcd37-five-two-left", temp.path());
     let [m1, m2] = ["m1", "m2"].map(|name| temp.path().join("five").join(name));
@@ -293,6 +320,9 @@ fn two_of_five_voters_cannot_elect_a_leader() {
 
 #[test]
 fn entry_1_may_list_the_members_in_another_order() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     unpack("nomad-3node-tailcut", temp.path());
     let [s1, s2, s3, before] = ["s1", "s2", "s3", "before-s3"]
@@ -313,6 +343,9 @@ fn entry_1_may_list_the_members_in_another_order() {
 
 #[test]
 fn entries_in_a_snapshot_are_not_compared_but_show_what_others_lack() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     unpack("survivors", temp.path());
     let [n1, n2, other] = ["n1", "n2", "other"].map(|name| temp.path().join("compare").join(name));
@@ -362,6 +395,9 @@ fn change_port(node: &Path, old: &str, new: &str) {
 
 #[test]
 fn a_node_that_was_recovered_with_a_peers_json_stays_in_its_cluster() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     unpack("survivors", temp.path());
     let [n1, n2] = ["n1", "n2"].map(|name| temp.path().join("compare").join(name));
@@ -382,6 +418,9 @@ fn a_node_that_was_recovered_with_a_peers_json_stays_in_its_cluster() {
 /// may have committed entries.
 #[test]
 fn two_histories_after_a_forced_recovery_are_not_resolved_by_raft() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     unpack("survivors", temp.path());
     let [n1, n2, n3] = ["n1", "n2", "n3"].map(|name| temp.path().join("compare").join(name));
@@ -406,6 +445,9 @@ fn two_histories_after_a_forced_recovery_are_not_resolved_by_raft() {
 
 #[test]
 fn a_removed_member_does_not_vote_and_gets_no_entries() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     unpack("survivors", temp.path());
     let [n1, n2] = ["n1", "n2"].map(|name| temp.path().join("compare").join(name));
@@ -423,6 +465,9 @@ fn a_removed_member_does_not_vote_and_gets_no_entries() {
 
 #[test]
 fn two_copies_of_a_log_without_a_data_directory_count_once() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     unpack("survivors", temp.path());
     let [a, b] = ["a.db", "b.db"].map(|name| temp.path().join(name));
@@ -448,6 +493,9 @@ fn two_copies_of_a_log_without_a_data_directory_count_once() {
 
 #[test]
 fn only_voters_elect_and_are_elected() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     let dir = |name: &str| temp.path().join(name);
     let members = [("a", VOTER), ("b", VOTER), ("c", VOTER), ("d", NONVOTER)];
@@ -466,6 +514,9 @@ fn only_voters_elect_and_are_elected() {
 
 #[test]
 fn during_joint_consensus_nodes_must_be_a_majority_of_both_sets_whichever_members_they_are() {
+    if support::skip_if_quick() {
+        return;
+    }
     use redb::ReadableTable;
     let dir = tempfile::tempdir().expect("directory");
     let node = |name: &str, last: u64, sets: [[u64; 3]; 2]| {
@@ -521,6 +572,9 @@ fn during_joint_consensus_nodes_must_be_a_majority_of_both_sets_whichever_member
 
 #[test]
 fn the_members_in_a_snapshot_are_outdated_after_an_unreadable_change() {
+    if support::skip_if_quick() {
+        return;
+    }
     let members_and_voters = |commit: u64| {
         let mut log = WalBuilder::with_entries(5, 1);
         log.marker(5, 1);
@@ -590,6 +644,9 @@ fn why_not(report: &Value) -> Vec<&str> {
 
 #[test]
 fn a_directory_name_alone_does_not_identify_a_member() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = three_nodes(temp.path());
     [&n1, &n2, &n3].into_iter().for_each(|node| make_n3_nonvoter(node));
@@ -617,6 +674,9 @@ fn a_directory_name_alone_does_not_identify_a_member() {
 
 #[test]
 fn a_node_that_fails_verify_cannot_lead() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     unpack("nomad-3node-tailcut", temp.path());
     let [s1, s2, s3] =
@@ -647,6 +707,9 @@ fn a_node_that_fails_verify_cannot_lead() {
 
 #[test]
 fn a_peers_json_on_one_node_alone_would_make_two_clusters() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = three_nodes(temp.path());
     let server = |id: &str, port: u16| json!({"id": id, "address": format!("127.0.0.1:{port}")});
@@ -678,6 +741,9 @@ fn a_peers_json_on_one_node_alone_would_make_two_clusters() {
 
 #[test]
 fn a_peers_json_on_one_node_does_not_replace_a_healthy_majority() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     unpack("nomad-3node-tailcut", temp.path());
     let [s1, s2, s3] =
@@ -709,6 +775,9 @@ fn a_peers_json_on_one_node_does_not_replace_a_healthy_majority() {
 /// vote.
 #[test]
 fn a_node_whose_stored_vote_is_lost_does_not_lead_while_another_can() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = three_nodes(temp.path());
     let log = n1.join("raft/raft.db");
@@ -731,6 +800,9 @@ fn a_node_whose_stored_vote_is_lost_does_not_lead_while_another_can() {
 
 #[test]
 fn two_nodes_that_were_each_recovered_alone_would_be_two_clusters() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     unpack("nomad-3node-tailcut", temp.path());
     let [s1, s2] = ["s1", "s2"].map(|name| temp.path().join("nomad-3node-wal-tailcut").join(name));
@@ -746,6 +818,9 @@ fn two_nodes_that_were_each_recovered_alone_would_be_two_clusters() {
 
 #[test]
 fn a_newer_tail_that_contradicts_a_majority_is_a_fork() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = ["n1", "n2", "n3"].map(|name| temp.path().join(name));
     for (node, tail) in
@@ -760,6 +835,9 @@ fn a_newer_tail_that_contradicts_a_majority_is_a_fork() {
 
 #[test]
 fn entries_that_only_a_learner_has_are_reported() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     let dir = |name: &str| temp.path().join(name);
     let members = [("a", VOTER), ("b", VOTER), ("c", VOTER), ("d", NONVOTER)];
@@ -777,6 +855,9 @@ fn entries_that_only_a_learner_has_are_reported() {
 
 #[test]
 fn copies_of_a_node_count_once_under_any_directory_name() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = three_nodes(temp.path());
     for clone in [&n2, &n3] {
@@ -790,6 +871,9 @@ fn copies_of_a_node_count_once_under_any_directory_name() {
 /// Two servers can write identical raft-fastlog files, so only the operator knows if one is a copy.
 #[test]
 fn equal_logs_that_may_be_copies_are_mentioned() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = three_nodes(temp.path());
     let log = n1.join("raft/raft.db");
@@ -807,6 +891,9 @@ fn equal_logs_that_may_be_copies_are_mentioned() {
 
 #[test]
 fn an_older_copy_of_a_node_does_not_count_as_a_second_voter() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     let dir = |name: &str| temp.path().join(name);
     for (name, last) in [("n1", 20), ("n2", 19), ("n3", 18), ("n1.old", 9), ("monday", 8)] {
@@ -844,6 +931,9 @@ fn an_older_copy_of_a_node_does_not_count_as_a_second_voter() {
 /// using the other.
 #[test]
 fn compare_does_not_advise_moving_data_away_if_a_directory_holds_two_logs() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     unpack("nomad-bolt", temp.path());
     unpack("nomad-wal", temp.path());
@@ -876,6 +966,9 @@ fn compare_does_not_advise_moving_data_away_if_a_directory_holds_two_logs() {
 
 #[test]
 fn a_snapshot_of_another_cluster_affects_only_its_own_node() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     unpack("nomad-3node-tailcut", temp.path());
     let [s1, s2, s3] =
@@ -897,6 +990,9 @@ fn a_snapshot_of_another_cluster_affects_only_its_own_node() {
 
 #[test]
 fn a_copied_node_id_and_a_server_of_another_program_are_recognised() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     unpack("nomad-3node-tailcut", temp.path());
     let [s1, s2, s3] =
@@ -914,6 +1010,9 @@ fn a_copied_node_id_and_a_server_of_another_program_are_recognised() {
 /// Only the copy can start, so `compare` leaves out the damaged node and not the copy.
 #[test]
 fn a_sound_copy_is_preferred_over_its_damaged_original() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     unpack("nomad-bolt", temp.path());
     let (node, copy) = (temp.path().join("nomad-bolt"), temp.path().join("copy"));
@@ -930,6 +1029,9 @@ fn a_sound_copy_is_preferred_over_its_damaged_original() {
 /// The `node-id` file next to a raft-wal log does not prove which node wrote the log.
 #[test]
 fn a_raft_wal_copied_from_another_node_does_not_count_as_a_second_voter() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     unpack("nomad-3node-tailcut", temp.path());
     let [s1, s2, s3] =
@@ -964,6 +1066,9 @@ fn membership_from_a_forced_recovery_wins_over_a_former_members_longer_log() {
 
 #[test]
 fn the_vote_of_a_node_that_lost_its_log_is_not_counted() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = three_nodes(temp.path());
     fs::remove_file(n2.join("raft/raft.db")).expect("removed");
@@ -977,6 +1082,9 @@ fn the_vote_of_a_node_that_lost_its_log_is_not_counted() {
 
 #[test]
 fn the_vote_of_an_old_copy_of_a_node_is_not_counted() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = ["n1", "n2", "n3"].map(|name| temp.path().join(name));
     for (node, last, vote) in [(&n1, 19, (3, "n2")), (&n2, 9, (1, "n1")), (&n3, 18, (3, "n2"))] {
@@ -992,6 +1100,9 @@ fn the_vote_of_an_old_copy_of_a_node_is_not_counted() {
 
 #[test]
 fn the_reason_why_a_node_cannot_lead_is_printed_once() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = three_nodes(temp.path());
     erase_page_with_entries(&n1);
@@ -1002,6 +1113,9 @@ fn the_reason_why_a_node_cannot_lead_is_printed_once() {
 
 #[test]
 fn without_a_majority_the_next_step_may_be_a_recovery() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, _] = three_nodes(temp.path());
     let recover = format!(

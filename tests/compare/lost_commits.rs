@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use crate::support::case::Case;
 use crate::support::etcd_builder::{WalBuilder, change_members};
 use crate::support::stores::write_server_that_voted;
-use crate::support::{problem_codes, quick_or_ci};
+use crate::support::{problem_codes, skip_if_quick};
 
 fn may_lead(case: &Case, nodes: &str) -> Value {
     case.json(&format!("compare {nodes}"))["result"]["groups"][0]["may_lead"].take()
@@ -31,6 +31,9 @@ fn committed_entries_that_a_majority_lacks_are_an_error() {
 
 #[test]
 fn backups_and_summaries_show_the_loss_unless_they_are_live() {
+    if skip_if_quick() {
+        return;
+    }
     for (flag, wanted) in [("", json!(["start-in-order", 43])), ("--live", json!([null, 54]))] {
         let case = Case::of("etcd-old-copy");
         case.shell(&format!(
@@ -82,6 +85,9 @@ fn only_a_majority_of_the_voters_counts() {
 
 #[test]
 fn a_node_with_wrong_data_may_not_lead() {
+    if skip_if_quick() {
+        return;
+    }
     let case = Case::of("etcd-changed-value");
     assert_eq!(may_lead(&case, "n1 n2 n3"), json!(["n2"]));
     let report = case.json("compare n1 n2 n3");
@@ -101,6 +107,9 @@ fn the_order_of_starts_counts_only_nodes_that_can_start() {
 
 #[test]
 fn an_error_beside_the_log_hides_no_loss() {
+    if skip_if_quick() {
+        return;
+    }
     let case = Case::of("etcd-old-copy");
     case.shell("truncate -s 9000 n3/member/snap/db; raftlog summary n3 > n3.summary");
     for nodes in ["n1 n2 n3", "n1 n2 n3.summary"] {
@@ -141,6 +150,9 @@ fn no_order_of_starts_helps_against_a_later_term() {
 
 #[test]
 fn a_node_that_does_not_start_with_its_data_may_not_lead() {
+    if skip_if_quick() {
+        return;
+    }
     let case = Case::of("rqlite-snapshots");
     assert_eq!(may_lead(&case, "good"), json!(["good"]));
     for node in ["snap-page", "snap-wal-cut", "snap-db-gone"] {
@@ -206,6 +218,9 @@ fn a_short_majority_with_a_proven_old_copy_gets_a_warning() {
 
 #[test]
 fn a_wrong_id_neither_makes_nor_hides_a_second_history() {
+    if skip_if_quick() {
+        return;
+    }
     let (old, new) = ((11, 2, (2, "n1")), (20, 3, (3, "n2")));
     for (nodes, kind) in [([old, new, new], "diverged"), ([new, old, old], "forked")] {
         let case = three_voters(nodes);
@@ -237,6 +252,9 @@ fn of_two_equal_logs_the_identified_one_counts() {
 
 #[test]
 fn the_order_of_the_arguments_decides_nothing() {
+    if skip_if_quick() {
+        return;
+    }
     const CLUSTERS: [&str; 7] = [
         "consul-twin-logs",
         "etcd-old-copy",
@@ -254,8 +272,8 @@ fn the_order_of_the_arguments_decides_nothing() {
         "find $n -name '*db' -exec truncate -s 9000 {} +",
         "raftlog summary $n > $n.summary; rm -r $n",
     ];
-    let clusters = CLUSTERS[..quick_or_ci(3, CLUSTERS.len())].iter().cycle();
-    for (seed, name) in (0..crate::support::ci_or_deep(quick_or_ci(6, 28), 70)).zip(clusters) {
+    let clusters = CLUSTERS.iter().cycle();
+    for (seed, name) in (0..crate::support::ci_or_deep(28, 70)).zip(clusters) {
         let (case, mut random) = (Case::of(name), fastrand::Rng::with_seed(seed));
         for _ in 0..2 {
             case.shell(&format!("n=n{}; {}", random.u8(1..=3), random.choice(TROUBLES).unwrap()));

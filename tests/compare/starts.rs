@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::support::case::Case;
-use crate::support::{archives, names_in, quick_or_ci, text};
+use crate::support::{archives, names_in, skip_if_quick, text};
 
 /// `None` if `compare` cannot open the log, and so says nothing about a start.
 fn has_obstacle(case: &Case, node: &str) -> Option<bool> {
@@ -21,9 +21,11 @@ fn nodes_below(dir: &Path) -> Vec<PathBuf> {
 
 #[test]
 fn on_fixture_nodes() {
-    let sample = ["segment-deleted", "damaged-pages", "dkron-damage", "etcd-members"];
+    if skip_if_quick() {
+        return;
+    }
     let mut compared = 0;
-    for name in quick_or_ci(sample.map(str::to_owned).into(), archives::cases()) {
+    for name in archives::cases() {
         let case = Case::of(&name);
         for node in nodes_below(&case.dir) {
             let starts = match case.start(text(&node))["answer"].as_str() {

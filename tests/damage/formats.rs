@@ -17,7 +17,7 @@ use crate::support::dumps::unpacked;
 use crate::support::etcd::{self, Frame, frames};
 use crate::support::{
     bolt, ci_or_deep, is_tested, quick_or_ci, raft_engine, raft_fastlog, raft_wal, raftlog, redb,
-    redb_names, result_of, rocksdb, text, used_len,
+    redb_names, result_of, rocksdb, skip_if_quick, text, used_len,
 };
 
 const BOLTDB: FormatRules = FormatRules {
@@ -79,6 +79,9 @@ const REDB: FormatRules = FormatRules {
 
 #[test]
 fn redb_files() {
+    if skip_if_quick() {
+        return;
+    }
     damage(&REDB);
 }
 
@@ -150,6 +153,9 @@ fn touches_record(case: &Case<'_>, kind: &str) -> bool {
 
 #[test]
 fn raft_fastlog_without_deleted_entries() {
+    if skip_if_quick() {
+        return;
+    }
     damage(&RAFT_FASTLOG);
 }
 
@@ -157,6 +163,9 @@ fn raft_fastlog_without_deleted_entries() {
 /// reading neither panics nor takes too long.
 #[test]
 fn raft_fastlog_in_loader_mode() {
+    if skip_if_quick() {
+        return;
+    }
     let options = || OpenOptions { reading: Reading::Loader, ..(WITH_CHECKSUMS.options)() };
     damage(&FormatRules {
         options,
@@ -224,6 +233,9 @@ fn batch_ends(case: &Case<'_>) -> Vec<usize> {
 
 #[test]
 fn raft_wal_segments() {
+    if skip_if_quick() {
+        return;
+    }
     damage(&RAFT_WAL);
 }
 
@@ -409,6 +421,9 @@ fn last_entry_term_is_unsaved(bytes: &[u8]) -> bool {
 
 #[test]
 fn etcd_segments() {
+    if skip_if_quick() {
+        return;
+    }
     damage(&ETCD);
 }
 
@@ -458,12 +473,15 @@ fn trim_dgraph(name: &str, dir: &Path) -> PathBuf {
 
 #[test]
 fn dgraph_entries() {
+    if skip_if_quick() {
+        return;
+    }
     damage(&DGRAPH);
 }
 
 #[test]
 fn dgraph_state() {
-    if crate::support::skip_if_quick() {
+    if skip_if_quick() {
         return;
     }
     damage(&FormatRules {
@@ -484,6 +502,9 @@ fn dgraph_state() {
 
 #[test]
 fn dqlite_segments() {
+    if skip_if_quick() {
+        return;
+    }
     damage(&FormatRules {
         stores: |dir| vec![unpacked("dqlite", "recovered", dir).join("n2")],
         can_damage: |path| path.file_name().is_some_and(|name| name.as_encoded_bytes()[0] == b'0'),
@@ -532,6 +553,9 @@ fn d_engine() {
 /// to the other files must not change the log.
 #[test]
 fn etcd_snapshots_and_key_value_store() {
+    if skip_if_quick() {
+        return;
+    }
     damage(&FormatRules {
         stores: |dir| {
             let member = |name: &&str| {
@@ -599,6 +623,9 @@ fn rocksdb_logs_and_tables() {
 /// raftlog must report that.
 #[test]
 fn rocksdb_manifest() {
+    if skip_if_quick() {
+        return;
+    }
     damage(&FormatRules {
         can_damage: |path| !(ROCKSDB.can_damage)(path),
         integer_fields: &[],

@@ -14,7 +14,7 @@ use crate::support::codes::{
     UNKNOWN_MEMBERS, WRONG_HARD_STATE,
 };
 use crate::support::stores::{write_bolt_log, write_snapshot};
-use crate::support::{etcd, findings, pairs, raftlog, result_of, run_json, text};
+use crate::support::{etcd, findings, pairs, raftlog, result_of, run_json, skip_if_quick, text};
 
 /// Writes a hashicorp/raft data directory. `entries` are (index, term) pairs, and `snapshot` is the
 /// (term, index) of the snapshot's last entry.
@@ -149,6 +149,9 @@ fn a_copy_of_a_snapshot_is_useless_without_the_original() {
 
 #[test]
 fn the_printed_command_puts_renamed_snapshots_back() {
+    if skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     unpack("compacted-server", temp.path());
     let dir = temp.path().join("nomad");
@@ -203,6 +206,9 @@ fn damaged_etcd_snapshots_do_not_get_the_advice_for_hashicorp_raft() {
 /// the log still has every entry, OpenBao can rebuild that database.
 #[test]
 fn damage_to_the_openbao_database_is_an_error() {
+    if skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     unpack("openbao-raft", temp.path());
     let dir = temp.path().join("openbao-raft");
@@ -303,7 +309,7 @@ fn a_backup_includes_the_snapshots_and_their_findings() {
 /// names may sort before that of the newest snapshot, which must still be found.
 #[test]
 fn the_newest_snapshot_is_found_among_very_many() {
-    if crate::support::skip_if_quick() {
+    if skip_if_quick() {
         return;
     }
     let temp = tempfile::tempdir().expect("directory");

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::{dump, dumped_entries, entries, single};
 use crate::support::dumps::unpacked;
-use crate::support::{names_in, raftlog_in, run_json, text};
+use crate::support::{names_in, raftlog_in, run_json, skip_if_quick, text};
 
 /// The size of a batch with one row.
 const BATCH: u64 = 8_280;
@@ -148,7 +148,7 @@ fn last_of_sound(node: &Path, written: &[Value]) -> u64 {
 
 #[test]
 fn verify_predicts_the_start_and_the_remedy_loses_least() {
-    if crate::support::skip_if_quick() {
+    if skip_if_quick() {
         return;
     }
     let written = dumped_entries(&dump("single"), &json!("n1"));
@@ -210,6 +210,9 @@ fn repair_does_not_give_unproven_indexes_a_name() {
 
 #[test]
 fn an_open_segment_that_was_put_aside_is_used_only_if_nothing_was_written_since() {
+    if skip_if_quick() {
+        return;
+    }
     for (seconds, last) in [(1_700_000_000, 248), (1_900_000_000, 238)] {
         let dir = tempfile::tempdir().expect("directory");
         let node = single(dir.path());
@@ -229,7 +232,7 @@ fn a_list_of_members_that_the_server_cannot_read_gets_a_chown() {
     let dir = tempfile::tempdir().expect("directory");
     let node = single(dir.path());
     if fs::metadata(dir.path()).expect("directory").uid() != 0 {
-        return skipped_tests::skip("only root can give files away");
+        return skipped_tests::skip("only root can change the owner of a file");
     }
     for name in names_in(&node).iter().map(String::as_str).chain(["."]) {
         let owner = if name == "cluster.yaml" { 0 } else { 4711 };

@@ -6,6 +6,7 @@ use raftlog::vfs::Fs;
 use raftlog::vfs::os::OsFs;
 
 use crate::support::case::Case;
+use crate::support::skip_if_quick;
 
 #[test]
 fn the_log_of_a_restored_member_never_rebuilds_its_store() {
@@ -66,6 +67,9 @@ fn every_value_must_decode() {
 
 #[test]
 fn a_wrong_byte_in_the_log_and_a_damaged_store_are_repaired_one_after_the_other() {
+    if skip_if_quick() {
+        return;
+    }
     for (name, at, is_cut) in [("etcd-5-value-3.6", 2_000, false), ("etcd-7-owner-3.6", 163, true)]
     {
         let case = Case::of(name);
@@ -94,7 +98,7 @@ fn a_plan_takes_both_troubles_into_account() {
 fn a_store_of_another_owner_gets_a_chown() {
     let case = Case::of("etcd-7-owner-3.6");
     if case.dir.metadata().unwrap().uid() != 0 {
-        return skipped_tests::skip("only root can give files away");
+        return skipped_tests::skip("only root can change the owner of a file");
     }
     assert_eq!(case.verdict("."), "yes yes");
     for (path, _) in OsFs.walk(&case.dir, 100).unwrap().iter().filter(|it| !it.0.ends_with("db")) {
@@ -121,7 +125,7 @@ fn a_downgraded_member_does_not_replay_a_newer_version() {
 
 #[test]
 fn the_log_may_lie_in_a_directory_of_its_own() {
-    if crate::support::skip_if_quick() {
+    if skip_if_quick() {
         return;
     }
     let case = Case::of("etcd-9-wal-dir-3.6");
@@ -140,6 +144,9 @@ fn the_log_may_lie_in_a_directory_of_its_own() {
 
 #[test]
 fn the_stores_of_members_are_compared() {
+    if skip_if_quick() {
+        return;
+    }
     Case::of("etcd-10a-stores-differ-3.6").says("compare n1 n2 n3", 1, &["R133", "n2 differs"]);
     let case = Case::of("etcd-10b-one-value-differs-3.6");
     case.says("compare -v n1 n3", 0, &["compared: the logs and the key-value stores"]);
@@ -172,6 +179,9 @@ fn a_new_member_hands_out_no_revision_twice() {
 
 #[test]
 fn any_number_of_snapshots_can_be_moved_away() {
+    if skip_if_quick() {
+        return;
+    }
     let case = Case::of("etcd-13-many-snaps-3.6");
     // The log of this copy ends at entry 272. While they are intact, its later snapshots prove a loss.
     assert_eq!(case.verdict("."), "no unknown restore-or-continue later-writes");

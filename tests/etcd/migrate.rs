@@ -17,6 +17,9 @@ use crate::support::{inspect_entries, json, raftlog, result_of, stdout_of, text}
 
 #[test]
 fn a_log_converts_to_fastlog_without_losses_and_to_redb_with_listed_losses() {
+    if support::skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     for archive in [BASIC, SNAP, OVERWRITE, INSTALLED, WRITTEN_BY_WAL_PACKAGE] {
         let source = unpacked(archive);

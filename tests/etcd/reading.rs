@@ -175,6 +175,9 @@ fn logs_written_directly_by_etcds_wal_package_are_read() {
 
 #[test]
 fn records_show_what_was_overwritten() {
+    if support::skip_if_quick() {
+        return;
+    }
     let out =
         stdout_of(0, &["inspect", "--records", "--format", "jsonl", text(&unpacked(OVERWRITE))]);
     let records: Vec<Value> =

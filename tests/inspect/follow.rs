@@ -183,6 +183,9 @@ fn write_etcd_log(dir: &Path, entries: u64) -> (fs::File, u64) {
 
 #[test]
 fn waiting_for_entries_reads_very_little() {
+    if skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("log");
     let log = fastlog(&path);
@@ -377,6 +380,9 @@ fn an_etcd_log_is_followed_through_partial_records_and_new_segments() {
 
 #[test]
 fn etcd_entries_after_a_conflict_or_a_snapshot_are_shown() {
+    if skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     // `hole` is the first index that the log lacks because it received a snapshot from the leader.
     // It is `None` for the log with a conflict.

@@ -123,7 +123,7 @@ fn etcd_shows_leases_ranges_and_both_branches_of_a_transaction() {
 #[test]
 fn a_history_fits_a_terminal_of_80_columns() {
     if Command::new("script").args(["-qec", "true", "/dev/null"]).output().is_err() {
-        return skipped_tests::skip("there is no `script` here");
+        return skipped_tests::skip("`script` is needed for a terminal");
     }
     let scene = Scene::of("nomad-bolt");
     let raftlog = env!("CARGO_BIN_EXE_raftlog");

@@ -4,6 +4,7 @@ use std::fs;
 
 use crate::cli::guesses::with_node;
 use crate::support::case::Case;
+use crate::support::skip_if_quick;
 
 const BOLT: &str = "n1/raft/raft.db";
 const REDB: &str = "app/raft.redb";
@@ -35,6 +36,9 @@ fn run_move(case: &Case, printed: &str) {
 
 #[test]
 fn an_emptied_log_is_damage_although_its_old_file_is_sound() {
+    if skip_if_quick() {
+        return;
+    }
     let case = compacted();
     for (node, log) in [("n1", BOLT), ("app", REDB)] {
         fs::write(case.dir.join(log), "").unwrap();
@@ -57,6 +61,9 @@ fn an_emptied_log_is_damage_although_its_old_file_is_sound() {
 
 #[test]
 fn no_neighbour_hides_a_redb_file_without_its_head() {
+    if skip_if_quick() {
+        return;
+    }
     let case = compacted();
     wipe_page(&case, REDB, 0);
     let repair = format!("repair {REDB} --from redb --in-place");
@@ -84,6 +91,9 @@ fn no_neighbour_hides_a_redb_file_without_its_head() {
 
 #[test]
 fn the_old_file_of_a_deleted_log_must_be_named() {
+    if skip_if_quick() {
+        return;
+    }
     let case = compacted();
     for (node, log, code) in [("n1", BOLT, 1), ("app", REDB, 3)] {
         case.remove(log);
@@ -117,6 +127,9 @@ fn the_old_file_is_moved_away_only_from_a_sound_node() {
 
 #[test]
 fn a_refused_peers_json_has_its_steps() {
+    if skip_if_quick() {
+        return;
+    }
     let case = with_node();
     for text in ["", r#"["127.0.0.1:6868"]"#] {
         fs::write(case.dir.join("n1/raft/peers.json"), text).unwrap();

@@ -59,6 +59,9 @@ fn the_list_that_rewind_advises_begins_at_the_cut() {
 
 #[test]
 fn statistics_name_the_key_that_has_filled_the_store() {
+    if support::skip_if_quick() {
+        return;
+    }
     let case = Case::of("etcd-space-exceeded");
     let printed = case.json("inspect member1 --stats");
     assert_fits(
@@ -105,6 +108,9 @@ fn a_snapshot_has_statistics_and_a_damaged_store_has_no_forecast() {
 
 #[test]
 fn the_requests_of_every_server_are_summed_by_key() {
+    if support::skip_if_quick() {
+        return;
+    }
     for name in
         ["dkron-single", "nomad-bolt", "openbao-raft", "consul-key-and-snapshot", "node-file"]
     {

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::keys::Files;
-use crate::support::run_printed;
+use crate::support::{run_printed, skip_if_quick};
 
 fn names(jobs: &Value) -> Vec<&str> {
     jobs.as_array().unwrap().iter().map(|it| it["name"].as_str().unwrap()).collect()
@@ -27,6 +27,9 @@ fn jobs_are_selected_by_name_and_time_and_read_from_a_snapshot() {
 
 #[test]
 fn a_converted_log_gives_the_same_jobs() {
+    if skip_if_quick() {
+        return;
+    }
     let files = Files::of("dkron-3node");
     let expected = files.json("export n1");
     assert_eq!(names(&expected).len(), 24);
@@ -57,6 +60,9 @@ fn deleting_the_executions_of_a_job_resets_its_counters() {
 
 #[test]
 fn a_damaged_log_gives_the_same_jobs_to_every_command() {
+    if skip_if_quick() {
+        return;
+    }
     let files = Files::of("dkron-damage");
     for node in ["log-cut", "leaf-zero", "snap-all-flip", "log-deleted-snap"] {
         let exported: Value =
@@ -116,7 +122,7 @@ fn entries_that_may_not_be_committed_take_one_line() {
 fn a_long_listing_has_a_header_in_a_terminal() {
     let files = Files::of("consul-small");
     if run_printed(&files.dir, "script -qec true /dev/null").0 != 0 {
-        return skipped_tests::skip("there is no script here");
+        return skipped_tests::skip("`script` is needed for a terminal");
     }
     let list = format!("{} ls node -l --progress never", env!("CARGO_BIN_EXE_raftlog"));
     let shown = run_printed(&files.dir, &format!("script -qec '{list}' /dev/null")).1;

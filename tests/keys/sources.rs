@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::keys::Files;
 use crate::support::schema::assert_fits;
-use crate::support::{run_printed, succeed};
+use crate::support::{run_printed, skip_if_quick, succeed};
 
 fn fits(command: &str, printed: &Value) {
     assert_fits(&serde_json::from_str(&succeed(&["schema", command])).unwrap(), printed);
@@ -14,6 +14,9 @@ fn fits(command: &str, printed: &Value) {
 
 #[test]
 fn a_deleted_value_is_read_from_before_its_deletion() {
+    if skip_if_quick() {
+        return;
+    }
     let files = Files::of("consul-small");
     let values =
         [17, 18].map(|before| files.run(0, &format!("get node app/payments/k1 --before {before}")));
@@ -116,6 +119,9 @@ fn a_base_of_another_server_or_cluster_is_refused() {
 
 #[test]
 fn every_form_has_every_key_and_no_control_character() {
+    if skip_if_quick() {
+        return;
+    }
     let files = Files::of("etcd-3.4-plain");
     let odd = |(_, keys): &(u64, super::recorded::Served)| {
         keys.keys().filter(|it| it.iter().any(|it| !(32..127).contains(it))).count()

@@ -6,7 +6,7 @@ use raftlog::model::EntryKind;
 use raftlog::store::target::remove_tree;
 
 use super::*;
-use crate::support::names_in;
+use crate::support::{names_in, skip_if_quick};
 
 /// The field that the comparison must name, and a change to it.
 type Wrong = (&'static str, fn(&mut Entry));
@@ -74,6 +74,9 @@ fn assert_found(source: &Path, to: Format, wrong: Plant, expected: &str) {
 
 #[test]
 fn a_wrong_value_in_any_field_is_found_and_named() {
+    if skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().unwrap();
     let source = dir.path().join("raft.db");
     write_log(Format::BoltDb, &source, 1..=9);
@@ -103,6 +106,9 @@ fn a_wrong_index_is_found() {
 
 #[test]
 fn a_wrong_entry_is_found_at_both_ends_of_each_batch() {
+    if skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().unwrap();
     let source = dir.path().join("raft.redb");
     write_log(Format::Redb, &source, 1..=8_200);

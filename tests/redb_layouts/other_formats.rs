@@ -10,7 +10,9 @@ use super::own_store;
 use super::rules::{FASTLOG, SOURCE, convert, go_back, goes_on, named};
 use super::samples::Sample;
 use super::tables::Contents;
-use crate::support::{fixtures, inspect_entries, inspect_states, quick_or_ci, raftlog_in};
+use crate::support::{
+    fixtures, inspect_entries, inspect_states, quick_or_ci, raftlog_in, skip_if_quick,
+};
 
 const WITH_LAYOUT: &str = "--redb-layout raft.layout";
 
@@ -70,6 +72,9 @@ fn a_vote_on_fastlog_reaches_the_target() {
 
 #[test]
 fn undecoded_rows_go_to_no_other_format() {
+    if skip_if_quick() {
+        return;
+    }
     let (dir, _) = Sample::named("coord-json").unpack();
     let dir = dir.path();
     fs::write(dir.join("raft.layout"), include_str!("layouts/coord-json.toml")).unwrap();
@@ -85,6 +90,9 @@ fn undecoded_rows_go_to_no_other_format() {
 
 #[test]
 fn inspect_shows_as_much_with_a_layout_as_without() {
+    if skip_if_quick() {
+        return;
+    }
     for (program, view) in [("dkron", "--entries"), ("dkron", "-v"), ("openraft", "-v")] {
         let dir = with_printed_layout(program);
         let shown = |flags: &str| goes_on(dir.path(), format!("inspect {SOURCE} {flags}").trim());

@@ -21,7 +21,7 @@ use super::rules::{
     convert, go_back, goes_on, logs_in_fastlog, named, read_fastlog,
 };
 use super::tables::Contents;
-use crate::support::{ci_or_deep, quick_or_ci, raftlog_in};
+use crate::support::{ci_or_deep, raftlog_in, skip_if_quick};
 
 /// The seeds that the environment chooses, or else the first `count`.
 pub fn seeds_or(count: u64) -> Range<u64> {
@@ -80,11 +80,14 @@ impl Drop for Written {
 }
 
 fn check_seeds<T>(check: impl Fn(&Written) -> T) -> Vec<T> {
-    check_each(seeds_or(ci_or_deep(quick_or_ci(25, 60), 300)), |seed| check(&Written::new(*seed)))
+    check_each(seeds_or(ci_or_deep(60, 300)), |seed| check(&Written::new(*seed)))
 }
 
 #[test]
 fn real_redb_reads_what_was_drawn() {
+    if skip_if_quick() {
+        return;
+    }
     check_seeds(|log| {
         assert_eq!(log.source.format, log.case.contents.format);
         log.case.contents.assert_same_tables(&log.source);
@@ -96,7 +99,7 @@ fn real_redb_reads_what_was_drawn() {
 
 #[test]
 fn no_intact_log_is_called_damaged() {
-    if crate::support::skip_if_quick() {
+    if skip_if_quick() {
         return;
     }
     check_seeds(|log| {
@@ -108,7 +111,7 @@ fn no_intact_log_is_called_damaged() {
 
 #[test]
 fn a_correct_layout_file_always_converts() {
-    if crate::support::skip_if_quick() {
+    if skip_if_quick() {
         return;
     }
     check_seeds(|log| {
@@ -178,7 +181,7 @@ fn repair_damaged(log: &Written) -> bool {
 
 #[test]
 fn a_repair_names_each_table_that_has_lost_rows() {
-    if crate::support::skip_if_quick() {
+    if skip_if_quick() {
         return;
     }
     let losses = check_seeds(repair_damaged);
@@ -247,7 +250,7 @@ fn follow_hints(log: &Written) -> Outcome {
 
 #[test]
 fn without_a_layout_file_raftlog_is_right_or_asks() {
-    if crate::support::skip_if_quick() {
+    if skip_if_quick() {
         return;
     }
     let outcomes = check_seeds(follow_hints);

@@ -14,7 +14,7 @@ use super::rules::{
 use super::tables::{Cell, Contents, Type};
 use crate::support::archives::unpack_file;
 use crate::support::redb_builder::{openraft_json, openraft_vote};
-use crate::support::{raftlog_commands, raftlog_in};
+use crate::support::{raftlog_commands, raftlog_in, skip_if_quick};
 
 fn unpacked(archive: &str) -> TempDir {
     let (dir, root) = (tempfile::tempdir().unwrap(), Path::new(env!("CARGO_MANIFEST_DIR")));
@@ -111,6 +111,9 @@ fn fields(dir: &Path, path: &str, role: &str) -> Vec<String> {
 
 #[test]
 fn an_id_with_its_index_first_is_no_damage() {
+    if skip_if_quick() {
+        return;
+    }
     let dir = case("index-first");
     let source = Contents::read(&dir.path().join(SOURCE), &[]);
     assert_repair_is_harmless(dir.path(), &source);
@@ -120,6 +123,9 @@ fn an_id_with_its_index_first_is_no_damage() {
 
 #[test]
 fn the_entries_decide_the_order_of_a_commit_id_and_of_a_purge_mark() {
+    if skip_if_quick() {
+        return;
+    }
     let rows = |first| (first..=60).map(|it| (it, [numbers(&[3, 1, it]), vec![0; 4]].concat()));
     let vote = ("raft_meta", "vote", [numbers(&[3, 1]), vec![1]].concat());
     let file = |first, key, id: [u64; 3]| {
@@ -138,6 +144,9 @@ fn the_entries_decide_the_order_of_a_commit_id_and_of_a_purge_mark() {
 
 #[test]
 fn a_table_of_records_is_no_group_of_the_log() {
+    if skip_if_quick() {
+        return;
+    }
     let state = converted(case("hyphens").path());
     assert_eq!(state.hard.term.map(|it| it.0), Some(7));
     assert_eq!(state.hard.vote.and_then(|it| it.candidate), Some(Candidate::Id(2)));
@@ -150,6 +159,9 @@ fn a_table_of_records_is_no_group_of_the_log() {
 
 #[test]
 fn the_purpose_of_a_table_is_no_group_even_if_other_names_repeat_it() {
+    if skip_if_quick() {
+        return;
+    }
     let records = [json_vote("raft-meta"), ("sm-data", "a", vec![1]), ("sm-meta", "b", vec![2])];
     let dir = written(("raft-data", Type::Bytes), openraft_json(20), &records);
     assert_eq!(converted(dir.path()).hard.term.map(|it| it.0), Some(3));
@@ -162,6 +174,9 @@ fn the_purpose_of_a_table_is_no_group_even_if_other_names_repeat_it() {
 
 #[test]
 fn a_mark_that_is_only_an_index_gets_its_term_from_another_record() {
+    if skip_if_quick() {
+        return;
+    }
     assert_eq!(mark(&converted(case("index-only-mark").path())), Some((100, 2)));
     let rows: Vec<_> = (21..=60).map(|it| (it, numbers(&[2 + it / 30, it]))).collect();
     let meta = |key, number| ("raft_meta", key, numbers(&[number]));
@@ -221,6 +236,9 @@ fn an_empty_table_for_the_purge_mark_may_come_back_with_the_state_machine() {
 
 #[test]
 fn a_record_that_equals_the_last_id_follows_the_log() {
+    if skip_if_quick() {
+        return;
+    }
     let dir = case("stale-tail");
     assert_eq!(fields(dir.path(), SOURCE, "last_index"), ["meta/tail: u64be, u64be, u64be"]);
     assert_eq!(fields(dir.path(), SOURCE, "last_term"), ["meta/tail: u64be"]);
@@ -239,6 +257,9 @@ fn a_record_that_equals_the_last_id_follows_the_log() {
 
 #[test]
 fn a_null_purge_mark_is_in_the_recorded_layout_and_a_counter_is_no_snapshot() {
+    if skip_if_quick() {
+        return;
+    }
     let null = json!({ "epoch": 4, "last_purged": null }).to_string().into_bytes();
     let far_away = [json_vote("raft_meta"), ("bookkeeping", "node", null)];
     for (dir, field) in [
@@ -257,6 +278,9 @@ fn a_null_purge_mark_is_in_the_recorded_layout_and_a_counter_is_no_snapshot() {
 
 #[test]
 fn a_codec_inside_the_programs_own_types_shows_the_vote_and_the_members() {
+    if skip_if_quick() {
+        return;
+    }
     let dir = case("single-term-vote");
     for flags in [&[][..], &["--redb-codec", "openraft-bincode-term"]] {
         let group = sound_group(dir.path(), &[&[SOURCE], flags].concat());
@@ -286,7 +310,7 @@ fn what_raftlog_has_not_read_is_not_called_absent() {
 
 #[test]
 fn the_logs_of_four_real_programs_are_read() {
-    if crate::support::skip_if_quick() {
+    if skip_if_quick() {
         return;
     }
     let dir = unpacked("redb-real-logs");

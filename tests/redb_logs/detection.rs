@@ -12,7 +12,7 @@ use crate::support::etcd::varint_of;
 use crate::support::redb_builder::{
     Rows, TextRows, openraft_json, openraft_postcard, openraft_vote, write_redb,
 };
-use crate::support::text;
+use crate::support::{skip_if_quick, text};
 
 /// Exit code, stdout and stderr of the real binary.
 fn run(arguments: &[&str]) -> (i32, String, String) {
@@ -60,6 +60,9 @@ fn foreign_tables() -> [(&'static str, Rows); 4] {
 
 #[test]
 fn unrelated_data_that_looks_like_entries_is_not_read_as_a_log() {
+    if skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     for (name, rows) in foreign_tables() {
         let path = dir.path().join(format!("{name}.redb"));
@@ -122,6 +125,9 @@ type Case = (&'static [&'static str], &'static [(&'static str, u64)], &'static s
 
 #[test]
 fn tables_whose_names_differ_in_one_part_are_groups() {
+    if skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     let cases: [Case; 4] = [
         (&["log-eu", "log-us"], &[("eu", 11), ("us", 12)], "vote-{}"),
@@ -218,6 +224,9 @@ fn a_damaged_row_of_a_short_log_is_reported_as_damage() {
 
 #[test]
 fn a_log_with_few_entries_is_found_by_a_matching_vote() {
+    if skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("young.redb");
     let vote = |bytes: &[u8]| -> [(&'static str, TextRows); 1] {

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use crate::support::archives::unpack;
 use crate::support::etcd::varint_of;
 use crate::support::redb_builder::{Rows, openraft_json, openraft_vote, write_redb};
-use crate::support::{expect_exit, migrate, run_json, stdout_of, succeed, text};
+use crate::support::{expect_exit, migrate, run_json, skip_if_quick, stdout_of, succeed, text};
 
 /// What raftlog says about a log that two encodings fit.
 const UNDECIDED: &str = "too short to distinguish";
@@ -61,6 +61,9 @@ fn evidence(path: &Path) -> String {
 
 #[test]
 fn a_log_in_bincode_2_is_read_converted_and_repaired_whole() {
+    if skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     unpack("5-bincode2", dir.path());
     let log = dir.path().join("bincode2-300.redb");
@@ -81,6 +84,9 @@ fn a_log_in_bincode_2_is_read_converted_and_repaired_whole() {
 
 #[test]
 fn bincode_2_is_found_whatever_the_tables_are_called() {
+    if skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     for tables in TABLES {
         for indexes in [1..=128, 1..=300, 100..=200, 65_530..=65_540] {
@@ -161,7 +167,7 @@ fn young_and_old_groups_in_bincode_2_are_one_store() {
 
 #[test]
 fn an_unknown_encoding_is_never_called_damage() {
-    if crate::support::skip_if_quick() {
+    if skip_if_quick() {
         return;
     }
     let dir = tempfile::tempdir().expect("directory");
@@ -221,6 +227,9 @@ fn an_unknown_encoding_is_never_called_damage() {
 
 #[test]
 fn single_rows_that_do_not_decode_stay_damage() {
+    if skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     for broken in [&[199][..], &[0, 199], &[30, 31], &[100]] {
         let mut rows = commands(varint_of, &[1], 101..=300);

@@ -157,6 +157,9 @@ const SOUND_ARCHIVES: [&str; 6] =
 
 #[test]
 fn raftlog_reads_every_field_that_a_dump_lists() {
+    if support::skip_if_quick() {
+        return;
+    }
     let mut files = 0;
     for archive in SOUND_ARCHIVES {
         for name in support::redb_names(archive) {
@@ -178,6 +181,9 @@ fn raftlog_reads_every_field_that_a_dump_lists() {
 
 #[test]
 fn every_readable_value_is_written_back_byte_for_byte() {
+    if support::skip_if_quick() {
+        return;
+    }
     let mut count = 0;
     for archive in SOUND_ARCHIVES {
         for name in support::redb_names(archive) {
@@ -345,6 +351,9 @@ rows_by!(rows_by_redb2, redb2, ReadableTable);
 
 #[test]
 fn the_redb_crates_and_raftlog_read_the_same_rows() {
+    if support::skip_if_quick() {
+        return;
+    }
     let mut files = 0;
     for archive in SOUND_ARCHIVES {
         for name in support::redb_names(archive) {

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::support;
 use crate::support::redb_builder::{file_format, openraft_json, write_redb, write_redb_format_2};
-use crate::support::text;
+use crate::support::{skip_if_quick, text};
 
 /// Runs the real binary, which must succeed. Returns stdout and stderr.
 fn run(arguments: &[&str]) -> (String, String) {
@@ -59,6 +59,9 @@ fn a_log_is_written_back_in_its_original_file_format() {
 
 #[test]
 fn dropping_the_redb_file_format_does_not_count_as_a_loss() {
+    if skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     for name in ["v2-synth", "format-v2"] {
         let path = support::redb("redb-basic", name);
@@ -139,6 +142,9 @@ fn a_log_in_an_unknown_encoding_is_written_back_without_flags() {
 
 #[test]
 fn a_copy_in_fastlog_is_verified_by_the_rules_of_its_original_schema() {
+    if skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     for (archive, name) in [
         ("redb-schema", "json-object"),

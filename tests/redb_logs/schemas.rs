@@ -237,6 +237,9 @@ fn verify_finds_no_errors_in_logs_of_other_projects() {
 
 #[test]
 fn verify_finds_the_memberships_that_inspect_shows() {
+    if support::skip_if_quick() {
+        return;
+    }
     for (archive, name) in [
         ("redb-real", "real-tatara-full"),
         ("redb-real", "real-zlayer-full"),
@@ -317,6 +320,9 @@ fn two_logs_in_one_file_are_refused_until_one_is_named() {
 
 #[test]
 fn every_command_accepts_the_flags_that_name_the_log() {
+    if support::skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     let path = |name: &str| dir.path().join(name).to_str().expect("path").to_owned();
     let (one, other) = (path("two.redb"), path("twin.redb"));

@@ -284,6 +284,9 @@ fn a_file_that_was_not_closed_is_split_and_keeps_its_savepoint() {
 
 #[test]
 fn the_state_machine_of_a_real_node_leaves_and_comes_back() {
+    if support::skip_if_quick() {
+        return;
+    }
     use redb2::{ReadableTable, TableHandle};
     let (dir, source) = field_case();
     let rows = |path: &Path| {
@@ -337,6 +340,9 @@ fn without_notes(log: &Path, to: PathBuf) -> PathBuf {
 
 #[test]
 fn a_way_back_that_claims_applied_entries_without_their_state_is_refused() {
+    if support::skip_if_quick() {
+        return;
+    }
     let (dir, source) = field_case();
     let (log, back) = (place(&dir, "log"), place(&dir, "back"));
     migrate_and_check(&source, &log, &["--to", "fastlog", "--allow-loss", "other-tables"]);
@@ -376,6 +382,9 @@ fn write_node(path: &Path, purged: u64, (key, applied): (&'static str, Vec<u8>),
 
 #[test]
 fn only_a_claim_whose_tables_are_gone_stops_the_way_back() {
+    if support::skip_if_quick() {
+        return;
+    }
     let cases = [
         ("last_applied", log_id(9), false, 0),
         ("last_applied", b"null".to_vec(), true, 0),
@@ -395,6 +404,9 @@ fn only_a_claim_whose_tables_are_gone_stops_the_way_back() {
 
 #[test]
 fn keys_of_the_file_win_unless_the_log_cannot_continue_its_state() {
+    if support::skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().unwrap();
     let [source, stale, current, log, back] =
         ["source", "stale", "current", "log", "back"].map(|name| place(&dir, name));
@@ -461,6 +473,9 @@ fn the_log_of_every_project_is_split_and_joined() {
 
 #[test]
 fn a_file_that_is_in_use_damaged_or_missing_is_not_joined() {
+    if support::skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().unwrap();
     let (source, back) = (place(&dir, "source"), place(&dir, "back"));
     on_redb_5::start(&redb::Database::create(&source).unwrap());

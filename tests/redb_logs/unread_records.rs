@@ -8,7 +8,8 @@ use crate::support::redb_builder::{
     Rows, TextRows, openraft_json, openraft_postcard, openraft_vote, write_redb,
 };
 use crate::support::{
-    findings, migrate, migrate_with_warnings, printed_by, problem_codes, run_json, succeed, text,
+    findings, migrate, migrate_with_warnings, printed_by, problem_codes, run_json, skip_if_quick,
+    succeed, text,
 };
 
 const TABLES: [[&str; 2]; 3] =
@@ -41,7 +42,7 @@ fn assert_no_damage(said: &str) {
 
 #[test]
 fn a_record_in_an_unknown_encoding_is_no_damage() {
-    if crate::support::skip_if_quick() {
+    if skip_if_quick() {
         return;
     }
     let dir = tempfile::tempdir().expect("directory");
@@ -88,6 +89,9 @@ fn a_record_in_an_unknown_encoding_is_no_damage() {
 
 #[test]
 fn entries_in_a_named_encoding_keep_their_terms_beside_unknown_records() {
+    if skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     let records = vec![("vote", bincode(&[3, 1], &[1])), ("last_purged", bincode(&[3, 1, 5], &[]))];
     let named = ["--redb-codec", "openraft-json"];
@@ -138,6 +142,9 @@ fn a_membership_with_other_node_ids_is_no_error() {
 
 #[test]
 fn a_vote_under_an_unknown_key_is_read_or_named() {
+    if skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     for tables in TABLES {
         for key in ["raft_vote", "my-choice"] {

@@ -12,7 +12,7 @@ use crate::support::codes::{DAMAGED_DATABASE, SERVER_REFUSES};
 use crate::support::{
     advice, apply_command, archives, dumps, etcd, printed_by, quick_or_ci, raft_engine,
     raft_fastlog, raftlog, raftlog_commands, redb, redb_names, result_of, run_json, run_printed,
-    text,
+    skip_if_quick, text,
 };
 
 /// Unpacks a data directory, and truncates the file `log` in it to `len_bytes`. Returns the
@@ -84,6 +84,9 @@ fn the_only_voter_goes_on_without_its_vote() {
 /// directory name.
 #[test]
 fn the_suggested_repair_works_for_any_spelling_of_the_node() {
+    if skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     let dir = fs::canonicalize(dir.path()).expect("directory");
     archives::unpack("dkron-damage", &dir);
@@ -206,6 +209,9 @@ fn a_damaged_log_never_looks_empty() {
 /// A BoltDB file has two meta records, which describe its two newest commits.
 #[test]
 fn repair_is_suggested_for_a_damaged_meta() {
+    if skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     archives::unpack("dkron-single", dir.path());
     let node = dir.path().join("dkron-single");

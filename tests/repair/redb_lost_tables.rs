@@ -126,6 +126,9 @@ fn logs_are_recovered_if_the_only_table_list_page_is_lost() {
 
 #[test]
 fn without_a_table_list_the_only_log_of_a_closed_file_keeps_its_name_and_vote() {
+    if support::skip_if_quick() {
+        return;
+    }
     let names =
         ["real-tatara-full", "real-mocra-purged", "real-rivven-purged", "real-nodedb-purged"];
     for name in names {
@@ -144,6 +147,9 @@ fn without_a_table_list_the_only_log_of_a_closed_file_keeps_its_name_and_vote() 
 /// Without its root page, a log's other pages are unreachable, and each looks like a tree root.
 #[test]
 fn a_single_log_that_lost_its_root_page_is_still_recovered_as_one_log() {
+    if support::skip_if_quick() {
+        return;
+    }
     for name in ["real-tatara-full", "real-mocra-purged", "real-zlayer-full", "real-rivven-purged"]
     {
         let from = support::redb("redb-real", name);
@@ -360,6 +366,9 @@ fn append_to_groups(path: &Path) -> redb::Database {
 
 #[test]
 fn logs_are_recovered_even_if_every_table_name_is_lost() {
+    if support::skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("none.redb");
     write_groups(&path);

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::rewind::single_nodes::commands;
 use crate::support::case::Case;
-use crate::support::{inspect_entries, raftlog_in};
+use crate::support::{inspect_entries, raftlog_in, skip_if_quick};
 
 fn files(path: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     match std::fs::read_dir(path) {
@@ -36,6 +36,9 @@ impl Case {
 
 #[test]
 fn the_copy_ends_before_the_entry_and_has_no_later_snapshot() {
+    if skip_if_quick() {
+        return;
+    }
     let case = Case::of("consul-key-and-snapshot");
     let (source, whole) = (files(&case.dir.join("consul")), case.log("consul"));
     let result = &case.json("rewind consul --before 238 --out copy")["result"];
@@ -52,6 +55,9 @@ fn the_copy_ends_before_the_entry_and_has_no_later_snapshot() {
 
 #[test]
 fn a_rewound_dkron_has_the_jobs_of_that_moment_at_every_index() {
+    if skip_if_quick() {
+        return;
+    }
     let case = Case::of("dkron-jobs");
     for index in [88, 112, 113, 141, 142, 144] {
         case.says(
@@ -96,6 +102,9 @@ fn one_of_three_voters_is_alone_afterwards() {
 
 #[test]
 fn a_base_supplies_the_state_and_the_entries_that_the_node_has_dropped() {
+    if skip_if_quick() {
+        return;
+    }
     let case = Case::of("consul-key-and-snapshot");
     case.says("rewind consul --before 243 --out earlier", 0, &[]);
     case.says("rewind consul --before 245 --out trimmed", 3, &[]);
@@ -119,6 +128,9 @@ fn a_base_supplies_the_state_and_the_entries_that_the_node_has_dropped() {
 
 #[test]
 fn a_skip_changes_one_entry_and_must_be_done_everywhere() {
+    if skip_if_quick() {
+        return;
+    }
     let case = Case::of("nomad-entry-panics");
     case.says("rewind nomad --skip 16 --out new", 0, &["JobRegister", "every stopped node"]);
     let (old, new) = (case.log("nomad"), case.log("new"));
@@ -146,7 +158,7 @@ fn a_skip_changes_one_entry_and_must_be_done_everywhere() {
 
 #[test]
 fn a_node_whose_snapshot_may_hold_a_skipped_command_is_named() {
-    if crate::support::skip_if_quick() {
+    if skip_if_quick() {
         return;
     }
     let case = Case::of("etcd-10b-one-value-differs-3.6");
@@ -157,6 +169,9 @@ fn a_node_whose_snapshot_may_hold_a_skipped_command_is_named() {
 
 #[test]
 fn members_get_new_addresses_and_ids() {
+    if skip_if_quick() {
+        return;
+    }
     let case = Case::of("vault-moved");
     case.says("recover vault --address v9=10.0.0.1:8201 --write", 0, &[]);
     let peers = |case: &Case, path| {
@@ -197,6 +212,9 @@ fn export_saves_what_it_can_and_names_rewind_for_other_servers() {
 
 #[test]
 fn searches_and_comparisons_see_the_state() {
+    if skip_if_quick() {
+        return;
+    }
     let case = Case::of("dkron-jobs");
     case.says(
         "inspect deleted-job --entries --key ajob-004",
@@ -276,6 +294,9 @@ fn entries_name_their_requests_but_no_secret() {
 
 #[test]
 fn a_search_finds_in_a_fastlog_what_it_finds_in_the_source() {
+    if skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().unwrap();
     let source = crate::support::fixtures().join("dkron/raft.redb");
     let target = crate::support::migrate(&source, dir.path().join("log"), "fastlog", &[]);

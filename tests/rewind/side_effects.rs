@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 
 use crate::rewind::single_nodes::commands;
 use crate::support::case::Case;
+use crate::support::skip_if_quick;
 
 impl Case {
     fn indexes(&self, command: &str) -> Vec<u64> {
@@ -200,6 +201,9 @@ fn keys_of_the_v2_api_are_never_dropped_in_silence() {
 
 #[test]
 fn a_list_that_is_left_out_when_empty_is_not_required_by_the_schema() {
+    if skip_if_quick() {
+        return;
+    }
     for (fixture, command, rest) in [
         ("etcd-v2", "rewind", "n1 --before 68 --base base.snap --dry-run"),
         ("etcd-store-ahead", "recover", "n1"),
@@ -265,6 +269,9 @@ fn the_step_that_lists_what_is_left_out_works() {
 
 #[test]
 fn recover_takes_only_addresses_that_can_be_dialled() {
+    if skip_if_quick() {
+        return;
+    }
     let case = Case::of("dkron-jobs");
     let all = "recover busy-cluster/n1 busy-cluster/n2 busy-cluster/n3";
     for wrong in
@@ -287,6 +294,9 @@ fn recover_takes_only_addresses_that_can_be_dialled() {
 
 #[test]
 fn the_beginning_of_a_deletion_is_pointed_out() {
+    if skip_if_quick() {
+        return;
+    }
     let case = Case::of("kubernetes-namespace");
     let cuts =
         [114, 115, 140, 157, 158].map(|cut| case.better_cut(&format!("member1 --before {cut}")));
@@ -311,6 +321,9 @@ fn the_beginning_of_a_deletion_is_pointed_out() {
 
 #[test]
 fn an_only_member_is_told_its_ways_out() {
+    if skip_if_quick() {
+        return;
+    }
     let case = Case::of("etcd-history");
     case.refuses("member1 --before 527", "at revision 518");
     case.refuses("member1 --before 522", "at revision 517");
@@ -329,6 +342,9 @@ fn an_only_member_is_told_its_ways_out() {
 
 #[test]
 fn a_skip_that_leaves_a_key_with_its_session_or_lease_is_refused() {
+    if skip_if_quick() {
+        return;
+    }
     let case = Case::of("consul-sessions");
     case.refuses("n1 --skip 67", "entry 68, entry 69");
     case.refuses("n1 --skip 63", "entry 64");
@@ -349,6 +365,9 @@ fn run_step(case: &Case, report: &Value, word: &str, mock: &str) -> (i32, String
 
 #[test]
 fn the_steps_of_etcd_fail_with_the_cluster_and_name_leased_keys() {
+    if skip_if_quick() {
+        return;
+    }
     let run = |case: &Case, report: &Value, (variable, value): (&str, &str), answer| {
         let step = commands(report).into_iter().find(|it| it.contains(variable)).unwrap();
         run_with_etcd(case, &format!("{variable}={value}; {step}"), answer)

@@ -4,7 +4,7 @@
 use std::fs;
 
 use super::{Cluster, Create, NODES};
-use crate::support::{self, raftlog, result_of, run_json, succeed, text};
+use crate::support::{self, raftlog, result_of, run_json, skip_if_quick, succeed, text};
 
 type Variables<'v> = &'v [(&'v str, &'v str)];
 
@@ -30,6 +30,9 @@ fn refused(
 
 #[test]
 fn wrong_arguments_stop_no_server() {
+    if skip_if_quick() {
+        return;
+    }
     let cluster = Cluster::redb();
     let refused = |steps: &[&str], variables: Variables<'_>, code| {
         refused(&cluster, "redb-to-fastlog", steps, variables, code)
@@ -65,6 +68,9 @@ fn wrong_arguments_stop_no_server() {
 
 #[test]
 fn a_log_is_not_put_where_its_server_does_not_look() {
+    if skip_if_quick() {
+        return;
+    }
     let cluster = Cluster::consul();
     refused(&cluster, "redb-to-fastlog", &["freeze"], &[], 10);
     let err = refused(&cluster, "consul-wal", &[], &[("NEW_LOG", "raft/wall")], 2);
@@ -96,6 +102,9 @@ fn a_script_answers_help_without_any_setting() {
 
 #[test]
 fn the_backup_step_names_its_archives() {
+    if skip_if_quick() {
+        return;
+    }
     let cluster = Cluster::redb();
     let (_, err) = cluster.succeed("redb-to-fastlog", &["backup", "backup"]);
     let backups = cluster.temp.path().join("backups");
@@ -119,6 +128,9 @@ fn a_new_directory_for_backups_is_synced() {
 
 #[test]
 fn switch_refuses_a_log_that_changed_since_it_was_converted() {
+    if skip_if_quick() {
+        return;
+    }
     let cluster = Cluster::dkron();
     let before = cluster.files();
     cluster.succeed("dkron-fastlog", &["convert"]);
@@ -136,12 +148,15 @@ fn switch_refuses_a_log_that_changed_since_it_was_converted() {
 
 #[test]
 fn the_old_log_of_a_switch_is_no_warning() {
+    if skip_if_quick() {
+        return;
+    }
     let procedures: [(Create, &str); 3] = [
         (Cluster::redb, "redb-to-fastlog"),
         (Cluster::consul, "consul-wal"),
         (Cluster::dkron, "dkron-fastlog"),
     ];
-    for (create, name) in procedures.into_iter().take(support::quick_or_ci(1, 3)) {
+    for (create, name) in procedures {
         for is_released in [false, true] {
             let cluster = create();
             let (data, archive) = (cluster.data("n1"), cluster.temp.path().join("now.tar.gz"));

@@ -12,6 +12,9 @@ use crate::support::{ci_or_deep, expect_exit, succeed, text};
 
 #[test]
 fn three_nodes_are_converted_and_a_second_run_changes_nothing() {
+    if support::skip_if_quick() {
+        return;
+    }
     let cluster = Cluster::dkron();
     let (_, err) = cluster.succeed("dkron-fastlog", &[]);
     assert!(err.ends_with(&format!("done: {}\n", STEPS.join(" "))), "{err}");
@@ -130,6 +133,9 @@ fn a_rollback_keeps_what_was_written_to_the_new_logs() {
 
 #[test]
 fn a_rollback_converts_back_if_the_old_log_was_damaged_since() {
+    if support::skip_if_quick() {
+        return;
+    }
     let cluster = Cluster::dkron();
     cluster.succeed("dkron-fastlog", &["convert", "switch"]);
     let mut old = fs::read(cluster.kept("n1")).expect("old log");

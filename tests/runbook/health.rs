@@ -7,6 +7,7 @@ use std::process::Command;
 
 use super::{Cluster, Create, NODES};
 use crate::support::lock::ServerLock;
+use crate::support::skip_if_quick;
 
 #[test]
 fn without_an_api_a_server_is_healthy_if_it_locks_its_log() {
@@ -30,6 +31,9 @@ fn without_an_api_a_server_is_healthy_if_it_locks_its_log() {
 
 #[test]
 fn a_server_that_has_its_log_open_is_noticed_even_if_it_holds_no_lock() {
+    if skip_if_quick() {
+        return;
+    }
     let cluster = Cluster::dkron();
     cluster.succeed("dkron-fastlog", &["convert", "switch"]);
     let servers = NODES.map(|node| {
@@ -72,7 +76,7 @@ fn start_fake_api(answer: &'static str) -> String {
 
 #[test]
 fn a_server_is_healthy_if_its_api_names_a_leader_and_it_has_applied_its_log() {
-    if crate::support::skip_if_quick() {
+    if skip_if_quick() {
         return;
     }
     let nomad = |leader: &str, applied: u64| {
@@ -111,6 +115,9 @@ fn a_server_is_healthy_if_its_api_names_a_leader_and_it_has_applied_its_log() {
 
 #[test]
 fn the_script_says_what_to_do_if_dkron_lists_no_jobs() {
+    if skip_if_quick() {
+        return;
+    }
     let cluster = Cluster::dkron();
     let address = start_fake_api("[]");
     let run = |step: &str, address: &str, health: &str| {
@@ -137,7 +144,7 @@ fn the_script_says_what_to_do_if_dkron_lists_no_jobs() {
 
 #[test]
 fn plan_checks_settings_and_running_servers() {
-    if crate::support::skip_if_quick() {
+    if skip_if_quick() {
         return;
     }
     let cluster = Cluster::dkron();

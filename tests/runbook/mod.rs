@@ -255,7 +255,7 @@ impl Cluster {
     fn inject(&self, part: &str, fault: &str) -> Option<Injection> {
         let probe = std::process::Command::new("strace").args(["-o", "/dev/null", "true"]).output();
         if !probe.is_ok_and(|it| it.status.success()) {
-            skipped_tests::skip("strace cannot be used");
+            skipped_tests::skip("strace is not installed, or may not trace a process");
             return None;
         }
         let shim = self.temp.path().join("shims/raftlog");

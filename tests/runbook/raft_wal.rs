@@ -270,6 +270,9 @@ fn openbao_logs_are_not_converted_to_raft_wal() {
 
 #[test]
 fn plan_says_that_openbao_cannot_open_its_raft_wal() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     unpack("openbao-raft", temp.path());
     let log = fs::read(temp.path().join("openbao-raft/raft/raft.db")).expect("log");

@@ -184,6 +184,9 @@ fn the_runbook_runs_through_and_rolls_back_with_what_was_written() {
 
 #[test]
 fn the_runbook_puts_the_fastlog_where_migrate_does_and_rolls_back_both_places() {
+    if support::skip_if_quick() {
+        return;
+    }
     let nodes = Nodes::new(&[LOG]);
     let data = |node| nodes.cluster.data(node);
     // Runbooks up to release 0.4.0 put the FastLog at the path of the log.

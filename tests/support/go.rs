@@ -2,7 +2,7 @@
 //! format's own library.
 //!
 //! The programs need Go and the modules in their `go.sum`. If anything is missing, or at the
-//! `quick` test level, a test prints "skipped" and passes. The etcd program is a separate module,
+//! `quick` test level, a test is skipped. The etcd program is a separate module,
 //! so that etcd's dependency versions do not affect the other libraries.
 #![allow(clippy::print_stderr)]
 

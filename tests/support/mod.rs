@@ -76,7 +76,7 @@ pub fn level() -> Level {
     }
 }
 
-/// Whether to skip a slow test, because the level is `quick`. If so, prints a note on stderr.
+/// Whether to skip a slow test, because the level is `quick`. If so, records that for the count.
 pub fn skip_if_quick() -> bool {
     let skip = level() == Level::Quick;
     if skip {

@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::{Value, json};
 
 use crate::support::case::Case;
-use crate::support::problem_codes;
+use crate::support::{problem_codes, skip_if_quick};
 
 const CONSUL: &str = "raft/raft.db";
 const NOMAD: &str = "server/raft/raft.db";
@@ -47,6 +47,9 @@ fn assert_found(case: &Case, entry: (&str, u64), changes: &[(&[u8], usize, u8, &
 
 #[test]
 fn a_changed_request_of_consul_is_found() {
+    if skip_if_quick() {
+        return;
+    }
     assert_found(
         &Case::of("keyring-consul"),
         (CONSUL, 20),
@@ -84,7 +87,7 @@ fn a_changed_session_of_consul_is_found() {
 
 #[test]
 fn a_changed_acl_of_consul_is_found() {
-    if crate::support::skip_if_quick() {
+    if skip_if_quick() {
         return;
     }
     // Later entries are large, and would slow each check down.

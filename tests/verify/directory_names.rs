@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::{Value, json};
 
 use crate::support::case::Case;
-use crate::support::{findings, names_in, quick_or_ci, raftlog_in};
+use crate::support::{findings, names_in, quick_or_ci, raftlog_in, skip_if_quick};
 
 /// Each fixture, and the data directory in it.
 const NODES: [(&str, &str); 18] = [
@@ -63,7 +63,7 @@ fn rename(case: &Case, from: &str, to: &str) {
 
 fn assert_same_under_every_name(case: &Case, node: &str) {
     let expected = answers(case, node);
-    for (number, name) in NAMES.split(' ').take(quick_or_ci(3, usize::MAX)).enumerate() {
+    for (number, name) in NAMES.split(' ').enumerate() {
         let path = format!("{number}/{name}");
         rename(case, node, &path);
         assert_eq!(answers(case, &path), expected, "{node} as {name}");
@@ -73,6 +73,9 @@ fn assert_same_under_every_name(case: &Case, node: &str) {
 
 #[test]
 fn renaming_a_data_directory_changes_no_answer() {
+    if skip_if_quick() {
+        return;
+    }
     for (fixture, node) in NODES {
         assert_same_under_every_name(&Case::at(fixture), node);
     }
@@ -80,6 +83,9 @@ fn renaming_a_data_directory_changes_no_answer() {
 
 #[test]
 fn files_that_other_servers_have_do_not_make_the_name_count() {
+    if skip_if_quick() {
+        return;
+    }
     let case = Case::of("vault-moved");
     fs::write(case.dir.join("vault/node-id"), "n1").unwrap();
     for folder in ["vault/snapshots", "vault/snap"] {
@@ -90,6 +96,9 @@ fn files_that_other_servers_have_do_not_make_the_name_count() {
 
 #[test]
 fn a_redb_log_may_have_the_name_of_a_boltdb_log() {
+    if skip_if_quick() {
+        return;
+    }
     let case = Case::at("embedding/4-log-and-sm");
     rename(&case, "n1/log.redb", "n1/raft.db");
     fs::create_dir(case.dir.join("n1/snap")).unwrap();

@@ -7,7 +7,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use serde_json::{Value, json};
 
 use crate::support::case::Case;
-use crate::support::problem_codes;
+use crate::support::{problem_codes, skip_if_quick};
 
 /// The node `name`, with room beside it for what a remedy moves away.
 fn beside(name: &str) -> Case {
@@ -138,6 +138,9 @@ fn an_unusable_snapshot_beyond_the_log_is_evidence_of_a_loss() {
 
 #[test]
 fn what_a_repair_makes_whole_is_not_sent_to_a_backup() {
+    if skip_if_quick() {
+        return;
+    }
     for (node, verdict) in [
         ("rsync-wal", "no unknown repair nothing"),
         ("rsync-wal-empty", "no no repair nothing"),
@@ -154,6 +157,9 @@ fn what_a_repair_makes_whole_is_not_sent_to_a_backup() {
 
 #[test]
 fn a_copy_with_a_hole_starts_on_its_state_file() {
+    if skip_if_quick() {
+        return;
+    }
     let case = beside("rsync-bolt");
     let remedy = case.start("rsync-bolt")["remedy"].take();
     assert_eq!(json!([remedy["name"], remedy["lost"][0]["first"]]), json!(["rebuild", 380]));
@@ -192,6 +198,9 @@ fn a_list_of_segments_needs_its_freelist_too() {
 
 #[test]
 fn a_file_that_stops_the_server_is_moved_away() {
+    if skip_if_quick() {
+        return;
+    }
     const KEYS: &str = r#"["AAAAAAAAAAAAAAAAAAAAAB=="]"#;
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs();
     let seen = json!({"last_seen_unix": now}).to_string();
@@ -282,6 +291,9 @@ const META: &str = "value-nomad/server/raft/snapshots/2-120-1798375089136/meta.j
 
 #[test]
 fn a_changed_meta_json_is_corrected() {
+    if skip_if_quick() {
+        return;
+    }
     let case = beside("value-nomad");
     let read = || fs::read_to_string(case.dir.join(META)).unwrap();
     let good = read();
@@ -321,6 +333,9 @@ fn meta_json_is_decoded_as_in_go() {
 
 #[test]
 fn vault_needs_its_bucket_of_values_and_its_members() {
+    if skip_if_quick() {
+        return;
+    }
     let case = Case::of("vault-writes");
     spoil(&case, "good/vault.db", b"data");
     error(&case, "good", "R109");
@@ -334,6 +349,9 @@ fn vault_needs_its_bucket_of_values_and_its_members() {
 
 #[test]
 fn damage_to_applied_entries_stops_vault_only_if_it_takes_the_end_of_the_log() {
+    if skip_if_quick() {
+        return;
+    }
     let case = Case::of("vault-writes");
     spoil(&case, "good/raft/raft.db", b"\xa5Index\x14");
     error(&case, "good", "R122");
@@ -356,6 +374,9 @@ fn damage_to_applied_entries_stops_vault_only_if_it_takes_the_end_of_the_log() {
 
 #[test]
 fn an_only_member_without_its_id_is_never_elected() {
+    if skip_if_quick() {
+        return;
+    }
     for (name, file, without_file) in
         [("value-nomad", "server/node-id", "no"), ("vault-wal", "node-id", "unknown")]
     {
@@ -372,9 +393,12 @@ fn an_only_member_without_its_id_is_never_elected() {
 
 #[test]
 fn a_vault_without_its_log_must_still_open_its_other_files() {
+    if skip_if_quick() {
+        return;
+    }
     let case = Case::of("vault-writes");
     if case.dir.metadata().unwrap().uid() != 0 {
-        return skipped_tests::skip("only root can give files away");
+        return skipped_tests::skip("only root can change the owner of a file");
     }
     case.remove("good/raft/raft.db");
     assert_eq!(case.start("good")["answer"], "yes");
@@ -390,6 +414,9 @@ fn a_vault_without_its_log_must_still_open_its_other_files() {
 
 #[test]
 fn a_log_or_a_snapshot_of_another_cluster_is_named() {
+    if skip_if_quick() {
+        return;
+    }
     let (case, other) = (Case::of("only-voters"), Case::of("keyring-consul"));
     let take = |file: &str| fs::copy(other.dir.join(file), case.dir.join("consul").join(file));
     let name = "2-16-1798448239464";
@@ -483,6 +510,9 @@ fn snapshots_are_not_moved_away_if_the_log_may_lack_entries() {
 
 #[test]
 fn other_faults_beside_a_foreign_snapshot_keep_their_remedies() {
+    if skip_if_quick() {
+        return;
+    }
     let case = with_foreign_snapshot();
     write(&case, "consul/serf/local.keyring", "[]");
     assert_eq!(case.verdict("consul"), "no no keep-one nothing");

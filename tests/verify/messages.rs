@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 
 use crate::support::case::Case;
-use crate::support::{dumps, names_in, quick_or_ci, raftlog_in};
+use crate::support::{dumps, names_in, quick_or_ci, raftlog_in, skip_if_quick};
 
 fn list(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
@@ -115,6 +115,9 @@ fn each_of_several_nodes_keeps_its_precaution_and_its_steps() {
 
 #[test]
 fn an_error_about_a_redb_table_names_the_table_and_the_encoding() {
+    if skip_if_quick() {
+        return;
+    }
     let case = Case::of("redb-home-made");
     for (flags, wanted) in [
         ("bincode.redb --redb-codec raft-log", "the encoding raft-log (hashicorp/raft's Log"),

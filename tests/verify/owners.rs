@@ -3,10 +3,13 @@
 use std::os::unix::fs::{MetadataExt, chown};
 
 use crate::support::case::Case;
-use crate::support::{findings, paste_change, run_printed};
+use crate::support::{findings, paste_change, run_printed, skip_if_quick};
 
 #[test]
 fn files_that_all_belong_to_root_are_noted_with_a_chown() {
+    if skip_if_quick() {
+        return;
+    }
     for (fixture, node, file) in [
         ("boltdb/dkron-single", "dkron-single", "raft/raft.db"),
         ("boltdb/cases/vault-moved", "vault-moved/vault", "raft/snapshots"),
@@ -16,7 +19,7 @@ fn files_that_all_belong_to_root_are_noted_with_a_chown() {
         let case = Case::at(fixture);
         let owner = || case.dir.join(node).join(file).metadata().unwrap().uid();
         if owner() != 0 {
-            return skipped_tests::skip("only root can give files away");
+            return skipped_tests::skip("only root can change the owner of a file");
         }
         chown(case.dir.join(node), Some(4711), Some(4711)).unwrap();
         let verify = format!("verify {node}");
@@ -35,7 +38,7 @@ fn the_chown_includes_a_closed_folder_beside_the_log() {
     let case = Case::at("boltdb/cases/consul-small");
     let node = case.dir.join("consul-small/node");
     if node.metadata().unwrap().uid() != 0 {
-        return skipped_tests::skip("only root can give files away");
+        return skipped_tests::skip("only root can change the owner of a file");
     }
     assert_eq!(run_printed(&node, "mkdir -p serf && chmod 700 serf && chown 4711 .").0, 0);
     assert_eq!(run_printed(&node, "raftlog repair . --in-place --remedy chown").0, 0);

@@ -1,9 +1,9 @@
 //! The file that a conversion to FastLog has given to the state machine.
 
 use crate::support::archives::unpack;
-use crate::support::fixtures;
 use crate::support::lock::ServerLock;
 use crate::support::scripts::Shell;
+use crate::support::{fixtures, skip_if_quick};
 
 /// A node `v` with a purged log in `v/raft`, whose state machine was moved to `state`.
 fn split_to(state: &str) -> Shell {
@@ -16,6 +16,9 @@ fn split_to(state: &str) -> Shell {
 
 #[test]
 fn the_old_files_are_kept_while_the_state_machine_is_damaged_or_missing() {
+    if skip_if_quick() {
+        return;
+    }
     for state in ["v/raft/state.redb", "v/state.redb", "v/sm/kv", "disk/state.redb"] {
         let shell = split_to(state);
         shell.run(0, &format!("raftlog verify v && cp {state} intact"));
@@ -32,6 +35,9 @@ fn the_old_files_are_kept_while_the_state_machine_is_damaged_or_missing() {
 
 #[test]
 fn a_damaged_page_is_found_without_the_journal_and_in_a_backup() {
+    if skip_if_quick() {
+        return;
+    }
     let shell = split_to("v/state.redb");
     shell.run(0, "raftlog discard v && sed -i s/last_applied/last_Applied/g v/state.redb");
     shell.says(1, "raftlog verify v --before-start", "R118");
@@ -46,6 +52,9 @@ fn a_damaged_page_is_found_without_the_journal_and_in_a_backup() {
 
 #[test]
 fn a_backup_says_that_it_lacks_the_state_machine() {
+    if skip_if_quick() {
+        return;
+    }
     let shell = split_to("v/state.redb");
     shell.run(0, "raftlog backup v whole.tar && raftlog verify whole.tar");
     for source in ["v --exclude state.redb", "v/raft", "v/raft --live"] {
@@ -58,6 +67,9 @@ fn a_backup_says_that_it_lacks_the_state_machine() {
 
 #[test]
 fn a_renamed_state_machine_is_recognised_by_its_tables() {
+    if skip_if_quick() {
+        return;
+    }
     let shell = split_to("v/state.redb");
     shell.run(0, "mv v/state.redb v/kv.db && raftlog verify v && raftlog backup v b.tar");
     // An old copy of the shared file has these tables too.
@@ -70,6 +82,9 @@ fn a_renamed_state_machine_is_recognised_by_its_tables() {
 
 #[test]
 fn a_copy_does_not_pass_for_the_state_machine_of_a_running_application() {
+    if skip_if_quick() {
+        return;
+    }
     let shell = split_to("v/state.redb");
     let _application = ServerLock::on(shell.path("v/raft/log.redb.fastlog/anchor.fastlog"));
     shell.run(11, "raftlog verify v");
@@ -80,6 +95,9 @@ fn a_copy_does_not_pass_for_the_state_machine_of_a_running_application() {
 
 #[test]
 fn each_log_in_a_backup_needs_its_own_state_machine() {
+    if skip_if_quick() {
+        return;
+    }
     let shell = split_to("v/raft/state.redb");
     shell
         .run(0, "raftlog discard v && mv v/raft v/g1 && cp -a v/g1 v/g2 && raftlog backup v b.tar");
@@ -100,6 +118,9 @@ fn another_file_with_the_name_of_the_state_machine_is_no_fault() {
 
 #[test]
 fn the_copy_of_a_node_neither_checks_nor_takes_the_state_machine_of_the_original() {
+    if skip_if_quick() {
+        return;
+    }
     let shell = Shell::new();
     unpack("1-shared-file", shell.0.path());
     shell.run(0, "mkdir -p v/log v/sm && cp n1/log.redb v/log");
@@ -115,6 +136,9 @@ fn the_copy_of_a_node_neither_checks_nor_takes_the_state_machine_of_the_original
 
 #[test]
 fn a_damaged_state_machine_is_noticed_while_the_application_runs() {
+    if skip_if_quick() {
+        return;
+    }
     for state in ["v/state.redb", "disk/state.redb"] {
         let shell = split_to(state);
         shell.run(0, &format!("sed s/last_applied/last_Applied/g {state} > damaged"));
@@ -129,6 +153,9 @@ fn a_damaged_state_machine_is_noticed_while_the_application_runs() {
 
 #[test]
 fn the_rollback_of_a_copy_inside_the_node_leaves_its_state_machine() {
+    if skip_if_quick() {
+        return;
+    }
     for copy in ["v/raft/trial.fastlog", "v/trial.fastlog", "v/sm/log.redb.fastlog"] {
         let shell = split_to("v/raft/state.redb");
         shell.run(0, &format!("cp -a v/raft before && cp -a v/raft/log.redb.fastlog {copy}"));
@@ -142,6 +169,9 @@ fn the_rollback_of_a_copy_inside_the_node_leaves_its_state_machine() {
 
 #[test]
 fn a_copy_does_not_retire_a_state_machine_on_another_disk_after_the_original_has_moved() {
+    if skip_if_quick() {
+        return;
+    }
     let shell = split_to("disk/state.redb");
     shell.run(0, "raftlog discard v && cp -a v c && mv v moved");
     shell.run(0, "raftlog migrate c --to redb --in-place --other-tables-from disk/state.redb");
@@ -160,6 +190,9 @@ fn with_link(log: &str, paths: &str) -> Shell {
 
 #[test]
 fn a_fastlog_or_a_state_machine_behind_a_link_is_backed_up_and_restored() {
+    if skip_if_quick() {
+        return;
+    }
     let shell = with_link("v/log.redb", "v/link/fl --other-tables-to v/state.redb");
     shell.run(0, "raftlog backup v b.tar && raftlog restore b.tar new && raftlog verify new");
 
@@ -170,6 +203,9 @@ fn a_fastlog_or_a_state_machine_behind_a_link_is_backed_up_and_restored() {
 
 #[test]
 fn a_rollback_frees_the_path_of_a_fastlog_on_another_disk() {
+    if skip_if_quick() {
+        return;
+    }
     let shell = with_link("v/log.redb", "disk/fl --other-tables-to v/state.redb");
     shell.run(0, "rm v/link && cp -a v c");
     shell.run(12, "raftlog migrate c --to redb --in-place --other-tables-from c/state.redb");
@@ -180,6 +216,9 @@ fn a_rollback_frees_the_path_of_a_fastlog_on_another_disk() {
 
 #[test]
 fn a_copy_does_not_change_the_original_through_a_link() {
+    if skip_if_quick() {
+        return;
+    }
     let shell = Shell::new();
     unpack("1-shared-file", shell.0.path());
     shell.run(0, "mkdir v disk && ln -s $PWD/disk v/raft && cp n1/log.redb disk");

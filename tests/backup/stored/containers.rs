@@ -9,7 +9,7 @@ use zip::CompressionMethod::{self, Deflated, Stored};
 use zip::write::SimpleFileOptions;
 
 use super::{Case, node, shell};
-use crate::support::{findings, names_in, problem_codes, quick_or_ci};
+use crate::support::{findings, names_in, problem_codes, quick_or_ci, skip_if_quick};
 
 fn zipped(method: CompressionMethod, files: &[(&str, &[u8])]) -> Vec<u8> {
     let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
@@ -90,6 +90,9 @@ fn the_containers_of_other_programs_are_read() {
 
 #[test]
 fn damage_that_the_hash_hides_is_found_in_every_container_and_in_a_pipe() {
+    if skip_if_quick() {
+        return;
+    }
     let (case, mut snapshot) = etcd();
     snapshot.truncate(snapshot.len() - 32);
     // A page of keys that was lost before the snapshot was saved.
@@ -108,6 +111,9 @@ fn damage_that_the_hash_hides_is_found_in_every_container_and_in_a_pipe() {
 
 #[test]
 fn a_cut_or_damaged_container_is_an_error() {
+    if skip_if_quick() {
+        return;
+    }
     let (case, snapshot) = etcd();
     for mut container in containers(&snapshot) {
         let middle = container.len() / 2;
@@ -124,6 +130,9 @@ fn a_cut_or_damaged_container_is_an_error() {
 
 #[test]
 fn a_database_that_cannot_be_opened_gets_no_step_inside_its_container() {
+    if skip_if_quick() {
+        return;
+    }
     let (case, snapshot) = etcd();
     let node = Case::of("etcd-store-damaged");
     let wiped = [&[0; 9_000][..], &snapshot[9_000..]].concat();
@@ -163,6 +172,9 @@ fn serves_as_base(fixture: &str, snapshot: &str, rewind: &str) {
 
 #[test]
 fn a_kept_snapshot_of_etcd_serves_as_a_base() {
+    if skip_if_quick() {
+        return;
+    }
     serves_as_base("etcd-store-damaged", "night.db", "member1 --before 777");
 }
 

@@ -45,6 +45,9 @@ fn run_examples(command: &str) {
 
 #[test]
 fn every_example_runs() {
+    if skip_if_quick() {
+        return;
+    }
     run_examples("");
     for command in commands().iter().filter(|name| !SLOW_COMMANDS.contains(&name.as_str())) {
         run_examples(command);

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::{json, run};
 use crate::support::case::Case;
 use crate::support::scripts::Shell;
-use crate::support::{archives, raftlog_in, text};
+use crate::support::{archives, raftlog_in, skip_if_quick, text};
 
 /// So few crashes that they show no loss.
 const TINY: &str = "--steps 2 --states 1 --points 1 --no-faults --jobs none";
@@ -32,6 +32,9 @@ fn unpacked(name: &str) -> (tempfile::TempDir, String) {
 
 #[test]
 fn the_rows_do_not_depend_on_the_crashes_that_were_tried() {
+    if skip_if_quick() {
+        return;
+    }
     let fastlog = answer("");
     assert_eq!(column(&fastlog, "durability"), [1, 0, -1].repeat(3));
     assert_eq!(column(&fastlog, "may_vote_twice"), [false, false, true].repeat(3));
@@ -46,6 +49,9 @@ fn the_rows_do_not_depend_on_the_crashes_that_were_tried() {
 
 #[test]
 fn the_rows_do_not_depend_on_the_seed_or_the_steps() {
+    if skip_if_quick() {
+        return;
+    }
     let rows = |flags: &str| {
         let [first, others @ ..] = ["--steps 2", "--steps 60", "--steps 60 --seed 1"].map(|work| {
             let few = "--disk hdd --states 1 --points 1 --no-faults --jobs none";
@@ -74,6 +80,9 @@ fn the_short_help_has_the_flags_of_the_usual_questions() {
 
 #[test]
 fn the_busiest_second_is_held_against_every_level() {
+    if skip_if_quick() {
+        return;
+    }
     let (temp, node) = unpacked("dkron-single");
     let page = temp.path().join("page.html");
     let on_hdd = answer(&format!("{node} --engine fastlog --disk hdd --report {}", text(&page)));
@@ -94,6 +103,9 @@ fn the_busiest_second_is_held_against_every_level() {
 
 #[test]
 fn a_log_without_append_times_says_so() {
+    if skip_if_quick() {
+        return;
+    }
     let (_temp, node) = unpacked("node-file");
     let answer = answer(&node);
     assert!(column(&answer, "times_busiest_second").iter().all(Value::is_null));
@@ -102,6 +114,9 @@ fn a_log_without_append_times_says_so() {
 
 #[test]
 fn a_dkron_operator_is_led_to_the_engine_that_dkron_can_use() {
+    if skip_if_quick() {
+        return;
+    }
     let (_temp, node) = unpacked("dkron-single");
     let on_fastlog = format!("{node} --engine fastlog");
     for (flags, levels) in
@@ -121,6 +136,9 @@ fn a_dkron_operator_is_led_to_the_engine_that_dkron_can_use() {
 
 #[test]
 fn a_dkron_directory_gets_one_table_for_the_engine_that_dkron_can_use() {
+    if skip_if_quick() {
+        return;
+    }
     let (_temp, node) = unpacked("dkron-single");
     let (code, out, err) = run(&format!("simulate {node} --progress never"));
     let lines: Vec<&str> = out.lines().collect();
@@ -134,6 +152,9 @@ fn a_dkron_directory_gets_one_table_for_the_engine_that_dkron_can_use() {
 
 #[test]
 fn the_defects_of_raft_fastlog_fail_only_a_run_that_asks_for_a_test() {
+    if skip_if_quick() {
+        return;
+    }
     let (_temp, node) = unpacked("dkron-single");
     let small = format!("simulate {node} --points 6 --states 4 --durability 1 --no-faults");
     for (flags, engine, code) in [
@@ -160,6 +181,9 @@ fn a_log_in_raft_fastlog_leads_to_its_conversion() {
 
 #[test]
 fn a_server_that_can_use_neither_engine_is_told_that_the_table_does_not_apply() {
+    if skip_if_quick() {
+        return;
+    }
     for (fixture, node, server) in [
         ("boltdb/nomad-bolt", "nomad-bolt", "Nomad"),
         ("etcd/etcd34-basic", "etcd34-basic", "etcd"),
@@ -202,6 +226,9 @@ fn every_way_to_raft_fastlog_names_its_risk() {
 
 #[test]
 fn a_measured_disk_gives_every_level_a_real_figure() {
+    if skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("a directory");
     let dir = temp.path().canonicalize().expect("a path");
     for (engine, callers) in [("fastlog", 8), ("raft-fastlog", 1)] {
@@ -224,6 +251,9 @@ fn a_measured_disk_gives_every_level_a_real_figure() {
 
 #[test]
 fn the_table_alone_takes_a_short_run_and_says_so() {
+    if skip_if_quick() {
+        return;
+    }
     let (code, out, _) = run("simulate --durability 1 --strategy disk-first");
     let crashes =
         out.split(" simulated").next().and_then(|it| it.rsplit(' ').next()?.parse::<u64>().ok());
@@ -232,6 +262,9 @@ fn the_table_alone_takes_a_short_run_and_says_so() {
 
 #[test]
 fn a_directory_is_measured_and_held_against_the_disk_of_the_log() {
+    if skip_if_quick() {
+        return;
+    }
     let (temp, node) = unpacked("dkron-single");
     let Ok(elsewhere) = tempfile::tempdir_in("/dev/shm") else {
         return skipped_tests::skip("there is no /dev/shm here");

@@ -11,6 +11,9 @@ use crate::support;
 
 #[test]
 fn each_level_has_a_row_and_one_sentence_recommends_a_level() {
+    if support::skip_if_quick() {
+        return;
+    }
     let small = format!("{SMALL} --no-faults --jobs none");
     let log = support::fixtures().join("dkron/raft.redb");
     let (code, stdout, stderr) = run(&format!("{small} {}", log.display()));
@@ -56,6 +59,9 @@ fn each_level_has_a_row_and_one_sentence_recommends_a_level() {
 /// A hazard is a loss that is dangerous even though the mode allows it.
 #[test]
 fn hazards_are_reported_and_fail_only_with_strict() {
+    if support::skip_if_quick() {
+        return;
+    }
     let level_minus_1 =
         "simulate --durability -1 --steps 40 --images 4 --points 24 --no-faults --jobs none";
     let value = json(level_minus_1, 0);
@@ -75,6 +81,9 @@ fn hazards_are_reported_and_fail_only_with_strict() {
 
 #[test]
 fn profiles_are_reported_separately_and_every_check_is_explained() {
+    if support::skip_if_quick() {
+        return;
+    }
     let value = json(
         &format!("{SMALL} --durability 1 --profile kill,drop,xfs {}", flags_for_test_level()),
         0,
@@ -110,6 +119,9 @@ fn assumptions_are_reported_and_steps_can_be_left_out() {
 
 #[test]
 fn verbose_adds_evidence_and_duration() {
+    if support::skip_if_quick() {
+        return;
+    }
     let store = support::fixtures().join("dkron/raft.redb");
     let flags = "--points 4 --images 4 --no-faults --jobs none --verbose";
     let (code, _, stderr) = run(&format!("simulate {} {flags}", support::text(&store)));
@@ -119,6 +131,9 @@ fn verbose_adds_evidence_and_duration() {
 
 #[test]
 fn a_report_is_a_self_contained_page_and_never_overwrites_a_file() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("a directory");
     let path = temp.path().join("crash.html");
     let small = format!("{SMALL} --no-faults --jobs none --report {}", path.display());
@@ -144,6 +159,9 @@ fn a_report_is_a_self_contained_page_and_never_overwrites_a_file() {
 
 #[test]
 fn a_report_orders_the_modes_by_guarantee_and_first_draws_their_losses() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("a directory");
     let charts = ["--seed 1", "--seed 51 --durability -1,0,1"].map(|flags| {
         let path = temp.path().join(flags.len().to_string());
@@ -187,6 +205,9 @@ fn a_report_that_cannot_be_written_is_refused_before_anything_is_tried() {
 
 #[test]
 fn a_closed_output_pipe_ends_the_simulation_silently() {
+    if support::skip_if_quick() {
+        return;
+    }
     let mut child = Command::new(env!("CARGO_BIN_EXE_raftlog"))
         .args("simulate --steps 60 --details --color=never".split_whitespace())
         .stdout(Stdio::piped())

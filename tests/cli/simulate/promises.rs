@@ -11,6 +11,9 @@ use crate::support::{ci_or_deep, quick_or_ci, result_of};
 
 #[test]
 fn every_mode_is_tested_and_keeps_its_promise() {
+    if support::skip_if_quick() {
+        return;
+    }
     let (code, stdout, stderr) = run(&format!("{SMALL} --details {}", flags_for_test_level()));
     assert_eq!(code, 0, "{stdout}{stderr}");
     let first = stdout.lines().next().expect("a line");
@@ -27,6 +30,9 @@ fn every_mode_is_tested_and_keeps_its_promise() {
 
 #[test]
 fn level_1_disk_first_loses_nothing_and_level_minus_1_loses_something() {
+    if support::skip_if_quick() {
+        return;
+    }
     let few = "--images 4 --points 60 --durability 1,-1 --strategy disk-first";
     let tries = ci_or_deep(few, "--images 16");
     let small = format!("simulate --steps 40 {tries} --flush immediate --no-faults --jobs none");
@@ -128,6 +134,9 @@ fn jobs_leave_a_complete_target_or_none_after_any_power_cut() {
 
 #[test]
 fn a_cluster_loses_entries_that_no_majority_has() {
+    if support::skip_if_quick() {
+        return;
+    }
     let few = "--images 4 --points 60 --durability 1,-1 --strategy disk-first";
     let tries = ci_or_deep(few, "--images 16");
     let small = format!("simulate --steps 40 {tries} --flush immediate --no-faults --jobs none");
@@ -155,6 +164,9 @@ fn a_cluster_loses_entries_that_no_majority_has() {
 
 #[test]
 fn killed_processes_lose_nothing_that_is_promised_to_survive_a_kill() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("a directory");
     let dir = temp.path().join("log");
     let dir = dir.to_str().expect("UTF-8");
@@ -193,6 +205,9 @@ fn a_child_that_fails_before_its_first_message_is_not_counted_as_killed() {
 /// forever, because nothing flushes the queue in the meantime.
 #[test]
 fn callers_do_not_wait_forever_with_the_smallest_queues() {
+    if support::skip_if_quick() {
+        return;
+    }
     let (code, stdout, stderr) =
         run(&format!("{MINIMAL} --durability 1 --flush batch:1,1,batch:2,5 --details"));
     assert_eq!(code, 0, "{stdout}{stderr}");

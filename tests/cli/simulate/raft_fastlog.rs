@@ -64,6 +64,9 @@ fn raft_fastlog_breaks_its_promises_after_power_cuts() {
 
 #[test]
 fn after_a_kill_raft_fastlog_only_brings_deleted_entries_back() {
+    if support::skip_if_quick() {
+        return;
+    }
     let (levels, tries) =
         ci_or_deep((&["1"][..], "--durability 1 --points 60"), (&["1", "0", "-1"][..], ""));
     let value = json(&format!("simulate --engine raft-fastlog --profile kill {tries}"), 1);

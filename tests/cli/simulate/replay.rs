@@ -74,6 +74,9 @@ fn a_case_with_a_device_fault_can_be_replayed_and_kept_as_files() {
 
 #[test]
 fn a_crash_during_a_job_can_be_replayed_and_kept_as_files() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("a directory");
     // At the last crash point all calls have finished, so the target is complete in every image.
     let value =
@@ -192,6 +195,9 @@ fn verify_agrees_with_the_simulator_about_the_files_kept_after_a_crash() {
 
 #[test]
 fn measured_disk_latencies_reproduce_the_result_when_passed_as_numbers() {
+    if support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("a directory");
     let dir = temp.path().to_str().expect("UTF-8");
     let small = format!("{SMALL} --no-faults --jobs none");

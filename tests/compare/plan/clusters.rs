@@ -8,6 +8,9 @@ use crate::support::{self, skip_if_quick, text};
 
 #[test]
 fn the_snapshot_of_a_lagging_node_replaces_two_damaged_ones() {
+    if skip_if_quick() {
+        return;
+    }
     let case = rescue("consul-snapshots");
     let before = case.json("compare n1 n2 n3");
     case.shell("for f in n[23]/raft/snapshots/4-226-*/state.bin; do dd if=/dev/zero of=$f bs=4096 seek=1 count=1 conv=notrunc; done");
@@ -24,6 +27,9 @@ fn the_snapshot_of_a_lagging_node_replaces_two_damaged_ones() {
 
 #[test]
 fn two_truncated_logs_keep_their_intact_entries() {
+    if skip_if_quick() {
+        return;
+    }
     let case = rescue("consul-cluster");
     truncate(&case, "n2/raft/raft.db", 200_704);
     truncate(&case, "n3/raft/raft.db", 495_616);
@@ -44,6 +50,9 @@ fn two_truncated_logs_keep_their_intact_entries() {
 
 #[test]
 fn every_state_file_is_rebuilt_from_a_backup_or_from_the_log() {
+    if skip_if_quick() {
+        return;
+    }
     for given in ["n1 n2 n3 b.tar.gz", "n1 n2 n3"] {
         let case = rescue("vault-cluster");
         case.says("backup earlier/n1 b.tar.gz", 0, &[]);
@@ -58,6 +67,9 @@ fn every_state_file_is_rebuilt_from_a_backup_or_from_the_log() {
 
 #[test]
 fn a_node_that_must_wait_for_a_leader_is_no_part_of_the_majority() {
+    if skip_if_quick() {
+        return;
+    }
     let case = rescue("consul-cluster");
     case.zero("n3/raft/raft.db", 118 * PAGE, PAGE);
     case.says("repair n3 --in-place --base n1 --allow-loss entries", 0, &[]);
@@ -70,6 +82,9 @@ fn a_node_that_must_wait_for_a_leader_is_no_part_of_the_majority() {
 
 #[test]
 fn a_backup_is_restored_if_no_log_is_left() {
+    if skip_if_quick() {
+        return;
+    }
     let case = rescue("consul-cluster");
     case.shell("raftlog backup n2 b.tar.gz; rm n?/raft/raft.db");
     assert_eq!(follow(&case, "n1 n2 n3 b.tar.gz")["last_index"], 296);
@@ -77,6 +92,9 @@ fn a_backup_is_restored_if_no_log_is_left() {
 
 #[test]
 fn a_mistyped_node_is_not_given_up() {
+    if skip_if_quick() {
+        return;
+    }
     let case = rescue("consul-cluster");
     truncate(&case, "n3/raft/raft.db", 495_616);
     case.says("recover n1 m2 n3 --write --allow-loss", 12, &[]);
@@ -84,6 +102,9 @@ fn a_mistyped_node_is_not_given_up() {
 
 #[test]
 fn an_application_on_openraft_starts_with_a_bare_majority() {
+    if skip_if_quick() {
+        return;
+    }
     for is_fastlog in [false, true] {
         let case = Case::at("repair/two-clusters");
         if is_fastlog {
@@ -116,6 +137,9 @@ fn a_restored_copy_is_warned_of_its_old_cluster() {
 
 #[test]
 fn the_verdict_names_the_node_with_the_warning() {
+    if skip_if_quick() {
+        return;
+    }
     let case = rescue("consul-cluster");
     case.shell("raftlog migrate n3 --in-place --to raft-wal");
     case.zero("n3/raft/wal/wal-meta.db", 0, PAGE);
@@ -124,6 +148,9 @@ fn the_verdict_names_the_node_with_the_warning() {
 
 #[test]
 fn etcd_is_recovered_from_a_store_that_is_ahead_of_its_log() {
+    if skip_if_quick() {
+        return;
+    }
     let case = Case::of("etcd-old-copy");
     let member = |case: &Case| case.json("compare n3")["result"]["nodes"][0]["member"].take();
     let own_id = member(&case);
@@ -135,6 +162,9 @@ fn etcd_is_recovered_from_a_store_that_is_ahead_of_its_log() {
 
 #[test]
 fn the_newest_store_is_chosen_even_without_its_log() {
+    if skip_if_quick() {
+        return;
+    }
     let case = Case::of("etcd-old-copy");
     case.shell("rm -r n[23]/member/wal");
     case.says("compare n1 n2 n3", 4, &["raftlog verify n3"]);
@@ -171,6 +201,9 @@ fn an_empty_directory_is_given_up_only_with_consent() {
 
 #[test]
 fn a_damaged_node_of_another_cluster_is_not_kept() {
+    if skip_if_quick() {
+        return;
+    }
     let case = rescue("consul-cluster");
     case.shell("rm -r n3 n2/raft/raft.db; mv ../consul-snapshots/n3 .");
     case.zero("n3/raft/raft.db", 0, 2 * PAGE);
@@ -179,6 +212,9 @@ fn a_damaged_node_of_another_cluster_is_not_kept() {
 
 #[test]
 fn the_backup_of_a_given_node_is_no_further_voter() {
+    if skip_if_quick() {
+        return;
+    }
     let case = rescue("consul-cluster");
     case.shell("raftlog backup n1 b.tar.gz");
     truncate(&case, "n1/raft/raft.db", 200_704);
@@ -187,6 +223,9 @@ fn the_backup_of_a_given_node_is_no_further_voter() {
 
 #[test]
 fn the_summary_of_a_damaged_node_shows_what_is_lost() {
+    if skip_if_quick() {
+        return;
+    }
     let case = rescue("consul-cluster");
     case.zero("n3/raft/raft.db", 118 * PAGE, PAGE);
     case.shell("raftlog summary n3 > n3.summary; rm n2/raft/raft.db");
@@ -195,6 +234,9 @@ fn the_summary_of_a_damaged_node_shows_what_is_lost() {
 
 #[test]
 fn a_snapshot_without_its_log_shows_what_is_lost() {
+    if skip_if_quick() {
+        return;
+    }
     let case = rescue("consul-snapshots");
     case.shell("rm -r n[23]/raft/raft.db n1/raft/snapshots/4-226-*");
     truncate(&case, "n1/raft/raft.db", 100);
@@ -210,6 +252,9 @@ fn the_backup_of_another_member_proves_no_loss() {
 
 #[test]
 fn vault_is_recovered_from_a_state_file_without_its_log() {
+    if skip_if_quick() {
+        return;
+    }
     let case = rescue("vault-cluster");
     case.shell("rm -rf n?/raft/raft.db n?/raft/wal");
     assert_eq!(follow(&case, "n1 n2 n3")["last_index"], 310);
@@ -217,6 +262,9 @@ fn vault_is_recovered_from_a_state_file_without_its_log() {
 
 #[test]
 fn only_the_writes_after_a_common_hole_are_repeated() {
+    if skip_if_quick() {
+        return;
+    }
     let case = Case::at("repair/consul-common-hole");
     let report = case.json("recover n1 n2 n3 --write --allow-loss entries");
     let kept = report["result"]["keep"].as_str().unwrap();
@@ -230,6 +278,9 @@ fn only_the_writes_after_a_common_hole_are_repeated() {
 
 #[test]
 fn damaged_nodes_of_two_clusters_are_not_recovered_together() {
+    if skip_if_quick() {
+        return;
+    }
     let case = rescue("consul-cluster");
     case.shell("rm -r n3; mv ../consul-snapshots/n3 .");
     for node in ["n1", "n2", "n3"] {
@@ -242,6 +293,9 @@ fn damaged_nodes_of_two_clusters_are_not_recovered_together() {
 
 #[test]
 fn a_copy_with_new_file_times_keeps_its_place_in_the_plan() {
+    if skip_if_quick() {
+        return;
+    }
     let case = rescue("consul-cluster");
     case.zero("n3/raft/raft.db", 118 * PAGE, PAGE);
     case.says("repair n3 --in-place --base n1 --allow-loss entries", 0, &[]);
@@ -273,6 +327,9 @@ fn damaged_nodes_on_other_machines_are_asked_for() {
 
 #[test]
 fn the_backup_of_another_cluster_does_not_replace_a_recovery() {
+    if skip_if_quick() {
+        return;
+    }
     let case = rescue("vault-cluster");
     case.shell("mkdir other; cp -a ../vault other/n1; raftlog backup other/n1 f.tar.gz");
     for node in ["n1", "n2", "n3"] {
@@ -284,6 +341,9 @@ fn the_backup_of_another_cluster_does_not_replace_a_recovery() {
 
 #[test]
 fn a_copy_of_a_damaged_node_is_no_further_voter() {
+    if skip_if_quick() {
+        return;
+    }
     let case = rescue("consul-cluster");
     truncate(&case, "n3/raft/raft.db", 495_616);
     case.shell("cp -a n3 n3.bak");
@@ -292,6 +352,9 @@ fn a_copy_of_a_damaged_node_is_no_further_voter() {
 
 #[test]
 fn damaged_nodes_are_recovered_before_they_get_new_addresses() {
+    if skip_if_quick() {
+        return;
+    }
     let case = rescue("consul-cluster");
     truncate(&case, "n2/raft/raft.db", 200_704);
     truncate(&case, "n3/raft/raft.db", 495_616);
@@ -333,6 +396,9 @@ fn an_empty_node_is_told_to_rejoin_under_a_new_id() {
 
 #[test]
 fn a_conditional_write_after_a_hole_does_not_hide_the_write_before_it() {
+    if skip_if_quick() {
+        return;
+    }
     let case = Case::at("repair/consul-refused-write");
     case.shell("mv consul-refused-write/n? .");
     case.says("recover n1 n2 n3 --write --allow-loss entries", 3, &["RESTORE_UNCERTAIN"]);

@@ -12,7 +12,7 @@ use raftlog_raft_rs::LogStore;
 
 use crate::support::case::Case;
 use crate::support::redb_builder::write_redb;
-use crate::support::{paste_change, problem_codes, raftlog_in, run_printed};
+use crate::support::{paste_change, problem_codes, raftlog_in, run_printed, skip_if_quick};
 
 fn nodes() -> Case {
     Case::at("embedding/library-rules")
@@ -48,6 +48,9 @@ fn entry(index: u64) -> Entry {
 
 #[test]
 fn a_log_of_openraft_without_its_purge_mark_needs_a_new_id() {
+    if skip_if_quick() {
+        return;
+    }
     let case = nodes();
     let (_, layout, _) = raftlog_in(&case.dir, &["inspect", "--layout", "rejoin/redb-stuck"]);
     fs::write(case.dir.join("layout.toml"), layout).unwrap();
@@ -78,6 +81,9 @@ fn the_name_of_a_table_does_not_let_a_node_keep_its_id() {
 
 #[test]
 fn a_damaged_snapshot_beside_intact_records_is_a_loss() {
+    if skip_if_quick() {
+        return;
+    }
     let case = Case::at("repair/raft-rs-zeroed-pages");
     case.says("verify snapshot", 1, &["new id"]);
     case.says("repair snapshot --in-place", 12, &["new id"]);
@@ -101,6 +107,9 @@ fn storage_of(case: &Case, node: &str) -> MemStorage {
 
 #[test]
 fn the_commit_index_of_an_empty_log_is_raised_in_any_layout() {
+    if skip_if_quick() {
+        return;
+    }
     for flags in ["", " --redb-layout commit/layout.toml"] {
         let case = nodes();
         assert!(!has_problem(&case, &format!("commit/healthy{flags}"), "R125"));
@@ -114,6 +123,9 @@ fn the_commit_index_of_an_empty_log_is_raised_in_any_layout() {
 
 #[test]
 fn the_commit_index_is_raised_in_a_named_encoding_only_if_it_lies_before_the_log() {
+    if skip_if_quick() {
+        return;
+    }
     for entries in [41..41, 41..61, 21..61] {
         let case = nodes();
         let rows = entries.clone().map(|index| (index, entry(index).write_to_bytes().unwrap()));
@@ -174,6 +186,9 @@ fn a_hard_state_of_an_earlier_term_may_have_lost_a_vote() {
 
 #[test]
 fn a_commit_index_outside_a_fastlog_keeps_raft_rs_from_starting() {
+    if skip_if_quick() {
+        return;
+    }
     for (entries, commit) in [(41..41, 30), (41..61, 30), (41..61, 70)] {
         let case = nodes();
         fs::create_dir(case.dir.join("node")).unwrap();
@@ -198,7 +213,7 @@ fn a_commit_index_outside_a_fastlog_keeps_raft_rs_from_starting() {
 fn a_full_disk_is_reported() {
     let case = nodes();
     if run_printed(&case.dir, "mkdir disk && unshare -rm mount -t tmpfs none disk").0 != 0 {
-        return skipped_tests::skip("a tmpfs cannot be mounted");
+        return skipped_tests::skip("this user may not mount a file system");
     }
     for node in ["rejoin/fastlog-healthy", "commit/healthy"] {
         let script = format!(

@@ -12,12 +12,11 @@ fn main() {
         by_reason.entry(reason).or_default().insert(test);
     }
     let tests: BTreeSet<_> = by_reason.values().flatten().collect();
+    if std::env::var_os("RAFTLOG_TESTS").is_none() {
+        println!("\nall tests, with those of each crate: RAFTLOG_TESTS=ci cargo test --workspace");
+    }
     println!("\ntests skipped, in whole or in part: {}", tests.len());
     for (reason, tests) in &by_reason {
         println!("{:>5}  {reason}", tests.len());
     }
-    if std::env::var_os("RAFTLOG_TESTS").is_none() {
-        println!("all tests, with those of each crate: RAFTLOG_TESTS=ci cargo test --workspace");
-    }
-    println!();
 }

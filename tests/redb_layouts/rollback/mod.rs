@@ -21,7 +21,7 @@ use super::generator::{Files, History, Start, Step};
 use super::property::seeds_or;
 use super::rules::{FASTLOG, SOURCE, goes_on};
 use super::tables::Contents;
-use crate::support::{ci_or_deep, copy_tree, quick_or_ci, raftlog_in};
+use crate::support::{ci_or_deep, copy_tree, quick_or_ci, raftlog_in, skip_if_quick};
 
 const LAYOUT: &str = "raft.layout";
 const STATE: &str = "state.redb";
@@ -170,11 +170,17 @@ fn check_seeds<P: Program>() {
 
 #[test]
 fn a_raft_of_its_own_rolls_back_exactly_or_is_refused() {
+    if skip_if_quick() {
+        return;
+    }
     check_seeds::<engine::OwnRaft>();
 }
 
 #[test]
 fn a_program_on_openraft_rolls_back_exactly_or_is_refused() {
+    if skip_if_quick() {
+        return;
+    }
     check_seeds::<adapters::OnOpenraft>();
 }
 

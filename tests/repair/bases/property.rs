@@ -13,7 +13,7 @@ use serde_json::Value;
 use super::history::{LOOK_ALIKE, Member, three_members};
 use super::{Entries, files, read, repair, writers, zero_block_of};
 use crate::support::codes::TORN_TAIL;
-use crate::support::{ci_or_deep, quick_or_ci, used_len};
+use crate::support::{ci_or_deep, skip_if_quick, used_len};
 
 struct Cluster {
     dir: tempfile::TempDir,
@@ -127,7 +127,7 @@ fn for_each_cluster(case: impl Fn(&Cluster, &mut Rng) -> Result<(), String>) {
     for (format, first) in
         Format::ALL.into_iter().filter(|it| can_salvage(*it)).zip((0..).step_by(1000))
     {
-        for seed in first..first + quick_or_ci(1, ci_or_deep(4, 40)) {
+        for seed in first..first + ci_or_deep(4, 40) {
             let failure = case(&Cluster::new(format, seed), &mut Rng::with_seed(!seed)).err();
             failures.extend(failure.map(|why| format!("{format}, seed {seed}: {why}")));
         }
@@ -137,6 +137,9 @@ fn for_each_cluster(case: impl Fn(&Cluster, &mut Rng) -> Result<(), String>) {
 
 #[test]
 fn replicas_that_are_damaged_in_different_places_lose_no_entry() {
+    if skip_if_quick() {
+        return;
+    }
     for_each_cluster(|cluster, random| {
         // A block has at most 25 entries. So these spare both ends of a log, and no entry is lost thrice.
         let mut places = [random.u64(28..50), random.u64(50..105), random.u64(105..122)];
@@ -186,6 +189,9 @@ fn damage_anywhere_and_repair(cluster: &Cluster, random: &mut Rng) -> Result<(),
 
 #[test]
 fn nothing_wrong_is_taken_wherever_the_damage_is() {
+    if skip_if_quick() {
+        return;
+    }
     for_each_cluster(damage_anywhere_and_repair);
 }
 

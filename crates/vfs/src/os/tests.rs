@@ -309,7 +309,7 @@ fn python(script: &str, argument: &Path) -> Option<std::process::Child> {
     let mut command = Command::new("python3");
     command.args(["-uc", script]).arg(argument).stdin(Stdio::piped()).stdout(Stdio::piped());
     let Ok(mut child) = command.spawn() else {
-        skipped_tests::skip("there is no Python here");
+        skipped_tests::skip("there is no Python");
         return None;
     };
     if child.stdout.as_mut().expect("piped").read_exact(&mut [0]).is_err() {
