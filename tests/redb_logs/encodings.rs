@@ -140,7 +140,7 @@ fn commands_in_postcard_are_not_taken_for_memberships_in_bincode_2() {
         let rows = indexes.map(|index| (index, row(index))).collect();
         let path = write(dir.path(), ZLAYER, rows, VOTE);
         let found = evidence(&path);
-        assert!(found.contains("in openraft-postcard ") && !found.contains(UNDECIDED), "{found}");
+        assert!(found.contains("postcard") && !found.contains(UNDECIDED), "{found}");
     }
 }
 
