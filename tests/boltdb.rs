@@ -104,9 +104,6 @@ fn assert_equals_dump(path: &Path, expected: &Dump, name: &str) {
 
 #[test]
 fn raftlog_reads_the_same_as_raft_boltdb() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     for bundled in DUMPED.iter().filter(|one| is_tested(one.fixture)) {
         let path = file(bundled, dir.path());

@@ -4,7 +4,7 @@
 use std::fs;
 
 use crate::support::dumps::{dumped, inspected, unpacked};
-use crate::support::{advice, raftlog, result_of, run_json, skip_if_quick, text};
+use crate::support::{advice, raftlog, result_of, run_json, text};
 
 /// The bundled stores, and the exit code of `verify` for each.
 const STORES: [(&str, i32); 5] = [
@@ -18,9 +18,6 @@ const STORES: [(&str, i32); 5] = [
 
 #[test]
 fn every_store_and_its_copy_match_the_d_engine_dump() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     for (name, exit_code) in STORES {
         let path = unpacked("d-engine", name, dir.path());

@@ -24,7 +24,7 @@ use crate::support::etcd_builder::{bytes, numbers};
 use crate::support::raft_engine::{DUMPED, batches, dumped, inspected, unpacked};
 use crate::support::{
     advice, ci_or_deep, fixtures, migrate, peak_kib, printed_by, raftlog, result_of, rocksdb,
-    run_json, skip_if_quick, text,
+    run_json, text,
 };
 
 /// The length of a log file's header.
@@ -32,9 +32,6 @@ const HEADER_BYTES: usize = 69;
 
 #[test]
 fn every_bundled_store_matches_the_dump_of_its_library() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     for name in DUMPED {
         let path = unpacked(name, dir.path());

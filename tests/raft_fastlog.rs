@@ -30,9 +30,6 @@ fn findings(report: &Value, code: &str) -> Vec<(Option<u64>, String)> {
 
 #[test]
 fn every_bundled_file_matches_the_dump_of_its_library() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     for bundled in ALL.iter().filter(|one| is_tested(one.fixture)) {
         let Some(dump) = bundled.dump else { continue };

@@ -29,9 +29,6 @@ use crate::support::{
 
 #[test]
 fn every_bundled_directory_matches_the_dump_of_its_library() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     for bundled in DUMPED.iter().filter(|one| is_tested(one.fixture)) {
         let path = unpacked(bundled, dir.path());

@@ -24,6 +24,16 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
       - run: bash .ci/run
 
+  # `.ci/run` has no time for the samples of the default level, or for all types of the openraft adapter.
+  plain:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - run: cargo test --locked
+      - run: RAFTLOG_TESTS=ci cargo test --locked --package raftlog-openraft --test domain
+
   engine:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
@@ -34,7 +44,7 @@ jobs:
 
   packages:
     if: github.ref_type == 'tag'
-    needs: [check, engine]
+    needs: [check, plain, engine]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:

@@ -187,9 +187,6 @@ fn migrate_backup_restore_and_diff_match_their_schemas() {
 
 #[test]
 fn formats_matches_its_schema_and_reports_read_and_write_support() {
-    if skip_if_quick() {
-        return;
-    }
     let (code, stdout, _) = result_of(&raftlog(["formats", "--json"]));
     assert_eq!(code, 0);
     let value: Value = serde_json::from_str(&stdout).expect("JSON");

@@ -79,9 +79,6 @@ const REDB: FormatRules = FormatRules {
 
 #[test]
 fn redb_files() {
-    if skip_if_quick() {
-        return;
-    }
     damage(&REDB);
 }
 
@@ -163,9 +160,6 @@ fn raft_fastlog_without_deleted_entries() {
 /// reading neither panics nor takes too long.
 #[test]
 fn raft_fastlog_in_loader_mode() {
-    if skip_if_quick() {
-        return;
-    }
     let options = || OpenOptions { reading: Reading::Loader, ..(WITH_CHECKSUMS.options)() };
     damage(&FormatRules {
         options,
@@ -421,9 +415,6 @@ fn last_entry_term_is_unsaved(bytes: &[u8]) -> bool {
 
 #[test]
 fn etcd_segments() {
-    if skip_if_quick() {
-        return;
-    }
     damage(&ETCD);
 }
 
@@ -473,9 +464,6 @@ fn trim_dgraph(name: &str, dir: &Path) -> PathBuf {
 
 #[test]
 fn dgraph_entries() {
-    if skip_if_quick() {
-        return;
-    }
     damage(&DGRAPH);
 }
 
@@ -502,9 +490,6 @@ fn dgraph_state() {
 
 #[test]
 fn dqlite_segments() {
-    if skip_if_quick() {
-        return;
-    }
     damage(&FormatRules {
         stores: |dir| vec![unpacked("dqlite", "recovered", dir).join("n2")],
         can_damage: |path| path.file_name().is_some_and(|name| name.as_encoded_bytes()[0] == b'0'),

@@ -174,7 +174,7 @@ fn assert_current(pages: &[String], directory: fn() -> tempfile::TempDir) {
     let found: Vec<String> = pages.iter().flat_map(|name| differences(name, directory)).collect();
     assert!(
         found.is_empty(),
-        "{}\nIf the new output is right: UPDATE=1 cargo test --test suite docs::",
+        "{}\nIf the new output is right: RAFTLOG_TESTS=ci UPDATE=1 cargo test --test suite docs::",
         found.join("\n")
     );
 }

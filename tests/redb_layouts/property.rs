@@ -74,7 +74,7 @@ impl Written {
 impl Drop for Written {
     fn drop(&mut self) {
         if thread::panicking() {
-            println!("RAFTLOG_LAYOUT_SEED={} drew:\n{}", self.seed, self.case);
+            println!("RAFTLOG_TESTS=ci RAFTLOG_LAYOUT_SEED={} drew:\n{}", self.seed, self.case);
         }
     }
 }

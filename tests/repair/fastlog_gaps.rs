@@ -14,7 +14,7 @@ use raftlog::model::{Entry, GroupId, HardState, IndexRange, LogIndex, Place, Sta
 use raftlog::vfs::os::OsFs;
 use serde_json::Value;
 
-use crate::support::{ci_or_deep, copy_tree, migrate, quick_or_ci, run_json, skip_if_quick, text};
+use crate::support::{ci_or_deep, copy_tree, migrate, quick_or_ci, run_json, text};
 
 const GROUPS: [&str; 4] = ["busy", "a", "b", "c"];
 
@@ -204,9 +204,6 @@ fn check_group(truth: &Contents, found: &Contents, report: &Value) -> Result<(),
 
 #[test]
 fn repair_reports_all_that_damage_has_cost_a_log_with_gaps() {
-    if skip_if_quick() {
-        return;
-    }
     let logs = match std::env::var("RAFTLOG_TESTS").as_deref() {
         Ok("deep") => 60,
         Ok("ci") => 9,

@@ -63,7 +63,7 @@ fn rename(case: &Case, from: &str, to: &str) {
 
 fn assert_same_under_every_name(case: &Case, node: &str) {
     let expected = answers(case, node);
-    for (number, name) in NAMES.split(' ').enumerate() {
+    for (number, name) in NAMES.split(' ').take(quick_or_ci(3, usize::MAX)).enumerate() {
         let path = format!("{number}/{name}");
         rename(case, node, &path);
         assert_eq!(answers(case, &path), expected, "{node} as {name}");
@@ -76,9 +76,12 @@ fn renaming_a_data_directory_changes_no_answer() {
     if skip_if_quick() {
         return;
     }
-    for (fixture, node) in NODES {
-        assert_same_under_every_name(&Case::at(fixture), node);
-    }
+    // This test takes minutes and is one of the last, so the other processors would be idle.
+    std::thread::scope(|scope| {
+        for (fixture, node) in NODES {
+            scope.spawn(move || assert_same_under_every_name(&Case::at(fixture), node));
+        }
+    });
 }
 
 #[test]
@@ -96,9 +99,6 @@ fn files_that_other_servers_have_do_not_make_the_name_count() {
 
 #[test]
 fn a_redb_log_may_have_the_name_of_a_boltdb_log() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::at("embedding/4-log-and-sm");
     rename(&case, "n1/log.redb", "n1/raft.db");
     fs::create_dir(case.dir.join("n1/snap")).unwrap();

@@ -17,7 +17,7 @@ pub(crate) fn for_arguments(arguments: &mut [OsString]) -> clap::Command {
     {
         let name = command.get_name().to_owned();
         *word = OsString::from(&name);
-        // Nothing prints the help of the other commands.
+        // Adding the help to all commands would double the work of building the parser.
         return program.mut_subcommand(name, help::with_help);
     }
     program.mut_subcommands(help::with_help)

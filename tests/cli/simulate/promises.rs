@@ -11,9 +11,6 @@ use crate::support::{ci_or_deep, quick_or_ci, result_of};
 
 #[test]
 fn every_mode_is_tested_and_keeps_its_promise() {
-    if support::skip_if_quick() {
-        return;
-    }
     let (code, stdout, stderr) = run(&format!("{SMALL} --details {}", flags_for_test_level()));
     assert_eq!(code, 0, "{stdout}{stderr}");
     let first = stdout.lines().next().expect("a line");

@@ -126,7 +126,9 @@ impl<P: Program> Drop for Node<P> {
         }
         let Node { seed, start, program, .. } = self;
         let layout = fs::read_to_string(self.dir.path().join(LAYOUT)).unwrap_or_default();
-        println!("RAFTLOG_LAYOUT_SEED={seed} drew {start:?}, {program:?}\n{layout}");
+        println!(
+            "RAFTLOG_TESTS=ci RAFTLOG_LAYOUT_SEED={seed} drew {start:?}, {program:?}\n{layout}"
+        );
         if let Some(kept) = env::var_os("RAFTLOG_LAYOUT_KEEP") {
             copy_tree(self.dir.path(), &Path::new(&kept).join(seed.to_string()));
         }
