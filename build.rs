@@ -1,5 +1,5 @@
 //! Links the development build at a fixed address. The tests start it thousands of times, and would
-//! otherwise spend NOPIE % more processor time, on its relocations.
+//! otherwise spend 10 % more processor time, on its relocations.
 
 use std::env::var;
 use std::io::{Write, stdout};
