@@ -109,3 +109,16 @@ fn a_restore_in_place_syncs_the_folder_that_it_creates_for_a_wal_dir() {
     let mut before_change = calls.iter().take_while(|call| !call.contains(".raftlog"));
     assert!(before_change.any(|call| is_sync_of(call, &node)), "{calls:#?}");
 }
+
+#[test]
+fn the_script_of_the_writes_after_a_hole_is_synced() {
+    const PAGE: usize = 4096;
+    let case = Case::at("repair/cluster-rescues");
+    case.zero("consul/raft/raft.db", 47 * PAGE, PAGE);
+    let arguments = ["repair", "consul", "--in-place", "--allow-loss", "entries"];
+    let Some(calls) = strace::calls(&case.dir, &arguments) else { return };
+    let mut synced =
+        calls.iter().filter(|call| call.contains("sync(")).filter_map(|call| path_in(call));
+    let script = synced.find(|path| path.ends_with("later-writes.sh")).expect("a sync");
+    assert_eq!(synced.next(), script.parent());
+}
