@@ -45,7 +45,7 @@ pub(crate) fn print(session: &Session, line: &Line, failure: Box<Failure>) {
     let _already_failing = write_out(&text);
 }
 
-/// As [`print`], for `words` that name no command. The field `command` is `unknown`.
+/// As [`print()`], for `words` that name no command. The field `command` is `unknown`.
 pub(crate) fn print_without_command(session: &Session, words: &[OsString], failure: Box<Failure>) {
     let words = words.split(|word| word == "--").next().unwrap_or_default();
     let is_asked = words.iter().any(|word| word == "--json" || word == "--output=json")
