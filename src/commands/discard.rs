@@ -154,6 +154,10 @@ fn check_deletion(session: &Session, arguments: &Discard, node: &Node) -> Result
             Failure::new(Kind::Refused, message)
                 .hints([Step::both("to see what is wrong", context.on_path("verify")), elsewhere])
         }
+        gate::Error::OtherStateMachine(_) => Failure::new(Kind::Refused, message).hints([
+            Step::say("put this node's own state machine back, at the path where the application opens it"),
+            elsewhere,
+        ]),
         gate::Error::NotContinued { number, .. } => Failure::new(Kind::Loss, message).hints([
             elsewhere,
             Step::both(

@@ -34,6 +34,16 @@ fn the_old_files_are_kept_while_the_state_machine_is_damaged_or_missing() {
 }
 
 #[test]
+fn an_emptied_state_machine_is_not_taken_for_a_lost_log() {
+    if skip_if_quick() {
+        return;
+    }
+    let shell = split_to("v/raft/state.redb");
+    shell.run(0, "truncate -s 0 v/raft/state.redb");
+    shell.says(1, "raftlog verify v", "the state machine is unusable");
+}
+
+#[test]
 fn a_damaged_page_is_found_without_the_journal_and_in_a_backup() {
     if skip_if_quick() {
         return;

@@ -1,6 +1,6 @@
 //! Judges the store of an application's state machine, for `verify`, `backup` and `discard` alike.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::event::{Meter, Observer, Phase};
@@ -9,7 +9,10 @@ use crate::model::remedy::{Loss, Precaution, Procedure};
 use crate::model::{Finding, Remedy, Rule, Severity};
 use crate::store::embedded::StoreKind;
 use crate::store::node_files::is_reserved;
-use crate::store::open::app_files::{StateCheck, StateFault, StateStore, kind_of_store};
+use crate::store::open::app_files::{
+    OldState, StateCheck, StateFault, StateStore, has_moved_on, kind_of_store, states_of,
+};
+use crate::store::redb::other_tables::Progress;
 use crate::store::{Input, Level, Store, StoreError, place_of};
 use crate::vfs::{Fs, LockState, parent_of};
 
@@ -66,6 +69,63 @@ pub(crate) fn check(
     Ok(finding)
 }
 
+/// The file that passes for the state machine of `log`, if its source among the `old_logs` shows that it
+/// is another store.
+pub(crate) fn foreign_store(
+    fs: &Arc<dyn Fs>,
+    log: Input<'_>,
+    old_logs: &[PathBuf],
+    running: &dyn LiveCopy,
+    observer: &mut dyn Observer,
+) -> Result<Option<PathBuf>, live::Error> {
+    let Some(files) = log.app_files(fs.as_ref()) else { return Ok(None) };
+    let Some(state) = files.state.as_ref().filter(|state| state.is_split) else { return Ok(None) };
+    let Some(path) = state.existing(fs.as_ref()) else { return Ok(None) };
+    let is_running = is_in_use(fs.as_ref(), path);
+    let has_run = is_running || files.was_opened || has_new_end(log.store);
+    // An application may do anything to its own store.
+    if state.is_certain && has_run {
+        return Ok(None);
+    }
+    for old_log in old_logs {
+        let old = with_progress(fs.as_ref(), old_log, observer, |progress| {
+            OldState::read(fs, old_log, log.store, progress)
+        })?;
+        let Some(old) = old else { continue };
+        let current = if is_running { running.copy(fs, path, observer)? } else { Arc::clone(fs) };
+        let is_own = if state.is_certain || has_run {
+            old.can_have_become(current.as_ref(), path, log.store)?
+        } else {
+            with_progress(fs.as_ref(), path, observer, |progress| old.equals(path, progress))?
+        };
+        return Ok((!is_own).then(|| path.to_owned()));
+    }
+    Ok(None)
+}
+
+/// Whether a group of the FastLog no longer ends where it records that its source ended.
+fn has_new_end(log: &dyn Store) -> bool {
+    states_of(log).iter().any(|(_, group)| has_moved_on(group, group) == Some(true))
+}
+
+/// Shows how far `read` has got in the file at `path`.
+fn with_progress<T>(
+    fs: &dyn Fs,
+    path: &Path,
+    observer: &mut dyn Observer,
+    read: impl FnOnce(&mut Progress<'_>) -> Result<T, StoreError>,
+) -> Result<T, StoreError> {
+    let size_bytes = fs.metadata(path).map_or(0, |found| found.size_bytes);
+    let result = Meter::over(Phase::Verifying, size_bytes, observer, |progress| {
+        let mut read_bytes = 0u64;
+        read(&mut |more_bytes| {
+            read_bytes = read_bytes.saturating_add(more_bytes);
+            progress(read_bytes)
+        })
+    });
+    result.map_err(|_| StoreError::Stopped)?
+}
+
 /// Whether a store that was not found may lie beside the `fastlog`, in a format that raftlog does not know.
 fn may_be_unrecognised(fs: &dyn Fs, state: &StateStore, fastlog: &Path) -> bool {
     let mut beside = fs.list(parent_of(fastlog)).unwrap_or_default();
@@ -100,20 +160,14 @@ fn check_contents(
     how: StateCheck,
     observer: &mut dyn Observer,
 ) -> Result<Option<Finding>, StoreError> {
-    let size_bytes = fs.metadata(path).map_or(0, |found| found.size_bytes);
-    let checked = Meter::over(Phase::Verifying, size_bytes, observer, |progress| {
-        let mut read_bytes = 0u64;
-        state.check(fs, path, log, how, &mut |more_bytes| {
-            read_bytes = read_bytes.saturating_add(more_bytes);
-            progress(read_bytes)
-        })
-    });
+    let checked =
+        with_progress(fs, path, observer, |progress| state.check(fs, path, log, how, progress));
     // The application may fill the gap from a snapshot that raftlog does not know.
     let behind = |what: String| {
         let what = format!("{what}.\nThe application starts only if it first loads a snapshot");
         unusable(path, &what, Severity::Warning)
     };
-    Ok(Some(match checked.map_err(|_| StoreError::Stopped)? {
+    Ok(Some(match checked {
         Ok(None) => return Ok(None),
         Ok(Some(StateFault::Unchecked)) => {
             remark(path, "exists, but raftlog cannot check its format")

@@ -79,6 +79,8 @@ pub enum Error {
         "the store of the state machine is missing, damaged or outdated, so the node may still need its old files"
     )]
     NoStateMachine,
+    #[error("{} does not match the state machine in the old files, so they may have its only copy", .0.display())]
+    OtherStateMachine(PathBuf),
     #[error("the only log is {}, which is named like a copy, so the node may have lost its log", .0.display())]
     OnlyCopy(PathBuf),
     #[error("the old files of change {number} ({command}) may have entries that the node lacks")]

@@ -21,6 +21,7 @@ use crate::node::{Log, NodeState, watching};
 use crate::source::{NamedSource, Running};
 use crate::state_store;
 use crate::store::journal::{GroupEnd, Recorded, Status, resolved};
+use crate::store::open::kept_log;
 use crate::store::{Format, Level, OpenOptions, OpenStore, StoreError};
 use crate::verify::{self, Problem, Report};
 
@@ -200,7 +201,8 @@ impl Gate<'_> {
     /// and is then read with the `live` options. `changes` are those whose files would go.
     ///
     /// # Errors
-    /// `Damaged`, `NoStateMachine`, `OnlyCopy` or `NotContinued`, or if a file cannot be read.
+    /// `Damaged`, `NoStateMachine`, `OtherStateMachine`, `OnlyCopy` or `NotContinued`, or if a file cannot
+    /// be read.
     pub fn check_deletion(
         &self,
         node: &Node,
@@ -208,7 +210,10 @@ impl Gate<'_> {
         live: &live::Options,
         observer: &mut dyn Observer,
     ) -> Result<(), Error> {
-        let report = self.verify_before_deletion(self.path, live, observer)?;
+        let applied = changes.iter().rev().filter(|change| change.status == Status::Applied);
+        let kept = applied.flat_map(|change| node.kept_logs(change, self.open));
+        let old_logs: Vec<PathBuf> = kept.map(|log| log.kept).collect();
+        let report = self.verify_before_deletion(self.path, &old_logs, live, observer)?;
         let mut is_running = is_locked(&report);
         if let Some(chosen) = report.description() {
             // If the log is missing, an old one that was kept beside it passes for the node's log.
@@ -216,7 +221,8 @@ impl Gate<'_> {
                 return Err(Error::OnlyCopy(chosen.store.clone()));
             }
             for log in rivals(self.fs, chosen) {
-                is_running |= is_locked(&self.verify_before_deletion(&log, live, observer)?);
+                is_running |=
+                    is_locked(&self.verify_before_deletion(&log, &old_logs, live, observer)?);
             }
         }
         let has_old_files = |it: &&Recorded| {
@@ -264,6 +270,7 @@ impl Gate<'_> {
     fn verify_before_deletion(
         &self,
         path: &Path,
+        old_logs: &[PathBuf],
         live: &live::Options,
         observer: &mut dyn Observer,
     ) -> Result<Report, Error> {
@@ -277,15 +284,17 @@ impl Gate<'_> {
             return Err(Error::Damaged);
         }
         if report.description().is_some_and(|it| it.format == Format::FastLog) {
-            self.require_state_machine(path, live, observer)?;
+            self.require_state_machine(path, old_logs, live, observer)?;
         }
         Ok(report)
     }
 
-    /// After a split, the old files may have the only intact copy of the state machine.
+    /// After a split, the old files may have the only intact copy of the state machine. The
+    /// `old_logs` begin with the newest.
     fn require_state_machine(
         &self,
         path: &Path,
+        old_logs: &[PathBuf],
         live: &live::Options,
         observer: &mut dyn Observer,
     ) -> Result<(), Error> {
@@ -298,9 +307,15 @@ impl Gate<'_> {
         let finding =
             state_store::check(self.fs, (&opened).into(), Level::Full, Some(&running), observer)?;
         if finding.is_some_and(|finding| finding.severity > Severity::Info) {
-            Err(Error::NoStateMachine)
-        } else {
-            Ok(())
+            return Err(Error::NoStateMachine);
+        }
+        let beside = opened.description.findings.iter().filter_map(kept_log).map(Path::to_owned);
+        let old_logs: Vec<PathBuf> = old_logs.iter().cloned().chain(beside).collect();
+        match state_store::foreign_store(self.fs, (&opened).into(), &old_logs, &running, observer) {
+            Ok(None) => Ok(()),
+            Ok(Some(store)) => Err(Error::OtherStateMachine(store)),
+            Err(live::Error::Store(error)) => Err(error.into()),
+            Err(_) => Err(Error::NoStateMachine),
         }
     }
 

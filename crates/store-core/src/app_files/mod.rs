@@ -2,10 +2,11 @@
 //!
 //! The FastLog has the [`NodeRecord`], and the [`Placeholder`] leads back to the FastLog. `relocation`
 //! finds the recorded paths in a node that was moved or copied, and `earlier` stands in for the record
-//! in a FastLog of an earlier release. `state` checks the store of the state machine, and `succession`
-//! compares a FastLog with an old log that still exists.
+//! in a FastLog of an earlier release. `state` checks the store of the state machine. If the old log still
+//! exists, `old_state` compares that store with it, and `succession` the FastLog.
 
 mod earlier;
+mod old_state;
 mod relocation;
 mod state;
 mod succession;
@@ -24,6 +25,7 @@ use crate::target::placeholder::Placeholder;
 use raftlog_model::LogState;
 use raftlog_vfs::{Fs, parent_of};
 
+pub use old_state::OldState;
 pub use state::{
     StateCheck, StateFault, StateStore, is_damaged_redb, kind_of_store, states_of, why_outdated,
 };

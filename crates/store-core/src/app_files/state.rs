@@ -1,5 +1,6 @@
 //! The store of an application's state machine, and whether it fits the FastLog.
 
+use std::cmp::Ordering;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
@@ -226,6 +227,25 @@ fn compare_positions(
         }
     }
     Ok(None)
+}
+
+/// How far `file` has applied the log in comparison with `other`, in the group where it does worst. `None`
+/// unless both record it.
+pub(super) fn compare_applied(
+    file: &RedbFile,
+    other: &RedbFile,
+    states: &[(GroupId, LogState)],
+) -> Result<Option<Ordering>, StoreError> {
+    let groups = extents(states);
+    let Some(first) = groups.first() else { return Ok(None) };
+    let own_keys = AppliedKeys::read(file, first.codec)?;
+    let other_keys = AppliedKeys::read(other, first.codec)?;
+    let has_several = states.len() > 1;
+    let in_group = |group: &Extent| {
+        let applied = |keys: &AppliedKeys| keys.highest(has_several.then_some(&group.id))?.index;
+        Some(applied(&own_keys)?.cmp(&applied(&other_keys)?))
+    };
+    Ok(groups.iter().filter_map(in_group).min())
 }
 
 /// `None` unless both are files that can be read.

@@ -1,14 +1,17 @@
 //! Keeps a copy from passing for the log. A file that has lost its beginning has no format, so the
 //! search finds only what lies around it.
 
+use std::cell::LazyCell;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::api::{Format, leftover};
+use crate::formats::embedded::StoreKind;
 use crate::formats::fastlog::ANCHOR_FILE;
 use crate::formats::format_of_remains;
 use crate::io::files::has_bytes_at;
 use crate::node_files::copy_folders;
+use crate::open::app_files::{app_files_at, is_same_place};
 use crate::open::detect::is_named_like_log;
 use crate::open::detect::missing::missing_log_fault;
 use crate::open::detect::procedures::search_as_redb;
@@ -98,6 +101,15 @@ fn wiped_log<'f>(fs: &dyn Fs, file: &'f OtherFile) -> Option<&'f Path> {
     (is_named_so && is_wiped(fs, file)).then_some(path)
 }
 
+/// The redb file that the FastLog `log` records as its state machine, whose damage is reported as such.
+fn recorded_state(fs: &Arc<dyn Fs>, dir: &Path, log: &Candidate) -> Option<PathBuf> {
+    if log.format != Format::FastLog {
+        return None;
+    }
+    let state = app_files_at(fs, &log.path, dir)?.state?;
+    state.path.filter(|_| state.is_certain && state.kind == Some(StoreKind::Redb))
+}
+
 /// What speaks against `log` being the one in use, if no known server says where that is.
 pub(super) fn doubts(
     shared: &Arc<dyn Fs>,
@@ -113,12 +125,17 @@ pub(super) fn doubts(
     let is_like_log = |path: &Path| {
         path.extension() == log.path.extension() || format_of_remains(shared, path).is_some()
     };
+    // Reading the record takes a pass over the log.
+    let state = LazyCell::new(|| recorded_state(shared, dir, log));
     let destroyed = others.iter().filter_map(|file| {
         if has_word_for_copy(dir, &file.path) {
             return None;
         }
         let has_remains = was_database(fs, file) && is_like_log(&file.path);
         let path = if has_remains { &file.path } else { wiped_log(fs, file)? };
+        if state.as_ref().is_some_and(|state| is_same_place(fs, state, path)) {
+            return None;
+        }
         let found =
             format!("empty or unreadable, and it may have been the log rather than {shown}");
         // A server would start on an empty log, and forget its vote.

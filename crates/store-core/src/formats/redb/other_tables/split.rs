@@ -18,6 +18,7 @@ use crate::formats::redb::schema::AssignedTables;
 use crate::formats::redb::schemas::{self, Schema};
 use crate::formats::redb::search::search_named;
 use crate::formats::redb::tables::Table;
+use crate::formats::redb::types::TableTypes;
 use crate::target::{Sealed, Target};
 use raftlog_model::LogState;
 use raftlog_vfs::Fs;
@@ -127,6 +128,26 @@ impl Split {
     #[doc(hidden)]
     pub fn shared_rows(&self) -> Result<u64, StoreError> {
         self.kept.shared.iter().map(|table| table.count(&self.file.pages)).sum()
+    }
+
+    pub(crate) fn source(&self) -> &RedbFile {
+        &self.file
+    }
+
+    /// Whether `file` has each table that would get a row, with the same types in any release of redb.
+    pub(crate) fn are_tables_in(&self, file: &RedbFile) -> Result<bool, StoreError> {
+        let mut filled: Vec<&Table> =
+            self.kept.tables.iter().filter(|table| table.definition.rows > 0).collect();
+        for shared in &self.kept.shared {
+            if shared.count(&self.file.pages)? > 0 {
+                filled.push(&shared.table);
+            }
+        }
+        let for_redb_2 = false;
+        let types = |table: &Table| TableTypes::of(table).in_release(for_redb_2);
+        Ok(filled
+            .iter()
+            .all(|old| file.table(&old.name).is_some_and(|new| types(new) == types(old))))
     }
 
     /// The space that the new file needs while it is written. It begins as a copy of the source.

@@ -1,0 +1,94 @@
+//! `discard` on a node whose state machine is no longer at its recorded path.
+
+use raftlog_openraft::{LogStore, Postcard};
+use redb2::{TableDefinition, WriteTransaction};
+
+use super::{Types, block_on, log_id};
+use crate::support::archives::unpack;
+use crate::support::lock::ServerLock;
+use crate::support::scripts::Shell;
+use crate::support::skip_if_quick;
+
+const STATE: TableDefinition<&str, &[u8]> = TableDefinition::new("state_machine");
+const META: TableDefinition<&str, &[u8]> = TableDefinition::new("meta");
+
+/// A converted node `n1`, whose state machine has been taken away to `intact`.
+fn converted(has_run: bool) -> Shell {
+    let shell = Shell::new();
+    unpack("1-shared-file", shell.0.path());
+    shell.run(0, "raftlog migrate n1 --to fastlog --in-place --other-tables-to n1/state.redb");
+    if has_run {
+        let builder = LogStore::<Types, Postcard>::builder(shell.path("n1/log.redb.fastlog"));
+        block_on(builder.open()).unwrap();
+    }
+    shell.run(0, "mv n1/state.redb intact");
+    shell
+}
+
+fn put_changed_store(shell: &Shell, change: fn(&WriteTransaction)) {
+    shell.run(0, "cp intact n1/cache.redb");
+    let store = redb2::Database::open(shell.path("n1/cache.redb")).unwrap();
+    let transaction = store.begin_write().unwrap();
+    change(&transaction);
+    transaction.commit().unwrap();
+}
+
+fn add_row(transaction: &WriteTransaction) {
+    transaction.open_table(STATE).unwrap().insert("new", &b"row"[..]).unwrap();
+}
+
+fn change_types(transaction: &WriteTransaction) {
+    transaction.delete_table(STATE).unwrap();
+    let numbers = TableDefinition::<u64, u64>::new("state_machine");
+    transaction.open_table(numbers).unwrap().insert(1, 1).unwrap();
+}
+
+fn drop_keys(transaction: &WriteTransaction) {
+    transaction.delete_table(META).unwrap();
+}
+
+/// The log is purged up to 95, and was applied up to 155.
+fn lower_applied(transaction: &WriteTransaction) {
+    let applied = postcard::to_stdvec(&log_id(1, 1, 100)).unwrap();
+    transaction.open_table(META).unwrap().insert("last_applied", &applied[..]).unwrap();
+}
+
+#[test]
+fn before_the_first_start_only_the_same_rows_replace_the_old_files() {
+    if skip_if_quick() {
+        return;
+    }
+    let shell = converted(false);
+    put_changed_store(&shell, add_row);
+    shell.says(12, "raftlog discard n1", "cache.redb");
+    shell.run(0, "cp intact n1/state.redb && raftlog discard n1 --dry-run");
+    shell.run(0, "mv n1/state.redb n1/cache.redb && raftlog discard n1");
+}
+
+#[test]
+fn after_a_start_the_rows_may_differ_but_the_store_may_not_be_foreign_or_older() {
+    if skip_if_quick() {
+        return;
+    }
+    let shell = converted(true);
+    for change in [change_types, drop_keys, lower_applied] {
+        put_changed_store(&shell, change);
+        shell.says(12, "raftlog discard n1", "cache.redb");
+    }
+    put_changed_store(&shell, add_row);
+    shell.run(0, "raftlog discard n1 --dry-run");
+    let _log = ServerLock::on(shell.path("n1/log.redb.fastlog/anchor.fastlog"));
+    let _state = ServerLock::on(shell.path("n1/cache.redb"));
+    shell.run(0, "raftlog discard n1");
+}
+
+#[test]
+fn a_foreign_store_does_not_pass_at_the_recorded_path() {
+    if skip_if_quick() {
+        return;
+    }
+    let shell = converted(false);
+    put_changed_store(&shell, change_types);
+    shell.says(12, "mv n1/cache.redb n1/state.redb && raftlog discard n1", "state.redb");
+    shell.run(0, "raftlog discard n1 --move-to old");
+}
