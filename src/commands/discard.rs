@@ -156,6 +156,7 @@ fn check_deletion(session: &Session, arguments: &Discard, node: &Node) -> Result
         }
         gate::Error::OtherStateMachine(_) => Failure::new(Kind::Refused, message).hints([
             Step::say("put this node's own state machine back, at the path where the application opens it"),
+            Step::both("without it, go back to the old files", context.on_path("revert")),
             elsewhere,
         ]),
         gate::Error::NotContinued { number, .. } => Failure::new(Kind::Loss, message).hints([

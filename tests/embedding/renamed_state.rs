@@ -1,4 +1,4 @@
-//! `discard` on a node whose state machine is no longer at its recorded path.
+//! `discard` on a node whose state machine was renamed or replaced.
 
 use raftlog_openraft::{LogStore, Postcard};
 use redb2::{TableDefinition, WriteTransaction};
@@ -7,7 +7,7 @@ use super::{Types, block_on, log_id};
 use crate::support::archives::unpack;
 use crate::support::lock::ServerLock;
 use crate::support::scripts::Shell;
-use crate::support::skip_if_quick;
+use crate::support::{fixtures, skip_if_quick};
 
 const STATE: TableDefinition<&str, &[u8]> = TableDefinition::new("state_machine");
 const META: TableDefinition<&str, &[u8]> = TableDefinition::new("meta");
@@ -90,5 +90,51 @@ fn a_foreign_store_does_not_pass_at_the_recorded_path() {
     let shell = converted(false);
     put_changed_store(&shell, change_types);
     shell.says(12, "mv n1/cache.redb n1/state.redb && raftlog discard n1", "state.redb");
-    shell.run(0, "raftlog discard n1 --move-to old");
+    shell.run(12, "cp -a n1 c && rm c/state.redb && mkdir c/state.redb && cp intact c/state.redb && raftlog discard c");
+    shell.run(0, "cp -a n1 moved && raftlog discard moved --move-to old");
+    shell.run(0, "cp n1/.raftlog/1/old/log.redb before && raftlog revert n1 --allow-loss");
+    shell.run(0, "cmp before n1/log.redb");
+}
+
+#[test]
+fn an_application_may_change_its_tables_but_not_forget_what_it_has_applied() {
+    if skip_if_quick() {
+        return;
+    }
+    let shell = converted(true);
+    put_changed_store(&shell, change_types);
+    shell.run(0, "mv n1/cache.redb n1/state.redb && raftlog discard n1 --dry-run");
+    put_changed_store(&shell, drop_keys);
+    shell.says(12, "mv n1/cache.redb n1/state.redb && raftlog discard n1", "does not match");
+    let _log = ServerLock::on(shell.path("n1/log.redb.fastlog/anchor.fastlog"));
+    let _state = ServerLock::on(shell.path("n1/state.redb"));
+    shell.says(12, "raftlog discard n1", "does not match");
+}
+
+#[test]
+fn a_renamed_store_without_a_table_of_its_own_is_recognised() {
+    if skip_if_quick() {
+        return;
+    }
+    let shell = converted(false);
+    shell.run(0, &format!("mkdir v && cp {} v", fixtures().join("rust-app/raft.redb").display()));
+    shell.run(0, "raftlog migrate v --to fastlog --in-place --other-tables-to v/state.redb");
+    shell.says(3, "mv v/state.redb own && cp intact v/kv.redb && raftlog verify v", "R118");
+    shell.run(0, "mv own v/kv.redb && raftlog verify v && raftlog discard v");
+}
+
+#[test]
+fn a_node_that_was_split_with_a_layout_is_healthy_with_and_without_it() {
+    if skip_if_quick() {
+        return;
+    }
+    let shell = Shell::new();
+    let archive = fixtures().join("redb/cases/redb-format-2.tar.gz");
+    shell.run(0, &format!("tar xzf {} && mkdir v && mv format-2.redb v", archive.display()));
+    shell.run(0, "raftlog inspect v --layout > layout");
+    let split = "--to fastlog --in-place --other-tables-to v/state.redb";
+    shell.run(0, &format!("raftlog migrate v {split} --redb-layout layout"));
+    for flag in ["", "--redb-layout layout"] {
+        shell.run(0, &format!("raftlog verify v {flag} && raftlog discard v --dry-run {flag}"));
+    }
 }

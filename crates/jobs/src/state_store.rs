@@ -10,7 +10,8 @@ use crate::model::{Finding, Remedy, Rule, Severity};
 use crate::store::embedded::StoreKind;
 use crate::store::node_files::is_reserved;
 use crate::store::open::app_files::{
-    OldState, StateCheck, StateFault, StateStore, has_moved_on, kind_of_store, states_of,
+    OldState, Resemblance, StateCheck, StateFault, StateStore, has_moved_on, kind_of_store,
+    states_of,
 };
 use crate::store::redb::other_tables::Progress;
 use crate::store::{Input, Level, Store, StoreError, place_of};
@@ -81,24 +82,22 @@ pub(crate) fn foreign_store(
     let Some(files) = log.app_files(fs.as_ref()) else { return Ok(None) };
     let Some(state) = files.state.as_ref().filter(|state| state.is_split) else { return Ok(None) };
     let Some(path) = state.existing(fs.as_ref()) else { return Ok(None) };
-    let is_running = is_in_use(fs.as_ref(), path);
-    let has_run = is_running || files.was_opened || has_new_end(log.store);
-    // An application may do anything to its own store.
-    if state.is_certain && has_run {
-        return Ok(None);
-    }
+    let has_run = files.was_opened || has_new_end(log.store);
+    let required = match (state.is_certain, has_run) {
+        (false, false) => Resemblance::Equal,
+        (false, true) | (true, false) => Resemblance::Continued,
+        (true, true) if is_purged(log.store) => Resemblance::NotReset,
+        // The application can rebuild its store from the log.
+        (true, true) => return Ok(None),
+    };
     for old_log in old_logs {
-        let old = with_progress(fs.as_ref(), old_log, observer, |progress| {
-            OldState::read(fs, old_log, log.store, progress)
-        })?;
-        let Some(old) = old else { continue };
+        let Some(old) = OldState::open(fs, old_log, log.store)? else { continue };
+        let is_running = is_in_use(fs.as_ref(), path);
         let current = if is_running { running.copy(fs, path, observer)? } else { Arc::clone(fs) };
-        let is_own = if state.is_certain || has_run {
-            old.can_have_become(current.as_ref(), path, log.store)?
-        } else {
-            with_progress(fs.as_ref(), path, observer, |progress| old.equals(path, progress))?
-        };
-        return Ok((!is_own).then(|| path.to_owned()));
+        let is_foreign = with_progress(fs.as_ref(), old_log, observer, |progress| {
+            old.rules_out(current.as_ref(), path, required, progress)
+        })?;
+        return Ok(is_foreign.then(|| path.to_owned()));
     }
     Ok(None)
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use xxhash_rust::xxh3::Xxh3;
 
-use crate::change::{self, Changed, Effect, Lease, Node, Origin, REVERT, kept_bytes};
+use crate::change::{self, Changed, Effect, Lease, Node, Origin, REVERT, kept_at, kept_bytes};
 use crate::event::Observer;
 use crate::gate::loss::{by_group, has_reliable_extent};
 
@@ -21,9 +21,11 @@ use crate::node::{Log, NodeState, watching};
 use crate::source::{NamedSource, Running};
 use crate::state_store;
 use crate::store::journal::{GroupEnd, Recorded, Status, resolved};
+use crate::store::open::app_files::schema_of_source;
 use crate::store::open::kept_log;
 use crate::store::{Format, Level, OpenOptions, OpenStore, StoreError};
 use crate::verify::{self, Problem, Report};
+use crate::vfs::Fs;
 
 /// A digest of how far these logs and their state files have got. A log that a server has only created does not count.
 pub(super) fn position<'n>(nodes: impl IntoIterator<Item = &'n NodeState>) -> String {
@@ -74,6 +76,16 @@ fn has_reached_result(change: &Recorded, current: Option<&ReadLog>) -> bool {
             && index.0 >= end.index
             && same_index.is_none_or(|found| found.head.term.0 >= end.term)
     })
+}
+
+/// What the `changes` have replaced, the newest first. A redb log among them may need a layout to be recognised.
+fn kept_parts(fs: &dyn Fs, changes: &[Recorded]) -> Vec<PathBuf> {
+    let mut kept = Vec::new();
+    for change in changes.iter().rev().filter(|change| change.status == Status::Applied) {
+        let parts = Node::parts_changed_by(change);
+        kept.extend(parts.iter().filter_map(|part| kept_at(fs, change, part)));
+    }
+    kept
 }
 
 fn already_done(revert: &Recorded) -> (Changed, Forgone) {
@@ -210,9 +222,7 @@ impl Gate<'_> {
         live: &live::Options,
         observer: &mut dyn Observer,
     ) -> Result<(), Error> {
-        let applied = changes.iter().rev().filter(|change| change.status == Status::Applied);
-        let kept = applied.flat_map(|change| node.kept_logs(change, self.open));
-        let old_logs: Vec<PathBuf> = kept.map(|log| log.kept).collect();
+        let old_logs = kept_parts(self.fs.as_ref(), changes);
         let report = self.verify_before_deletion(self.path, &old_logs, live, observer)?;
         let mut is_running = is_locked(&report);
         if let Some(chosen) = report.description() {
@@ -319,6 +329,24 @@ impl Gate<'_> {
         }
     }
 
+    /// Reads an old log with the layout that a `current` FastLog records, which decides what a payload is.
+    fn read_predecessor(
+        &self,
+        path: &Path,
+        current: Option<&ReadLog>,
+        observer: &mut dyn Observer,
+    ) -> Result<Option<ReadLog>, StoreError> {
+        let fastlog = current.filter(|log| log.format() == Format::FastLog);
+        if let Some(redb) = fastlog.and_then(|log| schema_of_source(log.opened.store.as_ref())) {
+            let open = &OpenOptions { redb, ..self.open.clone() };
+            let gate = Gate { open, ..*self };
+            if let Some(old) = gate.read_alone(path, observer)?.read.pop() {
+                return Ok(Some(old));
+            }
+        }
+        Ok(self.read_alone(path, observer)?.read.pop())
+    }
+
     /// Whether `current` continues each log that `change` has replaced.
     fn is_continued(
         &self,
@@ -328,7 +356,7 @@ impl Gate<'_> {
         observer: &mut dyn Observer,
     ) -> Result<bool, StoreError> {
         for kept in node.kept_logs(change, self.open) {
-            let old = self.read_alone(&kept.kept, observer)?.read.pop();
+            let old = self.read_predecessor(&kept.kept, current, observer)?;
             let Some(old) = old.filter(|it| has_reliable_extent(&it.node)) else { continue };
             let Some(current) = current else { return Ok(false) };
             let by_group = by_group(&current.node);

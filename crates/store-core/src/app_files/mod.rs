@@ -25,7 +25,7 @@ use crate::target::placeholder::Placeholder;
 use raftlog_model::LogState;
 use raftlog_vfs::{Fs, parent_of};
 
-pub use old_state::OldState;
+pub use old_state::{OldState, Resemblance, schema_of_source};
 pub use state::{
     StateCheck, StateFault, StateStore, is_damaged_redb, kind_of_store, states_of, why_outdated,
 };

@@ -5,64 +5,112 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::api::{RedbSchema, Store, StoreError};
-use crate::app_files::state::{compare_applied, states_of};
+use crate::app_files::state::{codec_of, compare_applied, kind_of_store, states_of};
 use crate::app_files::succession::is_source_of;
+use crate::codec::ValueCodec;
+use crate::formats::embedded::StoreKind;
 use crate::formats::redb::RedbStore;
 use crate::formats::redb::described::RecordedLayout;
 use crate::formats::redb::other_tables::{Progress, RedbFile, Split};
+use raftlog_model::{GroupId, LogState};
 use raftlog_vfs::Fs;
 
+/// How closely a store must resemble the old state.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Resemblance {
+    /// It has exactly the same rows.
+    Equal,
+    /// It has applied more entries, or no fewer and has the same tables.
+    Continued,
+    /// If the old state records that entries were applied, it does so too.
+    NotReset,
+}
+
 /// The state machine as it was when the log moved to FastLog.
-pub struct OldState(Split);
+pub struct OldState {
+    fs: Arc<dyn Fs>,
+    log: RedbStore,
+    file: RedbFile,
+    /// The groups of the FastLog.
+    groups: Vec<(GroupId, LogState)>,
+}
+
+/// The options that read the redb log from which `log` was made, if it records a layout.
+pub fn schema_of_source(log: &dyn Store) -> Option<RedbSchema> {
+    let first = log.state(log.groups().ok()?.first()?).ok()?;
+    RecordedLayout::of(&first).map(|layout| layout.as_schema())
+}
+
+/// `None` if the contents of a file keep it from being read, so that it proves nothing.
+fn if_readable<T>(result: Result<T, StoreError>) -> Result<Option<T>, StoreError> {
+    match result {
+        Err(error @ (StoreError::Io(_) | StoreError::Stopped)) => Err(error),
+        result => Ok(result.ok()),
+    }
+}
 
 impl OldState {
-    /// `None` unless `path` is the redb file from which `fastlog` was made, and is still intact.
-    ///
-    /// # Errors
-    /// `Stopped`.
-    pub fn read(
-        fs: &Arc<dyn Fs>,
-        path: &Path,
-        fastlog: &dyn Store,
-        progress: &mut Progress<'_>,
-    ) -> Result<Option<OldState>, StoreError> {
-        let layout = states_of(fastlog).first().and_then(|(_, state)| RecordedLayout::of(state));
-        let schema = layout.map_or_else(RedbSchema::default, |layout| layout.as_schema());
-        let Ok(old) = RedbStore::open(fs.as_ref(), path, &schema, None) else { return Ok(None) };
-        if !is_source_of(&old, fastlog) {
-            return Ok(None);
-        }
-        match Split::read(fs, &old, progress) {
-            Err(StoreError::Stopped) => Err(StoreError::Stopped),
-            split => Ok(split.ok().map(OldState)),
-        }
-    }
-
-    /// Whether the redb file at `path` has exactly the same rows.
-    ///
-    /// # Errors
-    /// `Io`, and `Stopped`.
-    pub fn equals(&self, path: &Path, progress: &mut Progress<'_>) -> Result<bool, StoreError> {
-        Ok(self.0.difference_at(path, progress)?.is_none())
-    }
-
-    /// Whether the application of `fastlog` can have turned this state into the store at `path`. A store
-    /// that raftlog cannot read may have been upgraded.
+    /// `None` unless `path` is the redb file from which `fastlog` was made.
     ///
     /// # Errors
     /// `Io`.
-    pub fn can_have_become(
+    pub fn open(
+        fs: &Arc<dyn Fs>,
+        path: &Path,
+        fastlog: &dyn Store,
+    ) -> Result<Option<OldState>, StoreError> {
+        if kind_of_store(fs.as_ref(), path) != Some(StoreKind::Redb) {
+            return Ok(None);
+        }
+        let schema = schema_of_source(fastlog).unwrap_or_default();
+        let log = if_readable(RedbStore::open(fs.as_ref(), path, &schema, None))?;
+        let Some(log) = log.filter(|log| is_source_of(log, fastlog)) else { return Ok(None) };
+        let file = if_readable(RedbFile::open(fs.as_ref(), path))?;
+        Ok(file.map(|file| OldState { fs: Arc::clone(fs), log, file, groups: states_of(fastlog) }))
+    }
+
+    /// Whether the store at `path` is known to lack the `required` resemblance.
+    ///
+    /// # Errors
+    /// `Io`, and `Stopped`.
+    pub fn rules_out(
         &self,
         fs: &dyn Fs,
         path: &Path,
-        fastlog: &dyn Store,
+        required: Resemblance,
+        progress: &mut Progress<'_>,
     ) -> Result<bool, StoreError> {
-        let Ok(file) = RedbFile::open(fs, path) else { return Ok(true) };
-        match compare_applied(&file, self.0.source(), &states_of(fastlog))? {
-            Some(Ordering::Less) => Ok(false),
+        if kind_of_store(fs, path) != Some(StoreKind::Redb) {
+            return Ok(false);
+        }
+        Ok(if_readable(self.resembles(fs, path, required, progress))? == Some(false))
+    }
+
+    fn resembles(
+        &self,
+        fs: &dyn Fs,
+        path: &Path,
+        required: Resemblance,
+        progress: &mut Progress<'_>,
+    ) -> Result<bool, StoreError> {
+        let file = RedbFile::open(fs, path)?;
+        // This settles most cases without a pass over the old file.
+        match (required, compare_applied(&file, &self.file, &self.groups)?) {
+            (Resemblance::NotReset, Some(_)) => return Ok(true),
             // A later release of the application may have other tables.
-            Some(Ordering::Greater) => Ok(true),
-            Some(Ordering::Equal) | None => self.0.are_tables_in(&file),
+            (Resemblance::Continued, Some(Ordering::Greater)) => return Ok(true),
+            (_, Some(Ordering::Less)) => return Ok(false),
+            _ => {}
+        }
+        let split = Split::read(&self.fs, &self.log, progress)?;
+        let codec = self.groups.first().map_or(ValueCodec::Raw, |(_, group)| codec_of(group));
+        if split.is_applied_missing_in(&file, codec)? {
+            return Ok(false);
+        }
+        match required {
+            Resemblance::Equal => Ok(split.difference_at(path, progress)?.is_none()),
+            Resemblance::Continued => split.are_tables_in(&file),
+            Resemblance::NotReset => Ok(true),
         }
     }
 }

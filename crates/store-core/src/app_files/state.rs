@@ -9,7 +9,9 @@ use crate::codec::ValueCodec;
 use crate::formats::embedded::{GroupLayout, StoreKind, last_index};
 use crate::formats::redb::holds_log;
 use crate::formats::redb::note::RedbNote;
-use crate::formats::redb::other_tables::{Applied, AppliedKeys, Progress, RedbFile, Whereabouts};
+use crate::formats::redb::other_tables::{
+    Applied, AppliedKeys, Progress, RedbFile, Whereabouts, has_only_tables_of,
+};
 use crate::io::files::{bytes_at, has_bytes_at};
 use crate::io::paths::is_same_place;
 use crate::target::placeholder::MAGIC;
@@ -104,11 +106,16 @@ impl StateStore {
         self.kind.is_some() || (self.is_split && is_log_purged)
     }
 
-    /// Whether the redb file at `path` has a table that was split off, and no log.
-    pub fn has_its_tables(&self, fs: &dyn Fs, path: &Path) -> bool {
+    /// Whether the redb file at `path` has no log, but a table that was split off from `log`. If only keys
+    /// were split off, they must be all that it has.
+    pub fn has_its_tables(&self, fs: &dyn Fs, path: &Path, log: &dyn Store) -> bool {
         let Ok(file) = RedbFile::open(fs, path) else { return false };
-        self.tables.iter().any(|name| file.table(name).is_some())
-            && matches!(holds_log(fs, path, &RedbSchema::default()), Ok(false))
+        let has_tables = if self.is_split && self.tables.is_empty() {
+            states_of(log).first().is_some_and(|(_, group)| has_only_tables_of(&file, group))
+        } else {
+            self.tables.iter().any(|name| file.table(name).is_some())
+        };
+        has_tables && matches!(holds_log(fs, path, &RedbSchema::default()), Ok(false))
     }
 
     /// The node's own store, if it exists, and `claimed` is neither that store nor an exact copy.
@@ -134,6 +141,9 @@ impl StateStore {
         let groups = states_of(log);
         let is_redb = |file: &Path| kind_of_store(fs, file) == Some(StoreKind::Redb);
         let listed = fs.list(path).ok();
+        if listed.is_some() && self.kind == Some(StoreKind::Redb) {
+            return Ok(Some(StateFault::NotRedb));
+        }
         let was_redb = self.kind == Some(StoreKind::Redb)
             || path.extension().is_some_and(|ending| ending == "redb");
         let is_empty = listed.as_ref().map_or(kind_of_store(fs, path).is_none(), Vec::is_empty);
@@ -193,10 +203,14 @@ pub fn why_outdated(fs: &dyn Fs, path: &Path, groups: &[(GroupId, LogState)]) ->
     }
 }
 
+pub(super) fn codec_of(group: &LogState) -> ValueCodec {
+    GroupLayout::of(group).map_or(ValueCodec::Raw, |layout| layout.codec())
+}
+
 fn extents(groups: &[(GroupId, LogState)]) -> Vec<Extent> {
     let of_group = |(id, state): &(GroupId, LogState)| {
         let purged = state.compacted.map(|id| id.index).filter(|index| index.0 > 0);
-        let codec = GroupLayout::of(state).map_or(ValueCodec::Raw, |layout| layout.codec());
+        let codec = codec_of(state);
         Some(Extent { id: id.clone(), purged, last: last_index(state)?, codec })
     };
     groups.iter().filter_map(of_group).collect()

@@ -32,7 +32,7 @@ impl Input<'_> {
         }
         let node = &self.description.path;
         let files = AppFiles::of(fs, self.store, &self.description.store, node)?;
-        Some(with_searched_state(fs, files, node))
+        Some(with_searched_state(fs, self.store, files, node))
     }
 }
 
@@ -42,7 +42,7 @@ pub fn app_files_at(fs: &Arc<dyn Fs>, fastlog: &Path, node: &Path) -> Option<App
     let log = FastLogStore::open_watched(fs, fastlog, true, &mut unwatched).ok()?;
     log.state(log.groups().ok()?.first()?).ok()?;
     let files = AppFiles::of(fs.as_ref(), &log, fastlog, node)?;
-    Some(with_searched_state(fs.as_ref(), files, node))
+    Some(with_searched_state(fs.as_ref(), &log, files, node))
 }
 
 /// Whether their record or their entries show that the log at `copy` was copied from the one at `original`.
@@ -69,7 +69,7 @@ pub(super) fn is_proven_copy(
         || open(&original).is_some_and(|log| is_earlier_copy(copied.as_ref(), log.as_ref()))
 }
 
-fn with_searched_state(fs: &dyn Fs, mut files: AppFiles, node: &Path) -> AppFiles {
+fn with_searched_state(fs: &dyn Fs, log: &dyn Store, mut files: AppFiles, node: &Path) -> AppFiles {
     if export_number(&files.fastlog).is_some() {
         files.is_detached = true;
         return files;
@@ -83,7 +83,7 @@ fn with_searched_state(fs: &dyn Fs, mut files: AppFiles, node: &Path) -> AppFile
         state.is_certain = true;
     }
     if state.existing(fs).is_none()
-        && let Some(path) = search(fs, state, &files.fastlog, node)
+        && let Some(path) = search(fs, log, state, &files.fastlog, node)
     {
         state.path = Some(path);
         state.is_certain = false;
@@ -103,7 +103,13 @@ fn installed_at(fs: &dyn Fs, state: &StateStore, fastlog: &Path) -> Option<PathB
 }
 
 /// The redb file in `node` that has the recorded name, or else the only one that can be the store.
-fn search(fs: &dyn Fs, state: &StateStore, fastlog: &Path, node: &Path) -> Option<PathBuf> {
+fn search(
+    fs: &dyn Fs,
+    log: &dyn Store,
+    state: &StateStore,
+    fastlog: &Path,
+    node: &Path,
+) -> Option<PathBuf> {
     let dir = if node == fastlog { parent_of(fastlog) } else { node };
     let mut files = match fs.walk(node, PATHS_MAX) {
         Ok(found) if node != fastlog => found.into_iter().map(|(path, _)| path).collect(),
@@ -130,9 +136,9 @@ fn search(fs: &dyn Fs, state: &StateStore, fastlog: &Path, node: &Path) -> Optio
             && namesake(fastlog).as_deref() != Some(file)
             && !file.to_string_lossy().contains(imported::SUFFIX)
     };
-    files.retain(
-        |file| if is_described { state.has_its_tables(fs, file) } else { is_unexplained(file) },
-    );
+    files.retain(|file| {
+        if is_described { state.has_its_tables(fs, file, log) } else { is_unexplained(file) }
+    });
     <[PathBuf; 1]>::try_from(files).ok().map(|[only]| only)
 }
 

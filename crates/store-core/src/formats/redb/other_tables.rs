@@ -49,6 +49,7 @@ pub(crate) use {
     applied::{AppliedKeys, rows_of_small_tables},
     file::RedbFile,
     keys::{is_key_of_raftlog, record_ends},
+    split::has_only_tables_of,
 };
 
 /// Is told how many more bytes were read, and can return `Break` to stop the work.

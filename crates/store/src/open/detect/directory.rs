@@ -62,7 +62,8 @@ pub(super) fn detect_directory(
     // A running server may be in the middle of creating its log.
     let mut missing_at = place_without_log(&contents).filter(|_| !options.live);
     let mut candidates = mem::take(&mut contents.candidates);
-    let mut old_logs = take_old_logs(shared, &mut candidates, &contents.placeholders)?;
+    let mut old_logs =
+        take_old_logs(shared, &mut candidates, &contents.placeholders, &options.redb)?;
     if let Some(requested) = options.format {
         let has_remains = |log: &mut PathBuf| format_of_remains(shared, log) == Some(requested);
         if let Some(log) = missing_at.take_if(has_remains) {

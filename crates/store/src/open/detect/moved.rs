@@ -37,7 +37,7 @@ pub(super) struct OldLogs {
     pub(super) copies: Vec<Candidate>,
     /// The stores of state machines that still hold the log as it was at the import.
     pub(super) in_state: Vec<Candidate>,
-    /// The files that a split has given to state machines, if damage lets them pass for logs.
+    /// The files that a split has given to state machines, if damage or a layout lets them pass for logs.
     pub(super) split_off: Vec<Candidate>,
     /// The FastLog among the remaining candidates, if the only other log is the redb log that it came from.
     pub(super) conversion: Option<PathBuf>,
@@ -52,6 +52,7 @@ pub(super) fn take_old_logs(
     shared: &Arc<dyn Fs>,
     candidates: &mut Vec<Candidate>,
     placeholders: &[(PathBuf, PathBuf)],
+    schema: &RedbSchema,
 ) -> Result<OldLogs, OpenError> {
     let fs = shared.as_ref();
     let mut old = OldLogs::default();
@@ -67,7 +68,7 @@ pub(super) fn take_old_logs(
     for fastlog in Vec::from_iter(fastlogs.map(|one| one.path.clone())) {
         let placeholder = placeholders.iter().find(|(_, to)| is_same_place(fs, to, &fastlog));
         let placeholder = placeholder.map(|(path, _)| path.as_path());
-        old.take_files_of(shared, candidates, &fastlog, placeholder);
+        old.take_files_of(shared, candidates, &fastlog, placeholder, schema);
         if let Some(placeholder) = placeholder {
             let is_copy = |one: &Candidate| {
                 is_copy_beside(placeholder, &one.path, &['.']) && one.path != fastlog
@@ -111,12 +112,13 @@ impl OldLogs {
         candidates: &mut Vec<Candidate>,
         fastlog: &Path,
         placeholder: Option<&Path>,
+        schema: &RedbSchema,
     ) {
         let fs = shared.as_ref();
         let may_be_log = |one: &&Candidate| {
             one.path != fastlog
                 && reads(one.format)
-                && !is_database(fs, one, &RedbSchema::default()).unwrap_or(false)
+                && !is_database(fs, one, schema).unwrap_or(false)
         };
         let others = Vec::from_iter(candidates.iter().filter(may_be_log).cloned());
         // Reading the record takes a pass over the log.
@@ -205,7 +207,12 @@ pub(super) fn note_stale_logs(shared: &Arc<dyn Fs>, store: &mut Recognised) {
     let Some(Ok(mut contents)) = has_placeholder.then(|| DirectoryContents::below(fs, dir)) else {
         return;
     };
-    let old = take_old_logs(shared, &mut contents.candidates, &contents.placeholders);
+    let old = take_old_logs(
+        shared,
+        &mut contents.candidates,
+        &contents.placeholders,
+        &RedbSchema::default(),
+    );
     for stale in old.map(|old| old.in_state).unwrap_or_default() {
         let is_stale =
             |path: &Path| fs.canonicalize(path).ok() == fs.canonicalize(&stale.path).ok();

@@ -3,7 +3,7 @@
 use crate::api::{StoreError, fault_with_expected, indexes};
 use crate::codec::ValueCodec;
 use crate::formats::redb::other_tables::RedbFile;
-use crate::formats::redb::other_tables::keys::{Applied, applied, applied_in_row};
+use crate::formats::redb::other_tables::keys::{Applied, applied, applied_in_row, claim_in_row};
 use crate::formats::redb::page_reader::{Pages, Visit};
 use crate::formats::redb::tables::Table;
 use crate::formats::redb::types::{TableTypes, Type};
@@ -40,6 +40,29 @@ impl Row {
     }
 }
 
+fn rows_max(table: &Table) -> u64 {
+    if is_for_records(&table.name) { META_ROWS_MAX } else { ROWS_MAX }
+}
+
+/// Whether one of the `earlier` rows says that entries were applied, and no row of `file` does.
+pub(super) fn has_lost_claim(
+    file: &RedbFile,
+    earlier: &[Row],
+    codec: ValueCodec,
+) -> Result<bool, StoreError> {
+    let Some(claim) = earlier.iter().find(|row| row.applied(codec).is_some()) else {
+        return Ok(false);
+    };
+    let is_unsearched = |table: &Table| table.definition.rows > rows_max(table);
+    if file.table(&claim.table).is_some_and(is_unsearched) {
+        return Ok(false);
+    }
+    let rows = rows_of_small_tables(&file.pages, &file.tables, &|_, _| false)?;
+    let mut claims =
+        rows.iter().filter_map(|row| claim_in_row(&row.key, row.value.as_ref()?, codec));
+    Ok(claims.next().is_none())
+}
+
 /// The readable rows of the small tables, apart from those whose key `is_of_log` accepts.
 pub(crate) fn rows_of_small_tables<'t>(
     pages: &Pages,
@@ -49,7 +72,7 @@ pub(crate) fn rows_of_small_tables<'t>(
     let mut found = Vec::new();
     for table in tables {
         let count = table.definition.rows;
-        let rows_max = if is_for_records(&table.name) { META_ROWS_MAX } else { ROWS_MAX };
+        let rows_max = rows_max(table);
         if count > rows_max || table.definition.is_multimap {
             continue;
         }

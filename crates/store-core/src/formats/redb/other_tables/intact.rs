@@ -49,6 +49,10 @@ impl CopiedTable {
         }
     }
 
+    pub(super) fn leaves_out(&self, key: &[u8]) -> bool {
+        (self.is_of_log)(key)
+    }
+
     /// Visits the rows to copy, as the target stores them. `stored` is the table in the source or in
     /// the target.
     fn rows(

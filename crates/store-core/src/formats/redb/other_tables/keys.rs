@@ -237,10 +237,19 @@ pub fn applied(state: &LogState) -> Option<Applied> {
 /// Like [`applied`], for a row of a table that is not the log's. Such a table may hold the data of
 /// users, so only a readable value under an unmistakable name counts.
 pub(super) fn applied_in_row(key: &[u8], value: &[u8], codec: ValueCodec) -> Option<Applied> {
+    let index = claim_in_row(key, value, codec)??;
+    Some(Applied { key: key.escape_ascii().to_string(), index: Some(index) })
+}
+
+/// Like [`applied_in`], for a row with an unmistakable name.
+pub(super) fn claim_in_row(
+    key: &[u8],
+    value: &[u8],
+    codec: ValueCodec,
+) -> Option<Option<LogIndex>> {
     let name = Some(plain(key))
         .filter(|name| name.starts_with("lastapplied") || name == "appliedindex")?;
-    let index = applied_in(&name, value, codec)??;
-    Some(Applied { key: key.escape_ascii().to_string(), index: Some(index) })
+    applied_in(&name, value, codec)
 }
 
 /// The index that a record claims as applied, or `Some(None)` if its value cannot be read. `None`

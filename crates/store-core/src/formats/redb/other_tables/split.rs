@@ -6,10 +6,12 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::api::{Format, RedbSchema, Store, StoreError, io_error};
+use crate::codec::ValueCodec;
 use crate::formats::redb::described::RecordedLayout;
 use crate::formats::redb::layout::RecordTables;
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::Progress;
+use crate::formats::redb::other_tables::applied::{has_lost_claim, rows_of_small_tables};
 use crate::formats::redb::other_tables::file::RedbFile;
 use crate::formats::redb::other_tables::intact::CopiedTable;
 use crate::formats::redb::other_tables::kept::{KeptTables, compare_written};
@@ -130,8 +132,19 @@ impl Split {
         self.kept.shared.iter().map(|table| table.count(&self.file.pages)).sum()
     }
 
-    pub(crate) fn source(&self) -> &RedbFile {
-        &self.file
+    /// Whether the new file would record that entries were applied, and `file` does not.
+    pub(crate) fn is_applied_missing_in(
+        &self,
+        file: &RedbFile,
+        codec: ValueCodec,
+    ) -> Result<bool, StoreError> {
+        let shared = &self.kept.shared;
+        let tables = self.kept.tables.iter().chain(shared.iter().map(|copied| &copied.table));
+        let is_of_log = |table: &Table, key: &[u8]| {
+            shared.iter().any(|copied| copied.table.name == table.name && copied.leaves_out(key))
+        };
+        let rows = rows_of_small_tables(&self.file.pages, tables, &is_of_log)?;
+        has_lost_claim(file, &rows, codec)
     }
 
     /// Whether `file` has each table that would get a row, with the same types in any release of redb.
@@ -194,6 +207,18 @@ impl Split {
             self.kept.difference(&self.file, written, progress)
         })
     }
+}
+
+/// Whether every row of `file` is in a table that the log with this `state` had too.
+pub(crate) fn has_only_tables_of(file: &RedbFile, state: &LogState) -> bool {
+    let mut filled = file.tables.clone();
+    filled.retain(|table| table.definition.rows > 0);
+    if let Some(description) = RecordedLayout::of(state) {
+        return filled.iter().all(|table| description.has_table(table));
+    }
+    origin_of(state).is_some_and(|(schema, layout)| {
+        AssignedTables::new(schema, layout, &filled).other_contents().is_empty()
+    })
 }
 
 /// The schema of a log in a named encoding, the tables that are not its own, and those that it shares.
