@@ -1,5 +1,8 @@
 //! `discard` on a node whose state machine was renamed or replaced.
 
+use std::fs::File;
+
+use liblzma::read::XzDecoder;
 use raftlog_openraft::{LogStore, Postcard};
 use redb2::{TableDefinition, WriteTransaction};
 
@@ -88,7 +91,7 @@ fn a_foreign_store_does_not_pass_at_the_recorded_path() {
         return;
     }
     let shell = converted(false);
-    put_changed_store(&shell, change_types);
+    put_changed_store(&shell, add_row);
     shell.says(12, "mv n1/cache.redb n1/state.redb && raftlog discard n1", "state.redb");
     shell.run(12, "cp -a n1 c && rm c/state.redb && mkdir c/state.redb && cp intact c/state.redb && raftlog discard c");
     shell.run(0, "cp -a n1 moved && raftlog discard moved --move-to old");
@@ -137,4 +140,19 @@ fn a_node_that_was_split_with_a_layout_is_healthy_with_and_without_it() {
     for flag in ["", "--redb-layout layout"] {
         shell.run(0, &format!("raftlog verify v {flag} && raftlog discard v --dry-run {flag}"));
     }
+}
+
+#[test]
+fn the_snapshot_of_a_log_from_raft_rs_shows_that_it_is_purged() {
+    if skip_if_quick() {
+        return;
+    }
+    let shell = Shell::new();
+    let archive = File::open(fixtures().join("released/lifecycle-0.5.0.tar.xz")).unwrap();
+    tar::Archive::new(XzDecoder::new(archive)).unpack(shell.0.path()).unwrap();
+    shell.run(0, "cp -r 0.5.0/runbook-open-raft-rs-shared/node/.raftlog/1/old v");
+    shell.run(0, "raftlog migrate v --to fastlog --in-place --other-tables-to v/state.redb");
+    shell.run(0, "rm v/state.redb");
+    redb::Database::create(shell.path("v/state.redb")).unwrap();
+    shell.says(3, "raftlog verify v", "R118");
 }

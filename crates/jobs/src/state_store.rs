@@ -11,7 +11,7 @@ use crate::store::embedded::StoreKind;
 use crate::store::node_files::is_reserved;
 use crate::store::open::app_files::{
     OldState, Resemblance, StateCheck, StateFault, StateStore, has_moved_on, kind_of_store,
-    states_of,
+    purged_up_to, states_of,
 };
 use crate::store::redb::other_tables::Progress;
 use crate::store::{Input, Level, Store, StoreError, place_of};
@@ -83,12 +83,15 @@ pub(crate) fn foreign_store(
     let Some(state) = files.state.as_ref().filter(|state| state.is_split) else { return Ok(None) };
     let Some(path) = state.existing(fs.as_ref()) else { return Ok(None) };
     let has_run = files.was_opened || has_new_end(log.store);
-    let required = match (state.is_certain, has_run) {
-        (false, false) => Resemblance::Equal,
-        (false, true) | (true, false) => Resemblance::Continued,
-        (true, true) if is_purged(log.store) => Resemblance::NotReset,
+    let required = if !has_run {
+        Resemblance::Equal
+    } else if !state.is_certain {
+        Resemblance::Continued
+    } else if is_purged(log.store) {
+        Resemblance::NotReset
+    } else {
         // The application can rebuild its store from the log.
-        (true, true) => return Ok(None),
+        return Ok(None);
     };
     for old_log in old_logs {
         let Some(old) = OldState::open(fs, old_log, log.store)? else { continue };
@@ -138,7 +141,7 @@ fn may_be_unrecognised(fs: &dyn Fs, state: &StateStore, fastlog: &Path) -> bool 
 /// Whether any group lacks its first entries.
 pub(crate) fn is_purged(log: &dyn Store) -> bool {
     let groups = log.groups().unwrap_or_default();
-    groups.iter().any(|group| log.state(group).is_ok_and(|state| state.compacted.is_some()))
+    groups.iter().any(|group| log.state(group).is_ok_and(|state| purged_up_to(&state).is_some()))
 }
 
 /// Whether another process may change the pages while they are read. A store may be a directory.

@@ -27,7 +27,8 @@ use raftlog_vfs::{Fs, parent_of};
 
 pub use old_state::{OldState, Resemblance, schema_of_source};
 pub use state::{
-    StateCheck, StateFault, StateStore, is_damaged_redb, kind_of_store, states_of, why_outdated,
+    StateCheck, StateFault, StateStore, is_damaged_redb, kind_of_store, purged_up_to, states_of,
+    why_outdated,
 };
 pub use succession::{has_moved_on, has_own_writes, is_ahead, is_earlier_copy, is_source_of};
 

@@ -18,7 +18,7 @@ use raftlog_vfs::Fs;
 /// How closely a store must resemble the old state.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Resemblance {
-    /// It has exactly the same rows.
+    /// It has applied more entries, or has exactly the same rows.
     Equal,
     /// It has applied more entries, or no fewer and has the same tables.
     Continued,
@@ -98,7 +98,7 @@ impl OldState {
         match (required, compare_applied(&file, &self.file, &self.groups)?) {
             (Resemblance::NotReset, Some(_)) => return Ok(true),
             // A later release of the application may have other tables.
-            (Resemblance::Continued, Some(Ordering::Greater)) => return Ok(true),
+            (_, Some(Ordering::Greater)) => return Ok(true),
             (_, Some(Ordering::Less)) => return Ok(false),
             _ => {}
         }

@@ -203,15 +203,27 @@ pub fn why_outdated(fs: &dyn Fs, path: &Path, groups: &[(GroupId, LogState)]) ->
     }
 }
 
+/// The last entry that `group` has purged. A log from raft-rs may have no mark for it but its snapshot.
+pub fn purged_up_to(group: &LogState) -> Option<LogIndex> {
+    if let Some(mark) = group.compacted {
+        return Some(mark.index);
+    }
+    let snapshot = group.snapshot_id()?.index;
+    let before_first = group.bounds.map(|bounds| LogIndex(bounds.first().0.saturating_sub(1)));
+    let purged = before_first.map_or(snapshot, |index| index.min(snapshot));
+    // A new cluster on raft-rs begins with a snapshot of entry 1, which has only its members.
+    (purged.0 > 1).then_some(purged)
+}
+
 pub(super) fn codec_of(group: &LogState) -> ValueCodec {
     GroupLayout::of(group).map_or(ValueCodec::Raw, |layout| layout.codec())
 }
 
 fn extents(groups: &[(GroupId, LogState)]) -> Vec<Extent> {
     let of_group = |(id, state): &(GroupId, LogState)| {
-        let purged = state.compacted.map(|id| id.index).filter(|index| index.0 > 0);
+        let purged = purged_up_to(state).filter(|index| index.0 > 0);
         let codec = codec_of(state);
-        Some(Extent { id: id.clone(), purged, last: last_index(state)?, codec })
+        Some(Extent { id: id.clone(), purged, last: last_index(state).or(purged)?, codec })
     };
     groups.iter().filter_map(of_group).collect()
 }
