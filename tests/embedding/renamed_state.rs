@@ -46,8 +46,11 @@ fn change_types(transaction: &WriteTransaction) {
     transaction.open_table(numbers).unwrap().insert(1, 1).unwrap();
 }
 
+/// Leaves only a key as another program would write it.
 fn drop_keys(transaction: &WriteTransaction) {
     transaction.delete_table(META).unwrap();
+    let foreign = TableDefinition::<&str, &str>::new("raft-meta");
+    transaction.open_table(foreign).unwrap().insert("last_applied", r#"{"index":338}"#).unwrap();
 }
 
 /// The log is purged up to 95, and was applied up to 155.

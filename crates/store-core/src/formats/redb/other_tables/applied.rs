@@ -44,7 +44,7 @@ fn rows_max(table: &Table) -> u64 {
     if is_for_records(&table.name) { META_ROWS_MAX } else { ROWS_MAX }
 }
 
-/// Whether one of the `earlier` rows says that entries were applied, and no row of `file` does.
+/// Whether one of the `earlier` rows says that entries were applied, and its table in `file` does not.
 pub(super) fn has_lost_claim(
     file: &RedbFile,
     earlier: &[Row],
@@ -53,11 +53,11 @@ pub(super) fn has_lost_claim(
     let Some(claim) = earlier.iter().find(|row| row.applied(codec).is_some()) else {
         return Ok(false);
     };
-    let is_unsearched = |table: &Table| table.definition.rows > rows_max(table);
-    if file.table(&claim.table).is_some_and(is_unsearched) {
+    let Some(table) = file.table(&claim.table) else { return Ok(true) };
+    if table.definition.rows > rows_max(table) {
         return Ok(false);
     }
-    let rows = rows_of_small_tables(&file.pages, &file.tables, &|_, _| false)?;
+    let rows = rows_of_small_tables(&file.pages, [table], &|_, _| false)?;
     let mut claims =
         rows.iter().filter_map(|row| claim_in_row(&row.key, row.value.as_ref()?, codec));
     Ok(claims.next().is_none())
