@@ -10,6 +10,7 @@ mod keys;
 mod libraries;
 mod own_raft;
 mod own_store;
+mod purged_by_snapshot;
 mod renamed_state;
 mod restart;
 mod rollback;

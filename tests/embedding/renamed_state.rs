@@ -1,12 +1,9 @@
 //! `discard` on a node whose state machine was renamed or replaced.
 
-use std::fs::File;
-
-use liblzma::read::XzDecoder;
 use raftlog_openraft::{LogStore, Postcard};
 use redb2::{TableDefinition, WriteTransaction};
 
-use super::{Types, block_on, log_id};
+use super::{Types, block_on, lead, log_id};
 use crate::support::archives::unpack;
 use crate::support::lock::ServerLock;
 use crate::support::scripts::Shell;
@@ -54,9 +51,13 @@ fn drop_keys(transaction: &WriteTransaction) {
 }
 
 /// The log is purged up to 95, and was applied up to 155.
-fn lower_applied(transaction: &WriteTransaction) {
-    let applied = postcard::to_stdvec(&log_id(1, 1, 100)).unwrap();
+fn set_applied(transaction: &WriteTransaction, index: u64) {
+    let applied = postcard::to_stdvec(&log_id(1, 1, index)).unwrap();
     transaction.open_table(META).unwrap().insert("last_applied", &applied[..]).unwrap();
+}
+
+fn lower_applied(transaction: &WriteTransaction) {
+    set_applied(transaction, 100);
 }
 
 #[test]
@@ -146,16 +147,16 @@ fn a_node_that_was_split_with_a_layout_is_healthy_with_and_without_it() {
 }
 
 #[test]
-fn the_snapshot_of_a_log_from_raft_rs_shows_that_it_is_purged() {
+fn a_renamed_store_that_has_applied_more_may_have_other_tables() {
     if skip_if_quick() {
         return;
     }
-    let shell = Shell::new();
-    let archive = File::open(fixtures().join("released/lifecycle-0.5.0.tar.xz")).unwrap();
-    tar::Archive::new(XzDecoder::new(archive)).unpack(shell.0.path()).unwrap();
-    shell.run(0, "cp -r 0.5.0/runbook-open-raft-rs-shared/node/.raftlog/1/old v");
-    shell.run(0, "raftlog migrate v --to fastlog --in-place --other-tables-to v/state.redb");
-    shell.run(0, "rm v/state.redb");
-    redb::Database::create(shell.path("v/state.redb")).unwrap();
-    shell.says(3, "raftlog verify v", "R118");
+    let shell = converted(true);
+    let builder = LogStore::<Types, Postcard>::builder(shell.path("n1/log.redb.fastlog"));
+    lead(&mut block_on(builder.open()).unwrap(), 1, 10);
+    put_changed_store(&shell, |transaction| {
+        change_types(transaction);
+        set_applied(transaction, 164);
+    });
+    shell.run(0, "raftlog discard n1");
 }
