@@ -34,6 +34,15 @@ jobs:
       - run: cargo test --locked
       - run: RAFTLOG_TESTS=ci cargo test --locked --package raftlog-openraft --test domain
 
+  samples:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - uses: mamba-org/setup-micromamba@v2
+      - run: bash .ci/deep samples
+
   engine:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
@@ -44,7 +53,7 @@ jobs:
 
   packages:
     if: github.ref_type == 'tag'
-    needs: [check, plain, engine]
+    needs: [check, plain, samples, engine]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
