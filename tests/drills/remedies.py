@@ -17,6 +17,8 @@ GIVING_UP = ("rejoin", "rejoin-swarm", "add-member-again", "restore-file", "rest
 GOING_ON = ("start", "restore-or-continue")
 # How a step that rebuilds the node says what it keeps.
 KEEPS = re.compile(r"keep every entry up to (\d+)$")
+# How such a step says what it needs of a backup.
+NEEDS = re.compile(r"that extends to entry (\d+)")
 
 
 def number_in(step: dict, sentence: re.Pattern[str]) -> int | None:
@@ -136,6 +138,10 @@ class Operator:
                 continue
             if last < self.scene.backup_end:
                 return {"name": "restore-backup"}
+            # With the loss allowed, raftlog does not refuse a backup that misses the step's condition.
+            is_too_old = self.scene.backup_end < (number_in(step, NEEDS) or 0)
+            if is_too_old and "--allow-loss entries" in step["command"]:
+                continue
             report = self.attempt(step["command"])
             if not (error := report["error"]):
                 if "--out" in step["command"].split():
