@@ -134,6 +134,8 @@ struct Story<'p> {
     raft: Raft,
     expected: Arc<Shared>,
     plain: Box<dyn Log>,
+    /// The vote in the store that was imported last.
+    imported_vote: (At, bool),
 }
 
 impl Story<'_> {
@@ -225,8 +227,16 @@ impl Story<'_> {
             }
         };
         if has_crashed {
-            let is_unchanged = log.read(ALL).0.vote == self.expected.lock().vote;
+            let found = log.read(ALL).0.vote;
+            let is_exported = way / 2 == 2;
+            let is_granted_in_store = self.raft.vote.1 && self.raft.vote == self.imported_vote;
+            let is_unchanged = found == self.expected.lock().vote;
             self.after_crash(is_unchanged);
+            // An export may not take the grant from a stored vote, so it goes on to the next term.
+            if is_exported && is_granted_in_store && found != self.expected.lock().vote {
+                self.raft.vote.0.term += 1;
+                self.plain.call(&Call::Vote(self.raft.vote.0, false));
+            }
         }
         log
     }
@@ -240,6 +250,7 @@ impl Story<'_> {
             self.in_redb().write_redb(&self.node.old(), self.node.keys);
         }
         let mut log = self.program.import_redb(&self.node).unwrap();
+        self.imported_vote = self.raft.vote;
         let mut ways = [0, 1, 2, 3, 4, 5];
         random.shuffle(&mut ways);
         for way in ways {
@@ -253,6 +264,10 @@ impl Story<'_> {
                 assert_eq!(log.read(range.clone()), self.plain.read(range), "after {call:?}");
             }
             log = self.restart(log, way);
+            let is_imported_again = way / 2 > 0;
+            if is_imported_again {
+                self.imported_vote = self.raft.vote;
+            }
             assert_eq!(log.read(ALL), self.plain.read(ALL), "after the restart {way}");
         }
     }
@@ -277,7 +292,8 @@ pub fn run(program: &dyn AnyProgram, name: &str) {
         };
         let expected = Arc::<Shared>::default();
         let plain = program.plain(Arc::clone(&expected));
-        let mut story = Story { program, node, raft: Raft::new(seed), expected, plain };
+        let raft = Raft::new(seed);
+        let mut story = Story { program, node, imported_vote: raft.vote, raft, expected, plain };
         let lived = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| story.live(seed)));
         assert!(lived.is_ok(), "{name}, seed {seed}, {keys:?}");
     }
