@@ -88,11 +88,20 @@ impl Contents {
         self.findings.count(code) > 0
     }
 
+    /// The offset at which a torn tail is reported.
+    fn torn_from(&self) -> Option<u64> {
+        let torn = self.findings.kept().find(|finding| finding.code == TORN_TAIL)?;
+        Some(torn.place.as_ref()?.offset_bytes)
+    }
+
     /// Whether raftlog reports an error or a warning that it does not report for the sound store.
     fn has_new_problem(&self, sound: &Contents) -> bool {
         let count = |contents: &Contents| contents.findings.errors() + contents.findings.warnings();
         let mut problems = self.findings.kept().filter(|fault| fault.severity > Severity::Info);
+        let is_torn_earlier =
+            self.torn_from().zip(sound.torn_from()).is_some_and(|(now, before)| now < before);
         self.has_bad_entries
+            || is_torn_earlier
             || count(self) > count(sound)
             || problems.any(|fault| !sound.has(fault.code))
     }

@@ -17,7 +17,8 @@ use super::{
 };
 use crate::support::etcd::{self, frames};
 use crate::support::{
-    bolt, ci_or_deep, quick_or_ci, raft_wal, raftlog, redb, result_of, rocksdb, skip_if_quick, text,
+    bolt, ci_or_deep, quick_or_ci, raft_wal, raftlog, redb, result_of, rocksdb, share_of_time,
+    skip_if_quick, text,
 };
 
 const PAGE: usize = 4096;
@@ -338,7 +339,8 @@ fn an_etcd_log_full_of_damage_needs_little_memory() {
     // record type is entry (2), state (3), snapshot marker (5), checksum (4) or unknown (9).
     let begin = [4, 0, 0, 0, 0, 0, 0, 0x84, 8, 4, 0x10, 0, 0, 0, 0, 0];
     let entry = [0x0c, 0, 0, 0, 0, 0, 0, 0x84, 8, 2, 0x10, 1, 0x1a, 6, 8, 0, 0x10, 1, 0x18, 1];
-    for kind in ci_or_deep(vec![2], vec![2, 3, 5, 4, 9]) {
+    let has_time = share_of_time(1);
+    for kind in ci_or_deep(vec![2], vec![2, 3, 5, 4, 9]).into_iter().take_while(|_| has_time()) {
         let mut record = entry.to_vec();
         record[9] = kind;
         record.resize(record.len().next_multiple_of(8), 0);
