@@ -2,6 +2,7 @@
 //! shows.
 
 mod adapter;
+mod copied_log;
 mod field;
 mod guessed_codec;
 mod guide;

@@ -108,10 +108,24 @@ impl AppFiles {
         if files.old_log.as_ref().is_some_and(|old_log| fs.metadata(old_log).is_ok()) {
             files.is_detached = false;
         }
+        if let Some(source) = files.source_left_behind(fs) {
+            files.old_log = Some(source);
+        }
         if let Some(state) = &mut files.state {
             state.is_of_original |= files.is_beside_original;
         }
         files
+    }
+
+    /// The recorded path of the old log, if not even its directory has moved along with the FastLog.
+    /// Without a placeholder, nothing shows that the two were ever in one node.
+    fn source_left_behind(&self, fs: &dyn Fs) -> Option<PathBuf> {
+        let record = self.record.as_ref().filter(|record| !record.has_placeholder)?;
+        let expected_dir = parent_of(self.old_log.as_ref()?);
+        if fs.symlink_metadata(expected_dir).is_ok() {
+            return None;
+        }
+        record.old_log.clone()
     }
 
     fn locate(&mut self, fs: &dyn Fs, record: &NodeRecord, note: &RedbNote, node: &Path) {
