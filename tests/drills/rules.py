@@ -21,7 +21,11 @@ def asks_for_start_order(report: dict) -> bool:
     is stopped last leaves the same files as followers that were restored from old copies."""
     if report["exit_code"] != 3 or alarms_of(report):
         return False
-    ends = [node["last_index"] or 0 for node in report["result"]["nodes"] if node["votes"]]
+    voters = [node for node in report["result"]["nodes"] if node["votes"]]
+    # A stored commit index tells the two cases apart.
+    if any(node["hard_state"]["commit"] is not None for node in voters):
+        return False
+    ends = [node["last_index"] or 0 for node in voters]
     is_minority_ahead = 2 * ends.count(max(ends)) <= len(ends)
     remedies = [finding["remedy"]["name"] for finding in report["findings"] if finding.get("remedy")]
     return is_minority_ahead and remedies == ["start-in-order"]
