@@ -320,6 +320,8 @@ const ETCD: FormatRules = FormatRules {
         let description = case.description();
         match damage.kind {
             Kind::Cut => check_cut_segment(case),
+            // A record that is reported as torn cannot get worse.
+            _ if subject.sound.torn_from().is_some_and(|torn| damage.at as u64 >= torn) => {}
             Kind::WrongNumber => {
                 assert!(after.has_new_problem(&subject.sound), "{description}: not reported");
             }
