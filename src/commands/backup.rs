@@ -11,7 +11,7 @@ use crate::backup::{
 };
 use crate::commands::arguments::no_effect;
 use crate::model::remedy::Remedy;
-use crate::model::{Findings, Rule, Severity};
+use crate::model::{Finding, Findings, Rule, Severity};
 use crate::node::NodeState;
 use crate::store::open::recognise;
 use crate::store::{
@@ -402,6 +402,7 @@ fn make_backup(
         answer.next.steps([Step::say("the store has no errors: only this backup is incomplete")]);
     }
     note_files_outside(session, arguments, &done.description, whole.as_ref(), answer);
+    note_scope(session, arguments, &done, answer);
     answer.next.steps(whole);
     if verdict.sound != Some(true) && !is_only_selection {
         answer.next.push(verify_command(session, path, &done.logs));
@@ -501,6 +502,31 @@ fn note_files_outside(
         answer.text.push_str(&note);
     }
     answer.next.steps(step);
+}
+
+/// Suggests a backup of the whole node, if only the purged log of an application was named.
+fn note_scope(
+    session: &Session,
+    arguments: &Resolved<'_>,
+    done: &backup::Packed,
+    answer: &mut Answer<BackupResult>,
+) {
+    let is_note = |finding: &Finding| {
+        finding.code == Rule::GAP_AFTER_SNAPSHOT && finding.severity == Severity::Info
+    };
+    if done.description.store != done.description.path || !done.findings.iter().any(is_note) {
+        return;
+    }
+    let say = "to include the application's state, back up the whole data directory";
+    let command = command_to_pack_all(arguments, &done.description);
+    answer.next.steps(command.map(|command| Step::both(say, command)));
+    // A nightly run is quiet, and would never show what its archives lack.
+    if session.flags.messages.quiet
+        && !session.flags.output.is_json()
+        && let Some(scope) = archive::scope_words(&done.provenance)
+    {
+        tell(&format!("note  {scope}\n"));
+    }
 }
 
 /// The node's id, keys and state outside `source`, from the folder above that of the log on.

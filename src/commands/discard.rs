@@ -11,7 +11,7 @@ use crate::model::change::Losses;
 use crate::store::Recognised;
 use crate::store::open::{kept_beside, kept_log};
 use crate::ui::changing::{failure, refusal, step_to_accept};
-use crate::ui::failure::{Failure, Kind, Result};
+use crate::ui::failure::{Context, Failure, Kind, Result};
 use crate::ui::flags::{LossArgs, StoreArgs};
 use crate::ui::opening::source_at;
 use crate::ui::quote::new_path;
@@ -60,7 +60,12 @@ pub fn run(session: &Session, arguments: &Discard) -> Result<Exit> {
         let discarded = discarded.map_err(|error| failure(error, &session.context(path)))?;
         answer.text = text(arguments, &discarded, session.out);
         answer.is_plan = *dry_run;
-        answer.next.extend(dry_run.then(|| session.context(path).without_dry_run()));
+        session.warn_of_links(&discarded.behind_links, answer);
+        if discarded.kept.is_empty() {
+            answer.next.extend(dry_run.then(|| session.context(path).without_dry_run()));
+        } else {
+            answer.next.steps(steps_for_linked_files(&session.context(path)));
+        }
         let imported = &discarded.imported_stores;
         answer.text.extend(imported.iter().map(|it| detail("imported", &imported_words(it))));
         if to.is_some() && imported.iter().any(|store| store.exists) {
@@ -89,6 +94,20 @@ pub fn run(session: &Session, arguments: &Discard) -> Result<Exit> {
         answer.result = Some(discarded);
         Ok(())
     })
+}
+
+fn steps_for_linked_files(context: &Context) -> [Step; 2] {
+    let old_logs = new_path("old-logs".as_ref(), "");
+    [
+        Step::both(
+            "if this is the node itself, move the old files away, and delete them there",
+            format!("{} --move-to {old_logs}", context.on_path("discard")),
+        ),
+        Step::both(
+            "if this is a copy, give the original its files back before you delete the copy",
+            context.on_path("revert"),
+        ),
+    ]
 }
 
 fn discard_snapshots(
@@ -193,6 +212,9 @@ fn text(arguments: &Discard, discarded: &Discarded, paint: Paint) -> String {
     let of = if discarded.changes.is_empty() { String::new() } else { format!(" of {changes}") };
     let files = format!("the old files{of}, {}", words::size(discarded.bytes));
     let what = match (arguments.dry_run, &arguments.to) {
+        _ if !discarded.kept.is_empty() => {
+            "the old files are kept, because another node may need them".to_owned()
+        }
         _ if discarded.changes.is_empty() && discarded.bytes == 0 => {
             let keeps_store = discarded.imported_stores.iter().any(|store| store.exists);
             if keeps_store { "nothing to discard" } else { "no old files are kept" }.to_owned()
@@ -207,5 +229,6 @@ fn text(arguments: &Discard, discarded: &Discarded, paint: Paint) -> String {
 fn headed(node: &Path, what: &str, dry_run: bool, discarded: &Discarded, paint: Paint) -> String {
     let verdict = if dry_run { paint.strong("plan") } else { paint.good("done") };
     let places = discarded.moved_to.iter().map(|dir| detail("now in", &words::path(dir.as_ref())));
-    format!("{verdict}  {}: {what}\n{}", words::path(node), places.collect::<String>())
+    let kept = discarded.kept.iter().map(|dir| detail("kept", &words::path(dir.as_ref())));
+    format!("{verdict}  {}: {what}\n{}", words::path(node), places.chain(kept).collect::<String>())
 }

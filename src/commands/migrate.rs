@@ -324,7 +324,9 @@ pub fn copy(
         request.allow_loss.retain(|name| *name != LossName::OtherTables);
     }
     refuse_unreadable_format(&request, original, arguments.target.as_deref())?;
-    let target = session.log_target(target_path, arguments.format(), arguments.target_args.yes)?;
+    let target = session
+        .log_target(target_path, arguments.format(), arguments.target_args.yes)
+        .map_err(|failure| installing::for_taken_path(failure, original, target_path))?;
     let options = request.options_for(opened.into()).map_err(|error| {
         let context = session.context(path).of(&opened.description);
         let mut failure = errors::for_store(error, &context);

@@ -302,7 +302,8 @@ fn newest_of_each_source(archives: &[(&Path, Option<Provenance>)]) -> Option<Vec
             continue;
         }
         let has_path = provenance.as_ref().is_some_and(|it| it.path.is_some());
-        if sources.insert((provenance, if has_path { None } else { name })) {
+        let node = provenance.as_ref().map(|from| (&from.member, &from.host, &from.path));
+        if sources.insert((node, if has_path { None } else { name })) {
             let (path, origin) = (words::path(path), origin_note(provenance.as_ref()));
             steps.push(Step::say(format!("the newest archive of one source: {path}{origin}")));
         }

@@ -8,8 +8,8 @@ use crate::change::Origin;
 use crate::ui::failure::Result;
 use crate::ui::flags::{LossArgs, StoreArgs};
 use crate::ui::opening::source_at;
-use crate::ui::report::{Exit, Sources};
-use crate::ui::session::Session;
+use crate::ui::report::{Exit, Sources, findings};
+use crate::ui::session::{Session, exit_for_severity};
 use crate::ui::shared_flags::{self, Shared};
 
 #[derive(Debug, Args)]
@@ -33,11 +33,14 @@ pub fn run(session: &Session, arguments: &Revert) -> Result<Exit> {
     session.run("revert", |answer| {
         answer.sources = Sources::One(source_at(node));
         let mut in_place = session.lock_node(Origin::new("revert", ""), node, *dry_run)?;
-        let (changed, _) = in_place
+        let (changed, forgone) = in_place
             .at_gate(arguments.loss.allowed(), |gate, lease, observer| {
                 gate.revert(lease, *change, observer)
             })?;
         in_place.report(changed.clone(), None, answer);
+        answer.findings.extend(forgone.later_state);
+        answer.text += &findings::text(&answer.findings, session.out);
+        answer.exit = answer.exit.more_serious(exit_for_severity(answer.findings.worst(), false));
         answer.result = Some(changed);
         Ok(())
     })

@@ -21,6 +21,7 @@ use crate::ui::failure::{Context, Failure, Kind, Result};
 use crate::ui::flags::KnownArgs;
 use crate::ui::pipe::is_piped;
 use crate::ui::quote::{quoted_path, redb_flags};
+use crate::ui::report::output::tell;
 use crate::ui::report::status::Status as Verdict;
 use crate::ui::report::table::detail;
 use crate::ui::report::{Exit, changed, diagnosis, findings, start, words};
@@ -109,6 +110,20 @@ impl Session {
     ) -> Result<Option<InPlace<'_>>> {
         let origin = Origin::new(command, request_of(self.context(path)));
         self.lock_prepared(origin, path, prepare, dry_run)?.unless_interrupted(answer)
+    }
+
+    /// Names the `paths` that a change replaces behind a link, even with `--quiet`. The exit code stays,
+    /// because a node with a second disk looks the same as its copy.
+    pub fn warn_of_links<R>(&self, paths: &[String], answer: &mut Answer<R>) {
+        if paths.is_empty() {
+            return;
+        }
+        let warning = changed::links_warning(paths);
+        if self.flags.messages.quiet && !self.flags.output.is_json() {
+            tell(&format!("warning: {warning}\n"));
+        } else {
+            answer.text += &detail("warning", &warning);
+        }
     }
 
     /// The step that installs a result in the node at `path`. The caller still holds the node's lock.
@@ -302,6 +317,7 @@ impl InPlace<'_> {
             [Some(&*self.path), new_log].into_iter().flatten().find(is_there).unwrap_or(home);
         let is_heading = answer.text.is_empty();
         answer.text += &changed::text(&changed, (&self.path, home), is_heading, session.out);
+        session.warn_of_links(&changed.behind_links, answer);
         answer.is_plan = self.dry_run;
         answer.next.steps(changed.conditions.iter().map(Step::say));
         match changed.effect {
@@ -376,7 +392,10 @@ impl InPlace<'_> {
             let meaning = format!("{node}: the change was made, but {outlook}");
             answer.text.insert_str(0, &status.line(meaning, paint));
         }
-        let outlook = outlook.map_or(String::new(), |it| format!(": {it}"));
+        let mut outlook = outlook.map_or(String::new(), |it| format!(": {it}"));
+        if report.is_state_unchecked {
+            outlook += &format!(" ({})", diagnosis::STATE_UNCHECKED);
+        }
         answer.text += &detail("verify", &(status.word(paint) + &outlook));
         answer.text.extend(start.filter(|_| !paint.is_brief).map(|it| start::text(it, paint)));
         if worst.is_some() {
@@ -428,7 +447,16 @@ fn for_consent(
     Judged { change, forgone, converts_back, .. }: &Judged,
     context: &Context,
 ) -> Box<Failure> {
-    let (node, mut accept) = (words::path(&context.path), step_to_accept(change.losses, context));
+    let node = words::path(&context.path);
+    let mut accept = step_to_accept(change.losses, context);
+    let mut later_files = None;
+    if !change.later_files().is_empty() {
+        accept = step_to_accept(change.losses.and(Losses::OTHER_FILES), context);
+        later_files = Some(Step::say(format!(
+            "other-files moves {} to the old files, because they may not fit the restored ones",
+            changed::later_files_words(change.later_files())
+        )));
+    }
     let is_restore = matches!(*change.lineage(), Lineage::Backup { .. });
     let (files, deed) = if is_restore { ("backup", "restore") } else { ("result", "change") };
     if let Some(why) = &forgone.stranger {
@@ -440,6 +468,7 @@ fn for_consent(
         return Failure::new(Kind::Refused, message)
             .hint(format!("use a {files} of this node"))
             .hints(other_files.map(|lost| Step::say(format!("the {deed} also loses {lost}"))))
+            .hints(later_files)
             .hints([Step { say: Some(say.to_owned()), ..accept }]);
     }
     let lost = changed::lost_words(forgone).join(", and ");
@@ -461,7 +490,7 @@ fn for_consent(
         let verify = context.on_path("verify");
         failure.hints.push(Step::both("a repair may keep more data; to see how", verify));
     }
-    if change.losses.other_files {
+    if !forgone.other_files.is_empty() {
         let say = if is_restore {
             "if those files are another program's, restore into a new directory instead, without \
              --in-place"
@@ -481,7 +510,7 @@ fn for_consent(
     if *change.lineage() == Lineage::Earlier {
         failure.hints.extend(change.conditions.iter().map(Step::say));
     }
-    failure.hints([accept])
+    failure.hints(later_files).hints([accept])
 }
 
 /// The failure for a change to the node at the path of `context`.

@@ -12,7 +12,8 @@ pub struct LossArgs {
     ///
     /// A conversion has further names, such as appended-at: a refusal prints them, and `raftlog
     /// explain` describes them. Files of another member or cluster also need the value identity,
-    /// and files that may be another program's need other-files. all includes neither.
+    /// and files that may be another program's, or that a backup lacks, need other-files. all
+    /// includes neither.
     #[arg(long, value_name = "LOSS", value_delimiter = ',', num_args = 0..=1)]
     #[arg(default_missing_value = "all", hide_possible_values = true, value_parser = parser())]
     allow_loss: Vec<Consent>,

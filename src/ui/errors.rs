@@ -504,11 +504,18 @@ pub fn for_target(error: StoreError, session: &Session, path: &Path) -> Box<Fail
             Err(_) => format!("mkdir -p {} && {}", quoted_path(parent), context.command_line()),
         };
         failure.hints = vec![Step::run(command)];
-    } else if is_taken && !is_log_of_node(session, path) {
+    } else if is_taken && !is_log_of_node(session, path) && !is_blank_volume(session, path) {
         let again = context.with_paths(&[&unused_name(session.fs.as_ref(), path, "")]);
         failure.hints.extend(again.map(|again| Step::both("to write to an unused path", again)));
     }
     failure
+}
+
+/// A free name beside such a directory would be on another disk.
+fn is_blank_volume(session: &Session, path: &Path) -> bool {
+    let fs = session.fs.as_ref();
+    let is_own_folder = |name: &PathBuf| crate::vfs::is_file_system_folder(fs, name);
+    fs.list(path).is_ok_and(|names| names.iter().all(is_own_folder))
 }
 
 /// A free name beside such a log would put a second log into the node.

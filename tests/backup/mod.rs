@@ -1,5 +1,6 @@
 //! Tests of backups and other archives: `backup`, `verify` and `restore`.
 
+mod application;
 mod commands;
 mod foreign_archives;
 mod in_place;

@@ -20,7 +20,8 @@ from pathlib import Path
 
 import lifecycle_releases as releases
 from interruption import check_strace
-from lifecycle_cases import CASES
+from lifecycle_cases import CASES as REGRESSIONS
+from lifecycle_deployments import DEPLOYMENTS
 from lifecycle_node import (
     DEAD_END,
     FAILED_START,
@@ -33,6 +34,7 @@ from lifecycle_node import (
 from lifecycle_sequence import Sequence
 from tools import Skipped
 
+CASES = REGRESSIONS | DEPLOYMENTS
 PASSED = "passed"
 NOT_RUN = "not run"
 FAILURES = [SILENT_LOSS, FALSE_OK, FALSE_ALARM, FAILED_START, NOT_RUN]

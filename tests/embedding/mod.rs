@@ -14,6 +14,7 @@ mod own_store;
 mod purged_by_snapshot;
 mod renamed_state;
 mod restart;
+mod restored_leader;
 mod rollback;
 mod stale_log;
 mod tool;
@@ -82,6 +83,11 @@ impl Contents {
                 entries: store.try_get_log_entries(..).await.unwrap(),
             }
         })
+    }
+
+    /// What an adapter reads from a copy of this log, such as an unpacked fixture.
+    fn in_copy(self) -> Contents {
+        Contents { vote: self.vote.map(|vote| Vote { committed: false, ..vote }), ..self }
     }
 
     /// Reads a redb file as a program does: with redb, and with serde on openraft's types.

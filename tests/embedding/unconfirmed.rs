@@ -124,7 +124,7 @@ fn a_converted_node_reverts_if_its_first_purge_mark_should_have_been_an_option()
     assert_eq!(record_in(&dir.join(OLD), "committed"), encoded(contents.committed));
     fail_to_read_option(dir, "last_purged");
     run(dir, 0, "revert .");
-    assert_eq!(Contents::of_store(&mut open::<Postcard>(dir)), contents);
+    assert_eq!(Contents::of_store(&mut open::<Postcard>(dir)), contents.in_copy());
 }
 
 fn join_roll_back_and_revert<K: Codec>(fail_to_start: fn(&Path)) {
@@ -144,7 +144,7 @@ fn join_roll_back_and_revert<K: Codec>(fail_to_start: fn(&Path)) {
     fail_to_start(dir);
     run(dir, 0, "revert .");
     assert!(redb::Database::open(dir.join(OLD)).is_err());
-    assert_eq!(Contents::of_store(&mut open::<K>(dir)), contents);
+    assert_eq!(Contents::of_store(&mut open::<K>(dir)), contents.in_copy());
 }
 
 #[test]

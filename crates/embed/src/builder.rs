@@ -4,6 +4,7 @@ use std::marker::PhantomData;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use crate::copied::Anchor;
 use crate::groups::Log;
 use crate::import::files::Files;
 use crate::keys::{Declared, record_in};
@@ -12,7 +13,9 @@ use raftlog_fastlog::policy::Strategy;
 use raftlog_fastlog::{Memory, Options, PastCache};
 use raftlog_model::LogState;
 use raftlog_store_core::api::RedbFormat;
-use raftlog_store_core::formats::embedded::{GroupLayout, Record, RedbTables};
+use raftlog_store_core::formats::embedded::{
+    AnchorStamp, GroupLayout, Record, RedbTables, has_copied_times,
+};
 use raftlog_store_core::formats::redb::other_tables::{Whereabouts, set_whereabouts};
 use raftlog_vfs::os::{OsClock, OsFs};
 use raftlog_vfs::{Clock, Fs, Vfs};
@@ -37,6 +40,8 @@ pub struct Builder<A> {
 pub(crate) struct Settings {
     pub(crate) program: Program,
     pub(crate) types: Option<Types>,
+    /// See [`Adapter::voter_sets`].
+    pub(crate) voter_sets: fn(&[u8]) -> Option<usize>,
     pub(crate) path: PathBuf,
     pub(crate) fs: Arc<dyn Fs>,
     pub(crate) clock: Arc<dyn Clock>,
@@ -65,6 +70,7 @@ impl<A: Adapter> Builder<A> {
         let settings = Settings {
             program: A::program(),
             types: A::types(),
+            voter_sets: A::voter_sets,
             path: normalised(path),
             fs: Arc::new(OsFs),
             clock: Arc::new(OsClock),
@@ -256,7 +262,11 @@ impl Settings {
         neighbours::refuse_new_log(&self)?;
         Files(&self.fs).create_parent(&self.path)?;
         let log = self.open_as_it_is()?;
-        log.keep_record(node_record::for_start(&log.settings, log.engine())?);
+        let files = node_record::read(&log.settings, log.engine());
+        log.keep_record(node_record::for_start(&log.settings, log.engine(), &files)?);
+        log.detect_copy();
+        // The placeholder must follow a FastLog that was moved, even if the program no longer imports.
+        let old_log = old_log.or_else(|| node_record::outdated_placeholder(&log.settings, &files));
         old_log.as_deref().map(|old| import::occupy(&log.settings, old)).transpose()?;
         Ok(log)
     }
@@ -276,11 +286,14 @@ impl Settings {
             Some(bytes) => options.with_size_limit(bytes),
             None => options.into(),
         };
+        let had_copied_times = has_copied_times(self.fs.as_ref(), &self.path);
         let engine = options.open_or_create(vfs, Arc::clone(&self.clock), &self.path)?;
+        let stamp = AnchorStamp::of(self.fs.as_ref(), &self.path);
+        let anchor = stamp.map(|stamp| Anchor { stamp, had_copied_times });
         open_group::note_crash(&engine)?;
         // A node that a full disk has stopped may not get as far as its next compaction.
         let _shows_in_purge_error = engine.purge_if_full();
         engine.purge_in_background()?;
-        Ok(Arc::new(Log::new(engine, new_group, self)))
+        Ok(Arc::new(Log::new(engine, new_group, self, anchor)))
     }
 }

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use crate::builder::Settings;
+use crate::copied::Anchor;
 use crate::records::{Records, has_grant};
 use crate::witness::{Witness, last_index};
 use crate::{Adapter, Error, Group, node_record, open_group};
@@ -30,6 +31,9 @@ pub(crate) struct Log {
     open: Mutex<OpenGroups>,
     /// What every group records of the node. An export leaves the record as it is.
     node_record: OnceLock<NodeRecord>,
+    anchor: Option<Anchor>,
+    /// See [`Log::detect_copy`].
+    detects_copy: AtomicBool,
     /// Whether the program has asked for its groups, and not for a single one.
     is_shared: AtomicBool,
     is_closed: AtomicBool,
@@ -43,7 +47,12 @@ impl Drop for Log {
 }
 
 impl Log {
-    pub(crate) fn new(engine: FastLog, new_group: LogState, settings: Settings) -> Log {
+    pub(crate) fn new(
+        engine: FastLog,
+        new_group: LogState,
+        settings: Settings,
+        anchor: Option<Anchor>,
+    ) -> Log {
         let (witness, (open, is_shared, is_closed)) =
             (Witness::open(&settings, &engine), Default::default());
         Log {
@@ -53,6 +62,8 @@ impl Log {
             witness,
             open,
             node_record: OnceLock::new(),
+            anchor,
+            detects_copy: AtomicBool::new(false),
             is_shared,
             is_closed,
         }
@@ -61,6 +72,12 @@ impl Log {
     /// The record is written once a group has shown that this is the program's log.
     pub(crate) fn keep_record(&self, record: NodeRecord) {
         self.node_record.get_or_init(|| record);
+    }
+
+    /// Lets no leader resume if the log is a copy. A log that is only compared with the old store must keep
+    /// its votes.
+    pub(crate) fn detect_copy(&self) {
+        self.detects_copy.store(true, Ordering::Relaxed);
     }
 
     pub(crate) fn engine(&self) -> &FastLog {
@@ -176,6 +193,7 @@ impl Log {
                 &self.new_group,
                 self.witness.as_ref(),
                 self.node_record.get(),
+                self.anchor.filter(|_| self.detects_copy.load(Ordering::Relaxed)),
             )?),
         };
         if let Some(record) = self.node_record.get().filter(|_| open.is_empty()) {

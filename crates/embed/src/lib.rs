@@ -8,6 +8,7 @@
 #![deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing)]
 
 mod builder;
+mod copied;
 mod error;
 mod group;
 mod groups;

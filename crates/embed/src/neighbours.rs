@@ -6,6 +6,7 @@ use crate::Error;
 use crate::builder::Settings;
 use crate::import::files::{EXPORTED, Files, IMPORTED};
 use raftlog_store_core::api::RedbSchema;
+use raftlog_store_core::app_files::SQLITE_MAGIC;
 use raftlog_store_core::formats::redb::holds_log;
 use raftlog_store_core::io::paths::is_same_place;
 use raftlog_store_core::io::shell::with_suffix;
@@ -25,14 +26,13 @@ const DATABASES: [&[&str]; 6] = [
 /// The extensions of the files of raft-engine, and of raft-log and hiqlite-wal.
 const LOG_EXTENSIONS: [&str; 2] = ["raftlog", "wal"];
 pub(crate) const REDB: &[u8] = b"redb";
-pub(crate) const SQLITE: &[u8] = b"SQLite format 3\0";
 /// No file of redb or SQLite is smaller.
 const DATABASE_BYTES_MIN: u64 = 512;
 
 /// Refuses to create the log if the node's log may be somewhere else.
 pub(crate) fn refuse_new_log(settings: &Settings) -> Result<(), Error> {
     let (files, new) = (Files(&settings.fs), settings.path.as_path());
-    if files.holds_data(new)? {
+    if files.holds_store(new)? {
         return Ok(());
     }
     let refused = |what: String| Err(Error::Import { path: new.to_owned(), what });
@@ -121,7 +121,7 @@ fn is_database_file(settings: &Settings, path: &Path) -> bool {
     let Some(size) = size_of_file(settings, path) else { return false };
     let has_magic = |magic| Files(&settings.fs).begins_with(path, magic);
     path.extension().is_some_and(|found| LOG_EXTENSIONS.iter().any(|known| found == *known))
-        || (size >= DATABASE_BYTES_MIN && [REDB, SQLITE].into_iter().any(has_magic))
+        || (size >= DATABASE_BYTES_MIN && [REDB, SQLITE_MAGIC].into_iter().any(has_magic))
 }
 
 fn may_hold_log(settings: &Settings, path: &Path) -> bool {

@@ -1,7 +1,7 @@
 //! Compares what a FastLog records of its node with what the application declares, and completes the
 //! record. Only the application knows which files it opens.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use crate::Error;
 use crate::builder::Settings;
@@ -11,10 +11,13 @@ use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{Batch, FastLog};
 use raftlog_model::{GroupId, IndexRange, LogState};
 use raftlog_store_core::api::{LogSource, RedbSchema};
-use raftlog_store_core::app_files::{AppFiles, has_moved_on, has_other_data, kind_of_store};
+use raftlog_store_core::app_files::{
+    AppFiles, continues_state, has_moved_on, has_other_data, kind_of_store, purged_up_to,
+};
 use raftlog_store_core::formats::embedded::{NodeRecord, StoreKind, last_index};
 use raftlog_store_core::formats::redb::RedbStore;
-use raftlog_store_core::io::paths::is_same_place;
+use raftlog_store_core::io::paths::{absolute, is_same_place};
+use raftlog_store_core::target::placeholder::Placeholder;
 use raftlog_vfs::parent_of;
 
 /// The groups of `engine` with their states, sorted.
@@ -46,15 +49,19 @@ pub(crate) fn for_import(settings: &Settings, old: &Path, has_state: bool) -> No
 ///
 /// # Errors
 /// If the application would start on files that do not belong together.
-pub(crate) fn for_start(settings: &Settings, engine: &FastLog) -> Result<NodeRecord, Error> {
+pub(crate) fn for_start(
+    settings: &Settings,
+    engine: &FastLog,
+    files: &AppFiles,
+) -> Result<NodeRecord, Error> {
     let fs = settings.fs.as_ref();
-    let files = read(settings, engine);
+    refuse_linked_copy(settings, files)?;
     if let Some(old_log) = &settings.old_log {
         files.refuse_other_node(fs, old_log)?;
     }
-    refuse_outdated_log(settings, engine, &files)?;
-    refuse_other_state(settings, &files)?;
-    refuse_lost_state(settings, engine, &files)?;
+    refuse_outdated_log(settings, engine, files)?;
+    refuse_other_state(settings, engine, files)?;
+    refuse_lost_state(settings, engine, files)?;
 
     let known_state =
         files.state.as_ref().filter(|state| state.is_certain || state.existing(fs).is_some());
@@ -65,15 +72,39 @@ pub(crate) fn for_start(settings: &Settings, engine: &FastLog) -> Result<NodeRec
     let found_kind = state.and_then(|path| kind_of_store(fs, path));
     record.state_kind = found_kind.or(known_state.and_then(|state| state.kind));
     record.is_state_declared = settings.other_tables.is_some();
-    record.has_placeholder = settings.old_log.is_some() || files.placeholder.is_some();
+    record.started_without_state =
+        !record.is_state_declared && state.is_some() && found_kind.is_none();
+    record.has_placeholder = settings.old_log.is_some()
+        || files.placeholder.is_some()
+        || outdated_placeholder(settings, files).is_some();
     if let Some(earlier) = &files.record {
+        let was_ever_declared = earlier.is_state_declared || earlier.is_state_retired;
+        record.is_state_retired = was_ever_declared && !record.is_state_declared;
         record.is_converted = earlier.is_converted;
         record.needs_base = earlier.needs_base;
     }
     if settings.has_own_store && !record.needs_base && state.is_none() {
-        record.needs_base = files.base.and_then(|base| has_other_data(fs, &base)) == Some(true);
+        record.needs_base =
+            files.base.as_ref().and_then(|base| has_other_data(fs, base)) == Some(true);
     }
     Ok(record)
+}
+
+/// The path of the node's placeholder, if it leads to where the FastLog was before a move.
+pub(crate) fn outdated_placeholder(settings: &Settings, files: &AppFiles) -> Option<PathBuf> {
+    let fs = settings.fs.as_ref();
+    let placeholder = Placeholder::at(fs, files.old_log.as_ref()?)?;
+    files.was_moved_from(fs, &placeholder).then_some(placeholder.path)
+}
+
+/// Refuses the copy of a node that still links to the FastLog of the original. The application does not
+/// say which directory is its node, so each one above the log may be.
+pub(crate) fn refuse_linked_copy(settings: &Settings, files: &AppFiles) -> Result<(), Error> {
+    let fs = settings.fs.as_ref();
+    for node in absolute(fs, &settings.path).ancestors().skip(1) {
+        files.refuse_linked_copy(fs, node)?;
+    }
+    Ok(())
 }
 
 /// Puts the record into every group, because a reader looks only at the first, and any may be removed.
@@ -150,8 +181,12 @@ fn refuse_outdated_log(
     Ok(())
 }
 
-/// Refuses a declared store while the one that belongs to the log exists at another path.
-pub(crate) fn refuse_other_state(settings: &Settings, files: &AppFiles) -> Result<(), Error> {
+/// Refuses a declared store while the recorded one exists at another path, and may be more recent.
+pub(crate) fn refuse_other_state(
+    settings: &Settings,
+    engine: &FastLog,
+    files: &AppFiles,
+) -> Result<(), Error> {
     let Some((declared, state)) = settings.other_tables.as_ref().zip(files.state.as_ref()) else {
         return Ok(());
     };
@@ -180,34 +215,54 @@ pub(crate) fn refuse_other_state(settings: &Settings, files: &AppFiles) -> Resul
     let in_use =
         state.existing(fs).filter(|own| was_declared && !state.is_of_original && !is_declared(own));
     let Some(own) = in_use.or_else(|| state.contradicts(fs, declared)) else { return Ok(()) };
+    // Elsewhere, or beside other logs, a store that fits this log may still be another log's.
+    let is_of_node =
+        !settings.has_neighbours && is_same_place(fs, parent_of(own), parent_of(declared));
+    let groups = Vec::from_iter(groups_of(engine).map(|(id, _, state)| (id, state)));
+    if was_declared && is_of_node && continues_state(fs, declared, own, &groups) {
+        return Ok(());
+    }
     let own = own.display();
     let what = format!(
         "expected the state machine of {}, but that log records that its state machine is in {own}. \
-         Pass that path to `other_tables_to`; a trial needs its own copy of the log too. To use this \
-         path instead, move any leftover here out of the directory, and rename {own} to it",
+         If the store at this path is current, move {own} out of the directory. If {own} is \
+         current, rename it to this path, or pass it to `other_tables_to`. A trial needs its own \
+         copy of the log too",
         settings.path.display()
     );
     Err(Error::Import { path: declared.clone(), what })
 }
 
 /// Refuses a start without the state machine's store. The program would create an empty one, and an
-/// export would take that for the node's data.
+/// export would take that for the node's data. Even a complete log lacks keys such as a cluster id, so
+/// the operator must ask for a rebuild, with an empty store.
 fn refuse_lost_state(settings: &Settings, engine: &FastLog, files: &AppFiles) -> Result<(), Error> {
     let Some((declared, state)) = settings.other_tables.as_ref().zip(files.state.as_ref()) else {
         return Ok(());
     };
-    // redb would turn a file that has lost its contents into a new database.
-    let is_truncated = state.kind == Some(StoreKind::Redb)
-        && kind_of_store(settings.fs.as_ref(), declared).is_none();
-    if Files(&settings.fs).exists(declared)? && !is_truncated {
+    let disk = Files(&settings.fs);
+    let is_purged = groups_of(engine).any(|(.., group)| purged_up_to(&group).is_some());
+    if disk.holds_store(declared)? || !state.is_needed(is_purged) {
         return Ok(());
     }
-    let is_purged = groups_of(engine).any(|(.., group)| group.compacted.is_some());
-    if !state.is_needed(is_purged) {
+    let is_redb = state.kind == Some(StoreKind::Redb);
+    // Another kind of store may have been empty all along.
+    let has_lost_contents = is_purged && is_redb;
+    if disk.exists(declared)? && !has_lost_contents {
         return Ok(());
     }
-    let what = "the store of the state machine is missing or has no bytes. Put it back, or let the node \
-        rejoin under a new id. Only if the application can rebuild its state, create a new database at \
-        this path";
-    Err(Error::Import { path: declared.clone(), what: what.to_owned() })
+    let what = if is_purged {
+        "the store of the state machine is missing or has no bytes, and the log is purged. Put it \
+         back, or let the node rejoin under a new id. If the application can load a snapshot, an \
+         older copy of the store is enough"
+            .to_owned()
+    } else {
+        let or_directory = if is_redb { "" } else { ", or an empty directory if the store is one" };
+        format!(
+            "the store of the state machine is missing. Put it back. To let the application rebuild \
+             it from the log instead, create an empty file at this path with `touch`{or_directory}. \
+             That loses any keys that do not come from the log"
+        )
+    };
+    Err(Error::Import { path: declared.clone(), what })
 }

@@ -4,6 +4,7 @@
 use std::path::Path;
 
 use crate::builder::Settings;
+use crate::copied::{Anchor, is_changing_members};
 use crate::import::own_store::note_imported_groups;
 use crate::keys::Key;
 use crate::records::{Change, Records, has_grant};
@@ -34,6 +35,7 @@ pub(crate) fn open(
     new_group: &LogState,
     witness: Option<&Witness>,
     node_record: Option<&NodeRecord>,
+    anchor: Option<Anchor>,
 ) -> Result<Records, Error> {
     let mut stored = engine.state(number).unwrap_or_default();
     // The checks below must not take the layout for one of the program's records.
@@ -80,7 +82,12 @@ pub(crate) fn open(
     is_opaque |= was_examined.is_none() && group.has_unread_row(&layout)?;
     group.state.note = GroupLayout::note_with_opaque(&group.state.note, is_opaque);
     let records = Records::new(group.layout()?, keys, committed);
-    group.settle_crash(&records, witness.and_then(|witness| witness.confirms(number, &stored)))?;
+    let is_confirmed = witness.and_then(|witness| witness.confirms(number, &stored));
+    let is_copy = anchor.is_some_and(|anchor| anchor.is_copy_for(&stored));
+    group.settle_crash(&records, is_confirmed, is_copy)?;
+    if let Some(anchor) = anchor {
+        anchor.stamp.write(&mut group.state);
+    }
     group.prepare_restart(&records, witness)?;
     let layout = settings.redb_layout.as_ref().map(|text| StableValue::bytes(text.as_bytes()));
     if let Some(layout) = layout.filter(|layout| Some(layout) != stored_layout.as_ref()) {
@@ -259,7 +266,12 @@ impl<'l> Opening<'l> {
 
     /// Takes the grant from the vote, if a crash or a restore may have left less than the node had
     /// acted on. `is_confirmed` is what the witness says.
-    fn settle_crash(&mut self, records: &Records, is_confirmed: Option<bool>) -> Result<(), Error> {
+    fn settle_crash(
+        &mut self,
+        records: &Records,
+        is_confirmed: Option<bool>,
+        is_copy: bool,
+    ) -> Result<(), Error> {
         let unelected = records.unelected((self.settings, self.engine), &self.state)?;
         let Some(mut unelected) = unelected else { return Ok(()) };
         let has_crashed = self.state.stable.contains_key(RestartVote::KEY);
@@ -267,7 +279,7 @@ impl<'l> Opening<'l> {
         unelected.is_log_whole &= left.as_ref().is_some_and(|left| left.is_log_whole);
         // An earlier release may have voted since.
         let left = left.filter(|left| left.belongs_to(Some(&unelected.granted)));
-        let may_resume = match (is_confirmed, left) {
+        let mut may_resume = match (is_confirmed, left) {
             // The backup of a stopped node shows no crash.
             (Some(false), _) => false,
             (Some(true), Some(_)) => true,
@@ -277,6 +289,10 @@ impl<'l> Opening<'l> {
             // The log was closed, its close was interrupted, or an earlier release has crashed.
             (_, None) => !has_crashed || !unelected.is_needed(&self.state),
         };
+        if may_resume && is_copy {
+            let context = (self.settings, self.engine);
+            may_resume = is_changing_members(context, self.number, &self.state, &records.layout)?;
+        }
         if !may_resume {
             let key = records.key(Record::Vote).to_vec();
             self.state.stable.insert(key, StableValue::bytes(&unelected.vote));

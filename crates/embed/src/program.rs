@@ -23,6 +23,13 @@ pub trait Adapter: From<Group> + Send + 'static {
         None
     }
 
+    /// How many sets of voters the encoded entry has, if it changes the members. Only a Raft library whose
+    /// leaders resume has to answer.
+    #[doc(hidden)]
+    fn voter_sets(_row: &[u8]) -> Option<usize> {
+        None
+    }
+
     /// Does work that waits for the disk.
     fn run<T: Send + 'static>(
         work: impl FnOnce() -> Result<T, Error> + Send + 'static,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::event::{Meter, Observer, Phase};
 use crate::live;
-use crate::model::remedy::{Loss, Precaution, Procedure};
+use crate::model::remedy::{Loss, Procedure};
 use crate::model::{Finding, Remedy, Rule, Severity};
 use crate::store::embedded::StoreKind;
 use crate::store::node_files::is_reserved;
@@ -36,11 +36,44 @@ pub(crate) fn check(
     running: Option<&dyn LiveCopy>,
     observer: &mut dyn Observer,
 ) -> Result<Option<Finding>, StoreError> {
+    let finding = check_recorded(fs, log, level, running, observer)?;
+    let is_dropped =
+        || log.app_files(fs.as_ref()).is_some_and(|files| files.has_dropped_state(fs.as_ref()));
+    // Damage is still reported, because the application may open the store without declaring it.
+    if let Some(warning) = finding.as_ref().filter(|finding| finding.severity == Severity::Warning)
+        && let Some(path) = warning.file()
+        && is_dropped()
+    {
+        let what = "is missing or outdated, but the application has started without declaring it";
+        return Ok(Some(remark(path, what)));
+    }
+    Ok(finding)
+}
+
+/// Whether [`check`], which has returned `finding`, has read the application's state.
+pub(crate) fn was_checked(fs: &dyn Fs, log: Input<'_>, finding: Option<&Finding>) -> bool {
+    if finding.is_some_and(|finding| finding.severity == Severity::Info) {
+        return false;
+    }
+    let Some(files) = log.app_files(fs) else { return false };
+    let has_state = |state: &StateStore| !state.was_empty && state.existing(fs).is_some();
+    files.state.as_ref().is_some_and(has_state) && !files.has_dropped_state(fs)
+}
+
+/// As [`check`], even if the application no longer declares the store. The files of an application that has
+/// dropped its store look like those of one that has lost it.
+pub(crate) fn check_recorded(
+    fs: &Arc<dyn Fs>,
+    log: Input<'_>,
+    level: Level,
+    running: Option<&dyn LiveCopy>,
+    observer: &mut dyn Observer,
+) -> Result<Option<Finding>, StoreError> {
     let Some(files) = log.app_files(fs.as_ref()) else { return Ok(None) };
     let Some(state) = &files.state else { return Ok(None) };
     let Some(path) = state.existing(fs.as_ref()) else {
         let is_missed = !files.is_detached && state.is_needed(is_purged(log.store));
-        let mut finding = missing(state, &files.fastlog);
+        let mut finding = missing(state, &files.fastlog, is_purged(log.store));
         if is_purged(log.store) && !may_be_unrecognised(fs.as_ref(), state, &files.fastlog) {
             finding = finding.as_severity(Severity::Warning);
         }
@@ -175,6 +208,13 @@ fn check_contents(
             remark(path, "exists, but raftlog cannot check its format")
         }
         Ok(Some(StateFault::NotRedb)) => unusable(path, "is not a redb file", Severity::Error),
+        Ok(Some(StateFault::Replaced)) => {
+            unusable(path, "is another kind of database than at the last start", Severity::Warning)
+        }
+        Ok(Some(StateFault::Reset)) => {
+            let what = "has no bytes, so the application will rebuild it from the log";
+            unusable(path, what, Severity::Warning)
+        }
         Ok(Some(StateFault::Empty(purged))) => {
             behind(format!("is empty, but the log is purged up to {purged}"))
         }
@@ -196,11 +236,16 @@ fn check_contents(
 }
 
 /// This is only a warning, because the application may have been given another path since its last start.
-fn missing(state: &StateStore, fastlog: &Path) -> Finding {
+fn missing(state: &StateStore, fastlog: &Path, is_log_purged: bool) -> Finding {
     match state.path.as_deref().filter(|_| state.is_certain) {
-        Some(path) => unusable(path, "is missing", Severity::Warning).with_precaution(
-            Precaution::Refrain("start or roll back the node until that store is back"),
-        ),
+        Some(path) if !is_log_purged && state.kind == Some(StoreKind::Redb) => {
+            let rebuild = "Without one, create an empty file at that path, so that the application \
+                rebuilds the store from the log; that loses any keys that do not come from the log";
+            remark(path, "is missing")
+                .as_severity(Severity::Warning)
+                .with_remedy(find_state(rebuild))
+        }
+        Some(path) => unusable(path, "is missing", Severity::Warning),
         None => remark(
             fastlog,
             "was not found, and the earlier release that wrote this log did not record its path",
@@ -219,12 +264,17 @@ fn remark(path: &Path, what: &str) -> Finding {
 }
 
 fn unusable(path: &Path, what: &str, severity: Severity) -> Finding {
-    let step = "If the application still uses this store, put its current copy back. Without one, let \
-        the node rejoin its cluster under a new id, or restore it from a backup or from the old files \
-        of the conversion";
-    remark(path, what).as_severity(severity).with_remedy(Remedy::from(Procedure::sentence(
-        "find-state",
-        Loss::Nothing,
-        step,
-    )))
+    let rejoin = "Without one, let the node rejoin its cluster under a new id, or restore it from a \
+        backup or from the old files of the conversion";
+    remark(path, what).as_severity(severity).with_remedy(find_state(rejoin))
+}
+
+/// `without_copy` is the step for a store that is lost.
+fn find_state(without_copy: &str) -> Remedy {
+    let steps = format!(
+        "If the application now keeps its state elsewhere, move any old store out of the directory, \
+         and start the application, which records that. If it still uses this store, put its current \
+         copy back first. {without_copy}"
+    );
+    Remedy::from(Procedure::sentence("find-state", Loss::Nothing, &steps))
 }

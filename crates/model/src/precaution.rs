@@ -39,6 +39,8 @@ pub enum Precaution {
     GoBackFirst,
     /// Refrain from this.
     Refrain(&'static str),
+    /// A missing FastLog may only have another path now.
+    IfMoved,
 }
 
 impl Precaution {
@@ -102,6 +104,13 @@ impl Precaution {
                      aside, and give the newer log its original name",
                     "Configure the server for that log's format again before you start it",
                     "Use the other fixes only if you cannot switch back",
+                ],
+            ),
+            Precaution::IfMoved => (
+                ". ",
+                &[
+                    "If it was moved, or its disk has another path now, verify the FastLog by its new \
+                   path, and start the application with that path, which updates the placeholder",
                 ],
             ),
             Precaution::LookAt(setting) => (". ", &[&format!("Also check {setting}")]),

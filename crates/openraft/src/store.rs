@@ -320,6 +320,10 @@ macro_rules! log_store {
                 Some(crate::types::types::<$types<C>, K>())
             }
 
+            fn voter_sets(row: &[u8]) -> Option<usize> {
+                <$types<C> as crate::types::Types>::voter_sets(&K::decode(row).ok()?)
+            }
+
             fn run<T: Send + 'static>(
                 work: impl FnOnce() -> Result<T, Error> + Send + 'static,
             ) -> Self::Outcome<T> {

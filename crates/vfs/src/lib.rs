@@ -315,6 +315,16 @@ pub struct Metadata {
     pub identity: (u64, u64),
 }
 
+/// What a file keeps when it is written or renamed, and what no copy of it gets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub struct Birth {
+    /// The inode, which a later file may get again.
+    pub inode: u64,
+    /// The creation time in nanoseconds since 1970, if the file system records it.
+    pub unix_ns: Option<u64>,
+}
+
 /// Whether a running process has locked a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(hidden)]
@@ -501,6 +511,11 @@ pub trait Fs: Vfs {
     /// there.
     fn move_up(&self, _path: &Path) -> io::Result<()> {
         Err(io::ErrorKind::Unsupported.into())
+    }
+    /// Tells the file at `path` from its copies. `None` if that is not possible.
+    #[doc(hidden)]
+    fn birth(&self, _path: &Path) -> Option<Birth> {
+        None
     }
     /// Opens or creates the memo of the log `uid`, which is now in `dir`. `None` if the system has no
     /// place for one.

@@ -41,8 +41,8 @@ use rustix::fs::{
 use rustix::io::Errno;
 
 use crate::{
-    Clock, FileKind, Fs, Held, Holder, LockError, LockMode, LockState, Metadata, OpenDir, OpenMode,
-    Owner, PRIVATE_DIR_MODE, Vfs, VfsFile, Writers, check_same_directory, parent_of,
+    Birth, Clock, FileKind, Fs, Held, Holder, LockError, LockMode, LockState, Metadata, OpenDir,
+    OpenMode, Owner, PRIVATE_DIR_MODE, Vfs, VfsFile, Writers, check_same_directory, parent_of,
 };
 use walkdir::WalkDir;
 
@@ -207,6 +207,13 @@ impl Fs for OsFs {
         let found = fs::metadata(dir)?;
         Ok(system::is_mount_root(dir)
             || found.is_dir() && found.dev() != fs::metadata(dir.join(".."))?.dev())
+    }
+
+    fn birth(&self, path: &Path) -> Option<Birth> {
+        let inode = fs::metadata(path).ok()?.ino();
+        let unix_ns = system::creation_time(path).and_then(|time| time.as_nanos().try_into().ok());
+        // Some file systems report 0 for a time that they do not record.
+        Some(Birth { inode, unix_ns: unix_ns.filter(|unix_ns| *unix_ns > 0) })
     }
 
     fn scratch_file(&self, dir: &Path) -> io::Result<Box<dyn VfsFile>> {

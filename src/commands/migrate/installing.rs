@@ -3,13 +3,14 @@
 use std::path::Path;
 
 use crate::change::{Installation, Node};
-use crate::commands::migrate::{Destination, Migrate, copy, open, other_tables, request};
+use crate::commands::migrate::{Destination, Migrate, Original, copy, open, other_tables, request};
 use crate::in_place::{Conversion, conditions};
+use crate::migrate::{Occupant, occupant};
 use crate::model::change::Losses;
 use crate::store::journal::resolved;
 use crate::store::open::app_files::is_same_place;
 use crate::store::{Format, Input, OpenStore, Recognised};
-use crate::ui::failure::Result;
+use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::location;
 use crate::ui::report::migration::Migrated;
 use crate::ui::report::words;
@@ -61,6 +62,33 @@ pub(super) fn in_place(
     let allowed = change.losses.and(arguments.consent.loss.allowed_beside_copy());
     let carried_out = node.carry_out(&change, allowed, answer);
     carried_out.inspect_err(|_| forget_copy(answer))
+}
+
+/// Replaces the hints for a refused `target`, if another name would give a log that nothing opens.
+pub(super) fn for_taken_path(
+    mut failure: Box<Failure>,
+    original: &Original<'_>,
+    target: &Path,
+) -> Box<Failure> {
+    let Original { session, opened, .. } = original;
+    if failure.kind != Kind::Refused || original.is_backup {
+        return failure;
+    }
+    let context = session.context(target);
+    let step = match occupant(&session.fs, opened.into(), target) {
+        Some(Occupant::OldLog) => Step::both(
+            "the old application opens this path; to replace its log, and keep that as an old file",
+            context.rerun_with("--in-place"),
+        ),
+        Some(Occupant::Other) => Step::say(format!(
+            "if the application has not used {} last, move it out of the node, and run this command \
+             again. The application would not open a log under another name",
+            words::path(target)
+        )),
+        None => return failure,
+    };
+    failure.hints = vec![step];
+    failure
 }
 
 /// Drops the report of a copy that was made, but could not be installed.
@@ -126,7 +154,7 @@ fn step_to_apply(
     Ok(Step { say: Some(say), ..session.step_to_apply(node, installation)? })
 }
 
-/// The step that follows a rollback to the path `new` of the old log, which leaves its source in the node.
+/// The step that follows a rollback to the path `new`, which leaves its source in the node.
 pub(super) fn step_after_rollback(
     session: &Session,
     opened: &OpenStore,
@@ -134,8 +162,15 @@ pub(super) fn step_after_rollback(
 ) -> Option<Step> {
     let fs = session.fs.as_ref();
     let files = Input::from(opened).app_files(fs)?;
-    if !is_same_place(fs, files.old_log.as_ref()?, new) {
-        return None;
+    let old_log = files.old_log.as_ref()?;
+    if !is_same_place(fs, old_log, new) {
+        let is_beside = is_same_place(fs, parent_of(old_log), parent_of(new));
+        let say = format!(
+            "the old application opens {}, not this copy: to roll the node back, use --in-place \
+             without a target",
+            words::path(old_log)
+        );
+        return (files.was_opened && is_beside).then(|| Step::say(say));
     }
     let unused = [files.fastlog.as_path()].into_iter().chain(files.own_split_state());
     let unused = Vec::from_iter(unused.map(words::path)).join(" and ");

@@ -8,13 +8,15 @@ use crate::backup::in_place::{Error, Layout, Replacement, Unpacked, require_plac
 use crate::backup::{self, Restoration, RestoreOptions, RestoreResult};
 use crate::change::{Changed, Effect, Lease};
 use crate::commands::backup::failure_of;
+use crate::model::change::Losses;
 use crate::store::unused_name;
+use crate::ui::changing::step_to_accept;
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::pipe::is_piped;
 use crate::ui::quote::quoted_path;
 use crate::ui::remedy::beside;
-use crate::ui::report::changed::lost_words;
+use crate::ui::report::changed::{later_files_words, lost_words};
 use crate::ui::report::table::detail;
 use crate::ui::report::{archive, findings, words};
 use crate::ui::session::{Answer, Session, exit_for_severity};
@@ -70,10 +72,17 @@ fn replace(
     require_place_of_log(session.fs.as_ref(), node, &done.provenance)
         .map_err(|error| failure(session, arguments, error))?;
     let restored = &mut done.restored;
-    let unpacked = Unpacked { fs: &fs, path: &path, manifest: &restored.manifest };
+    let unpacked = Unpacked {
+        fs: &fs,
+        path: &path,
+        manifest: &restored.manifest,
+        provenance: &done.provenance,
+    };
+    let allowed = arguments.loss.allowed();
     let planned = unpacked.replace(
         (&session.fs, in_place.lease.node(), node),
         (&session.clock, &session.open_options()),
+        allowed,
         &mut session.watch(),
     );
     let Replacement { change, findings, .. } =
@@ -82,6 +91,7 @@ fn replace(
     let has_skipped_files = findings.total() > 0;
     restored.findings.merge(findings);
     answer.exit = exit_for_severity(restored.findings.worst(), false);
+    let has_later_files = !change.later_files().is_empty();
     if change.actions.is_empty() {
         let mut changed = Changed::planned(&change);
         changed.effect = Effect::AlreadyDone;
@@ -92,11 +102,19 @@ fn replace(
         answer.text += &archive::origin_detail(&done.provenance);
     } else {
         in_place.fs = fs;
-        let (changed, forgone) = in_place.execute(&change, arguments.loss.allowed())?;
+        let (changed, forgone) = in_place.execute(&change, allowed)?;
         answer.text =
             archive::in_place_text(&arguments.archive.to_string_lossy(), &done, session.out);
         answer.text.extend(lost_words(&forgone).iter().map(|lost| detail("discards", lost)));
+        if has_later_files && allowed.other_files {
+            answer.text += &detail("discards", &later_files_words(change.later_files()));
+        }
         in_place.report(changed, change.new_log_path(), answer);
+    }
+    if has_later_files && !allowed.other_files {
+        let again = step_to_accept(allowed.and(Losses::OTHER_FILES), &session.context(node));
+        let say = "before the node starts, move the files that the backup lacks to the old files";
+        answer.next.0.insert(0, Step { say: Some(say.to_owned()), ..again });
     }
     let restored = done.restored;
     answer.text += &findings::text(&restored.findings, session.out);

@@ -52,7 +52,37 @@ pub(crate) fn member_words(member: Option<&str>, is_by_name_only: bool) -> Strin
 }
 
 fn origin_line(provenance: &Provenance) -> String {
-    format!("      origin  {}\n", origin_words(provenance))
+    let mut text = format!("      origin  {}\n", origin_words(provenance));
+    text.extend(scope_words(provenance).map(|scope| format!("      scope   {scope}\n")));
+    text
+}
+
+/// What a backup is, unless it has all files of its node.
+pub(crate) fn partial_kind(provenance: &Provenance) -> Option<&'static str> {
+    let scope = provenance.scope.as_ref()?;
+    if scope.log_only {
+        Some("backup of the log only")
+    } else {
+        (!scope.left_out.is_empty()).then_some("partial backup")
+    }
+}
+
+/// The files of an application that a backup lacks.
+pub(crate) fn left_out_words(provenance: &Provenance) -> Option<String> {
+    let scope = provenance.scope.as_ref().filter(|scope| !scope.left_out.is_empty())?;
+    let mut text = format!("left out: {}", scope.left_out.join(", "));
+    let more = scope.left_out_count?.saturating_sub(scope.left_out.len() as u64);
+    if more > 0 {
+        text += &format!(" and {} more", words::grouped(more));
+    }
+    Some(words::escaped_except_backslashes(&text))
+}
+
+/// Both of these in one line.
+pub(crate) fn scope_words(provenance: &Provenance) -> Option<String> {
+    let mut text = partial_kind(provenance)?.to_owned();
+    text.extend(left_out_words(provenance).map(|files| format!("; {files}")));
+    Some(text)
 }
 
 /// The warnings of a store without errors. They are no findings of the backup, which exits with 0.
@@ -169,7 +199,9 @@ pub(crate) fn in_place_text(archive: &str, done: &Restoration, paint: Paint) -> 
 
 /// The line about the node that a backup is from, among the details of a report.
 pub(crate) fn origin_detail(provenance: &Provenance) -> String {
-    detail("origin", &origin_words(provenance))
+    let mut text = detail("origin", &origin_words(provenance));
+    text.extend(scope_words(provenance).map(|scope| detail("scope", &scope)));
+    text
 }
 
 /// Formats a file count and size: `2 files, 512 B`, or `2 files and 1 link, 512 B`.

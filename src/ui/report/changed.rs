@@ -65,6 +65,24 @@ pub fn text(
     text
 }
 
+/// The warning for `paths` that a change replaces behind a link.
+pub fn links_warning(paths: &[String]) -> String {
+    let shown = paths.iter().take(PATHS_SHOWN).map(|path| words::path(path.as_ref()));
+    let more = if paths.len() > PATHS_SHOWN { " and more" } else { "" };
+    format!(
+        "the change reaches outside the directory, through a symbolic link: {}{more}. If this \
+         directory is a copy, those files are the original's; make a trial copy with cp -aL",
+        Vec::from_iter(shown).join(", ")
+    )
+}
+
+/// Names every path, because the operator must know what the consent covers.
+pub fn later_files_words(paths: &[PathBuf]) -> String {
+    let here = std::path::absolute(".").unwrap_or_default();
+    let paths = paths.iter().map(|path| words::path(path.strip_prefix(&here).unwrap_or(path)));
+    format!("the application's files that the backup lacks ({})", Vec::from_iter(paths).join(", "))
+}
+
 /// The lines of `inspect` about the changes whose old files are `kept`.
 pub fn kept_text(kept: &[Kept], paint: Paint) -> String {
     let line = |Kept { number, command, unix_s, bytes, .. }: &Kept| {

@@ -16,6 +16,9 @@ use crate::ui::report::verdict::recorded_verdict_text;
 use crate::ui::report::{Paint, StoreVerdict, causes, words};
 use crate::verify::{Answer, Start};
 
+/// The scope of a verdict on an application's node.
+pub const STATE_UNCHECKED: &str = "the application's state is not checked";
+
 /// All that is known about one path.
 #[derive(Clone, Copy)]
 pub struct Diagnosis<'d> {
@@ -123,7 +126,7 @@ impl<'d> Diagnosis<'d> {
                 "the file is readable, but needs attention before a restore".to_owned()
             }
             Status::Warning => format!("the {what} is readable, but needs attention"),
-            _ if let Some(backup) = self.backup => format!("complete backup {}", backup.origin()),
+            _ if let Some(backup) = self.backup => backup.verdict(),
             _ if self.is_wrapped && verdict.foreign.is_some() && !verdict.has_entries() => {
                 "no damage found, but unpack the snapshot before you restore it".to_owned()
             }
@@ -132,7 +135,7 @@ impl<'d> Diagnosis<'d> {
     }
 
     /// What stands in brackets after a good verdict.
-    fn facts(self, paint: Paint) -> [Option<String>; 3] {
+    fn facts(self, paint: Paint) -> [Option<String>; 4] {
         let verdict = self.verdict;
         if self.status() > Status::Unknown {
             return Default::default();
@@ -156,7 +159,8 @@ impl<'d> Diagnosis<'d> {
                 }
             };
         let quick = (verdict.level == "quick").then(|| "quick check only".to_owned());
-        [extent, quick, more]
+        let scope = self.assessment.report.is_state_unchecked.then(|| STATE_UNCHECKED.to_owned());
+        [extent, quick, scope, more]
     }
 
     fn end_of_sole_voter(self) -> Option<String> {

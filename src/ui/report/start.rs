@@ -30,6 +30,9 @@ pub(crate) struct VerdictWithStart {
     cause: Option<Rule>,
     /// Who votes in its cluster: `sole`, `several` or `unknown`.
     voters: &'static str,
+    /// Present if the log is that of an application whose state raftlog has not checked.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    state_unchecked: bool,
     /// What can be done. `repair --in-place` carries out the first option.
     options: Vec<WordedOption>,
     /// Only for a data directory: whether its server will start with all its data.
@@ -85,14 +88,19 @@ impl BackupNote {
     }
 
     /// What was backed up, and when.
-    pub(crate) fn origin(&self) -> String {
-        words::escaped(&format!("of {}, made {}", self.source, self.created_at))
+    pub(crate) fn verdict(&self) -> String {
+        let kind = match archive::partial_kind(&self.provenance) {
+            Some(kind) => format!("{kind}, from"),
+            None => "complete backup of".to_owned(),
+        };
+        words::escaped(&format!("{kind} {}, made {}", self.source, self.created_at))
     }
 
     /// The lines below the verdict: which node the backup is from, and what it has skipped.
     pub(crate) fn brief_lines(&self) -> String {
         const NAMES_MAX: usize = 5;
         let mut text = format!("  {}\n", archive::origin_words(&self.provenance));
+        text.extend(archive::left_out_words(&self.provenance).map(|files| format!("  {files}\n")));
         if !self.skipped.is_empty() {
             let names: Vec<&str> =
                 self.skipped.iter().take(NAMES_MAX).map(String::as_str).collect();
@@ -126,6 +134,7 @@ impl VerdictWithStart {
             status: *status,
             cause: cause.as_ref().map(|it| it.code),
             voters: voters.as_str(),
+            state_unchecked: report.is_state_unchecked,
             options: options.in_json(),
             backup: None,
             start: report.start.clone().map(|value| Advised { remedy: options.remedy(), value }),

@@ -116,7 +116,7 @@ impl Base {
 fn shared_store(log: &Log, old: &Path) -> Result<Option<PathBuf>, Error> {
     let settings = &log.settings;
     let node = node_record::read(settings, log.engine());
-    node_record::refuse_other_state(settings, &node)?;
+    node_record::refuse_other_state(settings, log.engine(), &node)?;
     let mut groups = node_record::groups_of(log.engine());
     let is_split = groups.any(|(.., state)| whereabouts(&state) == Some(Whereabouts::SplitOff));
     match state_machine_of(settings, old) {

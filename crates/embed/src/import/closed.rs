@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use crate::Error;
 use crate::import::files::{Files, failed};
-use crate::neighbours::SQLITE;
+use raftlog_store_core::app_files::SQLITE_MAGIC;
 use raftlog_store_core::io::lock::lock_shared;
 use raftlog_store_core::io::shell::with_suffix;
 use raftlog_vfs::{Clock, FileKind, Held, Metadata, Writers};
@@ -68,7 +68,7 @@ impl<'s> ClosedStore<'s> {
         }
         // SQLite keeps recent writes there until it is closed, and a rename would leave them behind.
         let journal = with_suffix(old, "-wal");
-        if files.begins_with(old, SQLITE) && files.holds_data(&journal)? {
+        if files.begins_with(old, SQLITE_MAGIC) && files.holds_data(&journal)? {
             let what = "expected a closed SQLite database, found its write-ahead log. Make sure \
                 that dropping the store closes every connection";
             return Err(Error::Import { path: journal, what: what.to_owned() });

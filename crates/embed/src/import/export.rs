@@ -65,16 +65,24 @@ impl<A: Adapter> Export<A> {
             // This finishes an import that a power cut has interrupted, and notices a log that is lost.
             take_over(&settings, &old)?;
         }
-        let log = files.holds_data(new)?.then(|| settings.clone().open_for_copy()).transpose()?;
-        if let Some(log) = &log
-            && files.exists(&old)?
-        {
-            node_record::read(&settings, log.engine()).refuse_other_node(files.0.as_ref(), &old)?;
+        let mut log = None;
+        if files.holds_store(new)? {
+            require_renamable(&settings)?;
+            let opened = settings.clone().open_for_copy()?;
+            let node = node_record::read(&settings, opened.engine());
+            node_record::refuse_linked_copy(&settings, &node)?;
+            if files.exists(&old)? {
+                node.refuse_other_node(files.0.as_ref(), &old)?;
+            }
+            log = Some(opened);
         }
         let (work, base) = match &log {
             None => (Work::Nothing, None),
             Some(_) if files.old_log(&old)? == OldLog::Present => (Work::Compare, None),
-            Some(log) => (Work::Copy, Some(Base::find(log, &old)?)),
+            Some(log) => {
+                log.detect_copy();
+                (Work::Copy, Some(Base::find(log, &old)?))
+            }
         };
         let store = if work == Work::Copy { with_suffix(&old, EXPORTING) } else { old.clone() };
         Ok(Export {
@@ -299,6 +307,20 @@ impl<A: Adapter> Export<A> {
             still the FastLog. Close the state machine, and export again";
         Err(Error::Import { path: state.to_owned(), what: what.to_owned() })
     }
+}
+
+/// The last step of an export renames the FastLog, and must not fail once the store is in place.
+fn require_renamable(settings: &Settings) -> Result<(), Error> {
+    let fs = settings.fs.as_ref();
+    let path = &settings.path;
+    let is_link = fs.read_link(path).is_ok();
+    if !is_link && fs.is_mount_point(path).map_err(failed("access", path))? {
+        let what = "expected a directory that can be renamed, found a mount point. Nothing was \
+            changed. Mount the volume elsewhere, put a symbolic link to it at this path, and export \
+            again";
+        return Err(Error::Import { path: path.clone(), what: what.to_owned() });
+    }
+    fs.check_writable(parent_of(path)).map_err(failed("rename", path))
 }
 
 /// `NAME.exporting`, and the files that the store has named after it.

@@ -5,6 +5,7 @@ use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
 use crate::Error;
+use raftlog_fastlog::format::ANCHOR_FILE;
 use raftlog_model::IoError;
 use raftlog_store_core::api::StoreError;
 use raftlog_store_core::io::files::has_bytes_at;
@@ -12,7 +13,8 @@ use raftlog_store_core::io::shell::with_suffix;
 use raftlog_store_core::target::placeholder::{self, Placeholder};
 use raftlog_store_core::target::{Ownership, Target, imported, remove_tree};
 use raftlog_vfs::{
-    FileKind, Fs, Held, LockError, LockMode, OpenMode, VfsFile, create_dirs, parent_of,
+    FileKind, Fs, Held, LockError, LockMode, OpenMode, VfsFile, create_dirs, has_file_system_name,
+    parent_of,
 };
 
 /// Ends the name of a copy that is complete and compared, but not in use yet.
@@ -90,6 +92,31 @@ impl Files<'_> {
         }
     }
 
+    /// Whether `path` has anything but what a new volume has. Otherwise the engine, or the database of a
+    /// state machine, would create an empty store there.
+    pub(crate) fn holds_store(self, path: &Path) -> Result<bool, Error> {
+        if !self.holds_data(path)? {
+            return Ok(false);
+        }
+        if self.0.metadata(path).map_err(failed("access", path))?.kind != FileKind::Dir {
+            return Ok(true);
+        }
+        for name in self.0.list(path).map_err(failed("list", path))? {
+            // The engine takes an empty anchor for an interrupted creation.
+            let is_empty_anchor = name.ends_with(ANCHOR_FILE) && !self.holds_data(&name)?;
+            if !has_file_system_name(&name) && !is_empty_anchor {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Refuses a `path` to which the finished copy of `old` cannot be renamed, such as a mount point.
+    pub(crate) fn require_free(self, path: &Path, old: &Path) -> Result<(), Error> {
+        self.create_parent(path)?;
+        Ok(Target::check(Arc::clone(self.0), path, true)?.refuse_overlap(old)?)
+    }
+
     fn is_dir(self, path: &Path) -> bool {
         self.0.symlink_metadata(path).is_ok_and(|found| found.kind == FileKind::Dir)
     }
@@ -120,12 +147,15 @@ impl Files<'_> {
     pub(crate) fn refuse_other_log(self, old: &Path, new: &Path) -> Result<(), Error> {
         let fs = self.0.as_ref();
         let Some(found) = Placeholder::at(fs, old) else { return Ok(()) };
-        if found.leads_to(fs, new) || fs.metadata(&found.fastlog).is_err() {
+        let is_gone = fs.metadata(&found.fastlog).is_err();
+        // A mount point remains when its log is moved.
+        if found.leads_to(fs, new) || is_gone || !self.holds_store(&found.fastlog)? {
             return Ok(());
         }
         let what = format!(
             "expected that this log has moved to {}, but it has moved to {}. Open that log: with \
-             any other log the node could vote twice",
+             an older copy the node could vote twice. If the log was copied after the node last \
+             ran, and has moved for good, rename the old one",
             new.display(),
             found.fastlog.display()
         );
@@ -247,8 +277,6 @@ impl Files<'_> {
 
     /// Where the copy for `path` is written, with the permissions of `old`.
     pub(crate) fn target(self, path: &Path, old: &Path) -> Result<Target, Error> {
-        // The last rename must not fail, as it would for a mount point.
-        Target::check(Arc::clone(self.0), path, true)?.refuse_overlap(old)?;
         let target = Target::check(Arc::clone(self.0), &with_suffix(path, IMPORTING), true)?;
         Ok(target.with_permissions_of(old)?)
     }

@@ -44,7 +44,7 @@ pub(crate) fn take_over(settings: &Settings, old: &Path) -> Result<(), Error> {
         }
     }
     let was_imported = state != OldLog::Missing || files.exists(&with_suffix(old, IMPORTED))?;
-    if was_imported && !files.holds_data(new)? {
+    if was_imported && !files.holds_store(new)? {
         return refused(
             new,
             format!(
@@ -99,7 +99,7 @@ fn import(settings: &Settings, old: &Path) -> Result<(), Error> {
         }
     };
     // `raftlog migrate` has made the copies already, or one of the two logs is stale.
-    let is_copied = files.holds_data(new)?;
+    let is_copied = files.holds_store(new)?;
     if is_copied && let Some(difference) = source.difference(new)? {
         return Err(two_logs(old, new, &difference));
     }
@@ -124,6 +124,9 @@ fn import(settings: &Settings, old: &Path) -> Result<(), Error> {
              `v0_9` or `v0_10` instead of a `lean-` feature, or use `import_from`",
             old.display()
         )));
+    }
+    for path in unsplit.into_iter().chain((!is_copied).then_some(new)) {
+        files.require_free(path, old)?;
     }
     let lock = files.lock(new)?;
     // Another process may have imported the log meanwhile.

@@ -18,8 +18,8 @@ use raftlog_store_core::formats::embedded::GroupLayout;
 use raftlog_store_core::formats::redb::RedbStore;
 use raftlog_store_core::formats::redb::other_tables::Split;
 use raftlog_store_core::io::shell::with_suffix;
+use raftlog_store_core::target::Ownership;
 use raftlog_store_core::target::placeholder::Placeholder;
-use raftlog_store_core::target::{Ownership, Target};
 use raftlog_vfs::{FileKind, parent_of};
 
 /// What an adapter has to do with the two logs.
@@ -164,13 +164,16 @@ impl<A: Adapter> Import<A> {
         let (mut work, mut lock) = (Work::Nothing, None);
         if files.old_log(&old)? == OldLog::Present {
             check_places(&settings, &old)?;
+            if !files.holds_store(new)? {
+                files.require_free(new, &old)?;
+            }
             lock = Some(files.lock(new)?);
         }
         let mut state = state_machine_of(&settings, &old);
         // Another process may have imported the log meanwhile.
         if lock.is_some() && files.old_log(&old)? == OldLog::Present {
             // A conversion side by side has already given the state machine its own file.
-            if files.holds_data(new)? {
+            if files.holds_store(new)? {
                 state.take_if(|state| is_split_into(&settings, &old, state));
             }
             if let Some(kept) = state.clone()
@@ -186,11 +189,7 @@ impl<A: Adapter> Import<A> {
             for path in settings.other_tables.as_deref().into_iter().chain([new]) {
                 files.discard(&with_suffix(path, IMPORTING))?;
             }
-            work = if files.holds_data(new)? { Work::Compare } else { Work::Copy };
-            if work == Work::Copy {
-                // The last rename must not fail, as it would for a mount point.
-                Target::check(Arc::clone(&settings.fs), new, true)?.refuse_overlap(&old)?;
-            }
+            work = if files.holds_store(new)? { Work::Compare } else { Work::Copy };
         }
         refuse_state_left_behind(&settings, &old)?;
         Ok(Import { settings, old, work, state, lock: Mutex::new(lock), adapter: PhantomData })

@@ -12,6 +12,7 @@ use crate::node::other_logs::{
     LogBelow, has_server, is_choice_a_guess, is_in_node, log_at, passed_over, warn_only_of,
 };
 use crate::store::open::kept_beside;
+use crate::store::target::placeholder::Placeholder;
 use crate::store::{Recognised, servers};
 use crate::verify::Report;
 use crate::vfs::{Clock, Fs};
@@ -46,7 +47,9 @@ impl Request {
             return vec![whole];
         }
         let (mut results, logs) = match report.description() {
-            None if self.check.before_start => return vec![whole],
+            None if self.check.before_start && !has_identified_log(fs.as_ref(), report, path) => {
+                return vec![whole];
+            }
             None => {
                 let logs = equal_candidates(fs, report);
                 (if logs.is_empty() { vec![whole] } else { Vec::new() }, logs)
@@ -82,6 +85,13 @@ impl Request {
         }
         results
     }
+}
+
+/// Whether a placeholder in `node` leads to one of the logs among which raftlog could not choose. The others
+/// are then no alternatives to it.
+fn has_identified_log(fs: &dyn Fs, report: &Report, node: &Path) -> bool {
+    let mut logs = report.open_error().into_iter().flat_map(|error| error.candidates());
+    logs.any(|log| Placeholder::near(fs, log, node).is_some())
 }
 
 /// The logs among which raftlog could not choose, if each of them can be checked on its own.

@@ -105,6 +105,9 @@ pub(super) struct Additions {
     /// The symbolic links that are stored as links, sorted like the files.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub links: Vec<LinkLine>,
+    /// Only for the node of an application.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub scope: Option<crate::backup::Scope>,
 }
 
 /// The manifest's record for a symbolic link.

@@ -81,6 +81,7 @@ mod read;
 mod read_back;
 mod restore;
 mod saved;
+mod scope;
 mod selection;
 mod source;
 mod special_files;
@@ -128,6 +129,8 @@ pub use provenance::Provenance;
 pub use restore::restore;
 #[doc(hidden)]
 pub use restore::{Restoration, restore_described};
+pub use scope::Scope;
+pub(crate) use scope::is_application_data;
 #[doc(hidden)]
 pub use selection::Exclusion;
 pub use selection::Selection;

@@ -186,6 +186,7 @@ impl Request {
             member_by_name_only: provenance.member_by_name_only,
             wal_dir: provenance.wal_dir.clone(),
             links: special.links.iter().map(Link::line).collect(),
+            scope: provenance.scope.clone(),
         };
         Ok((manifest, additions))
     }
@@ -205,6 +206,8 @@ impl Request {
         let origin = |host| Origin { host, path: absolute.display().to_string() };
         let mut provenance = Provenance::at(self.selection.host.clone().map(origin));
         provenance.wal_dir = self.selection.wal_dir.as_ref().map(|dir| dir.display().to_string());
+        provenance.scope.clone_from(&source.scope);
+        provenance.excluded = self.selection.patterns();
         let description = &source.description;
         provenance.member = description.ownership.as_ref().and_then(|layout| layout.node.clone());
         let is_of_node = description.ownership.is_some() || description.data_dir.is_some();
@@ -357,7 +360,12 @@ fn prepare(
     }
     source.add_special_files(real.as_ref(), &special, selection.live.is_some());
     source.findings.merge(findings);
-    source.excluded = selection.excluded_state(real, (path, &log))?;
+    if !source.description.has_free_names() {
+        source.excluded = selection.excluded_state(real, (path, &log))?;
+    }
+    if source.description.is_of_application() {
+        source.add_scope(real.as_ref(), selection.excluded_paths(real, path, &source.list)?);
+    }
     Ok(Prepared { fs, target, source, unrelated })
 }
 

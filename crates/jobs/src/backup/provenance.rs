@@ -9,7 +9,7 @@ use crate::archive::{Hashing, Unpacker};
 use crate::backup::check::file_input;
 use crate::backup::manifest::{Additions, MANIFEST_BYTES_MAX, MANIFEST_NAME, Manifest, Origin};
 use crate::backup::read::Halt;
-use crate::backup::{Error, codec};
+use crate::backup::{Error, Scope, codec};
 use crate::vfs::Fs;
 
 /// Which node a backup is from.
@@ -27,6 +27,12 @@ pub struct Provenance {
     /// The directory that etcd's `--wal-dir` named. Missing if the archive records none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub wal_dir: Option<String>,
+    /// What the backup has of an application's node. Missing for a server.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub scope: Option<Scope>,
+    /// The patterns of `--exclude`.
+    #[serde(skip)]
+    pub(super) excluded: Vec<String>,
 }
 
 impl Provenance {
@@ -36,6 +42,8 @@ impl Provenance {
             member: in_layout.or_else(|| additions.member.clone()),
             member_by_name_only: additions.member_by_name_only,
             wal_dir: additions.wal_dir.clone(),
+            scope: additions.scope.clone().or_else(|| Scope::inferred(manifest)),
+            excluded: additions.excluded.clone(),
             ..Provenance::at(additions.origin.clone())
         }
     }

@@ -10,6 +10,7 @@ use std::time::Duration;
 use glob::{MatchOptions, Pattern};
 
 use crate::archive::check_name;
+use crate::backup::file_list::FileList;
 use crate::backup::manifest::{DATA_NAME, NAMES_MAX};
 use crate::backup::state::{hidden_state, linked_state, vote_files};
 use crate::backup::{Error, io_error};
@@ -84,6 +85,16 @@ impl Exclusion {
         is_match
     }
 
+    /// Whether it has left the path `below` out of a backup of the absolute path `source`. The operator may
+    /// have typed any end of that path.
+    pub(super) fn has_excluded(&self, below: &Path, source: &Path) -> bool {
+        let mut spellings: Vec<PathBuf> = vec!["/".into(), source.to_owned()];
+        for typed in source.ancestors().filter_map(|dir| source.strip_prefix(dir).ok()) {
+            spellings.extend([typed.to_owned(), Path::new(".").join(typed)]);
+        }
+        self.matches(below, &spellings)
+    }
+
     /// The pattern, unless a backup has left out something because of it.
     #[doc(hidden)]
     pub fn unused(&self) -> Option<&str> {
@@ -134,6 +145,23 @@ impl Selection {
         }
         let kept = self.without_excluded(real, path)?;
         Ok(hidden_state((real.as_ref(), kept.as_ref()), path, log))
+    }
+
+    /// The excluded paths in the directories that are `packed` of the source at `path`.
+    pub(super) fn excluded_paths(
+        &self,
+        real: &Arc<dyn Fs>,
+        path: &Path,
+        packed: &FileList,
+    ) -> Result<Vec<PathBuf>, Error> {
+        if self.exclude.is_empty() || packed.directories.is_empty() {
+            return Ok(Vec::new());
+        }
+        let kept = self.without_excluded(real, path)?;
+        // A running application may have removed a directory meanwhile.
+        let all =
+            packed.directories.iter().flat_map(|dir| real.list(&dir.path).unwrap_or_default());
+        Ok(all.filter(|name| kept.symlink_metadata(name).is_err()).collect())
     }
 
     /// `log` has the files of the log. Without `now`, every unrelated file is copied.

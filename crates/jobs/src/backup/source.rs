@@ -8,8 +8,8 @@ use std::sync::Arc;
 use crate::backup::file_list::{FileList, ListedFile};
 use crate::backup::manifest::{GroupNote, Verdict};
 use crate::backup::special_files::{OnDisk, SpecialFiles};
-use crate::backup::state::{excluded_fault, left_out_fault, left_out_of_application};
-use crate::backup::{Error, Examiner, io_error};
+use crate::backup::state::{excluded_fault, is_trimmed, left_out_fault, left_out_of_application};
+use crate::backup::{Error, Examiner, Scope, io_error};
 use crate::event::{Observer, Unobserved};
 use crate::model::Remedy;
 use crate::model::remedy::Wording;
@@ -54,6 +54,8 @@ pub(super) struct LockedSource {
     left_out: Option<Finding>,
     /// The Raft state that is excluded in whole or in part.
     pub excluded: Vec<PathBuf>,
+    /// What is packed of an application's node.
+    pub scope: Option<Scope>,
     /// Whether the files beside the logs are left unchecked.
     is_alone: bool,
     wording: Wording,
@@ -211,6 +213,7 @@ pub(super) fn lock(
         stores,
         left_out,
         excluded: Vec::new(),
+        scope: None,
         is_alone: options.alone,
         wording,
         _locks: locks,
@@ -305,6 +308,15 @@ impl LockedSource {
         self.findings.merge(std::mem::take(&mut self.special.findings));
     }
 
+    /// Records what is packed of an application's node. `real` also shows the `excluded` paths.
+    pub fn add_scope(&mut self, real: &dyn Fs, excluded: Vec<PathBuf>) {
+        let Some(Ok(log)) = self.stores.first() else { return };
+        self.scope = Scope::of(real, &self.description.path, log, &self.list, excluded);
+        if self.left_out.is_none() && !self.is_alone && is_trimmed(log.store.as_ref()) {
+            self.findings.extend(self.scope.as_ref().and_then(Scope::note_for_purged_log));
+        }
+    }
+
     /// Warns of the excluded Raft state, if there is any, and returns the error for the verdict.
     pub fn warn_of_excluded(&mut self, is_needed: bool) -> Option<Finding> {
         let mut fault = excluded_fault(&self.description.path, &self.excluded, is_needed)?;
@@ -344,6 +356,11 @@ impl LockedSource {
                     Err(StoreError::Stopped) => return Err(Error::Cancelled),
                     checked => checked?,
                 };
+            if let Some(scope) = &mut self.scope {
+                scope.state_checked = self.logs.is_empty()
+                    && !scope.log_only
+                    && state_store::was_checked(fs, opened.into(), checked.as_ref());
+            }
             if let Some(mut finding) = checked {
                 finding.tell(self.wording);
                 // Only the errors of a verdict are reported with the backup.

@@ -34,6 +34,9 @@ pub fn state_beside(fs: &dyn Fs, store: &Path) -> Vec<&'static str> {
 /// snapshots or the vote are outside `root`.
 pub(super) fn left_out_fault(fs: &dyn Fs, root: &Path, opened: &OpenStore) -> Option<Finding> {
     let OpenStore { store, description, .. } = opened;
+    if description.has_free_names() {
+        return None;
+    }
     let root = fs.canonicalize(root).ok()?;
     let beside = fs.canonicalize(parent_of(&description.store)).ok()?;
     let top = description.data_dir.as_deref().and_then(|dir| fs.canonicalize(dir).ok());
@@ -63,7 +66,7 @@ pub(super) fn left_out_fault(fs: &dyn Fs, root: &Path, opened: &OpenStore) -> Op
 }
 
 /// Whether the entries of `store` are not enough to rebuild its state machine.
-fn is_trimmed(store: &dyn Store) -> bool {
+pub(super) fn is_trimmed(store: &dyn Store) -> bool {
     let first_of = |group| {
         store.state(group).ok().and_then(|state| {
             let after_covered = state.covered_id().and_then(|id| id.index.next());
@@ -106,7 +109,7 @@ pub(super) fn left_out_of_application(
     });
     let needed = if !is_packed(&files.fastlog) {
         format!("its FastLog {}", files.fastlog.display())
-    } else if lacks_state {
+    } else if lacks_state && !files.has_dropped_state(fs) {
         SPLIT_STATE.to_owned()
     } else {
         let placeholder =

@@ -1,5 +1,6 @@
 //! Removes the files that changes have kept, or moves them out of the node.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use schemars::JsonSchema;
@@ -37,6 +38,14 @@ pub struct Discarded {
     /// deleted, but `--to` moves them. Absent if there were none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub imported_stores: Vec<ImportedStore>,
+    /// The paths that the changes have replaced behind a symbolic link out of the node. Absent if there are
+    /// none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub behind_links: Vec<String>,
+    /// The old files that were not deleted, because the node may be a copy whose original needs them.
+    /// `--move-to` moves them. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub kept: Vec<String>,
 }
 
 /// The directories and files that hold what `change` has replaced.
@@ -175,12 +184,20 @@ impl Node {
             return Err(crate::store::StoreError::Locked { path, holder }.into());
         }
         let live = self.changes.iter().filter(|change| change.status != Status::Reverted);
+        let changed_paths = BTreeSet::from_iter(live.clone().flat_map(Node::paths_changed_by));
+        let changed_paths = Vec::from_iter(changed_paths);
         let mut discarded = Discarded {
             changes: live.clone().map(|change| change.number).collect(),
             bytes: size_of(fs, &kept),
             imported_stores,
+            behind_links: self.behind_links(&changed_paths),
             ..Discarded::default()
         };
+        if to.is_none() && self.changes.iter().any(|change| self.may_keep_original(change)) {
+            kept.retain(|path| fs.metadata(path).is_ok());
+            let kept = kept.iter().map(|path| path.to_string_lossy().into_owned()).collect();
+            return Ok(Discarded { changes: Vec::new(), bytes: 0, kept, ..discarded });
+        }
         if dry_run {
             return Ok(discarded);
         }

@@ -13,6 +13,7 @@ mod imported;
 mod installation;
 mod inventory;
 mod lease;
+mod links;
 mod node;
 mod plan;
 mod preview;
@@ -81,6 +82,8 @@ pub struct Change {
     pub(crate) converts: bool,
     /// The paths outside the node that it changes, and that may belong to another program.
     pub(crate) other_files: Vec<PathBuf>,
+    /// See [`Change::later_files`].
+    pub(crate) later_files: Vec<PathBuf>,
 }
 
 /// Where the new files of a change come from. That decides how they are compared with the node.
@@ -161,6 +164,12 @@ impl Change {
         }
     }
 
+    /// The files of an application that its backup lacks. They leave the node only if the loss of other
+    /// files is allowed.
+    pub fn later_files(&self) -> &[PathBuf] {
+        &self.later_files
+    }
+
     /// Where the new files come from.
     pub fn lineage(&self) -> &Lineage {
         &self.lineage
@@ -214,6 +223,10 @@ pub struct Changed {
     pub number: Option<u64>,
     /// The paths that got other contents or another owner, or were removed.
     pub paths: Vec<String>,
+    /// Those of the paths that lie behind a symbolic link out of the node, so that a copy of the node shares
+    /// them with its original. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub behind_links: Vec<String>,
     /// The directories and files that hold the old contents.
     pub kept: Vec<String>,
     /// What the node has given up: any of `entries`, `vote`, `identity` and `other-files`.
@@ -233,6 +246,7 @@ impl Changed {
             effect: Effect::Planned,
             number: None,
             paths: paths.map(|path| path.to_string_lossy().into_owned()).collect(),
+            behind_links: Vec::new(),
             kept: Vec::new(),
             loses: change.losses.names(),
             conditions: change.conditions.clone(),
@@ -260,6 +274,7 @@ impl Changed {
             effect,
             number: Some(change.number),
             paths,
+            behind_links: Vec::new(),
             kept: kept.filter(|_| is_applied).collect(),
             loses: Vec::new(),
             is_revert: change.status == Status::Reverted || journal.command == REVERT,

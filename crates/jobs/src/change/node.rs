@@ -155,15 +155,8 @@ impl Node {
         if found.format == Format::FastLog
             && !resolved(fs, &found.store).starts_with(resolved(fs, named))
             && let Some(files) = app_files_at(&self.fs, &found.store, named)
-            && let Some(owner) = files.linked_owner(fs, named)
         {
-            return Err(StoreError::Refused {
-                path: found.store.clone(),
-                what: format!("a link leads to the FastLog of the node in {}", owner.display()),
-                way_out:
-                    "to change that node, specify its directory; for a trial, copy it with cp -aL"
-                        .to_owned(),
-            });
+            files.refuse_linked_copy(fs, named)?;
         }
         found.refuse_copy_folder(fs, named)
     }

@@ -41,6 +41,8 @@ pub struct Forgone {
     pub stranger: Option<String>,
     /// The paths outside the node that are changed, and may belong to another program.
     pub other_files: Vec<PathBuf>,
+    /// The warnings for files of an application that a revert leaves ahead of the log.
+    pub later_state: Vec<Finding>,
 }
 
 impl Forgone {

@@ -5,6 +5,7 @@
 //! (`loss`, `identity`). `undo` applies the same comparison to the old files of earlier changes.
 
 mod identity;
+mod later_state;
 mod loss;
 mod other_files;
 mod overlap;
@@ -122,10 +123,12 @@ impl Gate<'_> {
         if judged.change.losses.beyond(self.allowed) != Losses::NONE {
             return Err(Error::Consent(Box::new(judged)));
         }
-        if self.dry_run {
-            return Ok((Changed::planned(&judged.change), judged.forgone));
-        }
-        Ok((lease.execute(origin, &judged.change, self.allowed, observer)?, judged.forgone))
+        let changed = if self.dry_run {
+            Changed::planned(&judged.change)
+        } else {
+            lease.execute(origin, &judged.change, self.allowed, observer)?
+        };
+        Ok((lease.node().name_linked_paths(changed), judged.forgone))
     }
 
     /// Compares `node` with what `change` would make of it. If a dry run has not written the new files,

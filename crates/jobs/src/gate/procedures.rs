@@ -11,6 +11,10 @@ use crate::store::servers::Voters;
 pub(super) const STILL_DAMAGED: &str = "With these files the node has errors, and its server may not \
     start: `raftlog verify` then prints the next step";
 
+pub(super) const STATE_MUST_GO_BACK: &str = "If the application keeps its state machine outside the \
+    log's file, that must go back too before the node starts: restore it from a backup that was made \
+    just before the reverted change";
+
 /// When it is safe to start a node that gets files from an earlier time.
 pub(super) fn for_older_files(
     before: &NodeLogs,

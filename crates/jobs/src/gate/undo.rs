@@ -11,7 +11,7 @@ use crate::event::Observer;
 use crate::gate::loss::{by_group, has_reliable_extent};
 
 use crate::gate::overlap::Overlap;
-use crate::gate::{Error, Forgone, Gate, Judged};
+use crate::gate::{Error, Forgone, Gate, Judged, later_state};
 use crate::live;
 use crate::model::change::Losses;
 use crate::model::{GroupId, IndexRange, LogIndex, Severity};
@@ -127,7 +127,7 @@ impl Gate<'_> {
             Err(error @ (change::Error::HasRun { .. } | change::Error::KeptChanged { .. })) => {
                 error
             }
-            done => return Ok((done?, Forgone::default())),
+            done => return Ok((node.name_linked_paths(done?), Forgone::default())),
         };
         if !node.is_last_in_effect(earlier) {
             return Err(obstacle.into());
@@ -205,6 +205,9 @@ impl Gate<'_> {
             judged.forgone.is_uncertain = true;
             judged.forgone.are_kept_damaged = true;
             judged.change.losses = judged.change.losses.and(judged.forgone.losses());
+        }
+        if let Some(current) = now.furthest() {
+            later_state::warn(fs, node, current, earlier, &mut judged);
         }
         Ok(judged)
     }
@@ -314,8 +317,13 @@ impl Gate<'_> {
             watching(observer, |it| OpenStore::open(self.fs, self.clock, path, &options, it));
         let opened = opened.map_err(StoreError::from)?;
         let running = Running { clock: self.clock, options: live };
-        let finding =
-            state_store::check(self.fs, (&opened).into(), Level::Full, Some(&running), observer)?;
+        let finding = state_store::check_recorded(
+            self.fs,
+            (&opened).into(),
+            Level::Full,
+            Some(&running),
+            observer,
+        )?;
         if finding.is_some_and(|finding| finding.severity > Severity::Info) {
             return Err(Error::NoStateMachine);
         }

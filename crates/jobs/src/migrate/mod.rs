@@ -68,7 +68,9 @@ pub use formats::TargetMaker;
 pub use joined::Joined;
 pub use loss::LossKind;
 #[doc(hidden)]
-pub use node_files::{Destined, OtherTablesHint, other_tables_hint, refuse_leftover_state};
+pub use node_files::{
+    Destined, Occupant, OtherTablesHint, occupant, other_tables_hint, refuse_leftover_state,
+};
 #[doc(hidden)]
 pub use other_tables::{OtherTables, run_with_other_tables};
 #[doc(hidden)]

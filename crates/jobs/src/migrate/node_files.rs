@@ -1,13 +1,14 @@
 //! What a conversion records of the other files of its node, and what a rollback takes from them.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use crate::migrate::other_tables::Sharing;
 use crate::migrate::{Error, LossKind, OtherTables, Request, Task};
 use crate::store::embedded::{NodeRecord, StoreKind};
 use crate::store::open::app_files::{
-    AppFiles, file_format, has_other_data, is_damaged_redb, is_same_place, kind_of_store,
-    states_of, why_outdated,
+    AppFiles, app_files_at, file_format, has_other_data, is_damaged_redb, is_same_place,
+    kind_of_store, states_of, why_outdated,
 };
 use crate::store::target::Target;
 use crate::store::target::placeholder::Placeholder;
@@ -218,6 +219,38 @@ pub fn other_tables_hint(fs: &dyn Fs, source: Input<'_>) -> Option<OtherTablesHi
     } else {
         OtherTablesHint::Free(usual)
     })
+}
+
+/// What has the path of a refused target, if the application looks for its log there, and so would not open
+/// a log under another name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Occupant {
+    /// The redb log from which the source was converted.
+    OldLog,
+    /// Another log beside the source, or a FastLog that was converted from the source.
+    Other,
+}
+
+/// `None` unless `target` exists, and is a path of the node from which `source` is converted.
+pub fn occupant(shared: &Arc<dyn Fs>, source: Input<'_>, target: &Path) -> Option<Occupant> {
+    let fs = shared.as_ref();
+    let log = &source.description.store;
+    if !source.description.is_of_application() || is_same_place(fs, log, target) {
+        return None;
+    }
+    let came_from = |files: Option<AppFiles>, path: &Path| {
+        files
+            .and_then(|files| files.old_log)
+            .is_some_and(|old_log| is_same_place(fs, &old_log, path))
+    };
+    let kind = kind_of_store(fs, target)?;
+    if came_from(source.app_files(fs), target) {
+        return Some(Occupant::OldLog);
+    }
+    let other = app_files_at(shared, target, target);
+    let is_log = other.is_some() || kind == StoreKind::Redb;
+    let is_beside = is_same_place(fs, parent_of(log), parent_of(target));
+    ((is_log && is_beside) || came_from(other, log)).then_some(Occupant::Other)
 }
 
 /// Refuses a file at the `path` that a split is to write. Another name is no way out, unless the

@@ -30,6 +30,8 @@ pub struct Report {
     pub findings: Findings,
     /// Whether the server will start, if the path is a data directory.
     pub start: Option<Start>,
+    /// Whether the log is that of an application whose state raftlog has not checked.
+    pub is_state_unchecked: bool,
     /// Why the check has ended early. If that is damage, it is among the findings too.
     pub problem: Option<Problem>,
     /// Whether nothing was checked, because no server has run on the directory yet. Only with
@@ -134,6 +136,12 @@ impl Report {
     /// Whether everything was checked, and there is neither an error nor a warning.
     pub fn is_sound(&self) -> bool {
         self.problem.is_none() && self.findings.is_sound()
+    }
+
+    pub(super) fn set_provenance(&mut self, provenance: Option<Provenance>) {
+        let scope = provenance.as_ref().and_then(|provenance| provenance.scope.as_ref());
+        self.is_state_unchecked = scope.is_some_and(|scope| !scope.state_checked);
+        self.provenance = provenance;
     }
 
     pub(super) fn add(&mut self, findings: Findings) {

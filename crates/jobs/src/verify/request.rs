@@ -111,7 +111,7 @@ impl Request {
         let mut report = Report { found: Some(Found::Archive(Vec::new())), ..Report::default() };
         match self.archive(|| backup::verify_stream_with_provenance(stream, self.level, observer)) {
             Ok((archive, provenance)) => {
-                report.provenance = provenance;
+                report.set_provenance(provenance);
                 report.findings = archive.all_findings();
                 report.problem = is_directory(&archive).then_some(Problem::DirectoryInStream);
                 report.archive = Some(archive);
@@ -243,12 +243,16 @@ impl Check<'_> {
             outcome.add([finding.clone()].into_iter().collect());
             node.broken.push(finding);
         }
+        report.is_state_unchecked = source.description.is_of_application();
         if !open.alone && !self.request.is_preview {
             let running =
                 self.request.live.as_ref().map(|options| Running { clock: self.clock, options });
             let running = running.as_ref().map(|running| running as &dyn state_store::LiveCopy);
             let finding = state_store::check(self.fs, source, *level, running, self.observer)
                 .map_err(|error| self.problem(Error::Store(error), report.found.clone()))?;
+            if state_store::was_checked(fs, source, finding.as_ref()) {
+                report.is_state_unchecked = false;
+            }
             outcome.add(finding.into_iter().collect());
         }
         let start = Start::of_node(fs, source.description, &node, is_partial, now_unix_s)
@@ -273,7 +277,7 @@ impl Check<'_> {
         let how = (request.level, request.scratch.as_path());
         let innermost = request.archive(|| Innermost::of(fs, path, how, self.observer))?;
         let inner_path = innermost.path.clone();
-        report.provenance = innermost.provenance();
+        report.set_provenance(innermost.provenance());
         let mut node = innermost.is_unpacked_node.then(|| Arc::clone(&innermost.fs));
         let is_wrapped = innermost.is_unpacked_node || inner_path != path;
         let mut archive = innermost.verify(request.level, self.observer)?;

@@ -15,11 +15,11 @@ use std::path::{Path, PathBuf};
 
 use crate::api::{Format, RedbFormat, RedbSchema, Store, StoreError};
 use crate::app_files::relocation::Relocation;
-use crate::formats::embedded::NodeRecord;
+use crate::formats::embedded::{AnchorStamp, NodeRecord};
 use crate::formats::redb::RedbStore;
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::{RedbFile, Whereabouts, has_other_tables};
-use crate::io::paths::{is_same_place, resolved};
+use crate::io::paths::{absolute, is_same_place, resolved};
 use crate::io::shell::with_suffix;
 use crate::target::placeholder::Placeholder;
 use raftlog_model::LogState;
@@ -27,10 +27,12 @@ use raftlog_vfs::{Fs, parent_of};
 
 pub use old_state::{OldState, Resemblance, schema_of_source};
 pub use state::{
-    StateCheck, StateFault, StateStore, is_damaged_redb, kind_of_store, purged_up_to, states_of,
-    why_outdated,
+    SQLITE_MAGIC, StateCheck, StateFault, StateStore, continues_state, is_damaged_redb,
+    kind_of_store, purged_up_to, states_of, why_outdated,
 };
-pub use succession::{has_moved_on, has_own_writes, is_ahead, is_earlier_copy, is_source_of};
+pub use succession::{
+    has_moved_on, has_own_writes, has_same_last_entries, is_ahead, is_earlier_copy, is_source_of,
+};
 
 /// The default path of the FastLog that replaces the redb log at `old_log`.
 pub fn usual_fastlog(old_log: &Path) -> PathBuf {
@@ -63,6 +65,8 @@ pub struct AppFiles {
     pub is_detached: bool,
     /// Whether an adapter has opened the FastLog.
     pub was_opened: bool,
+    /// Whether the FastLog is known to consist of the very files that an adapter has opened last.
+    pub is_no_copy: bool,
     /// `None` if the paths are inferred.
     pub record: Option<NodeRecord>,
 }
@@ -82,6 +86,7 @@ impl AppFiles {
     /// for the node, or else the FastLog itself.
     pub fn read(fs: &dyn Fs, group: &LogState, fastlog: &Path, node: &Path) -> AppFiles {
         let note = RedbNote::read(&group.note);
+        let is_copy = AnchorStamp::of(fs, fastlog).and_then(|stamp| stamp.is_copy_for(group));
         let mut files = AppFiles {
             fastlog: fastlog.to_owned(),
             old_log: None,
@@ -92,6 +97,7 @@ impl AppFiles {
             is_beside_original: false,
             is_detached: node == fastlog,
             was_opened: note.opaque.is_some(),
+            is_no_copy: is_copy == Some(false),
             record: note.node.clone(),
         };
         match &note.node {
@@ -164,12 +170,51 @@ impl AppFiles {
         state.path.as_deref()
     }
 
-    /// The other directory in which the application opens this FastLog, if `node` only links to it, as the
-    /// copy of a node with a link to another disk does.
-    pub fn linked_owner(&self, fs: &dyn Fs, node: &Path) -> Option<&Path> {
+    /// Whether the application has shown that it does without the recorded store of its state machine.
+    pub fn has_dropped_state(&self, fs: &dyn Fs) -> bool {
+        let Some(record) = &self.record else { return false };
+        let is_missing = self.state.as_ref().is_none_or(|state| state.existing(fs).is_none());
+        record.is_state_retired || (record.started_without_state && is_missing)
+    }
+
+    /// Whether `placeholder` has the path of the old log, and still leads to the name that this FastLog had
+    /// at its last start.
+    pub fn was_moved_from(&self, fs: &dyn Fs, placeholder: &Placeholder) -> bool {
+        let Some((record, old_log)) = self.record.as_ref().zip(self.old_log.as_ref()) else {
+            return false;
+        };
+        is_same_place(fs, old_log, &placeholder.path)
+            && record.fastlog.file_name() == placeholder.fastlog.file_name()
+            && fs.symlink_metadata(&placeholder.fastlog).is_err()
+    }
+
+    /// Refuses a FastLog that was reached through a link in `node`, if the application opens it through the
+    /// same link in another directory. `cp -a` makes such a copy of a node.
+    ///
+    /// # Errors
+    /// `Refused`.
+    pub fn refuse_linked_copy(&self, fs: &dyn Fs, node: &Path) -> Result<(), StoreError> {
+        let Some(owner) = self.linked_owner(fs, node) else { return Ok(()) };
+        let owner = owner.display();
+        Err(StoreError::Refused {
+            path: self.fastlog.clone(),
+            what: format!("a link leads to the FastLog of the node in {owner}"),
+            way_out: format!(
+                "to use that node, specify its directory; for a trial, copy it with cp -aL. If the \
+                 node has moved here for good, rename the directory {owner}"
+            ),
+        })
+    }
+
+    /// The other directory in which the application opens this FastLog, if `node` only links to it.
+    fn linked_owner(&self, fs: &dyn Fs, node: &Path) -> Option<&Path> {
+        if resolved(fs, &self.fastlog).starts_with(resolved(fs, node)) {
+            return None;
+        }
         let recorded = &self.record.as_ref()?.fastlog;
-        let below =
-            self.fastlog.strip_prefix(node).ok().filter(|below| recorded.ends_with(below))?;
+        let fastlog = absolute(fs, &self.fastlog);
+        let below = self.fastlog.strip_prefix(node).or_else(|_| fastlog.strip_prefix(node));
+        let below = below.ok().filter(|below| recorded.ends_with(below))?;
         let owner = recorded.ancestors().nth(below.iter().count())?;
         let is_link_too = !resolved(fs, recorded).starts_with(resolved(fs, owner));
         let is_shared = is_link_too && is_same_place(fs, recorded, &self.fastlog);

@@ -18,6 +18,9 @@ use crate::target::placeholder::MAGIC;
 use raftlog_model::{GroupId, LogIndex, LogState};
 use raftlog_vfs::{FileKind, Fs};
 
+/// The first bytes of a SQLite database.
+pub const SQLITE_MAGIC: &[u8] = b"SQLite format 3\0";
+
 /// What is known of the store.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StateStore {
@@ -44,6 +47,10 @@ pub struct StateStore {
 pub enum StateFault {
     /// It was a redb file, and is none now.
     NotRedb,
+    /// It was a redb file, and is another kind of database now.
+    Replaced,
+    /// It has no bytes, but the log has every entry.
+    Reset,
     /// It has no data, although the log is purged up to this index.
     Empty(LogIndex),
     /// It has not applied the log up to this purged index.
@@ -141,12 +148,18 @@ impl StateStore {
         let groups = states_of(log);
         let is_redb = |file: &Path| kind_of_store(fs, file) == Some(StoreKind::Redb);
         let listed = fs.list(path).ok();
-        if listed.is_some() && self.kind == Some(StoreKind::Redb) {
-            return Ok(Some(StateFault::NotRedb));
-        }
-        let was_redb = self.kind == Some(StoreKind::Redb)
-            || path.extension().is_some_and(|ending| ending == "redb");
         let is_empty = listed.as_ref().map_or(kind_of_store(fs, path).is_none(), Vec::is_empty);
+        let is_sqlite = listed.is_none() && has_bytes_at(fs, path, 0, SQLITE_MAGIC)?;
+        if (listed.is_some() || is_sqlite) && self.kind == Some(StoreKind::Redb) {
+            return Ok(Some(if is_empty { StateFault::NotRedb } else { StateFault::Replaced }));
+        }
+        let is_complete = groups.iter().all(|(_, group)| purged_up_to(group).is_none());
+        if is_empty && is_complete && self.kind == Some(StoreKind::Redb) {
+            return Ok(Some(StateFault::Reset));
+        }
+        // A start on a file that has lost its header records another kind.
+        let is_named_redb = path.extension().is_some_and(|ending| ending == "redb");
+        let was_redb = self.kind == Some(StoreKind::Redb) || (is_named_redb && !is_sqlite);
         let file = match &listed {
             // A store may be a directory with its redb file in it.
             Some(files) => files.iter().map(PathBuf::as_path).find(|file| is_redb(file)),
@@ -201,6 +214,22 @@ pub fn why_outdated(fs: &dyn Fs, path: &Path, groups: &[(GroupId, LogState)]) ->
         Ok(Some(StateFault::Outdated(applied, purged))) => Some(applied.behind(purged)),
         _ => None,
     }
+}
+
+/// Whether the redb file `new` is known to have applied more of these `groups` than the file `old`, and
+/// to fit their logs.
+pub fn continues_state(
+    fs: &dyn Fs,
+    new: &Path,
+    old: &Path,
+    groups: &[(GroupId, LogState)],
+) -> bool {
+    let (Ok(new), Ok(old)) = (RedbFile::open(fs, new), RedbFile::open(fs, old)) else {
+        return false;
+    };
+    let may_be_later = false;
+    matches!(compare_applied(&new, &old, groups), Ok(Some(Ordering::Greater)))
+        && matches!(compare_positions(&new, groups, may_be_later), Ok(None))
 }
 
 /// The last entry that `group` has purged. A log from raft-rs may have no mark for it but its snapshot.

@@ -22,6 +22,20 @@ pub fn is_source_of(old: &dyn Store, fastlog: &dyn Store) -> bool {
     matches!(differs, Ok(false))
 }
 
+/// Whether `other` has the last entries of `log`. `None` if none of them can be compared.
+pub fn has_same_last_entries(log: &dyn Store, other: &dyn Store) -> Option<bool> {
+    let is_same = |group: &GroupId| {
+        let state = log.state(group).ok()?;
+        if state.schema != other.state(group).ok()?.schema {
+            return None;
+        }
+        let own = entry_at(log, group, last_index(&state)?)?;
+        let others = entry_at(other, group, own.index)?;
+        Some(own.term == others.term && own.payload_bytes() == others.payload_bytes())
+    };
+    log.groups().ok()?.iter().filter_map(is_same).reduce(|all, next| all && next)
+}
+
 /// Whether any group has got further in `log` than in `other`, by its last index or its current term.
 ///
 /// # Errors

@@ -328,15 +328,19 @@ impl Target {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
             Err(error) => return Err(io_error("access", &self.path)(error)),
         };
+        // A new volume has `lost+found`.
+        let mut is_volume = false;
         let is_empty = match found.kind {
             FileKind::File => found.size_bytes == 0,
             FileKind::Dir => {
-                self.fs.list(&self.path).map_err(io_error("list", &self.path))?.is_empty()
+                let names = self.fs.list(&self.path).map_err(io_error("list", &self.path))?;
+                is_volume = !names.is_empty();
+                names.iter().all(|name| is_file_system_folder(self.fs.as_ref(), name))
             }
             FileKind::Link => wal_placeholder::is_at(self.fs.as_ref(), &self.path),
             FileKind::Other => false,
         };
-        if is_empty && found.kind == FileKind::Dir && self.is_mount_point(&found)? {
+        if is_empty && found.kind == FileKind::Dir && (is_volume || self.is_mount_point(&found)?) {
             return Err(StoreError::Refused {
                 path: self.path.clone(),
                 what: "the target is a mount point; the finished target cannot be renamed to it"

@@ -102,6 +102,8 @@ impl From<&Description> for Recognised {
             // Jobs ask only whether there is a way back.
             move_back: view.move_back.as_ref().map(|_| Vec::new()),
             later_log: None,
+            may_be_copy: false,
+            is_of_application: false,
             salvaged_state: None,
             app_files: None,
         }

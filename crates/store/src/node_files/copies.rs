@@ -124,6 +124,7 @@ impl Recognised {
     pub fn is_only_copy(&self) -> bool {
         let Recognised { path, store, .. } = self;
         let is_set_aside = self.is_old_copy()
+            || self.may_be_copy
             || original_of(store).is_some()
             || self.server_place.is_some() && has_word_for_copy(path, store);
         store != path && is_set_aside

@@ -6,7 +6,8 @@ use crate::api::Format;
 use crate::formats::is_of_application;
 use crate::servers::{all, owner_of_directory};
 use crate::target::CHANGES_FOLDER;
-use raftlog_vfs::{Fs, OpenMode, is_file_system_folder};
+use crate::target::placeholder::Placeholder;
+use raftlog_vfs::{FileKind, Fs, OpenMode, is_file_system_folder};
 
 /// Whether `path` is a folder of raftlog or of the file system, which no job takes for part of a node.
 pub fn is_reserved(fs: &dyn Fs, path: &Path) -> bool {
@@ -24,6 +25,28 @@ pub fn unrelated(fs: &dyn Fs, root: &Path) -> Vec<PathBuf> {
         None => is_text_log(fs, path),
     });
     paths
+}
+
+/// Whether an application may keep a part of its state at or below `path`.
+pub fn may_hold_state(fs: &dyn Fs, path: &Path) -> bool {
+    /// A directory with more names is not searched.
+    const NAMES_MAX: usize = 10_000;
+    let may_be_state = |path: &Path, kind: FileKind| match kind {
+        FileKind::File => !is_text_log(fs, path) && Placeholder::at(fs, path).is_none(),
+        FileKind::Link => true,
+        FileKind::Dir | FileKind::Other => false,
+    };
+    if is_reserved(fs, path) {
+        return false;
+    }
+    match fs.symlink_metadata(path).map(|found| found.kind) {
+        Ok(FileKind::Dir) => match fs.walk(path, NAMES_MAX) {
+            Ok(inside) => inside.iter().any(|(path, found)| may_be_state(path, found.kind)),
+            Err(_) => true,
+        },
+        Ok(kind) => may_be_state(path, kind),
+        Err(error) => error.kind() != std::io::ErrorKind::NotFound,
+    }
 }
 
 /// Whether `path` is a program's text log. RocksDB calls its write-ahead logs `*.log` too.

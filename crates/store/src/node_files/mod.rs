@@ -18,7 +18,7 @@ use raftlog_vfs::{Fs, parent_of};
 pub(crate) use crate::servers::set_aside::LOG_DIRECTORIES;
 pub use copies::inserted_folder;
 pub(crate) use copies::{copy_folders, is_copy_of};
-pub use foreign::{is_application_file, is_reserved, is_text_log, unrelated};
+pub use foreign::{is_application_file, is_reserved, is_text_log, may_hold_state, unrelated};
 pub(crate) use names::STORE_DIRECTORIES;
 pub use names::{
     IMMUTABLE_SNAPSHOTS, LOG_DIR, LOG_FILE, VOTE, log_folder, may_lead_to_node, state_names,
@@ -64,6 +64,8 @@ pub struct NodeFiles {
     root: PathBuf,
     log: PathBuf,
     server: Option<Owner>,
+    /// See [`Recognised::has_free_names`].
+    has_free_names: bool,
     paths: Vec<(PathBuf, Role)>,
 }
 
@@ -112,7 +114,19 @@ impl NodeFiles {
     /// The node in `root`, of which only the path of the `log` is known.
     pub fn around(root: &Path, log: &Path) -> NodeFiles {
         let paths = vec![(log.to_owned(), Role::Log)];
-        NodeFiles { root: root.to_owned(), log: log.to_owned(), server: None, paths }
+        NodeFiles {
+            root: root.to_owned(),
+            log: log.to_owned(),
+            server: None,
+            has_free_names: false,
+            paths,
+        }
+    }
+
+    /// Lets no name, such as `snapshots` or `db`, make a file Raft state. Links with such names are still
+    /// followed.
+    pub fn ignore_names(&mut self) {
+        self.has_free_names = true;
     }
 
     /// Gives `path`, and all that is below it, a role.
@@ -232,7 +246,8 @@ impl NodeFiles {
     /// that replaces the members.
     pub fn is_raft_state(&self, path: &Path) -> bool {
         self.paths(Role::is_raft_state).any(|own| own == path)
-            || (self.state_dirs().any(|dir| dir == parent_of(path))
+            || (!self.has_free_names
+                && self.state_dirs().any(|dir| dir == parent_of(path))
                 && names::is_raft_state_of(self.server, path))
     }
 }

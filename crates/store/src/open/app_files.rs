@@ -69,6 +69,38 @@ pub(super) fn is_proven_copy(
         || open(&original).is_some_and(|log| is_earlier_copy(copied.as_ref(), log.as_ref()))
 }
 
+/// Those of the redb `stores` that have the log only as it was before it moved to the FastLog with these
+/// `files`. Every copy of a state machine that once shared the log's file is such a store.
+pub(super) fn with_abandoned_log<'s>(
+    shared: &Arc<dyn Fs>,
+    files: &AppFiles,
+    mut stores: Vec<&'s Path>,
+    schema: &RedbSchema,
+) -> Vec<&'s Path> {
+    let fs = shared.as_ref();
+    if stores.is_empty() {
+        return stores;
+    }
+    let Ok(fastlog) = FastLogStore::open_watched(shared, &files.fastlog, true, &mut unwatched)
+    else {
+        return Vec::new();
+    };
+    let open = |path: &Path| RedbStore::open(fs, path, schema, None).ok();
+    let shared_store = files.state.as_ref().filter(|state| state.may_hold_old_log);
+    let kept = shared_store.and_then(|state| state.path.as_deref()).or(files.base.as_deref());
+    let kept = kept.and_then(open);
+    stores.retain(|path| {
+        let Some(store) = open(path).filter(|store| is_source_of(store, &fastlog)) else {
+            return false;
+        };
+        // The log of another shard may happen to end at the same index.
+        let by_kept = kept.as_ref().and_then(|kept| has_same_last_entries(&store, kept));
+        let is_same = by_kept.or_else(|| has_same_last_entries(&store, &fastlog));
+        is_same.unwrap_or(shared_store.is_some())
+    });
+    stores
+}
+
 fn with_searched_state(fs: &dyn Fs, log: &dyn Store, mut files: AppFiles, node: &Path) -> AppFiles {
     if export_number(&files.fastlog).is_some() {
         files.is_detached = true;

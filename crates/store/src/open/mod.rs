@@ -236,11 +236,12 @@ impl Opener<'_> {
         if format.facts().is_directory {
             add_linked_files(fs.as_ref(), store.as_ref(), &mut description);
         }
-        let mut snapshots = None;
         if !options.alone {
             add_server(fs.as_ref(), store.as_ref(), &mut description);
-            snapshots = Snapshots::of(fs, &description)?;
         }
+        let first_group = store.groups().ok().and_then(|groups| store.state(groups.first()?).ok());
+        description.classify(first_group.as_ref());
+        let mut snapshots = if options.alone { None } else { Snapshots::of(fs, &description)? };
         if let Some(snapshots) = &mut snapshots {
             // Some logs record which snapshots a node may start from. Ignore all others.
             snapshots.retain_known(|id| store.starts_from(id));
@@ -286,9 +287,10 @@ impl Opener<'_> {
         let log = store.as_deref().map(|store| Commands::of(store));
         log.into_iter().for_each(|log| description.refine(fs.as_ref(), log));
         description.check_files(fs.as_ref(), description.server(), log);
+        let first_group = salvage.groups().first().map(|group| salvage.state(group));
+        description.classify(first_group.as_ref());
+        description.salvaged_state = first_group.map(Box::new);
         let snapshots = Snapshots::of(fs, &description)?;
-        description.salvaged_state =
-            salvage.groups().first().map(|group| Box::new(salvage.state(group)));
         Ok(DamagedStore { salvage, description, snapshots })
     }
 

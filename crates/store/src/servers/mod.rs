@@ -65,6 +65,8 @@ pub use owner::{
     Site, listed, names, owner_of_directory, owner_of_keys, usual_format_at, usual_place_of_log,
 };
 pub(crate) use owner::{check_also_covers, data_dir, has_usual_name};
+#[doc(hidden)]
+pub use recognised::may_be_application;
 pub(crate) use recognised::path_with_data_dir;
 pub use recognised::{Ownership, Recognised};
 #[doc(hidden)]

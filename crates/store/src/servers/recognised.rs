@@ -10,7 +10,7 @@ use crate::servers::procedures::{revert_conversion, save_copy};
 use crate::servers::questions::{Effect, Need, Observation, Problem};
 use crate::servers::set_aside::is_in_copied_folder;
 use crate::servers::snapshots::created_dir;
-use crate::servers::{Commands, Log, Owner, Site, all, data_dir, has_usual_name};
+use crate::servers::{Commands, Log, Owner, Site, all, data_dir, has_usual_name, is_hashicorp_log};
 use raftlog_model::remedy::{FileChange, Remedy};
 use raftlog_model::{Finding, LogState, Rule, Server, Severity};
 use raftlog_store_core::app_files::AppFiles;
@@ -86,6 +86,10 @@ pub struct Recognised {
     pub move_back: Option<Vec<FileChange>>,
     /// Another log in the directory that may have later writes. It is known once the store is open.
     pub(crate) later_log: Option<PathBuf>,
+    /// Whether the placeholder leads to a missing FastLog, of which this may be an older copy.
+    pub(crate) may_be_copy: bool,
+    /// See [`Recognised::is_of_application`]. It is known once the store is open.
+    pub(crate) is_of_application: bool,
     /// What a FastLog records of its node. It is known once the store is open.
     pub(crate) app_files: Option<Box<AppFiles>>,
     /// The state of the first log of a damaged store, which shows its Raft library.
@@ -115,6 +119,24 @@ impl Recognised {
         is_in_copied_folder(own, path).then_some("one directory is named like a copy")
     }
 
+    /// Whether the log is that of an application, whose state raftlog does not know. For a server or a
+    /// program on hashicorp/raft, it also judges the files around the log.
+    pub fn is_of_application(&self) -> bool {
+        self.is_of_application
+    }
+
+    /// Whether only the application knows what the names beside its log mean. d-engine chooses them for its
+    /// applications.
+    pub fn has_free_names(&self) -> bool {
+        self.is_of_application && !matches!(self.format, Format::DEngine | Format::RocksDb)
+    }
+
+    /// Decides [`Recognised::is_of_application`]. `first_group` is `None` if no group can be read.
+    pub(crate) fn classify(&mut self, first_group: Option<&LogState>) {
+        let is_hashicorp = first_group.is_some_and(|state| is_hashicorp_log(self.format, state));
+        self.is_of_application = may_be_application(self.format, self.server()) && !is_hashicorp;
+    }
+
     /// Whether the store is itself the data directory of its server.
     pub fn is_whole_node(&self) -> bool {
         data_dir(self.format, &self.store).is_some_and(|dir| dir == self.store)
@@ -141,6 +163,8 @@ impl Recognised {
             server_place: None,
             move_back: None,
             later_log: None,
+            may_be_copy: false,
+            is_of_application: false,
             salvaged_state: None,
             app_files: None,
         }
@@ -309,6 +333,13 @@ impl Recognised {
             _ => Effect::Fails,
         })
     }
+}
+
+/// Whether applications keep their logs in `format`, and `server` is none that raftlog knows.
+pub fn may_be_application(format: Format, server: Option<Owner>) -> bool {
+    use Format::{DEngine, FastLog, RaftEngine, Redb, RocksDb};
+    matches!(format, Redb | FastLog | DEngine | RocksDb | RaftEngine)
+        && server.is_none_or(|server| !server.is_known)
 }
 
 /// The path from which the data directory of a store is derived: usually `store` itself. If `store`

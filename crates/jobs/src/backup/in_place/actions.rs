@@ -13,9 +13,10 @@ use crate::event::{Meter, Observer, Phase};
 use crate::model::bytes::set_len;
 use crate::model::change::Action;
 use crate::model::{Finding, Findings, IoError, Rule, Severity};
+use crate::store::fastlog::ANCHOR_FILE;
 use crate::store::node_files::{Role, is_reserved, is_text_log};
 use crate::store::target::{Ownership, wal_placeholder};
-use crate::store::{StoreError, place_of};
+use crate::store::{Format, StoreError, place_of};
 use crate::vfs::{FileKind, Fs, OpenMode, parent_of, read_exact_at};
 
 #[derive(Default)]
@@ -28,6 +29,12 @@ pub(super) struct Actions {
     pub findings: Findings,
     /// The topmost paths outside the node that are changed, and may be another program's.
     pub other_files: BTreeSet<PathBuf>,
+    /// Whether a file is replaced that is not known to be Raft state.
+    pub replaces_other_file: bool,
+    /// The topmost paths of the node that the backup lacks, and that no action concerns.
+    pub unmatched: Vec<PathBuf>,
+    /// The real paths to which the restore has followed a link.
+    pub link_targets: Vec<PathBuf>,
 }
 
 struct Walk<'w> {
@@ -64,6 +71,7 @@ impl Actions {
         };
         walk.restore(unpacked.path, &place.root, false)?;
         walk.skip_targets_of_links();
+        walk.renew_anchor();
         // The backup of a log or of a folder must not be mixed with later state from outside it.
         let mut outside: BTreeSet<PathBuf> =
             place.files.paths(Role::is_raft_state).map(Path::to_owned).collect();
@@ -72,9 +80,15 @@ impl Actions {
         }
         outside.retain(|path| {
             let is_apart = !path.starts_with(&place.root) && !place.root.starts_with(path);
-            is_apart && place.files.is_raft_state(path) && fs.symlink_metadata(path).is_ok()
+            is_apart && fs.symlink_metadata(path).is_ok()
         });
-        outside.into_iter().for_each(|path| walk.set_aside(path));
+        for path in outside {
+            if place.files.is_raft_state(&path) {
+                walk.set_aside(path);
+            } else if !place.is_log_named && place.root == place.log {
+                walk.actions.unmatched.push(path);
+            }
+        }
         walk.list_other_files(node)?;
         walk.use_recorded_owner()?;
         walk.meter.finish(walk.observer).map_err(|_| StoreError::Stopped)?;
@@ -124,6 +138,9 @@ impl Walk<'_> {
         } else if is_link && kind == FileKind::File {
             self.linked_files.extend(fs.canonicalize(at));
         }
+        if is_link {
+            self.actions.link_targets.extend(fs.canonicalize(at));
+        }
         if kind == FileKind::Dir && old.as_ref().is_some_and(|it| it.kind == FileKind::Dir) {
             let wanted = names_in(self.backup, new)?;
             for name in &wanted {
@@ -136,6 +153,8 @@ impl Walk<'_> {
                     || is_socket || place.is_of_application(&other) || is_text_log(fs, &other);
                 if place.files.is_raft_state(&other) || (is_state && !is_unrelated()) {
                     self.set_aside(other);
+                } else {
+                    self.actions.unmatched.push(other);
                 }
             }
         } else if kind != FileKind::File
@@ -156,7 +175,25 @@ impl Walk<'_> {
             return;
         }
         self.actions.replaces_state |= is_state && is_taken;
+        self.actions.replaces_other_file |= !is_state && is_taken && !is_text_log(self.fs, at);
         self.actions.list.push(Action::Install { new: new.to_owned(), at: at.to_owned() });
+    }
+
+    /// An adapter detects a restore by its new anchor file, whose contents may not have changed since a live
+    /// backup.
+    fn renew_anchor(&mut self) {
+        let Place { log, unpacked_log, format, .. } = self.place;
+        let anchor = log.join(ANCHOR_FILE);
+        let mut installed = self.actions.list.iter().filter_map(|action| match action {
+            Action::Install { at, .. } => Some(at),
+            _ => None,
+        });
+        let changes_log = installed.clone().any(|at| at.starts_with(log));
+        if *format == Format::FastLog && changes_log && !installed.any(|at| anchor.starts_with(at))
+        {
+            let new = unpacked_log.join(ANCHOR_FILE);
+            self.actions.list.push(Action::Install { new, at: anchor });
+        }
     }
 
     /// With `db -> db.real`, the node has one file under both names. It gets the contents of the backup's

@@ -1,9 +1,11 @@
 //! Plans the change that replaces the files of a node with those of its backup.
 //!
 //! `target` decides which directory is the node, `place` where the files of the backup belong, and `actions`
-//! lists what differs there. The gate then finds out what the node would lose.
+//! lists what differs there. `later_files` adds what an application has written since. The gate then finds
+//! out what the node would lose.
 
 mod actions;
+mod later_files;
 mod place;
 mod target;
 
@@ -14,6 +16,7 @@ use crate::backup::manifest::NAMES_MAX;
 use crate::backup::{Manifest, Provenance};
 use crate::change::{Change, Lineage, Log, Node};
 use crate::event::Observer;
+use crate::model::change::Losses;
 use crate::model::{Findings, IoError};
 use crate::node::logs::NodeLogs;
 use crate::store::node_files::NodeFiles;
@@ -33,6 +36,8 @@ pub struct Unpacked<'u> {
     pub path: &'u Path,
     /// The manifest of its archive.
     pub manifest: &'u Manifest,
+    /// What else that archive records.
+    pub provenance: &'u Provenance,
 }
 
 /// How a node gets the files of a backup.
@@ -40,7 +45,7 @@ pub struct Unpacked<'u> {
 pub struct Replacement {
     /// The change. It has no actions if the node has these files already.
     pub change: Change,
-    /// Warnings about files of the backup that are not restored.
+    /// Warnings about files of the backup that are not restored, and about later files that stay.
     pub findings: Findings,
 }
 
@@ -78,6 +83,7 @@ impl Unpacked<'_> {
         &self,
         (fs, node, path): (&Arc<dyn Fs>, &Node, &Path),
         (clock, options): (&dyn Clock, &OpenOptions),
+        allowed: Losses,
         observer: &mut dyn Observer,
     ) -> Result<Replacement, Error> {
         self.refuse_by_verdict()?;
@@ -98,6 +104,12 @@ impl Unpacked<'_> {
         let place = Place::of((fs.as_ref(), node, path), &own, (self, server, backup))?;
         self.refuse_links_to_state(&place)?;
         let actions = Actions::of((fs.as_ref(), node), &place, self, observer)?;
+        let mut later = Vec::new();
+        let has_run =
+            actions.replaces_other_file || later_files::may_have_run(node, own.furthest(), backup);
+        if !place.has_server && has_run {
+            later = later_files::find(fs.as_ref(), &place, self, &actions);
+        }
         let mut change = Change::of(actions.list);
         change.ownership = actions.ownership;
         change.other_files = Vec::from_iter(actions.other_files);
@@ -106,7 +118,9 @@ impl Unpacked<'_> {
             member: self.manifest.layout.as_ref().and_then(|it| it.node.clone()),
             directory: self.manifest.source.clone(),
         };
-        Ok(Replacement { change, findings: actions.findings })
+        let mut replacement = Replacement { change, findings: actions.findings };
+        replacement.add_later_files(later, allowed);
+        Ok(replacement)
     }
 
     /// A backup follows the links to the log and the state, so it never stores one. Once installed, such a

@@ -22,7 +22,13 @@ pub(super) struct Place {
     pub root: PathBuf,
     /// The log afterwards.
     pub log: PathBuf,
-    format: Format,
+    pub format: Format,
+    /// Whether the node is that of a known server.
+    pub has_server: bool,
+    /// Whether the operator has named the log, whose directory may be no node.
+    pub is_log_named: bool,
+    /// What the node's FastLog needs besides its own files.
+    pub companions: Vec<PathBuf>,
     /// The log in the unpacked backup.
     pub unpacked_log: PathBuf,
     /// The files of the node before and after the change.
@@ -125,7 +131,10 @@ impl Place {
         let mut files = NodeFiles::around(&top, &log);
         if let Some(server) = server {
             files.add_server(server, backup.format(), &data_dir);
+        } else if backup.opened.description.has_free_names() {
+            files.ignore_names();
         }
+        let mut companions = Vec::new();
         for old_log in found.map(|found| absolute(fs, &found.store)).into_iter().chain(own_log) {
             files.add(old_log, Role::Log);
         }
@@ -141,6 +150,8 @@ impl Place {
                 let is_own = node.has_file(path) || server.is_some();
                 if in_node.starts_with(&root) || (backup.format() != Format::FastLog && is_own) {
                     files.add(in_node, before.role(path));
+                } else {
+                    companions.push(in_node);
                 }
             }
         }
@@ -167,6 +178,9 @@ impl Place {
             files.add(absolute(fs, further), Role::Log);
         }
         Ok(Place {
+            has_server: server.is_some(),
+            is_log_named: !is_dir(&named),
+            companions,
             top,
             root,
             log,

@@ -7,6 +7,7 @@
 //! `restart` holds the vote for a start after a crash, and `way_back` shows a whole
 //! FastLog as the program would hold it in redb.
 
+mod anchor_stamp;
 mod gaps;
 mod guesses;
 mod keys;
@@ -22,6 +23,8 @@ mod way_back;
 
 #[doc(hidden)]
 pub use crate::formats::redb::note::KeyNote;
+#[doc(hidden)]
+pub use anchor_stamp::{AnchorStamp, has_copied_times};
 #[doc(hidden)]
 pub use gaps::{RollbackGap, rollback_gaps};
 pub use keys::{KeyRole, NamedKey};

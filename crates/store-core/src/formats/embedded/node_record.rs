@@ -38,6 +38,12 @@ pub struct NodeRecord {
     /// Whether the application itself has named that store.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_state_declared: bool,
+    /// Whether the application has stopped naming that store. A rollback still needs its path.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_state_retired: bool,
+    /// Whether that store was neither named nor there at the last start.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub started_without_state: bool,
     /// Whether the tool has made the FastLog, so that an imported store is from an earlier move.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_converted: bool,

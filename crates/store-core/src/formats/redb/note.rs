@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::api::{Names, RedbFormat};
-use crate::formats::embedded::{NodeRecord, RedbPlace};
+use crate::formats::embedded::{AnchorStamp, NodeRecord, RedbPlace};
 use crate::formats::redb::described::{Obstacle, RecordedLayout};
 use crate::formats::redb::layout::{KeyForm, Layout, RecordTables};
 use crate::formats::redb::map_style::MapStyle;
@@ -93,6 +93,9 @@ pub struct RedbNote {
     /// The last index that the group had in the old log. If that log ends elsewhere, it was used since.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source_end: Option<u64>,
+    /// The anchor file with which the application has last opened the group.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub anchor: Option<AnchorStamp>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -167,6 +170,7 @@ impl RedbNote {
         self.imported_groups = None;
         self.node = None;
         self.source_end = None;
+        self.anchor = None;
         self = self.with_facts_of(RedbNote::default());
         if let Some(description) = self.described.take() {
             return RedbNote { described: Some(description.into_redb()), ..self };

@@ -10,13 +10,13 @@ use crate::formats::etcd_wal::{DERIVED_NAMES_MAX, needed_names};
 use crate::formats::format_of_remains;
 use crate::journal;
 use crate::node_files::{copy_folders, is_copy_of};
-use crate::open::app_files::is_proven_copy;
+use crate::open::app_files::{is_proven_copy, is_same_place};
 use crate::open::detect::destroyed::{destroyed_original, doubts, headless_redb};
 use crate::open::detect::missing::{
     empty_raft_db_fault, misplaced_log_fault, missing_log_fault, nested_folder_fault,
     place_before_rename, unpacking,
 };
-use crate::open::detect::moved::take_old_logs;
+use crate::open::detect::moved::{Identified, take_old_logs};
 use crate::open::detect::neighbours::{
     describe_unrelated, describe_when_opened, faults_for_interrupted_runs, link_fault,
     run_leftover_fault, skipped_fault, total_bytes, unused_log_fault,
@@ -133,6 +133,8 @@ pub(super) fn detect_directory(
     let lost_log = lost_log.filter(|(server, _)| !options.alone && !is_elsewhere(server));
     let (mut faults, mut server_place, mut move_back) = (Vec::new(), None, None);
     let mut deserted_server = None;
+    let identified =
+        old_logs.identified.iter().find(|named| is_same_place(fs, &named.fastlog, &log.path));
     if !options.alone {
         deserted_server = missing_at.as_ref().and_then(|place| unable_to_read(fs, &log, place));
         let renamed = || place_before_rename(&log.path).filter(|place| place.starts_with(path));
@@ -149,12 +151,13 @@ pub(super) fn detect_directory(
             }
             None => nested_folder_fault(fs, path, &log),
         };
-        let doubts =
-            server_place.is_none().then(|| doubts(shared, path, &log, &contents.other_files));
+        let is_certain = server_place.is_some() || identified.is_some();
+        let doubts = (!is_certain).then(|| doubts(shared, path, &log, &contents.other_files));
         let place_faults = empty_raft_db_fault(&log, &contents.other_files)
             .into_iter()
             .chain(place_fault)
             .chain(doubts.into_iter().flatten())
+            .chain(identified.and_then(Identified::finding))
             .chain(half_copies)
             .chain(copied_folders)
             .collect();
@@ -163,6 +166,7 @@ pub(super) fn detect_directory(
     }
     let mut description = describe(fs, path, log, faults, options)?;
     (description.server_place, description.move_back) = (server_place, move_back);
+    description.may_be_copy = identified.is_some_and(|log| log.may_be_copy);
     if !options.alone
         && description.server_place.is_none()
         && let Some(folder) = description.copy_folder(fs, path)

@@ -251,6 +251,8 @@ fn describe(
         server_place: None,
         move_back: None,
         later_log: None,
+        may_be_copy: false,
+        is_of_application: false,
         salvaged_state: None,
         app_files: None,
     })

@@ -10,20 +10,20 @@ use std::sync::Arc;
 
 use crate::api::{Format, RedbSchema, leftover};
 use crate::io::paths::{is_same_place, resolved};
-use crate::io::shell::with_suffix;
 use crate::open::app_files::{
-    StateStore, app_files_at, is_damaged_redb, of_other_node, usual_fastlog,
+    AppFiles, StateStore, app_files_at, is_damaged_redb, of_other_node, usual_fastlog,
+    with_abandoned_log,
 };
 use crate::open::detect::missing::no_log_fault;
 use crate::open::detect::not_found;
 use crate::open::detect::redb_files::{is_copy_beside, is_database};
 use crate::open::detect::walk::{Candidate, DirectoryContents, directory_store};
 use crate::open::{OpenError, reads};
-use crate::servers::{Recognised, original_of};
+use crate::servers::{Recognised, has_word_for_copy, original_of};
 use crate::target::imported;
-use crate::target::placeholder::Placeholder;
-use raftlog_model::remedy::{Precaution, Remedy};
-use raftlog_model::{Finding, Order, Rule};
+use crate::target::placeholder::{Placeholder, unfinished_import};
+use raftlog_model::remedy::{Loss, Precaution, Procedure, Remedy};
+use raftlog_model::{Finding, Order, Rule, Severity};
 use raftlog_vfs::{Fs, parent_of};
 
 /// The logs that another has replaced.
@@ -41,6 +41,37 @@ pub(super) struct OldLogs {
     pub(super) split_off: Vec<Candidate>,
     /// The FastLog among the remaining candidates, if the only other log is the redb log that it came from.
     pub(super) conversion: Option<PathBuf>,
+    /// The FastLogs that a placeholder identifies.
+    pub(super) identified: Vec<Identified>,
+}
+
+/// A FastLog with its placeholder.
+pub(super) struct Identified {
+    pub(super) fastlog: PathBuf,
+    placeholder: PathBuf,
+    /// Where the placeholder leads, if the FastLog was moved since the last start.
+    moved_from: Option<PathBuf>,
+    /// Whether the FastLog may be an older copy of one that is lost.
+    pub(super) may_be_copy: bool,
+}
+
+impl Identified {
+    /// The finding for a FastLog that is not where its placeholder leads.
+    pub(super) fn finding(&self) -> Option<Finding> {
+        let old_path = self.moved_from.as_ref()?.display();
+        let start = "start the application with the new path, which updates the placeholder";
+        let (found, severity, step) = if self.may_be_copy {
+            let found =
+                format!("this FastLog was moved or copied from {old_path}, which is missing");
+            let step = format!("If the node has not run since this log was copied, {start}");
+            (found, Severity::Warning, step)
+        } else {
+            let found = format!("this FastLog was moved from {old_path}");
+            (found, Severity::Info, format!("To complete the move, {start}"))
+        };
+        let remedy = Remedy::from(Procedure::sentence("find-log", Loss::Nothing, &step));
+        Some(leftover(&self.fastlog, 0, &found).as_severity(severity).with_remedy(remedy))
+    }
 }
 
 /// Leaves in `candidates` only the logs that an application may open, and adds the FastLog of a placeholder
@@ -57,7 +88,7 @@ pub(super) fn take_old_logs(
     let fs = shared.as_ref();
     let mut old = OldLogs::default();
     for (placeholder, fastlog) in placeholders {
-        follow(fs, candidates, placeholder, fastlog)?;
+        old.identified.push(follow(shared, candidates, placeholder, fastlog)?);
     }
     if candidates.iter().any(|one| one.format == Format::FastLog) {
         old.imported.extend(candidates.extract_if(.., |one| is_imported(one)));
@@ -66,8 +97,13 @@ pub(super) fn take_old_logs(
     old.exported.order_by_key(export_number);
     let fastlogs = candidates.iter().filter(|one| one.format == Format::FastLog);
     for fastlog in Vec::from_iter(fastlogs.map(|one| one.path.clone())) {
-        let placeholder = placeholders.iter().find(|(_, to)| is_same_place(fs, to, &fastlog));
-        let placeholder = placeholder.map(|(path, _)| path.as_path());
+        if candidates.iter().all(|one| one.path != fastlog) {
+            continue;
+        }
+        let identified =
+            old.identified.iter().find(|log| is_same_place(fs, &log.fastlog, &fastlog));
+        let placeholder = identified.map(|log| log.placeholder.clone());
+        let placeholder = placeholder.as_deref();
         old.take_files_of(shared, candidates, &fastlog, placeholder, schema);
         if let Some(placeholder) = placeholder {
             let is_copy = |one: &Candidate| {
@@ -81,11 +117,18 @@ pub(super) fn take_old_logs(
 
 /// Makes sure that the `fastlog` of this `placeholder` is among the `candidates`.
 fn follow(
-    fs: &dyn Fs,
+    shared: &Arc<dyn Fs>,
     candidates: &mut Vec<Candidate>,
     placeholder: &Path,
     fastlog: &Path,
-) -> Result<(), OpenError> {
+) -> Result<Identified, OpenError> {
+    let fs = shared.as_ref();
+    let identified = Identified {
+        fastlog: fastlog.to_owned(),
+        placeholder: placeholder.to_owned(),
+        moved_from: None,
+        may_be_copy: false,
+    };
     let found = Placeholder::at(fs, placeholder);
     if let Some(owner) = found.as_ref().and_then(|found| found.original(fs)) {
         return Err(of_other_node(fastlog, &owner, placeholder).into());
@@ -93,7 +136,15 @@ fn follow(
     let is_own =
         |one: &Candidate| one.format == Format::FastLog && is_same_place(fs, &one.path, fastlog);
     if candidates.iter().any(is_own) {
-        return Ok(());
+        return Ok(identified);
+    }
+    if let Some(moved) = found.as_ref().and_then(|found| moved_fastlog(shared, candidates, found)) {
+        return Ok(Identified {
+            fastlog: moved.fastlog,
+            moved_from: Some(fastlog.to_owned()),
+            may_be_copy: !moved.is_no_copy,
+            ..identified
+        });
     }
     // Without its home, the placeholder may be a copy that leads to the FastLog of the original.
     let has_home = found.is_some_and(|found| found.home.is_some());
@@ -101,10 +152,64 @@ fn follow(
         Ok(Some(log)) if has_home && is_own(&log) => candidates.push(log),
         _ => return Err(error(fs, placeholder, fastlog)),
     }
-    Ok(())
+    Ok(identified)
+}
+
+/// The only one of the `candidates` that records the path at which `placeholder` finds nothing.
+fn moved_fastlog(
+    shared: &Arc<dyn Fs>,
+    candidates: &[Candidate],
+    placeholder: &Placeholder,
+) -> Option<AppFiles> {
+    let node = parent_of(&placeholder.path);
+    let is_in_use = |log: &&Candidate| {
+        log.format == Format::FastLog
+            && export_number(log).is_none()
+            && log.path != unfinished_import(&placeholder.fastlog)
+            && !has_word_for_copy(node, &log.path)
+    };
+    let in_use = candidates.iter().filter(is_in_use);
+    let recorded = in_use.filter_map(|log| app_files_at(shared, &log.path, node));
+    let mut moved = recorded.filter(|files| files.was_moved_from(shared.as_ref(), placeholder));
+    let first = moved.next()?;
+    moved.next().is_none().then_some(first)
 }
 
 impl OldLogs {
+    /// Takes out of `candidates` the earlier forms of the log that `placeholder` identifies. What remains is
+    /// the log of another shard or node.
+    fn take_predecessors(
+        &mut self,
+        shared: &Arc<dyn Fs>,
+        candidates: &mut Vec<Candidate>,
+        files: &AppFiles,
+        placeholder: &Path,
+        schema: &RedbSchema,
+    ) {
+        let fs = shared.as_ref();
+        let node = resolved(fs, parent_of(placeholder));
+        let may_be_state = |one: &&Candidate| {
+            one.format == Format::Redb
+                && resolved(fs, parent_of(&one.path)).starts_with(&node)
+                && !is_copy_beside(placeholder, &one.path, &['.'])
+        };
+        let stores = candidates.iter().filter(may_be_state).map(|one| one.path.as_path());
+        let abandoned = with_abandoned_log(shared, files, stores.collect(), schema);
+        let abandoned = Vec::from_iter(abandoned.into_iter().map(Path::to_owned));
+        self.in_state.extend(candidates.extract_if(.., |one| abandoned.contains(&one.path)));
+
+        let is_other_conversion = |one: &Candidate| {
+            let is_identified =
+                self.identified.iter().any(|log| is_same_place(fs, &log.fastlog, &one.path));
+            if one.format != Format::FastLog || is_identified {
+                return false;
+            }
+            let old_log = app_files_at(shared, &one.path, &node).and_then(|other| other.old_log);
+            old_log.is_some_and(|old_log| is_same_place(fs, &old_log, placeholder))
+        };
+        self.copies.extend(candidates.extract_if(.., |one| is_other_conversion(one)));
+    }
+
     /// Takes out of `candidates` what the record of `fastlog` shows to be no log of its own.
     fn take_files_of(
         &mut self,
@@ -143,6 +248,9 @@ impl OldLogs {
             files.iter().flat_map(|files| &files.state).any(|state| !state.may_hold_old_log);
         let taken = if has_no_log { &mut self.split_off } else { &mut self.in_state };
         taken.extend(candidates.extract_if(.., |one| one.path != fastlog && is_state(one)));
+        if let Some((files, placeholder)) = files.as_ref().zip(placeholder) {
+            self.take_predecessors(shared, candidates, files, placeholder, schema);
+        }
         if let Some(state) = &state {
             let is_its_copy = |one: &Candidate| {
                 original_of(&one.path).is_some_and(|original| is_same_place(fs, &original, state))
@@ -255,7 +363,7 @@ pub(super) fn error(fs: &dyn Fs, placeholder: &Path, fastlog: &Path) -> OpenErro
         let remedy = Remedy::NameDirectory(fastlog.to_owned());
         return not_found(placeholder, &reason, vec![shown.to_string()]).with_remedy(remedy);
     }
-    let unfinished = with_suffix(fastlog, ".importing");
+    let unfinished = unfinished_import(fastlog);
     let remedy = match fs.metadata(&unfinished) {
         Ok(_) => Remedy::KeepImport(unfinished),
         Err(_) => Remedy::KeepAndRejoin { survivor: None },
@@ -264,6 +372,7 @@ pub(super) fn error(fs: &dyn Fs, placeholder: &Path, fastlog: &Path) -> OpenErro
         format!("the log is missing: {} records that it has moved here", placeholder.display());
     no_log_fault(fastlog, found)
         .with_precaution(Precaution::Mount(". If it is on a separate disk"))
+        .with_precaution(Precaution::IfMoved)
         .with_precaution(Precaution::Refrain(
             "put the old redb file back: it is missing every later entry and vote",
         ))

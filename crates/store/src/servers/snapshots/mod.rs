@@ -223,7 +223,7 @@ impl Snapshots {
         // The readers of other formats find the snapshots themselves.
         let is_beside = is_hashicorp_format(description.format)
             || matches!(description.format, Format::Redb | Format::FastLog | Format::RaftEngine);
-        if !is_beside {
+        if !is_beside || description.has_free_names() {
             return Ok(None);
         }
         let raft_dir = match description.store.parent() {

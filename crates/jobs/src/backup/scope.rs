@@ -1,0 +1,110 @@
+//! Says what a backup has of an application's node. raftlog cannot tell which files the application needs,
+//! so it names those that are left out, and does not judge them.
+
+use std::path::{Path, PathBuf};
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::backup::file_list::FileList;
+use crate::backup::manifest::{DATA_NAME, Manifest};
+use crate::backup::{begins_as_backup, is_named_as_tar};
+use crate::model::{Finding, Rule, Severity};
+use crate::store::fastlog::ANCHOR_FILE;
+use crate::store::journal::resolved;
+use crate::store::node_files::may_hold_state;
+use crate::store::servers::may_be_application;
+use crate::store::{Format, OpenStore, Owner};
+use crate::vfs::{FileKind, Fs, parent_of};
+
+/// A log may lie in a directory with any number of other files.
+const NAMED_MAX: usize = 20;
+
+/// What a backup has of an application's node.
+#[derive(
+    Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Scope {
+    /// Whether it has nothing but the log.
+    pub log_only: bool,
+    /// The first 20 files and directories that were beside the log or were excluded, and that it lacks.
+    pub left_out: Vec<String>,
+    /// The number of all such paths; null if the archive does not record them.
+    pub left_out_count: Option<u64>,
+    /// Whether it has a state machine that raftlog has checked.
+    pub state_checked: bool,
+}
+
+impl Scope {
+    /// For a backup of `source` with this `log`, which packs the files in `list`, and omits the `excluded`
+    /// paths. `fs` shows them all. `None` for a server.
+    pub(super) fn of(
+        fs: &dyn Fs,
+        source: &Path,
+        log: &OpenStore,
+        list: &FileList,
+        excluded: Vec<PathBuf>,
+    ) -> Option<Scope> {
+        let found = &log.description;
+        if !found.is_of_application() {
+            return None;
+        }
+        let real_log = resolved(fs, &found.store);
+        let mut top = source;
+        let mut left_out = excluded;
+        // With a redb file for each group, the directory of the log is the node.
+        let is_whole_node = found.format == Format::Redb && !list.directories.is_empty();
+        if found.store == source && !is_whole_node {
+            top =
+                parent_of(if found.store.file_name().is_some() { &found.store } else { &real_log });
+            left_out.extend(fs.list(top).unwrap_or_default());
+        }
+        left_out.retain(|path| is_application_data(fs, path) && resolved(fs, path) != real_log);
+        let is_of_log = |path: &Path| {
+            let own_files = log.store.files();
+            if is_whole_node {
+                own_files.iter().any(|file| file.path.file_name() == path.file_name())
+            } else {
+                resolved(fs, path).starts_with(&real_log)
+            }
+        };
+        let has_other_files =
+            list.files.iter().any(|file| !is_of_log(&file.path) && may_hold_state(fs, &file.path));
+        // The log's own file may be all that the node has.
+        let has_all_tables = !log.store.other_contents().is_empty() && left_out.is_empty();
+        let name = |path: &PathBuf| path.strip_prefix(top).unwrap_or(path).display().to_string();
+        Some(Scope {
+            log_only: !has_other_files && !has_all_tables,
+            left_out: left_out.iter().take(NAMED_MAX).map(name).collect(),
+            left_out_count: Some(left_out.len() as u64),
+            state_checked: false,
+        })
+    }
+
+    /// For a manifest that records no scope, as in releases up to 0.6.0.
+    pub(super) fn inferred(manifest: &Manifest) -> Option<Scope> {
+        let format = Format::ALL.into_iter().find(|format| format.as_str() == manifest.format)?;
+        let server = manifest.layout.as_ref().and_then(|layout| Owner::with_id(&layout.product));
+        let anchor = format!("{DATA_NAME}/{ANCHOR_FILE}");
+        let log_only = manifest.directories.is_empty()
+            || manifest.files.iter().any(|file| file.path == anchor);
+        may_be_application(format, server).then(|| Scope { log_only, ..Scope::default() })
+    }
+
+    /// The note for a log from which the application cannot rebuild what was left out.
+    pub(super) fn note_for_purged_log(&self) -> Option<Finding> {
+        let found = "the log is purged, so the node also needs the application's state, which may be \
+            in the files that were left out";
+        let note = Finding::note(Rule::GAP_AFTER_SNAPSHOT, found).as_severity(Severity::Info);
+        (!self.left_out.is_empty()).then_some(note)
+    }
+}
+
+/// Whether `path` may hold state of the application. Operators also keep their backups beside the log.
+pub(crate) fn is_application_data(fs: &dyn Fs, path: &Path) -> bool {
+    let is_file = fs.metadata(path).is_ok_and(|found| found.kind == FileKind::File);
+    let is_backup = is_file && is_named_as_tar(path) && begins_as_backup(fs, path);
+    !is_backup && may_hold_state(fs, path)
+}

@@ -1,0 +1,60 @@
+//! Finds what a change does behind the symbolic links that lead out of a node. `cp -a` copies such a link, so
+//! a change to the copy replaces the files of the original, and nothing in them shows whose they are.
+
+use std::path::{Path, PathBuf};
+
+use crate::change::{Changed, Node};
+use crate::store::journal::{Recorded, Status, resolved};
+use crate::vfs::{FileKind, parent_of};
+
+/// In a node with more names, every path outside it counts as linked.
+const NAMES_MAX: usize = 100_000;
+
+impl Node {
+    /// The real path of the directory that the operator would copy.
+    fn top(&self) -> PathBuf {
+        match self.description().filter(|found| found.path != found.store) {
+            Some(found) if found.data_dir.iter().all(|dir| dir.starts_with(&found.path)) => {
+                resolved(self.fs.as_ref(), &found.path)
+            }
+            _ => self.home.clone(),
+        }
+    }
+
+    /// The real paths of those `paths` that lie outside the node, behind one of its links.
+    pub(super) fn behind_links(&self, paths: &[impl AsRef<Path>]) -> Vec<String> {
+        let fs = self.fs.as_ref();
+        let top = self.top();
+        let mut outside = Vec::from_iter(paths.iter().map(|path| resolved(fs, path.as_ref())));
+        outside.retain(|path| !path.starts_with(&top));
+        if !outside.is_empty()
+            && let Ok(names) = fs.walk(&top, NAMES_MAX)
+        {
+            // A change may have removed what a link leads to.
+            let target_of =
+                |link: &Path| Some(resolved(fs, &parent_of(link).join(fs.read_link(link).ok()?)));
+            let links = names.iter().filter(|(_, found)| found.kind == FileKind::Link);
+            let targets = Vec::from_iter(links.filter_map(|(link, _)| target_of(link)));
+            outside.retain(|path| targets.iter().any(|target| path.starts_with(target)));
+        }
+        outside.iter().map(|path| path.to_string_lossy().into_owned()).collect()
+    }
+
+    /// Fills in [`Changed::behind_links`].
+    pub(crate) fn name_linked_paths(&self, mut changed: Changed) -> Changed {
+        changed.behind_links = self.behind_links(&changed.paths);
+        changed
+    }
+
+    /// Whether the old files of `change` would be the last copy of the original's data, if this node were a
+    /// copy and were deleted. That is so if data behind a link was given up, or has moved into the node.
+    pub(super) fn may_keep_original(&self, change: &Recorded) -> bool {
+        let top = self.top();
+        let paths = Node::paths_changed_by(change);
+        let has_moved_in =
+            change.journal.is_conversion() && paths.iter().any(|path| path.starts_with(&top));
+        change.status == Status::Applied
+            && (change.journal.loses_entries || has_moved_in)
+            && !self.behind_links(&paths).is_empty()
+    }
+}

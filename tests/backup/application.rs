@@ -1,0 +1,125 @@
+//! The files that an application keeps beside its log. In `late`, the log is purged, and the state is in
+//! `state.bin`. `early` is the same node before its first snapshot.
+
+use serde_json::{Value, json};
+
+use crate::support::archives::unpack;
+use crate::support::scripts::Shell;
+use crate::support::{names_in, quick_or_ci, raftlog_commands, skip_if_quick};
+
+const UNCHECKED: &str = "the application's state is not checked";
+/// Servers use all but the first for their own files.
+const NAMES: [&str; 8] = ["sm", "snapshots", "db", "p", "state_machine", "snap", "wal", "raft"];
+
+fn nodes(format: &str) -> Shell {
+    let shell = Shell::new();
+    unpack("application-state", shell.0.path());
+    if format == "fastlog" {
+        for node in ["early", "late"] {
+            shell.run(0, &format!("raftlog migrate {node} --to fastlog --in-place"));
+            shell.run(0, &format!("raftlog discard {node}"));
+        }
+    }
+    shell
+}
+
+fn verdict(shell: &Shell, path: &str) -> Value {
+    let printed = shell.run(0, &format!("raftlog verify {path} --json"));
+    serde_json::from_str::<Value>(&printed).unwrap()["result"]["stores"][0].take()
+}
+
+#[test]
+fn a_backup_names_the_files_that_it_leaves_out() {
+    if skip_if_quick() {
+        return;
+    }
+    for (format, log) in [("redb", "late/log.redb"), ("fastlog", "late/log.redb.fastlog")] {
+        let shell = nodes(format);
+        shell.run(0, "echo started > late/app.log");
+        for source in [log, "late --exclude state.bin"] {
+            shell.says(0, &format!("rm -f b.tar && raftlog backup {source} b.tar"), "R107");
+            shell.says(0, "raftlog verify b.tar", "backup of the log only");
+            let scope = &verdict(&shell, "b.tar")["backup"]["scope"];
+            assert_eq!(scope["left_out"], json!(["state.bin"]), "{source}");
+        }
+        shell.says(0, &format!("raftlog backup {log} quiet.tar --quiet"), "state.bin");
+        shell.run(0, "raftlog backup late whole.tar --exclude app.log");
+        shell.says(0, "raftlog verify whole.tar", "complete backup");
+        shell.says(0, "raftlog verify whole.tar", UNCHECKED);
+        shell.run(0, "echo 1 > late/id && raftlog backup late part.tar --exclude state.bin");
+        shell.says(0, "raftlog verify part.tar", "partial backup");
+    }
+}
+
+#[test]
+fn a_verdict_says_that_the_state_is_not_checked() {
+    let shell = nodes(quick_or_ci("redb", "fastlog"));
+    shell.run(0, "rm late/state.bin");
+    for node in ["late", "d-engine-snapshot-cut", "d-engine-state-damaged"] {
+        shell.says(0, &format!("raftlog verify {node}"), UNCHECKED);
+    }
+    assert_eq!(verdict(&shell, "late")["state_unchecked"], true);
+    let of_server = verdict(&shell, "d");
+    assert_eq!((&of_server["sound"], of_server.get("state_unchecked")), (&json!(true), None));
+}
+
+#[test]
+fn no_name_beside_the_log_means_anything() {
+    if skip_if_quick() {
+        return;
+    }
+    for format in ["redb", "fastlog"] {
+        let shell = nodes(format);
+        shell.run(0, "raftlog backup early early.tar");
+        for name in NAMES {
+            shell.run(0, "rm -rf node b.tar && cp -a late node && rm node/state.bin");
+            shell.run(0, &format!("mkdir node/{name} && cp late/state.bin node/{name}"));
+            shell.run(0, "raftlog verify node");
+            shell.run(0, &format!("raftlog backup node b.tar --exclude {name}"));
+            shell.run(3, "raftlog restore early.tar node --in-place --allow-loss");
+            assert!(shell.path("node").join(name).exists(), "{format}, {name}");
+        }
+    }
+}
+
+#[test]
+fn the_suggested_restore_moves_the_later_files_and_nothing_else() {
+    if skip_if_quick() {
+        return;
+    }
+    for format in ["redb", "fastlog"] {
+        let shell = nodes(format);
+        shell.run(0, "mkdir early/sm late/sm late/logs && echo 1 | tee early/sm/1.sst early/kv.db");
+        shell.run(0, "cd late && echo 2 | tee sm/2.sst kv.db kv.db-wal logs/app.log key.pem");
+        let _socket = std::os::unix::net::UnixListener::bind(shell.path("late/api")).unwrap();
+        shell.run(0, "raftlog backup early b.tar --exclude '*.pem'");
+        let before = names_in(&shell.path("late"));
+        let refusal = shell.run(12, "raftlog restore b.tar late --in-place");
+        for file in ["late/state.bin", "late/sm/2.sst", "late/kv.db-wal"] {
+            assert!(refusal.contains(file), "{refusal}");
+        }
+        shell.run(0, raftlog_commands(&refusal).last().unwrap());
+        shell.run(0, "test -S late/api && test -f late/logs/app.log && test -f late/key.pem");
+        shell.run(0, "diff -r early late -x api -x logs -x key.pem -x .raftlog");
+        shell.run(0, "raftlog revert late && rm -r late/.raftlog && test -f late/sm/2.sst");
+        assert_eq!(names_in(&shell.path("late")), before);
+    }
+}
+
+#[test]
+fn without_consent_the_later_files_stay_until_the_printed_step() {
+    let shell = nodes("redb");
+    shell.run(0, "raftlog backup early b.tar");
+    let printed = shell.run(3, "raftlog restore b.tar late --in-place --allow-loss entries");
+    assert!(printed.contains("state.bin") && shell.path("late/state.bin").exists(), "{printed}");
+    shell.run(0, raftlog_commands(&printed).last().unwrap());
+    assert_eq!(names_in(&shell.path("late")), [".raftlog", "log.redb"]);
+}
+
+#[test]
+fn a_node_that_has_not_run_keeps_its_new_files_without_a_warning() {
+    let shell = nodes("redb");
+    shell.run(0, "raftlog backup late b.tar && echo 1 > late/notes && rm late/state.bin");
+    shell.run(0, "raftlog restore b.tar late --in-place --allow-loss other-files");
+    assert_eq!(names_in(&shell.path("late")), [".raftlog", "log.redb", "notes", "state.bin"]);
+}
