@@ -8,6 +8,7 @@ use crate::commands::inspect::{self, ENTRY_FLAGS, EntryArgs, Inspect};
 use crate::inspect::overview_of;
 use crate::model::Findings;
 use crate::store::OpenStore;
+use crate::store::embedded::Marks;
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{GroupArgs, LiveArgs, OutputFormat, ReadingArgs, StoreArgs};
@@ -73,7 +74,13 @@ fn hard_states(session: &Session, arguments: &Dump, opened: &OpenStore) -> Resul
     let context = session.context(&arguments.path).of(&opened.description);
     let outcome = overview_of(opened.into(), group.as_ref(), with_stats, &mut session.watch())
         .map_err(|error| errors::for_inspect(error, &context))?;
+    let grants = outcome.overview.groups.iter().filter_map(|view| {
+        // The overview has reported a state that cannot be read.
+        let state = opened.store.state(&view.group).ok()?;
+        Some((view.group.clone(), Marks::of(&state)?.is_vote_granted()?))
+    });
     Ok(HardStates {
+        grants: grants.collect(),
         groups: outcome.overview.groups,
         not_read: NotRead::of(opened.store.as_ref()),
         // A write that is in progress would be reported as a torn write.

@@ -1,15 +1,19 @@
 //! What `dump` prints before the entries: the term, the vote and the commit index of each group.
 
+use std::collections::BTreeMap;
+
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::inspect::GroupView;
 use crate::model::{Findings, GroupId, HardStateView, LogIndex};
-use crate::ui::report::overview::{NotRead, hard_state};
+use crate::ui::report::overview::{NotRead, hard_state_with_grant};
 use crate::ui::report::{Paint, words};
 
 pub(crate) struct HardStates {
     pub groups: Vec<GroupView>,
+    /// Whether a majority has granted the vote, for each group that records it.
+    pub grants: BTreeMap<GroupId, bool>,
     pub not_read: NotRead,
     /// What a quick check of the store has found.
     pub findings: Findings,
@@ -28,6 +32,9 @@ pub(crate) struct HardStateLine {
     /// A field is null if the store does not record it, or if raftlog cannot read it.
     #[serde(flatten)]
     hard_state: HardStateView,
+    /// Whether a majority has granted the vote, which openraft calls `committed`. Null if the store does
+    /// not record that, or if raftlog cannot read it.
+    vote_granted: Option<bool>,
     /// The first index in the log, whichever entries are selected; null if the log is empty.
     first_index: Option<LogIndex>,
     /// The last index in the log; null if the log is empty.
@@ -39,6 +46,7 @@ impl HardStates {
         self.groups.iter().map(|group| HardStateLine {
             group: group.group.clone(),
             hard_state: group.hard_state.clone(),
+            vote_granted: self.grants.get(&group.group).copied(),
             first_index: group.first_index,
             last_index: group.last_index,
         })
@@ -63,7 +71,8 @@ impl HardStates {
                 None => "HardState of the unnamed group".to_owned(),
                 Some(_) => format!("HardState of {}", words::group(&group.group)),
             };
-            let state = hard_state(group, self.not_read);
+            let is_granted = self.grants.get(&group.group).copied();
+            let state = hard_state_with_grant(group, self.not_read, is_granted);
             text.push_str(&format!("{}  {state}\n", paint.strong(label)));
         }
         paint.folded(&text)

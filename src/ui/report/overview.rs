@@ -337,7 +337,15 @@ fn holes(group: &GroupView) -> String {
     format!("missing {}", parts.join(", "))
 }
 
-pub(super) fn hard_state(group: &GroupView, not_read: NotRead) -> String {
+fn hard_state(group: &GroupView, not_read: NotRead) -> String {
+    hard_state_with_grant(group, not_read, None)
+}
+
+pub(super) fn hard_state_with_grant(
+    group: &GroupView,
+    not_read: NotRead,
+    is_granted: Option<bool>,
+) -> String {
     let hard = &group.hard_state;
     let lacks_vote = not_read.vote || not_read.records && hard.term.is_none();
     let missing = if not_read.has_guess && !not_read.vote { "not confirmed" } else { "not read" };
@@ -354,7 +362,12 @@ pub(super) fn hard_state(group: &GroupView, not_read: NotRead) -> String {
         format!("vote {candidate} in {term}")
     });
     let commit = hard.commit.map_or(no_commit.to_owned(), |index| index.to_string());
-    format!("{term}   {vote}   commit index {commit}")
+    let grant = match is_granted {
+        Some(true) => " (granted)",
+        Some(false) => " (not granted)",
+        None => "",
+    };
+    format!("{term}   {vote}{grant}   commit index {commit}")
 }
 
 /// Whether member ids are shown in hexadecimal, as etcd shows them.

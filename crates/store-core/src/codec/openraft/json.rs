@@ -1,7 +1,6 @@
 //! Reads openraft's types Entry, LogId and Vote in JSON. Serde checks their structure.
 
 use serde::Deserialize;
-use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
 
 use crate::codec::framed::{ParsedEntry, range_in};
@@ -52,9 +51,8 @@ enum Node {
 #[derive(Deserialize)]
 struct Vote {
     leader_id: LeaderId,
-    // The value is not used, but a vote must have this field.
-    #[serde(rename = "committed")]
-    _committed: IgnoredAny,
+    // A vote must have this field, but its type does not matter for the term and the node.
+    committed: serde_json::Value,
 }
 
 impl From<Node> for Candidate {
@@ -114,6 +112,10 @@ pub(super) fn vote(value: &[u8]) -> Option<Option<DecodedVote>> {
         term: vote.leader_id.term,
         candidate: vote.leader_id.node_id.map(Candidate::from),
     }))
+}
+
+pub(super) fn is_granted(value: &[u8]) -> Option<bool> {
+    serde_json::from_slice::<Vote>(value).ok()?.committed.as_bool()
 }
 
 pub(super) fn node_of_log_id(value: &[u8]) -> Option<Candidate> {

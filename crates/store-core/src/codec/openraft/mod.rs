@@ -30,6 +30,8 @@ use raftlog_model::{Candidate, EntryKind, FaultKind, LogId, LogIndex, SharedByte
 
 /// msgpack's encoding of `None`.
 const MSGPACK_NIL: u8 = 0xc0;
+const MSGPACK_FALSE: u8 = 0xc2;
+const MSGPACK_TRUE: u8 = 0xc3;
 
 /// How the values are encoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -236,17 +238,31 @@ impl<'v> Input<'v> {
         Ok((LogId { term: Term(term), index: LogIndex(index) }, node))
     }
 
-    fn vote(&mut self, leader: LeaderIdForm) -> Result<DecodedVote, FaultKind> {
+    /// Reads the field `committed` of a vote. `None` if msgpack has a value of another type there.
+    fn grant(&mut self) -> Result<Option<bool>, FaultKind> {
+        if self.encoding != Encoding::Msgpack {
+            return self.flag().map(Some);
+        }
+        let value = self.reader.skip_value()?;
+        Ok(match self.reader.bytes_of(&value) {
+            [MSGPACK_FALSE] => Some(false),
+            [MSGPACK_TRUE] => Some(true),
+            _ => None,
+        })
+    }
+
+    fn vote_and_grant(
+        &mut self,
+        leader: LeaderIdForm,
+    ) -> Result<(DecodedVote, Option<bool>), FaultKind> {
         let is_msgpack = self.encoding == Encoding::Msgpack;
         let node: &[u8] = if leader == LeaderIdForm::Term { b"voted_for" } else { b"node_id" };
         let mut vote = DecodedVote { term: 0, candidate: None };
+        let mut is_granted = None;
         self.fields("vote", [b"leader_id", b"committed"], |input, at| {
             if at == 1 {
-                return if is_msgpack {
-                    input.reader.skip_value().map(drop)
-                } else {
-                    input.flag().map(drop)
-                };
+                is_granted = input.grant()?;
+                return Ok(());
             }
             input.fields("leader id", [b"term", node], |input, at| {
                 if at == 0 {
@@ -263,7 +279,7 @@ impl<'v> Input<'v> {
                 Ok(())
             })
         })?;
-        Ok(vote)
+        Ok((vote, is_granted))
     }
 
     fn payload(&mut self) -> Result<Payload, FaultKind> {
@@ -446,8 +462,17 @@ pub(super) fn vote(
 ) -> Option<Option<DecodedVote>> {
     match encoding {
         Encoding::Json => json::vote(value),
-        _ => record(encoding, value, |input| input.vote(leader)),
+        _ => record(encoding, value, |input| Ok(input.vote_and_grant(leader)?.0)),
     }
+}
+
+/// Whether a majority has granted a vote. `None` if the value is not a vote.
+pub(crate) fn is_granted(encoding: Encoding, leader: LeaderIdForm, value: &[u8]) -> Option<bool> {
+    if encoding == Encoding::Json {
+        return json::is_granted(value);
+    }
+    let (_, is_granted) = record(encoding, value, |input| input.vote_and_grant(leader))??;
+    is_granted
 }
 
 /// The node in the leader id of a LogId record. `None` if leader ids have no node.

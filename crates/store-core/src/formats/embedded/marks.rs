@@ -1,8 +1,8 @@
-//! The commit index and the purge mark of an application's log, in a named encoding or a layout, and in
-//! redb or FastLog.
+//! The commit index, the purge mark and the grant of the vote in an application's log, in a named
+//! encoding or a layout, and in redb or FastLog.
 
 use crate::codec::ValueCodec;
-use crate::formats::embedded::{GroupLayout, Record};
+use crate::formats::embedded::{GroupLayout, Record, RestartVote};
 use crate::formats::redb::described::RecordedLayout;
 use raftlog_model::{LogIndex, LogState, StableValue};
 
@@ -63,6 +63,31 @@ impl<'s> Marks<'s> {
     /// Whether an adapter has opened the log. It gives the marks to the library as they are stored.
     pub fn is_of_adapter(&self) -> bool {
         matches!(&self.encoding, Encoding::Named(layout) if layout.opaque.is_some())
+    }
+
+    /// Whether a majority has granted the stored vote. `None` if that is unknown; only openraft records it.
+    pub fn is_vote_granted(&self) -> Option<bool> {
+        match &self.encoding {
+            Encoding::Named(layout) => layout.is_vote_granted(self.state),
+            Encoding::Described(layout) => layout.is_vote_granted(self.state),
+        }
+    }
+
+    /// Whether the member that the vote names may lead without an election, if it starts on an old copy
+    /// with this state. Followers store the same vote as their leader.
+    pub fn lets_leader_resume(&self) -> bool {
+        self.library() == Some(RustLibrary::Openraft)
+            && self.state.hard.term.is_some()
+            && self.is_vote_granted() != Some(false)
+            && !self.loses_grant_at_start()
+    }
+
+    /// Whether an adapter has left a vote without the grant for the start after a crash.
+    fn loses_grant_at_start(&self) -> bool {
+        let Encoding::Named(layout) = &self.encoding else { return false };
+        let Some(restart) = RestartVote::of(self.state) else { return false };
+        restart.belongs_to(layout.whole_record(self.state, Record::Vote))
+            && restart.vote != restart.granted
     }
 
     /// The last entry that is recorded as purged, or as part of a snapshot.

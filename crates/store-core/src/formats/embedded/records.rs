@@ -8,8 +8,8 @@
 use serde::{Deserialize, Serialize};
 
 use crate::api::{LogSource, StoreError};
-use crate::codec::openraft::node_of_log_id;
 use crate::codec::openraft::write::Writer;
+use crate::codec::openraft::{is_granted, node_of_log_id};
 use crate::codec::raft_protobuf::write_hard_state;
 use crate::codec::{Encoding, ValueCodec};
 use crate::formats::embedded::rows::entry_at;
@@ -193,6 +193,16 @@ impl GroupLayout {
     pub(crate) fn purge_mark_by(term: Term, leader: Candidate) -> StableValue {
         let leader = Node::of(leader).map(|node| (term.0, node));
         Rest { leader, ..Rest::new(Record::Purged, false) }.write()
+    }
+
+    /// Whether the vote that openraft would read is granted. `None` if raftlog cannot read it.
+    pub(super) fn is_vote_granted(&self, state: &LogState) -> Option<bool> {
+        let ValueCodec::Openraft(encoding, form) = self.codec() else { return None };
+        if self.has_foreign_records(state) && state.hard.vote.is_none() {
+            return None;
+        }
+        let vote = self.record(state, Record::Vote, &|_| None).ok()??;
+        is_granted(encoding, form, &vote)
     }
 
     /// The vote of a settled `state` as it was before a majority granted it, if raftlog can write that.

@@ -1,11 +1,13 @@
 //! The answers of [`Marks`](crate::formats::embedded::Marks) for a log that is read by a layout.
 
+use crate::codec::ValueCodec;
+use crate::codec::openraft::is_granted;
 use crate::formats::embedded::RustLibrary;
 use crate::formats::redb::described::field::{Step, Value};
 use crate::formats::redb::described::layout::{Record, Role};
 use crate::formats::redb::described::recorded::RecordedLayout;
 use crate::formats::redb::described::records::Records;
-use raftlog_model::{LogIndex, StableMap, StableValue};
+use raftlog_model::{LogIndex, LogState, StableMap, StableValue};
 
 impl RecordedLayout {
     /// An empty log shows no codec, but each library has its own form of the vote.
@@ -18,6 +20,20 @@ impl RecordedLayout {
             return Some(RustLibrary::Openraft);
         }
         layout.records.iter().any(is_protobuf_hard_state).then_some(RustLibrary::RaftRs)
+    }
+
+    /// `None` if neither a field nor the codec shows the grant, or if a FastLog has a later vote than the records.
+    pub(in crate::formats) fn is_vote_granted(&self, state: &LogState) -> Option<bool> {
+        let records = Records { description: self, stable: &state.stable };
+        if records.hard_state().term != state.hard.term {
+            return None;
+        }
+        if let Some(flag) = records.number(Role::Granted) {
+            return Some(flag != 0);
+        }
+        let ValueCodec::Openraft(encoding, form) = self.layout.codec()? else { return None };
+        let (record, _) = self.layout.fields(Role::Vote).next()?;
+        is_granted(encoding, form, &state.stable.get(&record.stable_key())?.bytes)
     }
 
     /// The last entry that a record says is purged or in a snapshot, even if its term is not known.
