@@ -259,8 +259,7 @@ fn next_steps(arguments: &Compare, comparison: &Comparison, nodes: &[Given]) -> 
             location::command_on_all("compare", &arguments.nodes, &group),
         )]);
     }
-    next.steps(steps_of(comparison.safe_start()));
-    next.steps(steps_of(comparison.cautious_start()));
+    next.steps(steps_of(comparison.safe_start().or(comparison.cautious_start())));
     match comparison.serious_conflict() {
         Some(conflict) => {
             next.steps(inspect_steps(conflict, nodes));

@@ -1,6 +1,7 @@
 //! `restore`: verifies an archive, and writes its files into a new directory or into its node.
 
 mod in_place;
+mod old_leader;
 
 use std::collections::BTreeSet;
 use std::io::{self, IsTerminal};
@@ -167,6 +168,8 @@ fn restore_archive(
     }
     answer.result = Some(restored.result);
     answer.findings = restored.findings;
+    let files = if dry_run { path } else { dest };
+    old_leader::report(old_leader::notes(session, files, &restored.manifest), answer);
     Ok(())
 }
 

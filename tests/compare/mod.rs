@@ -2,6 +2,7 @@
 
 mod logs;
 mod lost_commits;
+mod old_leaders;
 mod plan;
 mod quorums;
 mod starts;

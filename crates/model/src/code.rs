@@ -139,6 +139,7 @@ rules! {
     UNFINISHED_CHANGE 137 like MISSING_FILES, Error, "raftlog was interrupted while it changed the node";
     MEMBER_LISTS_DIFFER 138 like DOUBTFUL_MEMBERS, Warning, "the state machine lists other members than Raft";
     SEPARATE_QUORUMS 139 like HARMFUL_START, Error, "nodes that can elect a leader of their own";
+    RESUMING_LEADER 140 like HARMFUL_START, Error, "an old leader may resume without its latest entries";
 }
 
 impl Rule {

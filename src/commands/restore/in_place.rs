@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::{Restore, wal_dir_flag};
+use super::{Restore, old_leader, wal_dir_flag};
 use crate::backup::in_place::{Error, Layout, Replacement, Unpacked, require_place_of_log};
 use crate::backup::{self, Restoration, RestoreOptions, RestoreResult};
 use crate::change::{Changed, Effect, Lease};
@@ -79,6 +79,8 @@ fn replace(
         provenance: &done.provenance,
     };
     let allowed = arguments.loss.allowed();
+    let leader_notes =
+        old_leader::notes(&session.with_fs(Arc::clone(&fs)), &path, &restored.manifest);
     let planned = unpacked.replace(
         (&session.fs, in_place.lease.node(), node),
         (&session.clock, &session.open_options()),
@@ -119,6 +121,7 @@ fn replace(
     let restored = done.restored;
     answer.text += &findings::text(&restored.findings, session.out);
     (answer.result, answer.findings) = (Some(restored.result), restored.findings);
+    old_leader::report(leader_notes, answer);
     Ok(())
 }
 

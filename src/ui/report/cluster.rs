@@ -11,7 +11,7 @@ use crate::compare::nodes::{
 };
 use crate::model::Fault;
 use crate::model::remedy::Rejoin;
-use crate::model::{Findings, IndexRange, LogIndex, Order};
+use crate::model::{Findings, IndexRange, LogIndex, Order, Rule};
 use crate::store::servers::libraries::new_id_by_format;
 use crate::ui::remedy::rejoining;
 use crate::ui::report::table::Grid;
@@ -374,7 +374,7 @@ fn after_start(
     paint: Paint,
 ) -> String {
     let path = words::escaped_except_backslashes(&node.path);
-    let mut text = log_after_start(node, verdict);
+    let mut text = log_after_start(node, verdict, damage);
     let is_printed_elsewhere =
         |why: &WhyNot| matches!(why.kind, WhyNotKind::Incomplete | WhyNotKind::UnknownMember);
     let why_not = node.why_not.as_ref().filter(|why| !is_printed_elsewhere(why));
@@ -478,7 +478,7 @@ fn uncertain_members(nodes: &[&NodeView]) -> String {
 }
 
 /// What happens to the log of a node when the cluster starts.
-fn log_after_start(node: &NodeView, verdict: &GroupVerdict) -> String {
+fn log_after_start(node: &NodeView, verdict: &GroupVerdict, findings: &Findings) -> String {
     let path = words::escaped_except_backslashes(&node.path);
     // `Some(false)`: this node is not the only voter.
     let rejoin = || {
@@ -535,7 +535,8 @@ fn log_after_start(node: &NodeView, verdict: &GroupVerdict) -> String {
                 !matches!(why.kind, WhyNotKind::Fault | WhyNotKind::OtherMembers)
             });
             // If a majority lacks committed entries, that depends on who is elected.
-            let is_safe = verdict.majority_through >= verdict.committed_through;
+            let is_safe = verdict.majority_through >= verdict.committed_through
+                && !findings.iter().any(|it| it.code == Rule::RESUMING_LEADER && it.is_error());
             let is_sent = has_leader && is_safe && starts && node.lacks.iter().all(is_after_end);
             let sent = if is_sent { "; the leader will send the missing entries" } else { "" };
             let is_one = matches!(node.lacks[..], [only] if only.count() == 1);

@@ -15,6 +15,7 @@ mod left_out;
 mod lost_commits;
 mod merge;
 mod objections;
+mod old_leaders;
 mod outlines;
 mod procedures;
 mod quorums;
@@ -469,6 +470,7 @@ fn compare_logs(
     let fields = merge::fields(nodes);
     let mut cluster = Cluster { not_comparable: fields.not_comparable(), ..Cluster::default() };
     let (mut joint_groups, mut objections) = (JointGroups::new(), Vec::new());
+    let mut ordered_groups = Vec::new();
     std::thread::scope(|scope| {
         let mut ahead = GroupsAhead::start(scope, nodes, &groups);
         for group in &groups {
@@ -486,6 +488,12 @@ fn compare_logs(
             if objections.iter().all(|it: &Objection| it.keep_only.is_none()) {
                 let risk = quorums::check(nodes, &members, &mut views, &mut verdict)
                     .or_else(|| lost_commits::check(nodes, &members, &views, &mut verdict));
+                if let Some(ordered) =
+                    old_leaders::Group::of(nodes, members, &views, &verdict, risk.as_ref())
+                {
+                    old_leaders::exclude_from_leaders(&ordered, &mut views, &mut verdict);
+                    ordered_groups.push(ordered);
+                }
                 objections.extend(risk.map(Objection::of));
             }
             objections.extend(changed_ids(nodes, &views).map(Objection::of));
@@ -496,6 +504,7 @@ fn compare_logs(
         Ok::<(), Failure>(())
     })?;
     meter.finish(observer)?;
+    old_leaders::object(nodes, &ordered_groups, &mut objections);
     if let [only] = cluster.groups.as_slice() {
         cluster.majority_through = only.majority_through;
     }
@@ -565,6 +574,7 @@ fn compare_logs(
         joint_groups,
         obstacles,
         wrong_data,
+        old_leaders: old_leaders::waiting_paths(nodes, &ordered_groups),
         untold,
         compared_state: server
             .and_then(|server| server.operation.compared_state)

@@ -15,6 +15,7 @@ mod opening;
 pub(crate) mod other_logs;
 mod reader;
 mod requests;
+pub(crate) mod resuming;
 mod snapshots;
 mod start;
 mod times;
@@ -33,6 +34,8 @@ pub(crate) use entries::EntryVisitor;
 pub use identity::{Evidence, Identity};
 pub use opening::{lock_note, watching};
 pub(crate) use reader::Reader;
+#[doc(hidden)]
+pub use resuming::notes_on_old_leader;
 pub(crate) use snapshots::{changed_values, check_snapshots};
 pub(crate) use start::LOST_ID;
 
@@ -85,12 +88,16 @@ pub(crate) struct Keys {
     pub groups: BTreeSet<GroupId>,
     /// See `has_hex_votes` among the server's facts.
     pub has_hex_votes: bool,
+    /// The groups whose vote lets a leader of openraft resume. `None` if a summary does not record them.
+    pub resumable: Option<BTreeSet<GroupId>>,
 }
 
 impl Keys {
     pub(crate) fn of(logs: &[Log]) -> Keys {
         let with_keys = logs.iter().filter(|log| !log.state.stable.is_empty());
+        let resumable = logs.iter().filter(|log| resuming::lets_leader_resume(&log.state));
         Keys {
+            resumable: Some(resumable.map(|log| log.group.clone()).collect()),
             groups: with_keys.map(|log| log.group.clone()).collect(),
             has_hex_votes: logs
                 .iter()

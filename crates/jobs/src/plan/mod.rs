@@ -255,7 +255,10 @@ impl Planner<'_> {
         if !has_majority {
             return self.recover(&cluster, observer);
         }
-        let first = cluster.ready();
+        let mut first = cluster.ready();
+        if let Some(comparison) = cluster.comparison {
+            first.retain(|path| !comparison.old_leaders.iter().any(|leader| *path == **leader));
+        }
         cluster.members.retain(Member::starts_later);
         Ok(Some(Plan::Start { first, later: cluster.members }))
     }

@@ -188,6 +188,28 @@ impl Planner<'_> {
     }
 }
 
+impl Cluster<'_> {
+    /// Whether the node at `path` may resume as the leader with a log that ends before `end`. The comparison
+    /// does not know the entries that only a salvage finds.
+    fn may_resume_before(&self, path: &Path, end: (Term, LogIndex)) -> bool {
+        let mut compared = self.comparison.iter().flat_map(|found| &found.old_leaders);
+        if compared.any(|leader| path == Path::new(leader)) {
+            return true;
+        }
+        let paths = Vec::from_iter(self.members.iter().map(|member| member.path.as_path()));
+        let mut members = self.members.iter().enumerate();
+        let Some((position, member)) = members.find(|(_, member)| member.path == path) else {
+            return false;
+        };
+        let Some(node) = &member.assessment.report.node else { return false };
+        node.logs.iter().filter(|log| log.recency() < Some(end)).any(|log| {
+            let Some(leader) = node.resumes_as(&log.group) else { return false };
+            let ids = leader.ids_by_name(&paths, log.membership.as_ref()).unwrap_or_default();
+            leader.is(ids.get(position).map(String::as_str)) != Some(false)
+        })
+    }
+}
+
 impl Way {
     fn id(&self) -> Option<&String> {
         if let Way::Rebuild { id, .. } = self { id.as_ref().ok() } else { None }
@@ -282,7 +304,16 @@ impl Recovery {
         emptied.retain(|path| *path != keep);
         if !matches!(way, Way::Rebuild { .. }) {
             // In a bare majority, nobody is elected without the vote of the kept node.
-            first.extend(cluster.ready().into_iter().filter(|path| *path != keep));
+            let mut helpers = cluster.ready();
+            helpers.retain(|path| *path != keep);
+            // An old leader would resume instead of voting. The kept node has all its entries.
+            for path in helpers {
+                if !cluster.may_resume_before(&path, (last_term, last_index)) {
+                    first.push(path);
+                } else if !emptied.contains(&path) {
+                    emptied.push(path);
+                }
+            }
             emptied.retain(|path| !first.contains(path));
             first.extend(emptied.iter().cloned());
             first.truncate(cluster.majority());

@@ -55,6 +55,9 @@ fn meaning(comparison: &Comparison) -> String {
         Concern::SeparateQuorums => {
             "the nodes disagree about the voters, and can split into two clusters".to_owned()
         }
+        Concern::ResumingLeader => {
+            "the replicas can diverge if the old leader starts before the others have elected a new one".to_owned()
+        }
         Concern::LostCommit => {
             "committed entries will be lost unless the nodes start in the right order".to_owned()
         }
@@ -161,6 +164,9 @@ pub fn causes(comparison: &Comparison) -> Vec<&Finding> {
         it.file().is_some_and(|file| paths.iter().any(|path| file.starts_with(path)))
     };
     let is_relevant = |note: &Finding| {
+        if note.code == Rule::RESUMING_LEADER {
+            return true;
+        }
         note.code == Rule::UNCHECKED
             && note.place.is_none()
             && (note.advice.is_some() || comparison.standing() == Standing::Sound)

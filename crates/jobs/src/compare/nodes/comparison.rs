@@ -30,6 +30,8 @@ pub struct Comparison {
     /// The paths of the nodes whose state machine may hold wrong data.
     #[doc(hidden)]
     pub wrong_data: Vec<String>,
+    /// The paths of the nodes that may resume as the leader without their latest entries.
+    pub(crate) old_leaders: Vec<String>,
     /// What the summaries among the nodes cannot tell.
     pub untold: Vec<Untold>,
     /// What was compared besides the logs.
@@ -120,6 +122,12 @@ impl Comparison {
         self.outcome.findings.iter().find(|finding| finding.code == Rule::LOST_COMMIT)
     }
 
+    /// The error about an old leader that must not start with the other nodes.
+    pub(super) fn resuming_leader(&self) -> Option<&Finding> {
+        let mut errors = self.outcome.findings.iter().filter(|finding| finding.is_error());
+        errors.find(|finding| finding.code == Rule::RESUMING_LEADER)
+    }
+
     /// The conflict that the operator must resolve. Uncommitted entries from an old leader are
     /// none, because the next leader removes them.
     pub fn serious_conflict(&self) -> Option<&Conflict> {
@@ -159,11 +167,13 @@ impl Comparison {
                     nodes first";
                 Err(Refusal::Doubtful { path: paths.join(", "), why: why.to_owned() })
             }
-            (Err(Refusal::CanLead(paths)), _) if let Some(lost) = self.lost_commit() => {
+            (Err(Refusal::CanLead(paths)), _)
+                if let Some(risk) = self.lost_commit().or(self.resuming_leader()) =>
+            {
                 let why = format!(
                     "it can become leader without a recovery, but the nodes must be started in the \
                      right order. {}",
-                    lost.facts
+                    risk.facts
                 );
                 Err(Refusal::Doubtful { path: paths.join(", "), why })
             }

@@ -57,8 +57,15 @@ impl<'n> Holding<'n> {
         let needs_mending = !codes.is_empty()
             && codes.iter().all(|code| BESIDE_LOG.contains(code))
             && log.is_some_and(|log| !log.is_damaged);
-        let is_witness =
-            (codes.is_empty() || needs_mending) && log.is_some_and(|log| log.membership.is_some());
+        // After a purge, only the application's state machine lists the voters.
+        let has_voters_elsewhere = node.source.traits().is_redb_or_fastlog()
+            && log.is_some_and(|log| {
+                log.last_known_membership().is_none()
+                    && (log.state.hard.commit.is_some()
+                        || node.content.resumes_as(&log.group).is_some())
+            });
+        let is_witness = (codes.is_empty() || needs_mending)
+            && (has_voters_elsewhere || log.is_some_and(|log| log.membership.is_some()));
         // A state machine that does not fit the log may be that of another node, and proves nothing.
         let witnessed = match codes.contains(&Rule::STATE_MISMATCH) {
             true => log.and_then(|log| log.state.hard.commit),
@@ -214,7 +221,13 @@ fn proven_loss(
             "{path} has the committed {entries}, but the logs of a majority of the voters end earlier, so \
              {names} must not run without {path}: they would elect a leader and lose acknowledged writes"
         );
-        Finding::note(Rule::LOST_COMMIT, found).with_remedy(
+        let mut finding = Finding::note(Rule::LOST_COMMIT, found);
+        if cluster.membership.is_none() {
+            finding = finding.with_detail(
+                "No log lists the voters, so this assumes that you gave all voters and no learner",
+            );
+        }
+        finding.with_remedy(
             order_of_starts(keeper, all, verdict).unwrap_or_else(|| recover_from(path)),
         )
     } else if readable_end.is_some() {

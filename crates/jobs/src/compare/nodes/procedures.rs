@@ -7,6 +7,7 @@ use crate::node::NodeState;
 
 /// The name of the procedure that lets the node with the longest log win the election.
 pub const START_IN_ORDER: &str = "start-in-order";
+pub(super) const MEND_FIRST: &str = "mend-first";
 
 /// The error for a node that still has the command which the node `skipper` has replaced by a no-op.
 pub(super) fn forgotten_skip(index: LogIndex, skipper: &str, forgotten: &str) -> Finding {
@@ -104,7 +105,7 @@ pub(super) fn mend_first(keeper: &str) -> Remedy {
         "repair {keeper} as `raftlog verify` recommends, but keep its log: the node must not \
          rejoin with an empty directory, and the cluster must not be recovered without it"
     );
-    Procedure::new("mend-first", Loss::Nothing)
+    Procedure::new(MEND_FIRST, Loss::Nothing)
         .step(&format!("keep all nodes stopped, and back up {keeper}"), [])
         .step(&mend, [])
         .step("compare the nodes again to get the order in which to start them", [])

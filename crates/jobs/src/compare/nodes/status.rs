@@ -38,6 +38,7 @@ pub enum ClusterStatus {
 pub enum Concern<'c> {
     Conflict(&'c Conflict),
     SeparateQuorums,
+    ResumingLeader,
     LostCommit,
     DifferentData,
     Damage,
@@ -57,6 +58,9 @@ impl Comparison {
         }
         if self.separate_quorums().is_some() {
             return Some(Concern::SeparateQuorums);
+        }
+        if self.resuming_leader().is_some() {
+            return Some(Concern::ResumingLeader);
         }
         if self.lost_commit().is_some() {
             return Some(Concern::LostCommit);
@@ -83,7 +87,9 @@ impl Comparison {
     pub fn status(&self) -> ClusterStatus {
         match self.concern() {
             Some(Concern::Conflict(_) | Concern::DifferentData) => ClusterStatus::Diverged,
-            Some(Concern::SeparateQuorums | Concern::LostCommit) => ClusterStatus::AtRisk,
+            Some(Concern::SeparateQuorums | Concern::ResumingLeader | Concern::LostCommit) => {
+                ClusterStatus::AtRisk
+            }
             Some(Concern::Damage) => ClusterStatus::Damaged,
             Some(Concern::NodesLeftOut) => ClusterStatus::Incomplete,
             Some(Concern::TooFewVoters) => ClusterStatus::NoQuorum,
@@ -113,10 +119,11 @@ impl Comparison {
 
     /// How to start a cluster that is at risk.
     pub fn safe_start(&self) -> Option<&Advice> {
-        self.separate_quorums().or(self.lost_commit())?.advice.as_ref()
+        self.separate_quorums().or(self.lost_commit()).or(self.resuming_leader())?.advice.as_ref()
     }
 
-    /// The order of starts that saves entries of which no file says whether they were committed.
+    /// The order of starts that saves entries of which no file says whether they were committed, or
+    /// that holds back a node which may be an old leader.
     pub fn cautious_start(&self) -> Option<&Advice> {
         let cautions = self.outcome.findings.iter().filter(|it| !it.is_error());
         let mut advice = cautions.filter_map(|it| it.advice.as_ref());

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use crate::compare::summary::{Summarized, Summary, Traits};
 use crate::event::Observer;
+use crate::model::{GroupId, IndexRange, LogIndex, Term};
 use crate::node::NodeState;
 use crate::store::{Input, Level, Recognised, StoreError};
 
@@ -91,6 +92,20 @@ impl<'s> Origin<'s> {
                     .with_missing_id(source))
             }
             Origin::Summary(_, read) => Ok(read.node.clone()),
+        }
+    }
+
+    /// The term of an entry. `None` if it is missing or unreadable, which the comparison of the logs reports.
+    pub fn term_at(self, group: &GroupId, index: LogIndex) -> Option<Term> {
+        match self {
+            Origin::Store(source) => {
+                let mut heads = source.store.heads(group, IndexRange::single(index)).ok()?;
+                Some(heads.next()?.ok()?.head.term)
+            }
+            Origin::Summary(_, read) => {
+                let runs = &read.outlines.get(group)?.runs;
+                runs.iter().find(|(run, _)| run.contains(index)).map(|(_, term)| *term)
+            }
         }
     }
 

@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use crate::compare::summary::Summary;
 use crate::compare::summary::file::node::NodeNote;
 use crate::compare::summary::file::state::StateNote;
-use crate::model::{LogId, LogIndex, Rule, Term};
+use crate::model::{GroupId, LogId, LogIndex, Rule, Term};
 
 const VERSION: u64 = 1;
 /// A larger file is no summary.
@@ -71,6 +71,10 @@ pub struct SummaryFile {
     /// The codes of the errors in spite of which it starts. They are outside `checksum` too.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     starts_despite: Vec<String>,
+    /// For a log in redb or FastLog: the groups whose vote lets a leader of openraft resume. Releases up
+    /// to 0.6.0 lack this field, so it is outside `checksum`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    resumable: Option<Vec<Option<String>>>,
 }
 
 impl Summary {
@@ -94,6 +98,7 @@ impl Summary {
             state: None,
             against_start: Vec::new(),
             starts_despite: Vec::new(),
+            resumable: None,
         };
         file.checksum = crc32fast::hash(file.compact().as_bytes());
         file.state = self.read.as_ref().ok().and_then(|read| read.node.state).map(StateNote::of);
@@ -102,6 +107,13 @@ impl Summary {
         file.against_start = codes.chain(&unfinished).map(Rule::to_string).collect();
         let harmless = self.read.iter().flat_map(|read| &read.node.starts_despite);
         file.starts_despite = harmless.map(Rule::to_string).collect();
+        if let Ok(read) = &self.read
+            && read.traits.is_redb_or_fastlog()
+            && let Some(groups) = &read.node.keys.resumable
+        {
+            file.resumable =
+                Some(groups.iter().map(|group| group.name().map(str::to_owned)).collect());
+        }
         file.compact() + "\n"
     }
 
@@ -129,13 +141,19 @@ impl Summary {
         let is_partly_changed = codes.clone().any(|code| code == Rule::UNFINISHED_CHANGE);
         let codes = codes.collect();
         let harmless = file.starts_despite.drain(..).filter_map(|it| Rule::parse(&it)).collect();
+        let resumable = file.resumable.take();
         let found = crc32fast::hash(file.compact().as_bytes());
         if expected != found {
             return Err(NoSummary::Damaged(format!("its checksum is {found}, not {expected}")));
         }
         let SummaryFile { host, path, made_unix_s, live: is_live, unreadable, node, .. } = file;
-        let read =
+        let mut read =
             node.map(|node| node.read(&host, state, codes, harmless).map(Box::new)).transpose()?;
+        if let (Some(read), Some(names)) = (&mut read, resumable) {
+            let groups =
+                names.iter().map(|name| name.as_deref().map_or(GroupId::Unnamed, GroupId::named));
+            read.node.keys.resumable = Some(groups.collect());
+        }
         Ok(Summary {
             host,
             path,

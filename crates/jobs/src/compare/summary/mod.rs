@@ -69,6 +69,11 @@ pub(crate) struct Traits {
 }
 
 impl Traits {
+    /// Whether the log has one of the formats of applications on openraft or raft-rs.
+    pub fn is_redb_or_fastlog(self) -> bool {
+        matches!(self.format, Format::Redb | Format::FastLog)
+    }
+
     pub fn of(store: &dyn Store) -> Traits {
         let (holds, is_in_use) = (&store.profile().holds, store.is_in_use());
         Traits {

@@ -156,6 +156,7 @@ impl LogNote {
 
     pub(super) fn keys(logs: &[LogNote]) -> Keys {
         Keys {
+            resumable: None,
             groups: logs.iter().filter(|log| log.has_keys).map(LogNote::group).collect(),
             has_hex_votes: logs.iter().any(|log| log.has_hex_votes),
         }

@@ -1,0 +1,265 @@
+//! Finds leaders of openraft that may [resume](crate::node::resuming) without their latest entries (R140).
+//!
+//! Such a leader has the same files as a follower that lags. So the finding is an error only if the node's id
+//! or name shows that it is the leader, or if lost commits (R136) prove that some node is an old copy.
+
+mod procedures;
+
+use std::path::Path;
+
+use crate::compare::nodes::procedures::MEND_FIRST;
+use crate::compare::nodes::{ComparedNode, ConflictKind, GroupVerdict, NodeView, START_IN_ORDER};
+use crate::model::remedy::Remedy;
+use crate::model::{Finding, GroupId, LogIndex, Rule, Severity, Term};
+use crate::node::resuming::OldLeader;
+use crate::node::{Cluster, Log};
+use crate::store::servers::questions::Objection;
+
+/// A node that lacks entries which the leader in its vote has written.
+struct Suspect {
+    node: usize,
+    leader: OldLeader,
+    /// A node that has such entries.
+    ahead: usize,
+    /// Whether it is that leader, by its id or its name.
+    is_leader: Option<bool>,
+    /// A running server may have written the entries just after it was copied.
+    is_live: bool,
+    /// False for a summary that does not even show whether the node runs openraft.
+    is_vote_known: bool,
+}
+
+impl Suspect {
+    fn must_wait(&self) -> bool {
+        self.is_leader != Some(false) && !self.is_live && self.is_vote_known
+    }
+}
+
+/// A group in which the order of the starts may matter.
+pub(super) struct Group {
+    id: GroupId,
+    cluster: Cluster,
+    /// The likely member id of each node.
+    members: Vec<Option<String>>,
+    suspects: Vec<Suspect>,
+    has_lost_commits: bool,
+}
+
+impl Group {
+    /// `risk` is what the other checks of this group have found.
+    pub(super) fn of(
+        nodes: &[ComparedNode<'_>],
+        cluster: Cluster,
+        views: &[NodeView],
+        verdict: &GroupVerdict,
+        risk: Option<&Finding>,
+    ) -> Option<Group> {
+        let risk = risk.map(|finding| finding.code);
+        let has_two_histories = verdict
+            .conflict
+            .as_ref()
+            .is_some_and(|conflict| conflict.kind != ConflictKind::Diverged);
+        // The operator must first choose among the nodes, and then compares again.
+        if has_two_histories || risk == Some(Rule::SEPARATE_QUORUMS) {
+            return None;
+        }
+        let id = verdict.group.clone();
+        let mut suspects: Vec<Suspect> =
+            (0..nodes.len()).filter_map(|node| suspect(nodes, node, &id)).collect();
+        if suspects.is_empty() && risk.is_none() {
+            return None;
+        }
+        let members = member_ids(nodes, views, &cluster, &suspects);
+        for suspect in &mut suspects {
+            suspect.is_leader = suspect.leader.is(members.get(suspect.node)?.as_deref());
+        }
+        // An old backup that is given beside its node is only a base.
+        suspects.retain(|suspect| {
+            let is_newer_copy = |other: usize| {
+                members.get(other) == members.get(suspect.node)
+                    && recency(nodes, other, &id) > recency(nodes, suspect.node, &id)
+            };
+            suspect.is_leader.is_none() || !(0..nodes.len()).any(is_newer_copy)
+        });
+        Some(Group {
+            id,
+            cluster,
+            members,
+            suspects,
+            has_lost_commits: risk == Some(Rule::LOST_COMMIT),
+        })
+    }
+
+    fn waiting(&self) -> impl Iterator<Item = &Suspect> {
+        self.suspects.iter().filter(|suspect| suspect.must_wait())
+    }
+
+    fn is_at_risk(&self) -> bool {
+        self.waiting().any(|suspect| suspect.is_leader == Some(true) || self.has_lost_commits)
+    }
+
+    fn finding(&self, nodes: &[ComparedNode<'_>]) -> Option<Finding> {
+        let identified = self.waiting().find(|suspect| suspect.is_leader == Some(true));
+        let main = identified.or(self.waiting().next()).or(self.suspects.first())?;
+        let leader = &main.leader;
+        let term = leader.term;
+        let ahead = nodes.get(main.ahead)?.path;
+        let found = if identified.is_some() {
+            let path = nodes.get(main.node)?.path;
+            format!(
+                "{ahead} has later entries of term {term} than {path}, whose name suggests that it is \
+                 {leader}, the leader of that term: if it resumes without an election, it reuses the ids \
+                 of these entries, and the replicas diverge"
+            )
+        } else {
+            let alike = self.suspects.iter().filter(|suspect| suspect.leader == *leader);
+            let paths = paths(nodes, alike.map(|suspect| suspect.node)).join(" or ");
+            if self.is_at_risk() {
+                format!(
+                    "{ahead} has later entries of term {term} than {paths}: if {paths} is {leader}, it \
+                     may resume as the leader without an election and reuse the ids of these entries, \
+                     and the replicas diverge"
+                )
+            } else {
+                let usual = if main.is_live { "a copy of a running server" } else { "a follower" };
+                format!(
+                    "it is normal for {usual} to be behind, but if {paths} is {leader} of an openraft \
+                     cluster and is restored from a backup, start it only after the others have elected \
+                     a leader"
+                )
+            }
+        };
+        let severity = if self.is_at_risk() { Severity::Error } else { Severity::Info };
+        Some(Finding::note(Rule::RESUMING_LEADER, found).as_severity(severity).in_group(&self.id))
+    }
+}
+
+/// Adds the findings of all `groups`. A node starts with all its groups, so they get one start order, which
+/// also replaces the orders of the other `objections`.
+pub(super) fn object(
+    nodes: &[ComparedNode<'_>],
+    groups: &[Group],
+    objections: &mut Vec<Objection>,
+) {
+    let mut order = procedures::start_order(nodes, groups);
+    // No node may start while only a damaged node has committed entries.
+    if order.is_some()
+        && let Some(first) = objections.iter().find(|it| has_remedy(&it.finding, MEND_FIRST))
+    {
+        order = first.finding.remedy().cloned();
+    }
+    for Objection { finding, .. } in objections.iter_mut() {
+        if finding.code == Rule::LOST_COMMIT || has_remedy(finding, START_IN_ORDER) {
+            *finding = finding.clone().with_remedy(order.clone());
+        }
+    }
+    for group in groups {
+        let Some(mut finding) = group.finding(nodes) else { continue };
+        if group.waiting().next().is_some() {
+            finding = finding.with_remedy(order.clone());
+        }
+        objections.push(Objection::of(finding));
+    }
+}
+
+fn has_remedy(finding: &Finding, name: &str) -> bool {
+    matches!(finding.remedy(), Some(Remedy::Procedure(procedure)) if procedure.name == name)
+}
+
+/// Takes the nodes that must wait off the list of those that the operator may start first.
+pub(super) fn exclude_from_leaders(
+    group: &Group,
+    views: &mut [NodeView],
+    verdict: &mut GroupVerdict,
+) {
+    if !group.is_at_risk() {
+        return;
+    }
+    for suspect in group.waiting() {
+        let Some(view) = views.get_mut(suspect.node) else { continue };
+        view.may_lead = Some(false);
+        verdict.may_lead.retain(|path| *path != view.path);
+    }
+}
+
+/// The nodes with which no start order may begin.
+pub(super) fn waiting_paths(nodes: &[ComparedNode<'_>], groups: &[Group]) -> Vec<String> {
+    let waiting = groups.iter().flat_map(Group::waiting).map(|suspect| suspect.node);
+    paths(nodes, waiting).into_iter().map(str::to_owned).collect()
+}
+
+fn suspect(nodes: &[ComparedNode<'_>], position: usize, group: &GroupId) -> Option<Suspect> {
+    let node = nodes.get(position)?;
+    let log = node.content.log(group)?;
+    let is_vote_known = node.content.keys.resumable.is_some();
+    let leader = if !is_vote_known && node.source.traits().is_redb_or_fastlog() {
+        OldLeader::in_vote(log)?
+    } else {
+        node.content.resumes_as(group)?
+    };
+    // A damaged node is repaired or replaced before it starts.
+    if node.content.obstacle(group).is_some() {
+        return None;
+    }
+    let (_, end) = log.recency()?;
+    let others = nodes.iter().enumerate();
+    let with_more = others.filter(|(_, other)| has_entry_after(other, group, &leader, end));
+    let (ahead, _) = with_more.max_by_key(|(other, _)| recency(nodes, *other, group))?;
+    Some(Suspect {
+        node: position,
+        leader,
+        ahead,
+        is_leader: None,
+        is_live: node.is_live,
+        is_vote_known,
+    })
+}
+
+/// Whether `node` has or has purged an entry that `leader` wrote after the index `end`.
+fn has_entry_after(
+    node: &ComparedNode<'_>,
+    group: &GroupId,
+    leader: &OldLeader,
+    end: LogIndex,
+) -> bool {
+    let Some(log) = node.content.log(group) else { return false };
+    // By default, openraft allows several leaders in one term.
+    let own = node.content.resumes_as(group);
+    if own.is_some_and(|own| own.term == leader.term && own.is(leader.id.as_deref()) == Some(false))
+    {
+        return false;
+    }
+    let known = [log.state.compacted, log.state.snapshot_id(), log.first, log.last];
+    if known.into_iter().flatten().any(|id| id.term == leader.term && id.index > end) {
+        return true;
+    }
+    log.last.is_some_and(|last| last.term > leader.term && last.index > end)
+        && end.next().and_then(|next| node.source.term_at(group, next)) == Some(leader.term)
+}
+
+fn member_ids(
+    nodes: &[ComparedNode<'_>],
+    views: &[NodeView],
+    cluster: &Cluster,
+    suspects: &[Suspect],
+) -> Vec<Option<String>> {
+    // For a backup or a summary, the path of the store has the name of the original directory.
+    let stores = Vec::from_iter(nodes.iter().map(|node| node.source.description().store.as_path()));
+    let given = Vec::from_iter(nodes.iter().map(|node| Path::new(node.path)));
+    let members = cluster.membership.as_ref();
+    let by_name = suspects.iter().find_map(|Suspect { leader, .. }| {
+        leader.ids_by_name(&stores, members).or_else(|| leader.ids_by_name(&given, members))
+    });
+    match by_name {
+        Some(ids) => ids.into_iter().map(Some).collect(),
+        None => views.iter().map(|view| view.member.clone()).collect(),
+    }
+}
+
+fn recency(nodes: &[ComparedNode<'_>], node: usize, group: &GroupId) -> Option<(Term, LogIndex)> {
+    nodes.get(node)?.content.log(group).and_then(Log::recency)
+}
+
+fn paths<'n>(nodes: &[ComparedNode<'n>], chosen: impl IntoIterator<Item = usize>) -> Vec<&'n str> {
+    chosen.into_iter().filter_map(|node| Some(nodes.get(node)?.path)).collect()
+}

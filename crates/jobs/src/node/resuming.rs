@@ -1,0 +1,136 @@
+//! Recognises nodes that may continue as the leader without an election.
+//!
+//! Before 0.10.2, a node of openraft *resumes* if its stored vote is granted and names the node itself. On an
+//! old copy of its log, it then gives new entries the ids of entries that it has already sent. The files show
+//! neither the release of openraft nor the node's own id, and followers store the same vote as their leader.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::path::Path;
+
+use crate::event::Observer;
+use crate::model::{Candidate, Finding, GroupId, LogState, Rule, Severity, Term};
+use crate::node::{Log, Membership, NodeState};
+use crate::store::embedded::Marks;
+use crate::store::{Input, Level, StoreError};
+
+pub(super) fn lets_leader_resume(state: &LogState) -> bool {
+    Marks::of(state).is_some_and(|marks| marks.lets_leader_resume())
+}
+
+/// The leader that a stored vote names.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct OldLeader {
+    pub term: Term,
+    /// `None` if raftlog cannot read the application's node ids.
+    pub id: Option<String>,
+}
+
+impl OldLeader {
+    pub fn in_vote(log: &Log) -> Option<OldLeader> {
+        let hard = &log.state.hard;
+        let candidate = hard.vote.as_ref().and_then(|vote| vote.candidate.as_ref());
+        let id = match candidate {
+            // Unlike in etcd, 0 is a valid id.
+            Some(Candidate::Id(id)) => Some(id.to_string()),
+            Some(Candidate::Bytes(name)) => Some(name.escape_ascii().to_string()),
+            None => None,
+        };
+        Some(OldLeader { term: hard.term?, id })
+    }
+
+    /// Whether this is the member `id`. `None` if either id is unknown.
+    pub fn is(&self, id: Option<&str>) -> Option<bool> {
+        Some(self.id.as_deref()? == id?)
+    }
+
+    /// Guesses the ids of the nodes at `paths` from names such as `n1`, `n2` and `n3`. The names count only if
+    /// they fit the `members`. If these are unknown, the names must include this leader.
+    pub fn ids_by_name(
+        &self,
+        paths: &[&Path],
+        members: Option<&Membership>,
+    ) -> Option<Vec<String>> {
+        let leader = self.id.as_ref()?;
+        let is_numeric = leader.parse::<u64>().is_ok();
+        let split = if is_numeric { numbers_in } else { names_in };
+        let parts: Vec<Vec<String>> = paths.iter().copied().map(split).collect();
+        let can_be_id = |id: &String| match members {
+            // A leader that removes itself is no longer listed.
+            Some(members) => id == leader || members.servers.iter().any(|server| server.id == *id),
+            // Hosts that are numbered from 0 often have ids from 1.
+            None => id != "0" || leader == "0",
+        };
+        let depth = parts.iter().map(Vec::len).min()?;
+        for position in 0..depth {
+            let ids: Vec<String> =
+                parts.iter().filter_map(|parts| parts.get(position).cloned()).collect();
+            let tells_nodes_apart = BTreeSet::from_iter(&ids).len() > 1;
+            let is_plausible = members.is_some() || ids.contains(leader);
+            if tells_nodes_apart && is_plausible && ids.iter().all(can_be_id) {
+                return Some(ids);
+            }
+        }
+        None
+    }
+}
+
+impl fmt::Display for OldLeader {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.id {
+            Some(id) => write!(out, "member {id}"),
+            None => write!(out, "the member that led term {}", self.term),
+        }
+    }
+}
+
+/// The numbers in a path, from its end.
+fn numbers_in(path: &Path) -> Vec<String> {
+    let text = path.to_string_lossy();
+    let numbers = text.rsplit(|letter: char| !letter.is_ascii_digit());
+    numbers.filter_map(|digits| Some(digits.parse::<u64>().ok()?.to_string())).collect()
+}
+
+/// The components of a path, from its end.
+fn names_in(path: &Path) -> Vec<String> {
+    path.iter().rev().map(|name| name.to_string_lossy().into_owned()).collect()
+}
+
+impl NodeState {
+    /// The leader as which this node may resume, if it is that member.
+    pub(crate) fn resumes_as(&self, group: &GroupId) -> Option<OldLeader> {
+        if !self.keys.resumable.as_ref()?.contains(group) {
+            return None;
+        }
+        OldLeader::in_vote(self.log(group)?)
+    }
+}
+
+/// For a restored node: a note for each group in which it may resume as the leader of other nodes.
+///
+/// # Errors
+/// If the log cannot be read, or the observer cancels.
+pub fn notes_on_old_leader(
+    source: Input<'_>,
+    observer: &mut dyn Observer,
+) -> Result<Vec<Finding>, StoreError> {
+    let node = NodeState::read_alone(source, Level::Quick, None, observer)?;
+    let mut notes = Vec::new();
+    for log in &node.logs {
+        let Some(leader) = node.resumes_as(&log.group) else { continue };
+        if log.membership.as_ref().is_some_and(|members| members.servers.len() == 1) {
+            continue;
+        }
+        let found = format!(
+            "if this node is {leader}, it may resume as the leader of term {} without an election, and \
+             the replicas then diverge if another node has later entries",
+            leader.term
+        );
+        notes.push(
+            Finding::note(Rule::RESUMING_LEADER, found)
+                .as_severity(Severity::Info)
+                .in_group(&log.group),
+        );
+    }
+    Ok(notes)
+}

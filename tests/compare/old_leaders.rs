@@ -1,0 +1,318 @@
+//! A restored leader of openraft must not resume on a log that lacks its own entries (R140).
+
+use std::collections::BTreeSet;
+use std::fs;
+
+use openraft::{CommittedLeaderId, EmptyNode, EntryPayload, LogId, Membership, Vote};
+use redb2::{Database, TableDefinition};
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use crate::support::case::Case;
+use crate::support::{problem_codes, quick_or_ci, raftlog_in, skip_if_quick};
+
+openraft::declare_raft_types!(Types: D = String, R = (), Node = EmptyNode, SnapshotData = std::io::Cursor<Vec<u8>>);
+
+const CODECS: [&str; 6] = ["json", "postcard", "msgpack", "named msgpack", "bincode", "bincode2"];
+const ALL: &str = "compare n1 n2 n3";
+
+/// The log of one group on one node. All its entries are committed.
+#[derive(Clone, Copy)]
+struct Log {
+    codec: &'static str,
+    /// Ends the names of the tables.
+    group: &'static str,
+    voters: &'static [&'static [u64]],
+    /// The leader of term 2.
+    leader: u64,
+    is_granted: bool,
+    /// The first entry of term 3, which member 3 leads.
+    next_term_from: u64,
+    last: u64,
+}
+
+const LOG: Log = Log {
+    codec: "json",
+    group: "",
+    voters: &[&[1, 2, 3]],
+    leader: 1,
+    is_granted: true,
+    next_term_from: u64::MAX,
+    last: 0,
+};
+
+impl Log {
+    fn encode(self, value: impl Serialize) -> Vec<u8> {
+        match self.codec {
+            "json" => serde_json::to_vec(&value).unwrap(),
+            "postcard" => postcard::to_stdvec(&value).unwrap(),
+            "msgpack" => rmp_serde::to_vec(&value).unwrap(),
+            "named msgpack" => rmp_serde::to_vec_named(&value).unwrap(),
+            "bincode" => bincode::serialize(&value).unwrap(),
+            _ => bincode2::serde::encode_to_vec(&value, bincode2::config::standard()).unwrap(),
+        }
+    }
+
+    fn id(self, index: u64) -> LogId<u64> {
+        let (term, node) = match index {
+            0 => (0, 0),
+            _ if index < self.next_term_from => (2, self.leader),
+            _ => (3, 3),
+        };
+        LogId::new(CommittedLeaderId::new(term, node), index)
+    }
+
+    fn write(self, case: &Case, node: &str) {
+        fs::create_dir_all(case.dir.join(node)).unwrap();
+        let database = Database::create(case.dir.join(node).join("log.redb")).unwrap();
+        let transaction = database.begin_write().unwrap();
+        let [logs, meta] = ["logs", "meta"].map(|stem| format!("{stem}{}", self.group));
+        let mut logs = transaction.open_table(TableDefinition::<u64, &[u8]>::new(&logs)).unwrap();
+        let mut meta = transaction.open_table(TableDefinition::<&str, &[u8]>::new(&meta)).unwrap();
+        for index in 0..=self.last {
+            let payload = if index == 0 {
+                let sets = self.voters.iter().map(|ids| BTreeSet::from_iter(ids.iter().copied()));
+                EntryPayload::Membership(Membership::new(sets.collect(), None))
+            } else {
+                EntryPayload::Normal(format!("key {index}"))
+            };
+            let entry = openraft::Entry::<Types> { log_id: self.id(index), payload };
+            logs.insert(index, &*self.encode(entry)).unwrap();
+        }
+        let last = self.id(self.last);
+        let vote = Vote { leader_id: last.leader_id, committed: self.is_granted };
+        // Identical files would count as copies of one node.
+        meta.insert("owner", node.as_bytes()).unwrap();
+        meta.insert("vote", &*self.encode(vote)).unwrap();
+        meta.insert("committed", &*self.encode(last)).unwrap();
+        drop((logs, meta));
+        transaction.commit().unwrap();
+    }
+
+    /// Writes the nodes `n1` and so on, with these last entries.
+    fn write_all(self, case: &Case, ends: &[u64]) {
+        for (number, &last) in (1..).zip(ends) {
+            Log { last, ..self }.write(case, &format!("n{number}"));
+        }
+    }
+
+    fn cluster(self, ends: &[u64]) -> Case {
+        let temp = tempfile::tempdir().unwrap();
+        let case = Case { dir: temp.path().to_owned(), _temp: temp };
+        self.write_all(&case, ends);
+        case
+    }
+}
+
+fn restored(name: &str) -> Case {
+    let mut case = Case::at("repair/restored-leaders");
+    case.dir.push(name);
+    case
+}
+
+fn rename(case: &Case, names: [&str; 3]) {
+    for (old, new) in ["n1", "n2", "n3"].iter().zip(names) {
+        fs::rename(case.dir.join(old), case.dir.join(new)).unwrap();
+    }
+}
+
+/// The severity of R140; null if it is not reported.
+fn severity(case: &Case, command: &str) -> Value {
+    let report = case.json(command);
+    let mut findings = report["findings"].as_array().unwrap().iter();
+    json!(findings.find(|finding| finding["code"] == "R140").map(|finding| &finding["severity"]))
+}
+
+/// Checks that the first nodes to start are the same in every start order that is printed.
+#[track_caller]
+fn assert_starts_with(case: &Case, command: &str, first: &str) {
+    let report = case.json(command);
+    assert_eq!(report["result"]["status"], "at-risk", "{report:#}");
+    assert!(problem_codes(&report).contains(&"R140"), "{report:#}");
+    let printed = case.says(command, 1, &["AT RISK"]);
+    let orders = printed.lines().filter_map(|line| Some(line.split_once("start only ")?.1));
+    assert_eq!(Vec::from_iter(orders), [first], "{printed}");
+}
+
+fn save_output(case: &Case, arguments: &[&str], file: &str) {
+    let (code, out, err) = raftlog_in(&case.dir, arguments);
+    assert_eq!(code, 0, "{err}");
+    fs::write(case.dir.join(file), out).unwrap();
+}
+
+#[test]
+fn the_old_leader_starts_last() {
+    for name in ["leader-oldest", "leader-middle"] {
+        let case = restored(name);
+        assert_starts_with(&case, ALL, "n3 and n2");
+        case.says("recover n1 n2 n3", 12, &["keep n1 (member 1) stopped", "start only n3 and n2"]);
+    }
+}
+
+#[test]
+fn without_ids_the_steps_name_the_member_in_the_vote() {
+    for name in ["leader-oldest", "leader-middle"] {
+        let case = restored(name);
+        rename(&case, ["a", "b", "c"]);
+        let first = "c, together with 1 of the other voters, which must not be member 1";
+        assert_starts_with(&case, "compare a b c", first);
+    }
+}
+
+#[test]
+fn purged_logs_show_lost_commits_if_the_leader_is_the_newest() {
+    let case = restored("leader-oldest");
+    rename(&case, ["m3", "m2", "m1"]);
+    assert_eq!(problem_codes(&case.json("compare m1 m2 m3")), ["R136"]);
+    case.says("compare m1 m2 m3", 1, &["start only m1 and m2"]);
+}
+
+#[test]
+fn backups_and_summaries_show_the_risk_unless_they_are_live() {
+    if skip_if_quick() {
+        return;
+    }
+    let case = restored("leader-oldest");
+    for (node, name) in [("n1", "a"), ("n2", "b"), ("n3", "c")] {
+        case.says(&format!("backup {node} {name}.tgz"), 0, &[]);
+        case.says(&format!("backup {node} live-{name}.tgz --live"), 0, &[]);
+        save_output(&case, &["summary", node], &format!("{name}.summary"));
+        save_output(&case, &["summary", node, "--live"], &format!("live-{name}.summary"));
+    }
+    for kind in ["tgz", "summary"] {
+        assert_starts_with(
+            &case,
+            &format!("compare a.{kind} b.{kind} c.{kind}"),
+            &format!("c.{kind} and b.{kind}"),
+        );
+        case.says(&format!("compare live-a.{kind} live-b.{kind} live-c.{kind}"), 0, &["member 1"]);
+    }
+    case.says("compare n1 n2 n3 --live", 0, &[]);
+}
+
+#[test]
+fn the_grant_is_read_in_every_codec_and_format() {
+    for &codec in &CODECS[..quick_or_ci(1, CODECS.len())] {
+        // A vote without the grant fits several layouts.
+        let sample = Log { codec, leader: 2, ..LOG }.cluster(&[300]);
+        save_output(&sample, &["inspect", "n1", "--layout"], "layout");
+        for is_granted in [true, false] {
+            let case = Log { codec, is_granted, leader: 2, ..LOG }.cluster(&[300, 290, 300]);
+            fs::copy(sample.dir.join("layout"), case.dir.join("layout")).unwrap();
+            for number in 1..=3 {
+                case.says(&format!("migrate n{number}/log.redb f{number} --to fastlog"), 0, &[]);
+            }
+            for (stem, flags) in [("n", ""), ("f", ""), ("n", " --redb-layout layout")] {
+                let dump = format!("dump {stem}2 --state{flags}");
+                case.says(&dump, 0, &[if is_granted { "(granted)" } else { "(not granted)" }]);
+                case.says(
+                    &format!("{dump} --json"),
+                    0,
+                    &[&format!("\"vote_granted\":{is_granted}")],
+                );
+                let compare = format!("compare {stem}1 {stem}2 {stem}3{flags}");
+                if is_granted {
+                    assert_starts_with(&case, &compare, &format!("{stem}1 and {stem}3"));
+                } else {
+                    case.says(&compare, 0, &[]);
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn a_follower_that_lags_is_no_risk() {
+    assert_eq!(severity(&LOG.cluster(&[30, 30, 30]), ALL), Value::Null);
+    let case = LOG.cluster(&[30, 20, 30]);
+    case.says(ALL, 0, &[]);
+    // Hosts are often numbered from 0, and members from 1.
+    rename(&case, ["kv-0", "kv-1", "kv-2"]);
+    case.says("compare kv-0 kv-1 kv-2", 0, &["member 1", "start only kv-0 and kv-2"]);
+}
+
+#[test]
+fn only_entries_of_the_leaders_own_term_count() {
+    let deposed = Log { next_term_from: 21, ..LOG }.cluster(&[20, 30, 30]);
+    assert_eq!(severity(&deposed, ALL), Value::Null);
+    let case = Log { next_term_from: 22, ..LOG }.cluster(&[20, 30, 30]);
+    assert_starts_with(&case, ALL, "n2 and n3");
+    save_output(&case, &["summary", "n2"], "n2.summary");
+    assert_eq!(severity(&case, "compare n1 n2.summary"), "error");
+}
+
+#[test]
+fn five_voters_start_with_a_bare_majority() {
+    let case = Log { voters: &[&[1, 2, 3, 4, 5]], ..LOG }.cluster(&[25, 10, 15, 20, 30]);
+    assert_starts_with(&case, "compare n1 n2 n3 n4 n5", "n5 and n4 and n3");
+}
+
+#[test]
+fn nodes_that_need_the_old_leaders_vote_first_raise_their_term() {
+    let steps = ["AT RISK", "run n2 without the other nodes", "a term after 2", "then start n1,"];
+    Log { voters: &[&[1, 2]], ..LOG }.cluster(&[20, 30]).says("compare n1 n2", 1, &steps);
+    let joint = Log { voters: &[&[1, 2], &[1, 2, 3]], ..LOG }.cluster(&[20, 30, 30]);
+    joint.says(ALL, 1, &["run n2 and n3 without the other nodes", "then start n1,"]);
+    let damaged = LOG.cluster(&[20, 30, 30]);
+    damaged.remove("n3/log.redb");
+    damaged.says(ALL, 1, &steps);
+    assert_eq!(damaged.json(ALL)["result"]["plan"]["start"], json!(["n2"]));
+}
+
+#[test]
+fn a_missing_voter_may_make_the_old_leaders_vote_unnecessary() {
+    let case = LOG.cluster(&[20, 30]);
+    case.says("compare n1 n2", 1, &["keep n1 (member 1) stopped, and compare again"]);
+}
+
+#[test]
+fn an_old_copy_of_the_leader_beside_the_leader_is_no_risk() {
+    let case = LOG.cluster(&[30, 30, 30]);
+    Log { last: 20, ..LOG }.write(&case, "old/n1");
+    assert_eq!(severity(&case, "compare n1 n2 n3 old/n1"), Value::Null);
+}
+
+#[test]
+fn a_recovery_does_not_start_the_old_leader_with_its_log() {
+    let case = Log { voters: &[&[1, 2, 3, 4, 5]], ..LOG }.cluster(&[20, 30, 1, 1, 1]);
+    for node in ["n3", "n4", "n5"] {
+        case.remove(&format!("{node}/log.redb"));
+    }
+    let plan = &case.json("compare n1 n2 n3 n4 n5")["result"]["plan"];
+    assert_eq!(plan["rejoin"], json!(["n1", "n3", "n4", "n5"]));
+}
+
+#[test]
+fn all_groups_get_one_start_order() {
+    let case = Log { group: "-eu", leader: 3, ..LOG }.cluster(&[20, 10, 30]);
+    Log { group: "-us", ..LOG }.write_all(&case, &[20, 10, 30]);
+    assert_starts_with(&case, ALL, "n3 and n2");
+    Log { group: "-za", leader: 2, ..LOG }.write_all(&case, &[20, 10, 30]);
+    case.says(ALL, 1, &["keep n1 (member 1) and n2 (member 2) stopped", "run n3 without"]);
+}
+
+#[test]
+fn restore_has_a_note_for_a_node_that_may_resume() {
+    if skip_if_quick() {
+        return;
+    }
+    let cases = [
+        (LOG, json!("info")),
+        (Log { is_granted: false, ..LOG }, Value::Null),
+        (Log { voters: &[&[1]], ..LOG }, Value::Null),
+    ];
+    for (log, expected) in cases {
+        let case = log.cluster(&[20]);
+        case.says("backup n1 b.tgz", 0, &[]);
+        log.write_all(&case, &[30]);
+        for target in ["new", "n1 --in-place --allow-loss entries"] {
+            for flag in [" --dry-run", ""] {
+                let command = format!("restore b.tgz {target}{flag}");
+                assert_eq!(severity(&case, &command), expected, "{command}");
+            }
+        }
+        if !expected.is_null() {
+            case.says("restore b.tgz other", 0, &["note  if this node is member 1"]);
+        }
+    }
+}
