@@ -1,14 +1,18 @@
 //! The application's data: a state machine for each group, and the cluster id.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
 use anyhow::Result;
 use redb::{Database, ReadableDatabase, ReadableTable, TableError};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::settings::{IdPlace, MachineKind, Settings};
+use crate::sqlite::Sqlite;
 use crate::tables::{RedbLog, name_in_group, read_record, records};
 
 #[derive(Default, Serialize, Deserialize)]
@@ -22,6 +26,7 @@ pub struct Machine {
     pub state: State,
     pub group: String,
     database: Option<Arc<Database>>,
+    sqlite: Option<Sqlite>,
 }
 
 impl Machine {
@@ -32,11 +37,46 @@ impl Machine {
                 read_table(database, &name_in_group("data", &group))?.into_keys().collect();
             state.records = read_table(database, &name_in_group("sm_meta", &group))?;
         }
-        Ok(Machine { state, group, database })
+        Ok(Machine { state, group, database, sqlite: None })
     }
 
     pub fn is_in_memory(&self) -> bool {
-        self.database.is_none()
+        self.database.is_none() && self.sqlite.is_none()
+    }
+
+    pub fn is_in_redb(&self) -> bool {
+        self.database.is_some()
+    }
+
+    /// Lets SQLite remove its WAL. The threads that answer requests keep a member's machine from being dropped.
+    pub fn close(&mut self) {
+        self.sqlite = None;
+    }
+
+    /// Decodes a record of openraft.
+    pub fn record<T: DeserializeOwned + Default>(&self, key: &str) -> Result<T> {
+        match self.state.records.get(key) {
+            Some(bytes) => Ok(postcard::from_bytes(bytes)?),
+            None => Ok(T::default()),
+        }
+    }
+
+    pub fn load_snapshot(&mut self, file: &Path) -> Result<()> {
+        if self.is_in_memory() && file.exists() {
+            self.state = postcard::from_bytes(&fs::read(file)?)?;
+        }
+        Ok(())
+    }
+
+    /// Encodes the state. Only a machine in memory also writes it to `file`.
+    pub fn save_snapshot(&self, file: &Path) -> Result<Vec<u8>> {
+        let bytes = postcard::to_stdvec(&self.state)?;
+        if self.is_in_memory() {
+            let temporary = file.with_extension("new");
+            fs::write(&temporary, &bytes)?;
+            fs::rename(&temporary, file)?;
+        }
+        Ok(bytes)
     }
 
     pub fn keys(&self) -> Vec<String> {
@@ -57,6 +97,9 @@ impl Machine {
             }
             drop((data, meta));
             transaction.commit()?;
+        }
+        if let Some(sqlite) = &mut self.sqlite {
+            sqlite.write(&changes)?;
         }
         self.state.keys.extend(changes.keys);
         self.state.records.extend(changes.records);
@@ -99,7 +142,7 @@ impl Data {
     /// `old_log` is `None` on FastLog.
     pub fn open(settings: &Settings, old_log: Option<&RedbLog>) -> Result<Data> {
         let database = match (settings.machine, old_log) {
-            (MachineKind::Memory, _) => None,
+            (MachineKind::Memory | MachineKind::Sqlite, _) => None,
             (MachineKind::Shared, Some(log)) => Some(Arc::clone(&log.database)),
             _ => Some(Arc::new(Database::create(&settings.state)?)),
         };
@@ -113,7 +156,13 @@ impl Data {
         };
         let mut machines = Vec::new();
         for group in settings.group_names() {
-            machines.push(Machine::open(database.clone(), group)?);
+            let mut machine = Machine::open(database.clone(), group)?;
+            if settings.machine == MachineKind::Sqlite {
+                let sqlite = Sqlite::open(&settings.state)?;
+                machine.state = sqlite.read()?;
+                machine.sqlite = Some(sqlite);
+            }
+            machines.push(machine);
         }
         Ok(Data { machines, cluster_id })
     }

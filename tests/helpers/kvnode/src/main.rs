@@ -12,8 +12,10 @@
 mod machine;
 mod member;
 mod on_openraft;
+mod on_openraft10;
 mod on_raft_rs;
 mod settings;
+mod sqlite;
 mod tables;
 
 use anyhow::{Result, bail};
@@ -56,6 +58,7 @@ fn main() -> Result<()> {
     let settings = Settings::parse();
     match settings.library {
         Library::Openraft => on_openraft::main(&settings),
+        Library::Openraft10 => on_openraft10::main(&settings),
         Library::RaftRs => on_raft_rs::main(&settings),
     }
 }

@@ -1,4 +1,4 @@
-//! A node as a member of a cluster on loopback, for `tests/drills/follow.py`.
+//! A node as a member of a cluster on loopback, for `tests/drills/follow.py` and `lifecycle_restores.py`.
 //!
 //! Each connection carries one request: a line `VERB ARGUMENT`, and a body until the end of the stream.
 //! The answer is the line `ok` and a body, or else the text of an error.
@@ -37,6 +37,9 @@ pub trait Member: Send + Sync + 'static {
     fn remove(&self, id: u64) -> Result<()>;
     fn purge(&self) -> Result<()>;
     fn keys(&self) -> Vec<String>;
+    fn leader(&self) -> Option<u64>;
+    /// Closes the files, and ends the process, possibly before the answer is sent.
+    fn stop(&self) -> Result<()>;
     /// Handles a message of the Raft library, and returns its answer.
     fn receive(&self, message: &[u8]) -> Result<Vec<u8>>;
 }
@@ -76,6 +79,10 @@ fn answer(id: u64, member: &impl Member, stream: &TcpStream) -> Result<Vec<u8>> 
         Some(("add", other)) => member.add(other.parse()?)?,
         Some(("remove", other)) => member.remove(other.parse()?)?,
         Some(("purge", _)) => member.purge()?,
+        Some(("stop", _)) => member.stop()?,
+        Some(("leader", _)) => {
+            return Ok(member.leader().context("no leader is known")?.to_string().into_bytes());
+        }
         Some(("keys", _)) => return Ok(member.keys().join(" ").into_bytes()),
         // An earlier member may have had the same port.
         Some(("raft", target)) if target.parse() == Ok(id) => return member.receive(&body),

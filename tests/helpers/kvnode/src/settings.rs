@@ -9,6 +9,8 @@ use crate::member::ClusterSettings;
 #[derive(Clone, Copy, ValueEnum)]
 pub enum Library {
     Openraft,
+    /// openraft 0.10, only with --member and the modes redb and open
+    Openraft10,
     RaftRs,
 }
 
@@ -32,6 +34,8 @@ pub enum MachineKind {
     Separate,
     /// In memory, with snapshots in the file of --state (openraft) or in the log (raft-rs)
     Memory,
+    /// In the SQLite database of --state, in WAL mode. Only for one group
+    Sqlite,
 }
 
 /// Where the file of the redb log has the cluster id.
@@ -85,7 +89,7 @@ macro_rules! configure {
         match $settings.machine {
             MachineKind::Shared => builder = builder.other_tables_to(&$settings.state),
             MachineKind::Separate => builder = builder.beside(&$settings.state),
-            MachineKind::Memory => {}
+            MachineKind::Memory | MachineKind::Sqlite => {}
         }
         if $settings.beside_other_logs {
             builder = builder.beside_other_logs();

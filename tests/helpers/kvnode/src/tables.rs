@@ -6,6 +6,8 @@ use std::sync::Arc;
 
 use anyhow::Result;
 use redb::{Database, ReadableDatabase, ReadableTable, Table, TableDefinition, TableError};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 
 type Bytes = &'static [u8];
 
@@ -91,4 +93,13 @@ impl RedbLog {
         let table = self.database.begin_read()?.open_table(entries(&self.logs))?;
         Ok(table.last()?.map(|(index, row)| (index.value(), row.value().to_vec())))
     }
+}
+
+/// Reads a record in postcard.
+pub fn get<T: DeserializeOwned>(log: &RedbLog, key: &str) -> Result<Option<T>> {
+    Ok(log.record(key)?.map(|bytes| postcard::from_bytes(&bytes)).transpose()?)
+}
+
+pub fn set(log: &RedbLog, key: &str, value: &impl Serialize) -> Result<()> {
+    log.set_record(key, &postcard::to_stdvec(value)?)
 }

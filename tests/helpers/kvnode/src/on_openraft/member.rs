@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use anyhow::{Result, bail};
+use anyhow::{Result, ensure};
+use openraft::error::Fatal;
 use openraft::storage::RaftLogStorage;
 use openraft::{BasicNode, ChangeMembers, Config, Raft, SnapshotPolicy};
 use tokio::runtime::Handle;
@@ -12,7 +13,7 @@ use super::state_machine::StateMachine;
 use super::{KEPT, Types, network, purge};
 use crate::member::{ClusterSettings, Member, listen};
 
-/// Ends only with an error.
+/// Runs until the request `stop`, or an error.
 pub async fn run(
     id: u64,
     cluster: &ClusterSettings,
@@ -34,9 +35,19 @@ pub async fn run(
         raft.initialize(BTreeMap::from_iter(nodes)).await?;
     }
     let mut metrics = raft.metrics();
-    listen(id, cluster, Arc::new(Running { runtime: Handle::current(), raft, machine }))?;
+    listen(
+        id,
+        cluster,
+        Arc::new(Running { runtime: Handle::current(), raft, machine: machine.clone() }),
+    )?;
     let stopped = metrics.wait_for(|metrics| metrics.running_state.is_err()).await?;
-    bail!("Raft has stopped: {:?}", stopped.running_state)
+    ensure!(
+        stopped.running_state == Err(Fatal::Stopped),
+        "Raft has stopped: {:?}",
+        stopped.running_state
+    );
+    machine.lock().close();
+    Ok(())
 }
 
 fn node(id: u64) -> BasicNode {
@@ -77,6 +88,14 @@ impl Member for Running {
 
     fn keys(&self) -> Vec<String> {
         self.machine.lock().keys()
+    }
+
+    fn leader(&self) -> Option<u64> {
+        self.raft.metrics().borrow().current_leader
+    }
+
+    fn stop(&self) -> Result<()> {
+        Ok(self.runtime.block_on(self.raft.shutdown())?)
     }
 
     fn receive(&self, message: &[u8]) -> Result<Vec<u8>> {

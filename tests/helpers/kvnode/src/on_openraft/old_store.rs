@@ -4,19 +4,9 @@ use std::ops::RangeBounds;
 
 use openraft::storage::{LogFlushed, RaftLogStorage};
 use openraft::{LogState, RaftLogReader, Vote};
-use serde::Serialize;
-use serde::de::DeserializeOwned;
 
 use super::{Entry, LogId, StorageError, Types, failed};
-use crate::tables::RedbLog;
-
-fn get<T: DeserializeOwned>(log: &RedbLog, key: &str) -> anyhow::Result<Option<T>> {
-    Ok(log.record(key)?.map(|bytes| postcard::from_bytes(&bytes)).transpose()?)
-}
-
-fn set(log: &RedbLog, key: &str, value: &impl Serialize) -> anyhow::Result<()> {
-    log.set_record(key, &postcard::to_stdvec(value)?)
-}
+use crate::tables::{RedbLog, get, set};
 
 impl RaftLogReader<Types> for RedbLog {
     async fn try_get_log_entries<R: RangeBounds<u64> + Send>(

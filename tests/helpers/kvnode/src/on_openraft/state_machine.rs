@@ -1,6 +1,5 @@
 //! The state machine, as openraft calls it.
 
-use std::fs;
 use std::io::Cursor;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -10,7 +9,6 @@ use openraft::storage::RaftStateMachine;
 use openraft::{
     BasicNode, EntryPayload, RaftSnapshotBuilder, Snapshot, SnapshotMeta, StoredMembership,
 };
-use serde::de::DeserializeOwned;
 
 use super::{Entry, LogId, StorageError, Types, failed};
 use crate::machine::{Machine, State};
@@ -30,9 +28,7 @@ pub struct StateMachine {
 impl StateMachine {
     pub fn open(mut machine: Machine, path: &Path) -> Result<StateMachine> {
         let snapshot_file = PathBuf::from(name_in_group(&path.to_string_lossy(), &machine.group));
-        if machine.is_in_memory() && snapshot_file.exists() {
-            machine.state = postcard::from_bytes(&fs::read(&snapshot_file)?)?;
-        }
+        machine.load_snapshot(&snapshot_file)?;
         let opened = StateMachine {
             machine: Arc::new(Mutex::new(machine)),
             snapshot_file,
@@ -49,22 +45,8 @@ impl StateMachine {
         self.machine.lock().expect("no task has panicked")
     }
 
-    fn record<T: DeserializeOwned + Default>(&self, key: &str) -> Result<T> {
-        match self.lock().state.records.get(key) {
-            Some(bytes) => Ok(postcard::from_bytes(bytes)?),
-            None => Ok(T::default()),
-        }
-    }
-
     fn save_snapshot(&self) -> Result<Vec<u8>> {
-        let machine = self.lock();
-        let bytes = postcard::to_stdvec(&machine.state)?;
-        if machine.is_in_memory() {
-            let temporary = self.snapshot_file.with_extension("new");
-            fs::write(&temporary, &bytes)?;
-            fs::rename(&temporary, &self.snapshot_file)?;
-        }
-        Ok(bytes)
+        self.lock().save_snapshot(&self.snapshot_file)
     }
 }
 
@@ -83,8 +65,8 @@ impl RaftStateMachine<Types> for StateMachine {
     type SnapshotBuilder = StateMachine;
 
     async fn applied_state(&mut self) -> Result<(Option<LogId>, Members), StorageError> {
-        let applied = self.record("last_applied").map_err(failed)?;
-        let members = self.record("last_membership").map_err(failed)?;
+        let applied = self.lock().record("last_applied").map_err(failed)?;
+        let members = self.lock().record("last_membership").map_err(failed)?;
         Ok((applied, members))
     }
 

@@ -1,5 +1,6 @@
 //! A member of a cluster on raft-rs.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 use std::thread;
 use std::time::Duration;
@@ -17,17 +18,28 @@ use crate::member::{ClusterSettings, Member, listen, send};
 const TICK: Duration = Duration::from_millis(40);
 const PATIENCE: Duration = Duration::from_secs(3);
 
-/// Ends only with an error.
+/// Runs until the request `stop`, or an error.
 pub fn run(id: u64, cluster: &ClusterSettings, log: impl Log, machine: Machine) -> Result<()> {
     if !cluster.founders.is_empty() {
         log.save_members(&ConfState::from((cluster.founders.clone(), vec![])))?;
     }
     let node = Mutex::new(Node::open(id, log, machine)?);
-    let running = Arc::new(Running { node, progress: Condvar::new(), cluster: cluster.clone() });
+    let running = Arc::new(Running {
+        node,
+        progress: Condvar::new(),
+        cluster: cluster.clone(),
+        must_stop: AtomicBool::new(false),
+    });
     listen(id, cluster, Arc::clone(&running))?;
     loop {
         thread::sleep(TICK);
         let mut node = running.lock();
+        if running.must_stop.load(Ordering::Relaxed) {
+            node.machine.close();
+            // The node stays locked, so that no message reaches the closed log.
+            std::mem::forget(node);
+            return Ok(());
+        }
         node.raft.tick();
         running.advance(&mut node);
     }
@@ -37,6 +49,7 @@ struct Running<L: Log> {
     node: Mutex<Node<L>>,
     progress: Condvar,
     cluster: ClusterSettings,
+    must_stop: AtomicBool,
 }
 
 impl<L: Log> Running<L> {
@@ -104,6 +117,15 @@ impl<L: Log> Member for Running<L> {
 
     fn keys(&self) -> Vec<String> {
         self.lock().keys()
+    }
+
+    fn leader(&self) -> Option<u64> {
+        Some(self.lock().raft.raft.leader_id).filter(|id| *id != raft::INVALID_ID)
+    }
+
+    fn stop(&self) -> Result<()> {
+        self.must_stop.store(true, Ordering::Relaxed);
+        Ok(())
     }
 
     fn receive(&self, message: &[u8]) -> Result<Vec<u8>> {

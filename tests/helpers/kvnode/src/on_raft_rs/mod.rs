@@ -143,7 +143,8 @@ impl<L: Log> Node<L> {
             messages.extend(ready.take_messages());
             messages.extend(ready.take_persisted_messages());
             if !ready.snapshot().is_empty() {
-                self.machine.state = postcard::from_bytes(&ready.snapshot().data)?;
+                // No key is ever deleted, so a later state can be applied as a change.
+                self.machine.apply(postcard::from_bytes(&ready.snapshot().data)?)?;
             }
             let mut has_new_members = self.apply(ready.committed_entries())?;
             let mut light = self.raft.advance(ready);
@@ -191,7 +192,7 @@ impl<L: Log> Group for Node<L> {
     fn purge(&mut self) -> Result<()> {
         let log = self.raft.store();
         let mut snapshot = Snapshot::default();
-        if self.machine.is_in_memory() {
+        if !self.machine.is_in_redb() {
             snapshot.set_data(postcard::to_stdvec(&self.machine.state)?.into());
         } else {
             snapshot.set_data("see the state machine's file".into());
