@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-"""Moves nodes to FastLog and back in seeded random sequences. A running application judges each step.
+"""Moves nodes to FastLog and back in seeded random sequences, and restores whole clusters.
 
+A running application judges each step.
 raftlog and kvnode must be on the PATH. README.md describes the steps and the outcomes.
 """
 
@@ -19,6 +20,7 @@ from functools import partial
 from pathlib import Path
 
 import lifecycle_releases as releases
+import lifecycle_restores as restores
 from interruption import check_strace
 from lifecycle_cases import CASES as REGRESSIONS
 from lifecycle_deployments import DEPLOYMENTS
@@ -48,13 +50,15 @@ class Result:
 
 
 def run(name: str, work: Path, keep: Path, released: list[Path], can_kill: bool) -> Result:
-    """`name` is a seed or the name of a case."""
+    """`name` is the seed of a sequence, the name of a case, or that of a restore, such as `restore-7`."""
     shell = Shell()
     result = Result(shell.counts)
     with tempfile.TemporaryDirectory(dir=work) as directory, contextlib.chdir(directory):
         try:
             if name in CASES:
                 CASES[name](shell)
+            elif name.startswith(restores.PREFIX):
+                restores.run(name, shell)
             else:
                 Sequence(int(name), shell, released, can_kill).run()
         except Violation as violation:
@@ -82,7 +86,8 @@ def strace_works() -> bool:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--sequences", type=int, default=20, help="the number of random sequences")
-    parser.add_argument("--seed", type=int, default=1, help="the seed of the first sequence")
+    parser.add_argument("--restores", type=int, default=0, help="the number of restores of a whole cluster")
+    parser.add_argument("--seed", type=int, default=1, help="the seed of the first sequence and of the first restore")
     parser.add_argument("--only", default="", help="a regular expression that selects seeds and names of cases")
     parser.add_argument("--jobs", type=int, default=os.cpu_count())
     parser.add_argument("--keep", type=Path, default=Path("target/lifecycle"), help="the directory for the traces and files of failures")
@@ -92,7 +97,8 @@ def main() -> int:
         if not shutil.which(program):
             parser.error(f"{program} is not on the PATH")
     seeds = range(options.seed, options.seed + options.sequences)
-    names = [name for name in [*CASES, *map(str, seeds)] if re.search(options.only, name)]
+    restore_names = [f"{restores.PREFIX}{options.seed + number}" for number in range(options.restores)]
+    names = [name for name in [*CASES, *map(str, seeds), *restore_names] if re.search(options.only, name)]
     if not names:
         parser.error("--only selects nothing")
 
