@@ -3,7 +3,7 @@
 #![allow(clippy::print_stdout)]
 
 use std::fs::{self, File, OpenOptions};
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::process::{Command, Stdio};
 
 use raftlog::store::Format;
@@ -61,11 +61,27 @@ fn a_plan_never_underestimates_the_space_needed() {
             let planned = result["plan"]["space_needed_bytes"].as_u64().expect("a number");
             let written = result["copied"]["bytes"].as_u64().expect("a number");
             let case = format!("{source:?} {flags:?}: {planned} planned, {written} written");
-            assert!(planned >= written, "{case}");
+            // The end of a redb file is a hole.
+            let file = fs::metadata(&target).ok().filter(fs::Metadata::is_file);
+            assert!(planned >= file.map_or(written, |file| file.blocks() * 512), "{case}");
             // The estimate must not be far too high either.
             assert!(planned <= written.saturating_mul(12).max(4 << 20), "{case}");
         }
     }
+}
+
+#[test]
+fn a_redb_target_that_fits_twice_is_not_refused() {
+    if skip_if_quick() {
+        return;
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let [source, target] = ["log", "log.redb"].map(|name| dir.path().join(name));
+    write_large_log(Format::FastLog, &source, 20_000, 900);
+    let report = json(&["migrate", text(&source), text(&target), "--to", "redb", "--json"]);
+    let planned = report["result"]["plan"]["space_needed_bytes"].as_u64().unwrap();
+    let used = fs::metadata(&target).unwrap().blocks() * 512;
+    assert!((used..2 * used).contains(&planned), "{planned} planned, {used} used");
 }
 
 #[test]

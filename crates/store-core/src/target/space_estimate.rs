@@ -10,14 +10,12 @@ const PAGE_BYTES: u64 = 4 << 10;
 const ROW_OVERHEAD_BYTES: u64 = 128;
 /// Maximum size of a page header.
 const PAGE_HEADER_BYTES: u64 = 64;
-/// A redb file consists of regions of at most this size. The file grows by doubling until its first
-/// region is full. After that, it grows by at most two regions at once.
-const REGION_BYTES: u64 = 4 << 30;
 /// Maximum overhead per entry in a FastLog segment: header, index, term, kind, times and checksum.
 const RECORD_OVERHEAD_BYTES: u64 = 96;
 
 /// Estimates the disk space for a target in one format, erring on the high side. The estimate
-/// includes the format's overhead and the steps in which its files grow.
+/// includes the format's overhead. It counts blocks: redb doubles the length of its file, but the part that
+/// it has not written is a hole.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(hidden)]
 pub struct SpaceEstimator {
@@ -93,7 +91,6 @@ impl SpaceEstimator {
     /// [`SpaceEstimator::group_bytes`] plus the [`SpaceEstimator::entry_bytes`] of its entries.
     pub fn target_bytes(&self, groups_bytes: impl Iterator<Item = u64>) -> u64 {
         match self.kind {
-            // Each file grows in its own steps.
             Kind::Redb { file_per_group: true, .. } => {
                 groups_bytes.map(|bytes| self.file_bytes(bytes)).fold(0, u64::saturating_add)
             }
@@ -107,11 +104,7 @@ impl SpaceEstimator {
         // Add 10% for branch pages and similar overhead.
         let used_bytes = used_bytes.saturating_add(used_bytes / 10);
         match self.kind {
-            // In the worst case, the file was one byte too small, and has grown by a whole step.
-            Kind::Redb { format, .. } => {
-                let needed_bytes = used_bytes.saturating_add(half_of_empty_file(format));
-                needed_bytes.saturating_add(needed_bytes.min(2 * REGION_BYTES))
-            }
+            Kind::Redb { format, .. } => used_bytes.saturating_add(empty_file_bytes(format)),
             _ => used_bytes.saturating_add(64 << 10).saturating_add(8 * self.page_bytes),
         }
     }
@@ -151,13 +144,11 @@ impl SpaceEstimator {
     }
 }
 
-/// Returns a size that is at least half that of an empty redb file. An empty file has 1 MiB in
-/// format 3, and 3.5 MiB in format 2. Half is enough, because [`SpaceEstimator::file_bytes`] adds
-/// this size to the used bytes and then doubles the sum to allow for growth.
-fn half_of_empty_file(format: RedbFormat) -> u64 {
+/// An upper bound for an empty redb file, which has just over 1 MiB in format 3, and 3.5 MiB in format 2.
+fn empty_file_bytes(format: RedbFormat) -> u64 {
     match format {
-        RedbFormat::V2 => 2 << 20,
-        RedbFormat::V3 => 1 << 20,
+        RedbFormat::V2 => 4 << 20,
+        RedbFormat::V3 => 2 << 20,
     }
 }
 
@@ -165,10 +156,9 @@ fn half_of_empty_file(format: RedbFormat) -> u64 {
 mod tests {
     use super::*;
 
-    /// A redb file can be twice as large as its contents, but at most 8 GiB larger.
     #[test]
-    fn each_file_of_a_target_may_grow_by_a_whole_step() {
-        const GROUP_BYTES: u64 = 6 << 30;
+    fn each_file_of_a_target_has_its_own_overhead() {
+        const GROUP_BYTES: u64 = 4 << 20;
         let needed = |file_per_group| {
             let estimator = SpaceEstimator::of_redb(None, file_per_group);
             estimator.target_bytes([GROUP_BYTES; 4].into_iter())

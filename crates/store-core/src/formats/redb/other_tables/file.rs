@@ -87,11 +87,11 @@ impl RedbFile {
         RedbFormat::of_number(self.commit.version).unwrap_or_default()
     }
 
-    /// The space that a copy needs while redb writes to it. redb doubles a file that has no free
-    /// page, but by no more than a region of 4 GiB.
+    /// The space that a copy needs while redb writes to it. redb may double the length of the
+    /// file, but only the pages that it copies for a change take blocks.
     pub fn space_for_copy_bytes(&self) -> u64 {
         let size_bytes = self.pages.size_bytes();
-        size_bytes.saturating_add(size_bytes.clamp(4 << 20, 4 << 30))
+        size_bytes.saturating_add((size_bytes / 8).clamp(4 << 20, 4 << 30))
     }
 
     /// Which redb crate may write to the file: `V2` stands for redb 2. That release can also write
