@@ -18,7 +18,7 @@ use crate::store::detect::Packing;
 use crate::store::open::{Cause, recognise};
 use crate::store::redb::possible_logs;
 use crate::store::servers;
-use crate::store::target::{INSIDE, partial_of};
+use crate::store::target::{CHANGES_FOLDER, INSIDE, partial_of};
 use crate::store::{Choice, Found, OpenError, OpenOptions, Recognised, StoreError, unused_name};
 use crate::ui::failure::{Context, Failure, Kind};
 use crate::ui::finding_parts;
@@ -655,9 +655,18 @@ pub fn for_migrate(
         migrate::Error::SourceChanged { .. } => (source_changed(message), None),
         migrate::Error::Space { path, outcome, .. } => (no_space(message, &path), Some(outcome)),
         migrate::Error::Mismatch { set_aside, .. } => {
-            let kept = quoted_path(&set_aside);
+            // A change in place removes its work directory.
+            let is_in_place = set_aside.iter().any(|name| name == CHANGES_FOLDER);
+            let outcome = if is_in_place {
+                "the target was removed; the node is unchanged".to_owned()
+            } else {
+                format!(
+                    "the target is kept as {}; the source is unchanged",
+                    quoted_path(&set_aside)
+                )
+            };
             let failure = Failure::new(Kind::Mismatch, message)
-                .hint(format!("the target is kept as {kept}; the source is unchanged"))
+                .hint(outcome)
                 .hint("try again on another disk, and report this error");
             (failure, None)
         }

@@ -13,7 +13,7 @@ use raftlog_fastlog::{AppliedAndSynced, Batch, FastLog, Refusal, Ticket};
 use raftlog_model::{
     Entry, HardState, IoError, LogId, LogIndex, LogState, SharedBytes, SnapshotNote, StableValue,
 };
-use raftlog_store_core::formats::embedded::{GroupLayout, Record, RestartVote};
+use raftlog_store_core::formats::embedded::{GroupLayout, Record, RestartVote, with_lookup};
 
 /// One group of a log. The functions that take a batch only add to it; the caller submits it. They
 /// look at the group's current state, so a group must have one writer.
@@ -74,9 +74,9 @@ impl Group {
     /// # Errors
     /// `Codec` if another program has stored a value that this codec cannot hold.
     pub fn record(&self, record: Record) -> Result<Option<Vec<u8>>, Error> {
-        let lookup = |index| self.engine().read(self.number, index).ok()?;
-        self.layout()
-            .record(&self.known_state()?, record, &lookup)
+        let state = self.known_state()?;
+        let read = |index| self.engine().read(self.number, index);
+        with_lookup(read, |lookup| self.layout().record(&state, record, lookup))?
             .map_err(|why| self.codec_error(&why))
     }
 

@@ -6,7 +6,7 @@ use crate::{Error, Types};
 use raftlog_fastlog::FastLog;
 use raftlog_fastlog::format::GroupNo;
 use raftlog_model::{LogState, StableValue};
-use raftlog_store_core::formats::embedded::{GroupLayout, Record};
+use raftlog_store_core::formats::embedded::{GroupLayout, Record, with_lookup};
 
 /// The `state` of a group in the program's codec. `None` if the recorded codec needs no correction, or
 /// if the program does not read every entry and record.
@@ -25,11 +25,12 @@ pub(crate) fn corrected(
     }
     let mut state = state.clone();
     guess.settle(&mut state);
-    let lookup = |index| engine.read(number, index).ok()?;
+    let read = |index| engine.read(number, index);
     for record in program.records() {
         let key = guess.key(&state, record);
         // Only the codec that has taken a record apart gives the original bytes again.
-        let bytes = guess.record(&state, record, &lookup).map_err(Error::Codec)?;
+        let bytes = with_lookup(read, |lookup| guess.record(&state, record, lookup))?
+            .map_err(Error::Codec)?;
         let Some(bytes) = bytes else { continue };
         // Some programs store the commit index as a plain number.
         if record != Record::Committed && !reads_record(&types, record, &bytes) {

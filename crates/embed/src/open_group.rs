@@ -15,7 +15,9 @@ use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{Batch, FastLog, REDB_LAYOUT_KEY};
 use raftlog_model::{GroupId, HardState, IndexRange, LogState, StableValue};
 use raftlog_store_core::codec::ValueCodec;
-use raftlog_store_core::formats::embedded::{GroupLayout, NodeRecord, Record, RestartVote};
+use raftlog_store_core::formats::embedded::{
+    GroupLayout, NodeRecord, Record, RestartVote, with_lookup,
+};
 use raftlog_store_core::formats::redb::described::RecordedLayout;
 
 /// A group while it is being opened. Nothing is written before every check has passed.
@@ -186,13 +188,12 @@ impl<'l> Opening<'l> {
     ) -> Result<Option<Value>, Error> {
         let (layout, engine, number) = (self.layout()?, self.engine, self.number);
         layout.settle(&mut self.state);
-        let lookup = |index| engine.read(number, index).ok()?;
+        let read = |index| engine.read(number, index);
         let (mut committed, mut purged) = (None, None);
         for (record, key) in keys {
             let bytes = match record {
                 Record::Committed => layout.whole_record(&self.state, *record).map(<[u8]>::to_vec),
-                _ => layout
-                    .record(&self.state, *record, &lookup)
+                _ => with_lookup(read, |lookup| layout.record(&self.state, *record, lookup))?
                     .map_err(|why| Error::Codec(format!("{}: {why}", self.path().display())))?,
             };
             let Some(bytes) = bytes else {

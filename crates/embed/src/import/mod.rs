@@ -23,6 +23,7 @@ use crate::import::copy::Source;
 use crate::import::files::{Files, IMPORTED, IMPORTING, OldLog};
 use raftlog_store_core::formats::redb::other_tables::has_other_tables;
 use raftlog_store_core::io::shell::with_suffix;
+use raftlog_store_core::io::strict_reads::with_strict_reads;
 
 pub use export::Export;
 pub use own_store::{Import, Work};
@@ -33,7 +34,7 @@ pub(crate) fn take_over(settings: &Settings, old: &Path) -> Result<(), Error> {
     let refused = |path: &Path, what: String| Err(Error::Import { path: path.to_owned(), what });
     let state = files.old_log(old)?;
     if state == OldLog::Present {
-        import(settings, old)?;
+        import(&Settings { fs: with_strict_reads(&settings.fs), ..settings.clone() }, old)?;
     }
     if state == OldLog::Placeholder {
         files.refuse_other_log(old, new)?;

@@ -37,7 +37,7 @@ use crate::migrate::{self, OtherTables, Outcome, RealTargets, Request};
 use crate::model::change::Losses;
 use crate::store::journal::Status;
 use crate::store::target::Target;
-use crate::store::{Format, Input, OpenOptions, OpenStore, StoreError};
+use crate::store::{Format, Input, OpenOptions, OpenStore, StoreError, with_strict_reads};
 use crate::vfs::{Clock, Fs};
 
 #[doc(inline)]
@@ -128,6 +128,7 @@ impl Conversion {
             )
             .into());
         }
+        let fs = &with_strict_reads(fs);
         let dry_run = self.request.dry_run;
         let open = &self.open_options();
         let mut lease = Lease::take(self.prepare(Node::at(fs, path, open)?), clock)?;

@@ -118,6 +118,7 @@ impl Request {
         target: &Path,
         observer: &mut dyn Observer,
     ) -> Result<Outcome, Error> {
+        let fs = &crate::store::with_strict_reads(fs);
         let opened = self.open_source(fs, clock, source)?;
         let check = if self.to == Format::Redb { Target::check_for_redb } else { Target::check };
         let replace_partial = false;

@@ -12,4 +12,6 @@ pub mod prefetch;
 pub(crate) mod reader_lock;
 pub mod shell;
 pub mod sparse_index;
+#[doc(hidden)]
+pub mod strict_reads;
 pub mod window;

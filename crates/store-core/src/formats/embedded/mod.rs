@@ -44,7 +44,7 @@ pub use restart::RestartVote;
 pub(crate) use rows::entry_at;
 pub use rows::sample_rows;
 #[doc(hidden)]
-pub use rows::sample_vote;
+pub use rows::{sample_vote, with_lookup};
 
 pub use way_back::WayBack;
 #[doc(hidden)]

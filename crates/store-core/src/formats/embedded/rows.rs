@@ -1,8 +1,9 @@
 //! Converts between an entry of FastLog and the row in which its program encodes it.
 
 use std::borrow::Cow;
+use std::cell::Cell;
 
-use crate::api::LogSource;
+use crate::api::{LogSource, StoreError};
 use crate::codec::openraft::node_of_entry;
 use crate::codec::openraft::write::Writer;
 use crate::codec::raft_protobuf::write_entry;
@@ -78,9 +79,40 @@ impl GroupLayout {
     }
 }
 
-/// One entry of a store; `None` if it is missing or damaged.
+/// One entry of a store; `None` if it is missing or damaged. The check of the store reports damage.
+pub(crate) fn read_entry(
+    store: &dyn LogSource,
+    group: &GroupId,
+    index: LogIndex,
+) -> Result<Option<Entry>, StoreError> {
+    let entries = store.entries(group, IndexRange::single(index));
+    match entries.and_then(|mut entries| entries.next().transpose()) {
+        Err(error @ StoreError::Io(_)) => Err(error),
+        read => Ok(read.ok().flatten().map(|located| located.entry)),
+    }
+}
+
+/// As [`read_entry`], but also `None` after a failed read. Use [`with_lookup`] to build a record.
 pub(crate) fn entry_at(store: &dyn LogSource, group: &GroupId, index: LogIndex) -> Option<Entry> {
-    Some(store.entries(group, IndexRange::single(index)).ok()?.next()?.ok()?.entry)
+    read_entry(store, group, index).ok()?
+}
+
+/// Lets `work` look up the entries that `read` returns.
+///
+/// # Errors
+/// That of a failed read, because `work` has taken the entry for absent.
+pub fn with_lookup<T, E>(
+    read: impl Fn(LogIndex) -> Result<Option<Entry>, E>,
+    work: impl FnOnce(&dyn Fn(LogIndex) -> Option<Entry>) -> T,
+) -> Result<T, E> {
+    let failure = Cell::new(None);
+    let result = work(&|index| {
+        read(index).unwrap_or_else(|error| {
+            failure.set(Some(error));
+            None
+        })
+    });
+    failure.take().map_or(Ok(result), Err)
 }
 
 /// Rows of the blank entry `id` in each form that openraft's types may have in `encoding`. The

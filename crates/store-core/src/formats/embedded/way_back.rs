@@ -14,7 +14,7 @@ use crate::api::{
     StoreError, batches_of, describe_group,
 };
 use crate::codec::ValueCodec;
-use crate::formats::embedded::rows::entry_at;
+use crate::formats::embedded::rows::{read_entry, with_lookup};
 use crate::formats::embedded::way_back::named::Returning;
 use crate::formats::embedded::way_back::rows::Rows;
 use crate::formats::embedded::{GroupLayout, KeyRole, NamedKey, Record, RedbTables};
@@ -209,13 +209,15 @@ impl<'s> WayBack<'s> {
         });
         if let Some(layout) = &adapter {
             layout.settle(&mut state);
-            leaders = layout.leaders(&state, &|index| entry_at(self.store, group, index));
-            let whole = layout.whole_records(&state, &|index| entry_at(self.store, group, index));
+            let read = |index| read_entry(self.store, group, index);
+            leaders = with_lookup(read, |lookup| layout.leaders(&state, lookup))?;
+            let whole = with_lookup(read, |lookup| layout.whole_records(&state, lookup))?;
             state.stable = whole.map_err(|what| self.refusals(group).unwritable(&what))?;
         }
-        let lookup = |index| self.row_at(adapter.as_ref(), group, index);
+        let read = |index| self.row_at(adapter.as_ref(), group, index);
+        let given = self.instructions.layout.as_ref();
         let returning =
-            described::Returning::new(state, self.instructions.layout.as_ref(), &lookup);
+            with_lookup(read, |lookup| described::Returning::new(state, given, lookup))?;
         let Some(mut returning) = returning else { return Ok(None) };
         let adapted = adapter.as_ref().map(|layout| Adapted {
             layout,
@@ -236,8 +238,8 @@ impl<'s> WayBack<'s> {
         adapter: Option<&GroupLayout>,
         group: &GroupId,
         at: LogIndex,
-    ) -> Option<Entry> {
-        entry_at(self.store, group, at).map(|entry| as_row(adapter, entry))
+    ) -> Result<Option<Entry>, StoreError> {
+        Ok(read_entry(self.store, group, at)?.map(|entry| as_row(adapter, entry)))
     }
 
     /// Chooses the layout of a group. `Err` holds the state of a group that has none.
@@ -302,9 +304,9 @@ impl<'s> WayBack<'s> {
         if layout.has_foreign_records(&state) {
             layout.opaque = Some(true);
         }
-        let lookup = |index| entry_at(self.store, group, index);
-        let recorded = layout.leaders(&state, &lookup);
-        let previous = range.first().previous().and_then(lookup);
+        let read = |index| read_entry(self.store, group, index);
+        let recorded = with_lookup(read, |lookup| layout.leaders(&state, lookup))?;
+        let previous = range.first().previous().map(read).transpose()?.flatten();
         let codec = if self.is_in_bytes() { ValueCodec::Raw } else { layout.codec() };
         Ok(Some(Rows { layout, codec, recorded, previous }))
     }
@@ -314,7 +316,8 @@ impl<'s> WayBack<'s> {
         let (refusals, is_outline) = (self.refusals(group), self.instructions.is_outline);
         if let Some(returning) = self.described(group)? {
             let adapter = self.adapter(group)?;
-            return match returning.state(&|index| self.row_at(adapter.as_ref(), group, index)) {
+            let read = |index| self.row_at(adapter.as_ref(), group, index);
+            return match with_lookup(read, |lookup| returning.state(lookup))? {
                 Err(_) if is_outline => Ok(returning.outline()),
                 state => state.map_err(|what| refusals.unwritable(&what)),
             };
@@ -323,9 +326,9 @@ impl<'s> WayBack<'s> {
             Ok(returning) => returning,
             Err(state) => return Ok(state),
         };
-        let lookup = |index| entry_at(self.store, group, index);
+        let read = |index| read_entry(self.store, group, index);
         let accepts_keys = self.instructions.accepts_documented_keys;
-        let state = returning.state_in_redb(&lookup, accepts_keys);
+        let state = with_lookup(read, |lookup| returning.state_in_redb(lookup, accepts_keys))?;
         let state = state.map_err(|what| refusals.unwritable(&what))?;
         if !accepts_keys && !is_outline {
             let guesses = returning.layout.refuse_guesses(&returning.state, &state);

@@ -148,8 +148,11 @@ fn follow(
     }
     // Without its home, the placeholder may be a copy that leads to the FastLog of the original.
     let has_home = found.is_some_and(|found| found.home.is_some());
+    let is_inside = resolved(fs, fastlog).starts_with(resolved(fs, parent_of(placeholder)));
     match directory_store(fs, fastlog) {
-        Ok(Some(log)) if has_home && is_own(&log) => candidates.push(log),
+        // The search has skipped a FastLog in the node if a read has failed there.
+        Ok(Some(log)) if (has_home || is_inside) && is_own(&log) => candidates.push(log),
+        Err(error) if fs.list(fastlog).is_ok() => return Err(error.into()),
         _ => return Err(error(fs, placeholder, fastlog)),
     }
     Ok(identified)

@@ -1,0 +1,70 @@
+//! A read that fails once is an error, and never an absent entry or file.
+
+use std::process::Output;
+
+use crate::support::scripts::Shell;
+use crate::support::strace::with_failing_call;
+use crate::support::{fixtures, result_of, skip_if_quick, text};
+
+const IO_ERROR: i32 = 14;
+/// More reads than any of these commands makes of one file.
+const READS_MAX: u32 = 200;
+
+/// The node `app` on FastLog, and its old log `raft.redb`.
+fn converted() -> Shell {
+    let shell = Shell::new();
+    let log = fixtures().join("rust-app/raft.redb");
+    shell.run(0, &format!("mkdir app && cp {0} . && cp {0} app", log.display()));
+    shell.run(0, "raftlog migrate app --to fastlog --in-place");
+    shell
+}
+
+/// Runs `raftlog COMMAND SOURCE result FLAGS`, whose `nth` read of `file` fails.
+fn run(shell: &Shell, file: &str, nth: u32, words: &[&str]) -> Option<Output> {
+    let [source, result] = [words[1], "result"].map(|name| shell.path(name));
+    let arguments = [&[words[0], text(&source), text(&result)], &words[2..]].concat();
+    with_failing_call("pread64", &shell.path(file), nth, &arguments)
+}
+
+#[test]
+fn a_conversion_fails_or_is_complete() {
+    if skip_if_quick() {
+        return;
+    }
+    let shell = converted();
+    let rollback = ["migrate", "app/raft.redb.fastlog", "--to", "redb"];
+    let conversion = ["migrate", "raft.redb", "--to", "fastlog"];
+    let segment = "app/raft.redb.fastlog/00000001.seg";
+    for (file, words) in [(segment, rollback), ("raft.redb", conversion)] {
+        for nth in 1..READS_MAX {
+            let Some(output) = run(&shell, file, nth, &words) else { return };
+            if shell.path("result").exists() {
+                assert!(nth > 1, "no read has failed");
+                break;
+            }
+            assert_eq!(output.status.code(), Some(IO_ERROR), "{nth}: {:?}", result_of(&output));
+        }
+        shell.run(0, "raftlog diff raft.redb result && rm -r result");
+    }
+}
+
+#[test]
+fn a_backup_reports_the_error_and_not_a_moved_log() {
+    let shell = converted();
+    let anchor = "app/raft.redb.fastlog/anchor.fastlog";
+    let Some(output) = run(&shell, anchor, 1, &["backup", "app"]) else { return };
+    assert_eq!(output.status.code(), Some(IO_ERROR), "{:?}", result_of(&output));
+}
+
+#[test]
+fn a_target_that_is_written_wrongly_in_place_is_reported_as_removed() {
+    let shell = converted();
+    let overwrite = "strace -f -o /dev/null -e inject=pwrite64:poke_enter=@arg2=5a5a5a5a";
+    if !shell.command(&format!("{overwrite} true")).status().unwrap().success() {
+        return skipped_tests::skip("strace is not installed, or cannot change a write");
+    }
+    let command =
+        format!("! {overwrite} raftlog migrate d --to raft-fastlog --in-place --allow-loss");
+    shell.says(0, &command, "the target was removed");
+    shell.run(0, "test ! -e d/.raftlog && raftlog verify d");
+}
