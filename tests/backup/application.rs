@@ -123,3 +123,12 @@ fn a_node_that_has_not_run_keeps_its_new_files_without_a_warning() {
     shell.run(0, "raftlog restore b.tar late --in-place --allow-loss other-files");
     assert_eq!(names_in(&shell.path("late")), [".raftlog", "log.redb", "notes", "state.bin"]);
 }
+
+#[test]
+fn the_node_of_a_fastlog_on_another_disk_can_be_backed_up_alone() {
+    let shell = nodes("redb");
+    shell.run(0, "mkdir disk && raftlog migrate late/log.redb disk/log --to fastlog --in-place");
+    shell.says(3, "raftlog backup late a.tar", "--alone");
+    shell.run(0, "raftlog backup late b.tar --alone && tar tf b.tar data/state.bin");
+    shell.says(0, "raftlog verify b.tar", "partial backup");
+}

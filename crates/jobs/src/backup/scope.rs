@@ -62,6 +62,10 @@ impl Scope {
             left_out.extend(fs.list(top).unwrap_or_default());
         }
         left_out.retain(|path| is_application_data(fs, path) && resolved(fs, path) != real_log);
+        let has_log = found.store.starts_with(source);
+        if !has_log {
+            left_out.insert(0, found.store.clone());
+        }
         let is_of_log = |path: &Path| {
             let own_files = log.store.files();
             if is_whole_node {
@@ -76,7 +80,7 @@ impl Scope {
         let has_all_tables = !log.store.other_contents().is_empty() && left_out.is_empty();
         let name = |path: &PathBuf| path.strip_prefix(top).unwrap_or(path).display().to_string();
         Some(Scope {
-            log_only: !has_other_files && !has_all_tables,
+            log_only: has_log && !has_other_files && !has_all_tables,
             left_out: left_out.iter().take(NAMED_MAX).map(name).collect(),
             left_out_count: Some(left_out.len() as u64),
             state_checked: false,

@@ -169,7 +169,7 @@ pub(super) fn lock(
     let nodes = Vec::from_iter([&description].into_iter().chain(further).map(files_of));
     let list = list_files(fs.as_ref(), &root, &log, &nodes, &stores)?;
     // A placeholder may lead to a FastLog on another disk, which is reported as left out.
-    if description.store.starts_with(path) || options.alone {
+    if description.store.starts_with(path) {
         check_complete(fs.as_ref(), &list, &description)?;
     }
     refuse_running_server(fs.as_ref(), &list)?;
