@@ -58,6 +58,7 @@ pub struct Compact {
 }
 
 pub fn run(session: &Session, arguments: &Compact) -> Result<Exit> {
+    let session = &session.with_fs(crate::store::with_strict_reads(&session.fs));
     session.run("compact", |answer| {
         compact(session, arguments, answer).map_err(|mut failure| {
             let mut losses = answer.result.iter().flat_map(|it| &it.migration.plan.losses);
@@ -84,7 +85,8 @@ fn compact(session: &Session, arguments: &Compact, answer: &mut Answer<Migrated>
         return Ok(());
     }
     // If the node cannot be locked, the error of its log says best why.
-    let original = Original::open(session, path, &options, answer)?;
+    let mut original = Original::open(session, path, &options, answer)?;
+    original.leave_out_stable_file()?;
     let opened = &original.opened;
     // The steps after `--out` move a renamed folder back.
     let Recognised { store, move_back, .. } = &opened.description;

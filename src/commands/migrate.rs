@@ -152,6 +152,7 @@ fn named_key(text: &str) -> std::result::Result<NamedKey, String> {
 }
 
 pub fn run(session: &Session, arguments: &Migrate) -> Result<Exit> {
+    let session = &session.with_fs(crate::store::with_strict_reads(&session.fs));
     session.run("migrate", |answer| {
         default_format::check_arguments(session, arguments)?;
         check_flags(session, arguments)?;
@@ -204,6 +205,9 @@ fn open<'p>(
     let mut original = Original::open(session, path, &open_options(session, arguments), answer)?;
     default_format::check_source(session, arguments, &original.opened.description)?;
     original.session.refuse_set_aside(&original.opened)?;
+    if arguments.in_place && arguments.format() == Format::BoltDb {
+        original.leave_out_stable_file()?;
+    }
     original.opened = original.session.with_newest_commit(original.opened)?;
     Ok(original)
 }
@@ -231,6 +235,17 @@ impl<'p> Original<'p> {
         answer.sources = Sources::One(source);
         let (Reached { session, backup, .. }, opened) = opened?;
         Ok(Original { path, session, opened, is_backup: backup.is_some() })
+    }
+
+    /// For a copy that takes the place of the log. If the term and the vote have their own file, they stay
+    /// there, and a second vote in the log would soon be outdated.
+    pub fn leave_out_stable_file(&mut self) -> Result<()> {
+        let found = &self.opened.description;
+        if found.stable_file().is_some() {
+            let alone = OpenOptions { alone: true, ..self.session.open_options() };
+            self.opened.store = self.session.open(&found.store, &alone)?.store;
+        }
+        Ok(())
     }
 }
 

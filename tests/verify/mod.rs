@@ -18,6 +18,7 @@ mod secured_servers;
 mod side_by_side;
 mod split_state;
 mod stale_pages;
+mod two_files;
 mod unreadable_formats;
 mod vault;
 mod verdict_first;

@@ -328,7 +328,16 @@ fn prepare(
     observer: &mut dyn Observer,
 ) -> Result<Prepared, Stop> {
     let log: Vec<PathBuf> = match source::describe(real, path, &options.open) {
-        Ok(found) => found.files.into_iter().map(|file| file.path).chain([found.store]).collect(),
+        Ok(found) => {
+            let stable = found.stable_file();
+            found
+                .files
+                .into_iter()
+                .map(|file| file.path)
+                .chain(stable)
+                .chain([found.store])
+                .collect()
+        }
         // A running server may have been in the middle of a write.
         Err(_) if selection.live.is_some() && real.metadata(path).is_ok() => Vec::new(),
         Err(error) => return Err(error.into()),

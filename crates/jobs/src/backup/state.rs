@@ -58,8 +58,15 @@ pub(super) fn left_out_fault(fs: &dyn Fs, root: &Path, opened: &OpenStore) -> Op
     let names = state.iter().filter(|_| needs_state).chain(&VOTE).chain(always);
     let outside = beside.ancestors().filter(|dir| dir.starts_with(&top) && !dir.starts_with(&root));
     let paths = outside.flat_map(|dir| names.clone().map(move |name| dir.join(name)));
-    let left_out: Vec<PathBuf> =
+    let mut left_out: Vec<PathBuf> =
         paths.filter(|path| !root.starts_with(path) && holds_data(fs, path)).collect();
+    if let Some(file) = description.stable_file().map(|file| resolved(fs, &file))
+        && is_log_alone
+        && holds_data(fs, &file)
+        && !left_out.contains(&file)
+    {
+        left_out.push(file);
+    }
     let name = |path: &PathBuf| path.strip_prefix(&top).unwrap_or(path).display().to_string();
     let names = left_out.iter().map(name).collect::<Vec<_>>().join(" and ");
     Some(cannot_restore(&names, left_out.first()?))

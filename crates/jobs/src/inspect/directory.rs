@@ -248,7 +248,7 @@ fn usual_places(
     let node = source.description;
     let of_file = |file: &StoreFile| file.path.clone();
     let folder = Some(node.store.clone()).filter(|store| store != root);
-    let stable = node.server().and_then(|server| server.stable_file(node.format, &node.store));
+    let stable = node.stable_file();
     let log = source.store.files().iter().map(of_file).chain(folder.clone()).chain(stable);
     let mut places: Vec<_> = log.map(|path| (path, Purpose::Log)).collect();
     let files = NodeFiles::of(fs, node);

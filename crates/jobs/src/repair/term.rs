@@ -10,12 +10,13 @@ use crate::event::{Meter, Observer, Phase};
 use crate::model::{ByteOrder, GroupId, LogState, SharedBytes, StableValue, Term};
 use crate::repair::outcome::state_word;
 use crate::repair::{Error, Job, Repair};
+use crate::store::Format;
+use crate::store::open::detect::stable_file;
 use crate::store::open::{SinkOptions, create_sink};
 use crate::store::salvage::StateOrigin;
 use crate::store::servers::is_hashicorp_log;
 use crate::store::snapshots::Proven;
 use crate::store::target::Target;
-use crate::store::{Format, Recognised};
 
 const KEY: &[u8] = b"CurrentTerm";
 /// No cluster has had so many elections. Such a term is damage, and must remain an error.
@@ -58,8 +59,7 @@ impl Job<'_> {
             return Ok(None);
         }
         let LogState { hard, stable, .. } = self.salvage.state(group);
-        let server = Recognised::around(self.fs.as_ref(), source).server();
-        let is_elsewhere = server.is_some_and(|it| it.stable_file(format, source).is_some());
+        let is_elsewhere = stable_file(self.fs.as_ref(), format, source)?.is_some();
         // Outside a data directory, an intact log without keys may never have had any.
         let is_bare = stable.is_empty()
             && self.snapshots.is_none()

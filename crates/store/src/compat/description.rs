@@ -101,6 +101,7 @@ impl From<&Description> for Recognised {
             server_place,
             // Jobs ask only whether there is a way back.
             move_back: view.move_back.as_ref().map(|_| Vec::new()),
+            stable_file: None,
             later_log: None,
             may_be_copy: false,
             is_of_application: false,

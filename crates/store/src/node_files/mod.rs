@@ -92,6 +92,9 @@ impl NodeFiles {
         if let (Some(server), Some(data_dir)) = (found.server(), &found.data_dir) {
             files.add_server(server, found.format, data_dir);
         }
+        if let Some(file) = found.stable_file() {
+            files.add(file, Role::Log);
+        }
         if let Some(application) = &found.app_files {
             files.add_application(application);
         }

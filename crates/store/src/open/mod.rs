@@ -313,7 +313,7 @@ impl Opener<'_> {
         let database =
             found.ownership.as_ref().and_then(|ownership| ownership.server.files.state_database);
         let database = found.data_dir.as_ref().zip(database).filter(|_| !options.alone);
-        let stable_file = servers::all().find_map(|it| it.stable_file(found.format, &found.store));
+        let stable_file = found.stable_file();
         let mut opening = Opening {
             fs,
             clock,

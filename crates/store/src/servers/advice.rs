@@ -157,14 +157,15 @@ impl<'a> Advisor<'a> {
 
     /// Whether a repair mends `finding` by raising the term. Only an only voter can do without its vote.
     fn needs_higher_term(&self, finding: &Finding) -> bool {
-        let Recognised { format, store, .. } = self.description;
+        let format = &self.description.format;
         let is_alone = |log: &Log| log.is_only_voter() == Some(true) && log.last.is_some();
         finding.is_error()
             && matches!(finding.code, Rule::LOW_TERM | Rule::MISSING_TERM)
             && self.log_of(finding).is_some_and(|log| {
                 log.group.name().is_none() && is_hashicorp_log(*format, &log.state)
             })
-            && self.description.server().is_some_and(|it| it.stable_file(*format, store).is_none())
+            && self.description.server().is_some()
+            && self.description.stable_file().is_none()
             && self.log_of(finding).is_some_and(is_alone)
     }
 
@@ -218,8 +219,7 @@ impl<'a> Advisor<'a> {
 
     /// A repair writes only the log, and so cannot mend a file beside it that holds term and vote.
     fn for_stable_file(&self, finding: &Finding) -> Option<Remedy> {
-        let Recognised { format, store, .. } = self.description;
-        let file = self.description.server()?.stable_file(*format, store)?;
+        let file = self.description.stable_file()?;
         (finding.file() == Some(&file) && finding.is_error())
             .then(|| Remedy::Rejoin(Rejoin::default()))
     }

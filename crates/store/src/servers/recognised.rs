@@ -84,6 +84,8 @@ pub struct Recognised {
     /// What moves the log to [`Recognised::server_place`]. `None` if the log is already there, or if it
     /// is an old copy.
     pub move_back: Option<Vec<FileChange>>,
+    /// See [`Recognised::stable_file`].
+    pub(crate) stable_file: Option<PathBuf>,
     /// Another log in the directory that may have later writes. It is known once the store is open.
     pub(crate) later_log: Option<PathBuf>,
     /// Whether the placeholder leads to a missing FastLog, of which this may be an older copy.
@@ -137,6 +139,11 @@ impl Recognised {
         self.is_of_application = may_be_application(self.format, self.server()) && !is_hashicorp;
     }
 
+    /// The file with the term and the vote, if the log's own file has only the entries.
+    pub fn stable_file(&self) -> Option<PathBuf> {
+        self.stable_file.clone().or_else(|| self.server()?.stable_file(self.format, &self.store))
+    }
+
     /// Whether the store is itself the data directory of its server.
     pub fn is_whole_node(&self) -> bool {
         data_dir(self.format, &self.store).is_some_and(|dir| dir == self.store)
@@ -162,6 +169,7 @@ impl Recognised {
             other_logs: Vec::new(),
             server_place: None,
             move_back: None,
+            stable_file: None,
             later_log: None,
             may_be_copy: false,
             is_of_application: false,

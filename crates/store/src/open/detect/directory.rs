@@ -24,6 +24,7 @@ use crate::open::detect::neighbours::{
 use crate::open::detect::redb_files::{
     SortedFiles, Unrelated, common_pattern, is_database, sort_files, take_databases,
 };
+use crate::open::detect::stable_file::stable_file;
 use crate::open::detect::walk::{Candidate, DirectoryContents, OtherFile, directory_store};
 use crate::open::detect::{
     NAMES_LOST, RENAMED, another_format, describe, is_named_like_log, not_found, refuse_unfinished,
@@ -319,6 +320,10 @@ fn choose_log(
         && let Some((_, error)) = contents.unreadable_path.take()
     {
         return Err(error.into());
+    }
+    for log in candidates.clone() {
+        let stable = stable_file(fs, log.format, &log.path)?;
+        candidates.retain(|other| Some(&other.path) != stable.as_ref());
     }
     let mut databases = take_databases(fs, &mut candidates, &options.redb)?;
     let (copies, candidates): (Vec<_>, Vec<_>) = candidates

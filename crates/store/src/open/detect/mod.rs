@@ -15,6 +15,7 @@ mod neighbours;
 mod procedures;
 mod redb_files;
 mod second_names;
+mod stable_file;
 mod walk;
 
 use std::io;
@@ -41,6 +42,8 @@ pub use crate::compat::detect::*;
 pub use crate::io::packing::Packing;
 #[doc(hidden)]
 pub use procedures::FINISH_CHANGE;
+#[doc(hidden)]
+pub use stable_file::stable_file;
 
 /// The message for renamed etcd segments.
 pub const RENAMED: &str = "these are renamed etcd WAL segments; rename each to the \
@@ -229,9 +232,14 @@ fn describe(
         (true, false) => Site::root_of(fs, format, &place, depth),
         (false, _) => Site::root_of(fs, format, &place, depth).or_else(|| Some(path.to_owned())),
     };
+    let stable_file = stable_file(fs, format, &store)?;
+    let stable_name = stable_file.as_deref().and_then(Path::file_name);
     let mut other_logs = Vec::new();
     if store == path && !options.alone {
         for (other, fault) in other_logs_beside(fs, format, &place, &options.redb)? {
+            if stable_name.is_some() && fault.file().and_then(Path::file_name) == stable_name {
+                continue;
+            }
             other_logs.extend(other);
             faults.push(fault);
         }
@@ -250,6 +258,7 @@ fn describe(
         other_logs,
         server_place: None,
         move_back: None,
+        stable_file,
         later_log: None,
         may_be_copy: false,
         is_of_application: false,

@@ -1,0 +1,44 @@
+//! A program on hashicorp/raft that keeps its term and vote in a second BoltDB file.
+
+use crate::support::archives::unpack;
+use crate::support::scripts::Shell;
+use crate::support::skip_if_quick;
+
+fn node(log: &str, stable: &str) -> Shell {
+    let shell = Shell::new();
+    unpack("separate-stable-store", shell.0.path());
+    shell.run(0, &format!("install -D two-files/raft-log.db app/{log}"));
+    shell.run(0, &format!("install -D two-files/raft-stable.db app/{stable}"));
+    shell
+}
+
+#[test]
+fn the_files_are_one_log_under_any_names() {
+    if skip_if_quick() {
+        return;
+    }
+    for (log, stable) in
+        [("raft-log.db", "raft-stable.db"), ("b", "a"), ("raft/raft.db", "raft/s.db")]
+    {
+        let shell = node(log, stable);
+        shell.run(0, "raftlog verify app && raftlog verify app --live");
+        shell.says(
+            0,
+            "raftlog migrate app new --to fastlog && raftlog inspect new --state",
+            "CurrentTerm",
+        );
+        shell.says(3, &format!("raftlog backup app/{log} log.tar"), "R107");
+        shell.run(12, &format!("raftlog backup app part.tar --exclude {stable}"));
+        shell.run(0, "raftlog backup app b.tar && raftlog compact app --in-place");
+        shell.run(0, "raftlog diff b.tar app && raftlog discard app");
+        shell.run(0, "raftlog restore b.tar app --in-place && raftlog verify app");
+    }
+}
+
+#[test]
+fn a_vote_is_not_guessed_among_several_files() {
+    for further in ["two-files/raft-log.db", "two-files/raft-stable.db"] {
+        let shell = node("a.db", "b.db");
+        shell.run(12, &format!("cp {further} app/c.db && raftlog verify app"));
+    }
+}
