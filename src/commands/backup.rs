@@ -514,7 +514,9 @@ fn note_scope(
     let is_note = |finding: &Finding| {
         finding.code == Rule::GAP_AFTER_SNAPSHOT && finding.severity == Severity::Info
     };
-    if done.description.store != done.description.path || !done.findings.iter().any(is_note) {
+    let has_files_beside = done.description.store == done.description.path
+        && done.provenance.scope.as_ref().is_some_and(|scope| !scope.left_out.is_empty());
+    if !has_files_beside || !done.findings.iter().any(is_note) {
         return;
     }
     let say = "to include the application's state, back up the whole data directory";

@@ -243,7 +243,9 @@ impl<'p> Original<'p> {
         let found = &self.opened.description;
         if found.stable_file().is_some() {
             let alone = OpenOptions { alone: true, ..self.session.open_options() };
-            self.opened.store = self.session.open(&found.store, &alone)?.store;
+            let context = self.session.context(self.path);
+            let log = self.session.open(&found.store, &alone);
+            self.opened.store = log.map_err(|error| errors::for_store(error, &context))?.store;
         }
         Ok(())
     }

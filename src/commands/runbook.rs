@@ -74,6 +74,7 @@ pub fn run(session: &Session, arguments: &Runbook) -> Result<Exit> {
     let Runbook { settings, plan_for, .. } = arguments;
     if let Some(part) = settings.part {
         let session = for_script(session, arguments)?;
+        let session = session.with_fs(crate::store::with_strict_reads(&session.fs));
         return parts::run(&session, (arguments.name, part), settings, arguments.keep.as_deref());
     }
     if let Some(backups) = settings.backups.as_ref().filter(|_| !plan_for.is_empty()) {

@@ -500,6 +500,9 @@ fn for_consent(
         };
         failure.hints.push(Step::say(say));
     }
+    if forgone.other_files.is_empty() && !forgone.behind_links.is_empty() {
+        failure.hints.push(Step::say(changed::links_warning(&forgone.behind_links)));
+    }
     let loses_writes = change.losses.beyond(Losses::OTHER_FILES) != Losses::NONE;
     if loses_writes && let Some(format) = converts_back {
         let convert = format!("{} --to {format} --in-place", context.on_path("migrate"));

@@ -132,3 +132,56 @@ fn the_node_of_a_fastlog_on_another_disk_can_be_backed_up_alone() {
     shell.run(0, "raftlog backup late b.tar --alone && tar tf b.tar data/state.bin");
     shell.says(0, "raftlog verify b.tar", "partial backup");
 }
+
+#[test]
+fn a_purged_log_that_is_restored_alone_leaves_the_state_in_place() {
+    if skip_if_quick() {
+        return;
+    }
+    let shell = nodes("redb");
+    let state = redb::Database::create(shell.path("late/sm.redb")).unwrap();
+    let transaction = state.begin_write().unwrap();
+    let table = redb::TableDefinition::<&str, &str>::new("data");
+    transaction.open_table(table).unwrap().insert("key", "value").unwrap();
+    transaction.commit().unwrap();
+    drop(state);
+    shell.run(0, "touch -t 202001010000 late/* && cp -a late before");
+    shell.run(0, "raftlog backup late/log.redb log.tar && rm late/log.redb");
+    shell.run(0, "raftlog restore log.tar late --in-place --allow-loss all,other-files");
+    shell.run(0, "diff -r before late -x .raftlog");
+
+    shell.run(0, "raftlog backup early/log.redb early.tar && touch -t 203701010000 late/state.bin");
+    shell.says(3, "raftlog restore early.tar late/log.redb --in-place --allow-loss", "state.bin");
+}
+
+#[test]
+fn a_restore_keeps_the_folder_that_a_link_of_the_node_leads_to() {
+    let shell = nodes("redb");
+    shell.run(0, "mkdir early/db late/real && echo 1 > early/db/kv && echo 2 > late/real/kv");
+    shell.run(0, "ln -s real late/db && raftlog backup early b.tar");
+    shell.run(0, "raftlog restore b.tar late --in-place --allow-loss all,other-files");
+    shell.run(0, "cmp early/db/kv late/db/kv");
+}
+
+#[test]
+fn a_restore_on_a_copy_does_not_delete_the_log_of_the_original() {
+    let shell = nodes("redb");
+    shell.run(0, "mkdir ssd && cp late/log.redb ssd && mv late/log.redb before");
+    shell.run(0, "ln -s $PWD/ssd/log.redb late && cp -a late trial && raftlog backup early b.tar");
+    let restore = "raftlog restore b.tar trial --in-place --allow-loss all,other-files";
+    shell.says(0, restore, "symbolic link");
+    shell.run(0, "raftlog discard trial && rm -r trial && cmp before ssd/.raftlog/*/old/log.redb");
+}
+
+#[test]
+fn a_restore_keeps_what_the_backup_could_not_include() {
+    if skip_if_quick() {
+        return;
+    }
+    let shell = nodes("redb");
+    shell.run(0, "mkdir disk && ln -s $PWD/disk early/sm && cp -a early/sm late");
+    shell.run(3, "raftlog backup early b.tar --exclude kv.db");
+    shell.run(0, "echo 1 | tee late/kv.db late/kv.db-wal && touch -t 203701010000 disk/data");
+    shell.says(3, "raftlog restore b.tar late --in-place --allow-loss all,other-files", "late/sm");
+    assert_eq!(names_in(&shell.path("late")), [".raftlog", "kv.db", "kv.db-wal", "log.redb", "sm"]);
+}

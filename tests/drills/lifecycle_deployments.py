@@ -147,6 +147,29 @@ def rehearsal_on_a_linked_folder(shape: Shape, shell: Shell) -> None:
     trial.work()
 
 
+def import_behind_a_link(shape: Shape, shell: Shell) -> None:
+    node = Reconfigured(shell, replace(shape, machine="separate", place="other-name"), own_log="raft/log.redb")
+    node.directory.mkdir()
+    node.log.parent.symlink_to(shell.new_directory("ssd").resolve())
+    node.work()
+    trial = replace(node, directory=Path("trial"))
+    shell.copy(node.directory, trial.directory)
+    require(str(node.log.resolve()) in routes.adapter(trial).text, FALSE_OK, "the original's file is not named")
+    switch(replace(trial, on_fastlog=True), routes.adapter)
+    shutil.rmtree(trial.directory)
+    node.work()
+
+
+def export_of_a_copy(shell: Shell) -> None:
+    node = converted(shell, Shape(machine="memory"), routes.adapter)
+    copy = replace(node, directory=Path("restored"))
+    shell.copy(node.directory, copy.directory)
+    for exported, vote in ((node, "(granted)"), (copy, "(not granted)")):
+        switch(exported, routes.adapter)
+        shown = shell.run("sh", "-c", 'raftlog dump "$0" >&2', exported.log).text
+        require(vote in shown, SILENT_LOSS, f"the vote of {exported.log} is not {vote}")
+
+
 def own_snapshots(shape: Shape, shell: Shell) -> None:
     node = converted(shell, replace(shape, machine="separate"), routes.adapter)
     (node.directory / "snapshots/12").mkdir(parents=True)
@@ -265,6 +288,7 @@ STORIES: dict[str, Callable[[Shape, Shell], None]] = {
     "export-from-mount-point": export_from_a_mount_point,
     "linked-log": rehearsal_on_a_linked_log,
     "linked-folder": rehearsal_on_a_linked_folder,
+    "linked-import": import_behind_a_link,
     "own-snapshots": own_snapshots,
     "renamed-state": renamed_state,
     "renamed-fastlog-import": partial(renamed_fastlog, "import-from"),
@@ -284,3 +308,4 @@ STORIES: dict[str, Callable[[Shape, Shell], None]] = {
 DEPLOYMENTS: dict[str, Callable[[Shell], None]] = {
     f"deployment-{name}-{library}": partial(story, Shape(library=library)) for name, story in STORIES.items() for library in ("openraft", "raft-rs")
 }
+DEPLOYMENTS["deployment-export-of-copy"] = export_of_a_copy

@@ -50,10 +50,19 @@ fn a_conversion_fails_or_is_complete() {
 
 #[test]
 fn a_backup_reports_the_error_and_not_a_moved_log() {
+    if skip_if_quick() {
+        return;
+    }
     let shell = converted();
     let anchor = "app/raft.redb.fastlog/anchor.fastlog";
-    let Some(output) = run(&shell, anchor, 1, &["backup", "app"]) else { return };
-    assert_eq!(output.status.code(), Some(IO_ERROR), "{:?}", result_of(&output));
+    for nth in 1..10 {
+        let Some(output) = run(&shell, anchor, nth, &["backup", "app"]) else { return };
+        if output.status.success() {
+            shell.run(0, "raftlog diff raft.redb result && rm result");
+        } else {
+            assert_eq!(output.status.code(), Some(IO_ERROR), "{nth}: {:?}", result_of(&output));
+        }
+    }
 }
 
 #[test]

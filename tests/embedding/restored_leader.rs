@@ -103,3 +103,18 @@ fn a_conversion_resumes_but_its_backup_from_before_the_first_start_does_not() {
     assert!(has_grant(open(&shell, "node")));
     assert!(!has_grant(open(&shell, "restored")));
 }
+
+#[test]
+fn a_restore_replaces_an_anchor_that_has_not_changed() {
+    if skip_if_quick() {
+        return;
+    }
+    let shell = Shell::new();
+    let mut store = open(&shell, "running");
+    lead(&mut store, 1, 10);
+    shell.run(0, "raftlog backup running b.tar --live");
+    lead(&mut store, 1, 10);
+    shell.run(0, "cp -a running node && tar xf b.tar && cp data/log/anchor.fastlog node/log");
+    shell.run(0, "raftlog restore b.tar node --in-place --allow-loss");
+    shell.run(0, "test -f node/.raftlog/1/old/log/anchor.fastlog");
+}

@@ -254,3 +254,22 @@ fn the_old_files_are_found_from_the_node_if_the_fastlog_is_in_another_folder() {
     shell.run(0, &format!("raftlog migrate v/db/log.redb v/fast/log {flags}"));
     shell.run(0, "raftlog discard v && test ! -e v/db/.raftlog && raftlog verify v");
 }
+
+#[test]
+fn another_kind_of_database_does_not_block_the_start_that_records_it() {
+    let shell = split_to("v/state.redb");
+    shell.says(3, "printf 'SQLite format 3\\0' > v/state.redb && raftlog verify v", "R118");
+    shell.run(0, "raftlog verify v --before-start");
+    shell.run(12, "raftlog discard v");
+}
+
+#[test]
+fn a_restore_of_a_copy_does_not_replace_the_state_machine_of_the_original() {
+    if skip_if_quick() {
+        return;
+    }
+    let shell = with_link("v/log.redb", "--other-tables-to v/link/state.redb");
+    shell.run(0, "raftlog backup v b.tar && cp -a v c && echo later >> disk/state.redb");
+    shell.says(12, "raftlog restore b.tar c --in-place --allow-loss", "cp -aL");
+    shell.run(0, "raftlog restore b.tar v --in-place --allow-loss");
+}

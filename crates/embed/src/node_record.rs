@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use crate::Error;
 use crate::builder::Settings;
 use crate::import::files::Files;
+use crate::import::warn;
 use raftlog_fastlog::format::GroupNo;
 use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{Batch, FastLog};
@@ -249,6 +250,11 @@ fn refuse_lost_state(settings: &Settings, engine: &FastLog, files: &AppFiles) ->
     // Another kind of store may have been empty all along.
     let has_lost_contents = is_purged && is_redb;
     if disk.exists(declared)? && !has_lost_contents {
+        if is_redb {
+            let what = "the store of the state machine is empty, so it is rebuilt from the log, \
+                without any keys that do not come from the log";
+            warn(declared, what);
+        }
         return Ok(());
     }
     let what = if is_purged {

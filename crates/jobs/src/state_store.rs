@@ -212,8 +212,10 @@ fn check_contents(
             unusable(path, "is another kind of database than at the last start", Severity::Warning)
         }
         Ok(Some(StateFault::Reset)) => {
-            let what = "has no bytes, so the application will rebuild it from the log";
-            unusable(path, what, Severity::Warning)
+            let what = "has no bytes, so the application will rebuild it from the log, without any keys \
+                that do not come from the log, such as a cluster id";
+            let rebuild = "Without one, start the application";
+            remark(path, what).as_severity(Severity::Warning).with_remedy(find_state(rebuild))
         }
         Ok(Some(StateFault::Empty(purged))) => {
             behind(format!("is empty, but the log is purged up to {purged}"))

@@ -5,10 +5,12 @@ use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
 use crate::Error;
+use crate::import::warn;
 use raftlog_fastlog::format::ANCHOR_FILE;
 use raftlog_model::IoError;
 use raftlog_store_core::api::StoreError;
 use raftlog_store_core::io::files::has_bytes_at;
+use raftlog_store_core::io::paths::{absolute, in_resolved_dir, resolved};
 use raftlog_store_core::io::shell::with_suffix;
 use raftlog_store_core::target::placeholder::{self, Placeholder};
 use raftlog_store_core::target::{Ownership, Target, imported, remove_tree};
@@ -341,6 +343,24 @@ impl Files<'_> {
         Ok(ownership.apply(fs, old)?)
     }
 
+    /// Names an old log that lies behind a link in the directory of the FastLog `new`. If that directory is a
+    /// copy, the original loses its log.
+    fn warn_of_link(self, old: &Path, new: &Path, kept: &Path) {
+        let fs = self.0.as_ref();
+        let node = parent_of(new);
+        let real = in_resolved_dir(fs, old);
+        let is_in_node = absolute(fs, old).starts_with(absolute(fs, node));
+        if is_in_node && !real.starts_with(resolved(fs, node)) {
+            let what = format!(
+                "this log lies behind a symbolic link, and is replaced by a placeholder. If {} is \
+                 a trial copy, roll it back before you delete it. The old log is kept as {}",
+                node.display(),
+                in_resolved_dir(fs, kept).display()
+            );
+            warn(&real, &what);
+        }
+    }
+
     /// Keeps the old log under another name, or at `state`, and puts the placeholder in its place. There
     /// is no moment without a file at `old`. `check` gets the place of the old log before and after that
     /// step; if it fails, the old log stays.
@@ -354,6 +374,7 @@ impl Files<'_> {
     ) -> Result<(), Error> {
         let kept =
             state.map_or_else(|| self.name_to_keep(old, IMPORTED), |kept| Ok(kept.to_owned()))?;
+        self.warn_of_link(old, new, &kept);
         self.discard_empty_dir(&kept)?;
         let number = if is_own_store { imported::number(old, &kept) } else { None };
         // The next start must read the placeholder, even if root has run the import.

@@ -161,8 +161,8 @@ fn two_logs(old: &Path, new: &Path, difference: &str) -> Error {
     Error::Import { path: old.to_owned(), what }
 }
 
-/// Tells the operator about something that does not stop an import or an export.
-fn warn(path: &Path, what: &str) {
+/// Tells the operator about something that does not stop a start, an import or an export.
+pub(crate) fn warn(path: &Path, what: &str) {
     #[cfg(feature = "tracing")]
     tracing::warn!("{}: {what}", path.display());
     // This happens once in the life of a node, and a closed stream must not stop the node.

@@ -54,12 +54,16 @@ impl Scope {
         let real_log = resolved(fs, &found.store);
         let mut top = source;
         let mut left_out = excluded;
+        let mut is_listed = true;
         // With a redb file for each group, the directory of the log is the node.
         let is_whole_node = found.format == Format::Redb && !list.directories.is_empty();
         if found.store == source && !is_whole_node {
             top =
                 parent_of(if found.store.file_name().is_some() { &found.store } else { &real_log });
-            left_out.extend(fs.list(top).unwrap_or_default());
+            match fs.list(top) {
+                Ok(beside) => left_out.extend(beside),
+                Err(_) => is_listed = false,
+            }
         }
         left_out.retain(|path| is_application_data(fs, path) && resolved(fs, path) != real_log);
         let has_log = found.store.starts_with(source);
@@ -82,7 +86,7 @@ impl Scope {
         Some(Scope {
             log_only: has_log && !has_other_files && !has_all_tables,
             left_out: left_out.iter().take(NAMED_MAX).map(name).collect(),
-            left_out_count: Some(left_out.len() as u64),
+            left_out_count: is_listed.then_some(left_out.len() as u64),
             state_checked: false,
         })
     }
@@ -99,10 +103,10 @@ impl Scope {
 
     /// The note for a log from which the application cannot rebuild what was left out.
     pub(super) fn note_for_purged_log(&self) -> Option<Finding> {
-        let found = "the log is purged, so the node also needs the application's state, which may be \
-            in the files that were left out";
+        let found = "the log is purged, so the node also needs the application's state, which this \
+            backup may lack";
         let note = Finding::note(Rule::GAP_AFTER_SNAPSHOT, found).as_severity(Severity::Info);
-        (!self.left_out.is_empty()).then_some(note)
+        (self.log_only || !self.left_out.is_empty()).then_some(note)
     }
 }
 

@@ -10,11 +10,9 @@ use crate::model::change::Action;
 use crate::model::{Finding, Rule, Severity};
 use crate::node::logs::ReadLog;
 use crate::store::journal::{Recorded, resolved};
+use crate::store::node_files::may_be_written_since;
 use crate::store::{Input, place_of};
-use crate::vfs::{FileKind, Fs};
-
-/// A directory with more names counts as written.
-const NAMES_MAX: usize = 10_000;
+use crate::vfs::Fs;
 
 /// Adds the warnings to `judged`, which reverts the change `earlier` of a node with the `current` log.
 pub(super) fn warn(
@@ -52,14 +50,6 @@ pub(super) fn warn(
 /// The topmost paths in `dir` with data that is no older than `journal`, apart from the `reverted` ones.
 fn written_since(fs: &dyn Fs, dir: &Path, journal: &Path, reverted: &[PathBuf]) -> Vec<PathBuf> {
     let since = fs.metadata(journal).map_or(i128::MIN, |found| found.modified_unix_ns);
-    let is_later = |path: &Path| match fs.metadata(path) {
-        Ok(found) if found.kind == FileKind::Dir => match fs.walk(path, NAMES_MAX) {
-            Ok(inside) => inside.iter().any(|(_, found)| found.modified_unix_ns >= since),
-            Err(_) => true,
-        },
-        Ok(found) => found.modified_unix_ns >= since,
-        Err(_) => false,
-    };
     let mut later = Vec::new();
     let mut entered = vec![dir.to_owned()];
     let mut waiting = fs.list(dir).unwrap_or_default();
@@ -71,7 +61,7 @@ fn written_since(fs: &dyn Fs, dir: &Path, journal: &Path, reverted: &[PathBuf]) 
         if reverted.iter().any(|own| own.starts_with(&real)) {
             waiting.extend(fs.list(&path).unwrap_or_default());
             entered.push(real);
-        } else if is_later(&path) && is_application_data(fs, &path) {
+        } else if may_be_written_since(fs, &path, since) && is_application_data(fs, &path) {
             later.push(path);
         }
     }

@@ -41,6 +41,8 @@ pub struct Forgone {
     pub stranger: Option<String>,
     /// The paths outside the node that are changed, and may belong to another program.
     pub other_files: Vec<PathBuf>,
+    /// For a change that needs consent: see [`Changed::behind_links`](crate::change::Changed::behind_links).
+    pub behind_links: Vec<String>,
     /// The warnings for files of an application that a revert leaves ahead of the log.
     pub later_state: Vec<Finding>,
 }

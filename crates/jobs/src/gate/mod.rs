@@ -117,10 +117,12 @@ impl Gate<'_> {
         &self,
         lease: &mut Lease<'_>,
         origin: &Origin,
-        judged: Judged,
+        mut judged: Judged,
         observer: &mut dyn Observer,
     ) -> Result<(Changed, Forgone), Error> {
         if judged.change.losses.beyond(self.allowed) != Losses::NONE {
+            let planned = lease.node().name_linked_paths(Changed::planned(&judged.change));
+            judged.forgone.behind_links = planned.behind_links;
             return Err(Error::Consent(Box::new(judged)));
         }
         let changed = if self.dry_run {

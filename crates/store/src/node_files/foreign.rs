@@ -9,6 +9,9 @@ use crate::target::CHANGES_FOLDER;
 use crate::target::placeholder::Placeholder;
 use raftlog_vfs::{FileKind, Fs, OpenMode, is_file_system_folder};
 
+/// A directory with more names is not searched.
+const NAMES_MAX: usize = 10_000;
+
 /// Whether `path` is a folder of raftlog or of the file system, which no job takes for part of a node.
 pub fn is_reserved(fs: &dyn Fs, path: &Path) -> bool {
     path.ends_with(CHANGES_FOLDER) || is_file_system_folder(fs, path)
@@ -29,8 +32,6 @@ pub fn unrelated(fs: &dyn Fs, root: &Path) -> Vec<PathBuf> {
 
 /// Whether an application may keep a part of its state at or below `path`.
 pub fn may_hold_state(fs: &dyn Fs, path: &Path) -> bool {
-    /// A directory with more names is not searched.
-    const NAMES_MAX: usize = 10_000;
     let may_be_state = |path: &Path, kind: FileKind| match kind {
         FileKind::File => !is_text_log(fs, path) && Placeholder::at(fs, path).is_none(),
         FileKind::Link => true,
@@ -45,6 +46,18 @@ pub fn may_hold_state(fs: &dyn Fs, path: &Path) -> bool {
             Err(_) => true,
         },
         Ok(kind) => may_be_state(path, kind),
+        Err(error) => error.kind() != std::io::ErrorKind::NotFound,
+    }
+}
+
+/// Whether anything at or below `path` is not known to be older than `unix_ns`.
+pub fn may_be_written_since(fs: &dyn Fs, path: &Path, unix_ns: i128) -> bool {
+    match fs.metadata(path) {
+        Ok(found) if found.kind == FileKind::Dir => match fs.walk(path, NAMES_MAX) {
+            Ok(inside) => inside.iter().any(|(_, found)| found.modified_unix_ns >= unix_ns),
+            Err(_) => true,
+        },
+        Ok(found) => found.modified_unix_ns >= unix_ns,
         Err(error) => error.kind() != std::io::ErrorKind::NotFound,
     }
 }

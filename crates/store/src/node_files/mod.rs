@@ -18,7 +18,9 @@ use raftlog_vfs::{Fs, parent_of};
 pub(crate) use crate::servers::set_aside::LOG_DIRECTORIES;
 pub use copies::inserted_folder;
 pub(crate) use copies::{copy_folders, is_copy_of};
-pub use foreign::{is_application_file, is_reserved, is_text_log, may_hold_state, unrelated};
+pub use foreign::{
+    is_application_file, is_reserved, is_text_log, may_be_written_since, may_hold_state, unrelated,
+};
 pub(crate) use names::STORE_DIRECTORIES;
 pub use names::{
     IMMUTABLE_SNAPSHOTS, LOG_DIR, LOG_FILE, VOTE, log_folder, may_lead_to_node, state_names,

@@ -85,7 +85,7 @@ impl Actions {
         for path in outside {
             if place.files.is_raft_state(&path) {
                 walk.set_aside(path);
-            } else if !place.is_log_named && place.root == place.log {
+            } else if place.root == place.log {
                 walk.actions.unmatched.push(path);
             }
         }

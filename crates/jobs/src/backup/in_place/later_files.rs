@@ -7,14 +7,19 @@ use std::path::{Path, PathBuf};
 use crate::backup::in_place::actions::Actions;
 use crate::backup::in_place::place::Place;
 use crate::backup::in_place::{Replacement, Unpacked};
+use crate::backup::state::is_trimmed;
 use crate::backup::{Exclusion, is_application_data};
 use crate::change::Node;
 use crate::model::change::{Action, Losses};
 use crate::model::{Finding, Rule};
 use crate::node::logs::ReadLog;
 use crate::store::journal::resolved;
+use crate::store::node_files::may_be_written_since;
 use crate::store::place_of;
 use crate::vfs::Fs;
+
+/// What SQLite appends to the name of a database.
+const JOURNALS: [&str; 3] = ["-wal", "-shm", "-journal"];
 
 /// Whether the node with the log `own` may have run since its `backup` was made.
 pub(super) fn may_have_run(node: &Node, own: Option<&ReadLog>, backup: &ReadLog) -> bool {
@@ -24,6 +29,16 @@ pub(super) fn may_have_run(node: &Node, own: Option<&ReadLog>, backup: &ReadLog)
     // The operator may repeat a restore that has left these files, this time with consent.
     let has_gone_back = node.last_change().is_some_and(|change| change.journal.loses_entries);
     has_gone_back || own.is_none_or(|own| ends(own) != ends(backup))
+}
+
+/// Whether `file` must stay even with consent, because the node had it at the time of the `backup`, which
+/// has not included it. It may have the only copy of the state, or be another program's.
+pub(super) fn must_stay(file: &Path, place: &Place, backup: &Unpacked<'_>, log: &ReadLog) -> bool {
+    if place.root == place.log {
+        return place.is_log_named || is_trimmed(log.opened.store.as_ref());
+    }
+    let mut links = backup.manifest.not_packed.iter().map(|line| Path::new(&line.path));
+    links.any(|link| place.root.join(link) == file)
 }
 
 /// Those of the paths that the `actions` leave alone in which the application may have state.
@@ -38,7 +53,13 @@ pub(super) fn find(
     let source = Path::new(backup.provenance.path.as_ref().unwrap_or(&backup.manifest.source));
     let is_excluded = |path: &Path| {
         let Ok(below) = path.strip_prefix(&place.root) else { return false };
-        exclusions.iter().any(|exclusion| exclusion.has_excluded(below, source))
+        let name = below.to_string_lossy();
+        // A database that stays needs its journal.
+        let database = JOURNALS.iter().find_map(|ending| name.strip_suffix(ending)).map(Path::new);
+        let has_excluded = |exclusion: &Exclusion| {
+            database.into_iter().chain([below]).any(|path| exclusion.has_excluded(path, source))
+        };
+        exclusions.iter().any(has_excluded)
     };
     // A link may lead from a restored path to another path of the node.
     let in_use = place.files.paths(|_| true).chain(place.companions.iter().map(PathBuf::as_path));
@@ -62,11 +83,27 @@ impl Replacement {
                 self.change.actions.push(Action::SetAside(file.clone()));
                 self.change.losses = self.change.losses.and(Losses::OTHER_FILES);
             } else {
-                let found = "the backup lacks this file, which stays in the node; if it has state of \
-                    the application, it may not fit the restored files";
-                self.findings.push(Finding::note(Rule::STRAY_FILES, found).at(place_of(file)));
+                self.findings.push(warning(file));
             }
         }
         self.change.later_files = files;
     }
+
+    /// Warns of those `files` that were written since the backup. They all stay.
+    pub(super) fn warn_of_written_files(
+        &mut self,
+        fs: &dyn Fs,
+        files: &[PathBuf],
+        backup_unix_s: u64,
+    ) {
+        let since_unix_ns = i128::from(backup_unix_s) * 1_000_000_000;
+        let written = files.iter().filter(|file| may_be_written_since(fs, file, since_unix_ns));
+        self.findings.extend(written.map(|file| warning(file)));
+    }
+}
+
+fn warning(file: &Path) -> Finding {
+    let found = "the backup lacks this file, which stays in the node; if it has state of the \
+        application, it may not fit the restored files";
+    Finding::note(Rule::STRAY_FILES, found).at(place_of(file))
 }

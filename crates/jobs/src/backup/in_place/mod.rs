@@ -22,7 +22,7 @@ use crate::node::logs::NodeLogs;
 use crate::store::node_files::NodeFiles;
 use crate::store::servers::usual_place_of_log;
 use crate::store::target::wal_placeholder;
-use crate::store::{Level, OpenOptions, Owner, StoreError};
+use crate::store::{Input, Level, OpenOptions, Owner, StoreError};
 use crate::vfs::{Clock, FileKind, Fs, parent_of};
 use actions::Actions;
 use place::Place;
@@ -103,6 +103,7 @@ impl Unpacked<'_> {
         refuse_other_server(&own, server)?;
         let place = Place::of((fs.as_ref(), node, path), &own, (self, server, backup))?;
         self.refuse_links_to_state(&place)?;
+        refuse_state_of_original(fs.as_ref(), &own, &place)?;
         let actions = Actions::of((fs.as_ref(), node), &place, self, observer)?;
         let mut later = Vec::new();
         let has_run =
@@ -110,6 +111,8 @@ impl Unpacked<'_> {
         if !place.has_server && has_run {
             later = later_files::find(fs.as_ref(), &place, self, &actions);
         }
+        let (staying, later): (Vec<_>, Vec<_>) =
+            later.into_iter().partition(|file| later_files::must_stay(file, &place, self, backup));
         let mut change = Change::of(actions.list);
         change.ownership = actions.ownership;
         change.other_files = Vec::from_iter(actions.other_files);
@@ -120,6 +123,7 @@ impl Unpacked<'_> {
         };
         let mut replacement = Replacement { change, findings: actions.findings };
         replacement.add_later_files(later, allowed);
+        replacement.warn_of_written_files(fs.as_ref(), &staying, self.manifest.created_unix_s);
         Ok(replacement)
     }
 
@@ -167,6 +171,26 @@ pub fn require_place_of_log(fs: &dyn Fs, node: &Path, backup: &Provenance) -> Re
         Some(wal_dir) if !has_place() => Err(Error::NeedsWalDir(wal_dir.clone())),
         _ => Ok(()),
     }
+}
+
+/// Refuses the copy of a node that still links to the state machine of its original.
+fn refuse_state_of_original(fs: &dyn Fs, own: &NodeLogs, place: &Place) -> Result<(), StoreError> {
+    for files in own.read.iter().filter_map(|log| Input::from(&log.opened).app_files(fs)) {
+        let shared = files.state.filter(|state| state.is_of_original).and_then(|state| state.path);
+        if let Some((state, original)) = shared.zip(files.original)
+            && files.placeholder.is_some()
+            && absolute(fs, &state).starts_with(&place.root)
+        {
+            return Err(StoreError::Refused {
+                path: state,
+                what: format!("a link leads to the state machine of {}", original.display()),
+                way_out: "for a trial, copy the node with cp -aL. If it has moved here for good, \
+                    rename the old directory"
+                    .to_owned(),
+            });
+        }
+    }
+    Ok(())
 }
 
 /// No consent makes the files of `server` usable in the directory of another server, or of several nodes.

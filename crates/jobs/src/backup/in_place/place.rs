@@ -9,9 +9,10 @@ use crate::node::logs::{NodeLogs, ReadLog};
 use crate::store::node_files::{
     LOG_DIR, LOG_FILE, NodeFiles, OwnFiles, Role, is_application_file, log_folder,
 };
+use crate::store::redb::holds_log;
 use crate::store::target::INSIDE;
 use crate::store::target::placeholder::Placeholder;
-use crate::store::{Format, Owner, Recognised};
+use crate::store::{Format, Owner, Recognised, RedbSchema};
 use crate::vfs::{Fs, parent_of};
 
 /// All paths are absolute.
@@ -63,7 +64,14 @@ impl Place {
         let is_other_store =
             |it: &Recognised| it.format != backup.format() && absolute(fs, &it.store) == top;
         let own = own.filter(|it| !is_other_store(&it.opened.description));
-        let found = found.filter(|it| !is_other_store(it));
+        // The only redb file that is left may be the state machine.
+        let is_database = |found: &Recognised| {
+            own.is_none()
+                && found.format == Format::Redb
+                && is_dir(&named)
+                && matches!(holds_log(fs, &found.store, &RedbSchema::default()), Ok(false))
+        };
+        let found = found.filter(|found| !is_other_store(found) && !is_database(found));
         let own_log = found.map(|it| absolute(fs, it.server_place.as_ref().unwrap_or(&it.store)));
         // A log from before the move to FastLog belongs at the path of the placeholder.
         let left_fastlog = found

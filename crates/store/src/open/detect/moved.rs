@@ -20,8 +20,8 @@ use crate::open::detect::redb_files::{is_copy_beside, is_database};
 use crate::open::detect::walk::{Candidate, DirectoryContents, directory_store};
 use crate::open::{OpenError, reads};
 use crate::servers::{Recognised, has_word_for_copy, original_of};
-use crate::target::imported;
 use crate::target::placeholder::{Placeholder, unfinished_import};
+use crate::target::{CHANGES_FOLDER, imported};
 use raftlog_model::remedy::{Loss, Precaution, Procedure, Remedy};
 use raftlog_model::{Finding, Order, Rule, Severity};
 use raftlog_vfs::{Fs, parent_of};
@@ -371,8 +371,16 @@ pub(super) fn error(fs: &dyn Fs, placeholder: &Path, fastlog: &Path) -> OpenErro
         Ok(_) => Remedy::KeepImport(unfinished),
         Err(_) => Remedy::KeepAndRejoin { survivor: None },
     };
-    let found =
+    let mut found =
         format!("the log is missing: {} records that it has moved here", placeholder.display());
+    let old_files = resolved(fs, placeholder).with_file_name(CHANGES_FOLDER);
+    if fs.read_link(placeholder).is_ok() && fs.list(&old_files).is_ok() {
+        found += &format!(
+            "; if only a trial copy was converted through this link, and this node has never run on \
+             FastLog, its current log is among the old files in {}",
+            old_files.display()
+        );
+    }
     no_log_fault(fastlog, found)
         .with_precaution(Precaution::Mount(". If it is on a separate disk"))
         .with_precaution(Precaution::IfMoved)
