@@ -5,6 +5,7 @@ use std::path::Path;
 use crate::assess::Assessment;
 use crate::model::remedy::{Precaution, Remedy};
 use crate::model::{Finding, Findings, Severity};
+use crate::store::etcd_wal::BEFORE_UPGRADE;
 use crate::ui::remedy;
 pub use crate::ui::remedy::remedy_in_full;
 use crate::ui::step::{Step, append_remedy};
@@ -13,6 +14,11 @@ use crate::ui::step::{Step, append_remedy};
 /// to the command, which says it once for all findings.
 pub fn steps(finding: &Finding) -> Vec<Step> {
     [precautions(finding), own_remedy(finding)].concat()
+}
+
+/// Whether the steps of `finding` matter only before an upgrade, so that only `-v` shows it.
+pub fn is_for_upgrade(finding: &Finding) -> bool {
+    matches!(finding.remedy(), Some(Remedy::Procedure(procedure)) if procedure.name == BEFORE_UPGRADE)
 }
 
 pub fn precautions(finding: &Finding) -> Vec<Step> {

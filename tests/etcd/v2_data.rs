@@ -27,6 +27,8 @@ fn a_v2_key_in_the_snapshot_blocks_the_upgrade() {
         (&"info".into(), &"before-upgrade".into())
     );
     assert_eq!(case.verdict("member1"), "yes yes");
+    case.says("verify member1 -v", 0, &["R121"]);
+    assert!(!case.says("verify member1", 0, &[]).contains("R121"));
 }
 
 #[test]

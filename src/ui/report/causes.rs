@@ -115,6 +115,7 @@ pub fn text(found: &Findings, subject: &Path, paint: Paint) -> String {
     let is_relevant = |it: &&Finding| {
         it.severity > Severity::Info
             || found.errors() == 0
+                && !finding_parts::is_for_upgrade(it)
                 && (it.code != Rule::UNCHECKED || !finding_parts::steps(it).is_empty())
     };
     let causes = distinct(by_relevance(found).into_iter().filter(is_relevant));

@@ -72,6 +72,9 @@ fn is_informative(start: &Start) -> bool {
 
 /// Whether a mere note could change what the operator does next.
 fn affects_decision(note: &Finding) -> bool {
+    if finding_parts::is_for_upgrade(note) {
+        return false;
+    }
     // The next start applies such a file.
     let is_peers_file = note.code == Rule::DOUBTFUL_MEMBERS && note.file().is_some();
     // An old log that is kept for a rollback has a step of its own.
