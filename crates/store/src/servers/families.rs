@@ -5,6 +5,7 @@ use std::path::Path;
 use crate::api::Format;
 use crate::containers::bolt::{hides_elements, is_no_freelist, is_overlooked};
 use crate::formats::boltdb::NAME_OF_CONF;
+use crate::formats::raft_wal::list_checks::is_unindexed_segment;
 use crate::formats::raft_wal::losses::LostTail;
 use crate::servers::questions::{Case, Claim, Effect, Need, Problem};
 use crate::servers::snapshots::correction::is_corrected;
@@ -47,6 +48,8 @@ pub(super) fn on_hashicorp_raft(case: Case<'_>) -> Effect {
             Effect::Loses
         }
         (Rule::REFUSED_DATA, true) if case.file_name() == "node-id" => Effect::Refuses,
+        // A start reads only the entries after the snapshot, and the last entry.
+        _ if is_unindexed_segment(case.finding) && case.is_covered => Effect::Limited,
         (Rule::DOUBTFUL_MEMBERS, true) if case.file_name() == "peers.json" => Effect::Refuses,
         (Rule::BROKEN_SNAPSHOT, _) if case.has_snapshot => Effect::Harmless,
         (Rule::BROKEN_SNAPSHOT, true) => Effect::Refuses,

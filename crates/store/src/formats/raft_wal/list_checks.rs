@@ -10,7 +10,7 @@ use crate::formats::raft_wal::META_FILE;
 use crate::formats::raft_wal::format::{SUFFIX, SegmentName};
 use crate::formats::raft_wal::meta::{SegmentInfo, SegmentList};
 use crate::formats::raft_wal::segment::Segment;
-use raftlog_model::{Code, Fault, Place, Severity};
+use raftlog_model::{Code, Fault, Finding, Place, Rule, Severity};
 use raftlog_vfs::Fs;
 
 /// Finds contradictions in the segment list (R116), and anything in it that raft-wal refuses or
@@ -43,17 +43,6 @@ pub(super) fn list_faults(state: &SegmentList, place: Option<&Place>) -> Vec<Fau
             ),
         ));
     }
-    for info in sealed().filter(|info| info.index_start == 0) {
-        let first = info.min_index.max(info.base_index);
-        let Some(entries) = indexes(first, info.max_index) else { continue };
-        let words = format!(
-            "{} is sealed without an index (raft-wal up to 0.4.0 does this after deleting entries \
-             at the end): raft-wal refuses to read {}, but raftlog can read them",
-            name(info),
-            entries.words()
-        );
-        found.push((Code::REFUSED_DATA, words));
-    }
     if infos.last().is_some_and(SegmentInfo::is_sealed) {
         let words = "every segment is sealed: raft-wal creates a new segment at index 1, which \
             overwrites the existing segment that begins at that index";
@@ -69,7 +58,26 @@ pub(super) fn list_faults(state: &SegmentList, place: Option<&Place>) -> Vec<Fau
         found.push((Code::REFUSED_DATA, words));
     }
     let fault = |(code, words)| Fault { place: place.cloned(), ..fault_with_message(code, words) };
-    found.into_iter().map(fault).collect()
+    let mut faults: Vec<Fault> = found.into_iter().map(fault).collect();
+    for info in sealed().filter(|info| info.index_start == 0) {
+        let first = info.min_index.max(info.base_index);
+        let Some(entries) = indexes(first, info.max_index) else { continue };
+        let words = format!(
+            "{} is sealed without an index (raft-wal up to 0.4.0 does this after deleting entries \
+             at the end): raft-wal refuses to read {}, so this node cannot send them to a follower",
+            name(info),
+            entries.words()
+        );
+        faults.push(fault((Code::REFUSED_DATA, words)).at_index(entries.last()));
+    }
+    faults
+}
+
+/// Whether `finding` reports a segment without an index, at its last entry. No other refusal of the segment
+/// list is about an entry.
+pub(crate) fn is_unindexed_segment(finding: &Finding) -> bool {
+    let is_in_list = finding.file().is_some_and(|file| file.ends_with(META_FILE));
+    finding.code == Rule::REFUSED_DATA && is_in_list && finding.index.is_some()
 }
 
 /// Reports files that are not in the segment list but look as if they belong to the log. The

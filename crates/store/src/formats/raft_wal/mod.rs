@@ -15,7 +15,7 @@ mod entries;
 mod follow;
 mod format;
 mod frames;
-mod list_checks;
+pub(crate) mod list_checks;
 pub(crate) mod losses;
 mod meta;
 mod read;
