@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 use clap::builder::StringValueParser;
 
+use crate::compare::covered_hole::start_after_covered_hole;
 use crate::compare::{self, Difference, Options};
 use crate::inspect::EntryQuery;
 use crate::model::{GroupId, Selection};
@@ -71,15 +72,21 @@ fn diff(session: &Session, arguments: &Diff, answer: &mut Answer<Difference>) ->
         a.store.reach_back();
         b.store.reach_back();
     }
+    let failure =
+        |error| errors::for_compare(error, &session.context(&arguments.a).of(&a.description));
+    let start = match arguments.index {
+        Some(_) => None,
+        None => start_after_covered_hole((&a).into(), (&b).into(), &mut session.watch())
+            .map_err(failure)?,
+    };
     let options = Options {
         group: arguments.group.chosen(),
-        index: arguments.index.unwrap_or(Selection::ALL),
+        index: arguments.index.unwrap_or(Selection::Between(start.map(|index| index.0), None)),
         ignore: arguments.ignore.clone(),
     };
     let mut outcome =
-        compare::diff(a.store.as_ref(), b.store.as_ref(), &options, &mut session.watch()).map_err(
-            |error| errors::for_compare(error, &session.context(&arguments.a).of(&a.description)),
-        )?;
+        compare::diff(a.store.as_ref(), b.store.as_ref(), &options, &mut session.watch())
+            .map_err(failure)?;
     advise((&a).into(), &mut outcome.findings_a);
     advise((&b).into(), &mut outcome.findings_b);
     let difference = outcome.difference;
@@ -96,6 +103,10 @@ fn diff(session: &Session, arguments: &Diff, answer: &mut Answer<Difference>) ->
     answer.findings.merge(outcome.findings_b);
     let [name_a, name_b] = [&arguments.a, &arguments.b].map(|path| path.to_string_lossy());
     answer.text = difference::text(&name_a, &name_b, &difference, &answer.findings, session.out);
+    if let Some(start) = start {
+        answer.text +=
+            &format!("not compared: the entries before {start}, which a snapshot covers\n");
+    }
     answer.exit = if difference.identical { Exit::Ok } else { Exit::Findings };
     if let Some(first) = &difference.first_difference {
         let view_flags = match first.index {

@@ -56,9 +56,7 @@ fn a_hole_that_the_snapshot_covers_is_not_an_error() {
     // snapshot covers the earlier ones.
     let target = temp.path().join("target");
     let arguments = ["migrate", text(&dir), text(&target), "--to", "fastlog"];
-    let (code, _) = run_json(&arguments);
-    assert_eq!(code, 12, "the loss of the entries before the hole must be accepted");
-    let (code, report) = run_json(&[&arguments[..], &["--allow-loss", "hole"]].concat());
+    let (code, report) = run_json(&arguments);
     assert_eq!(code, 0, "{report}");
     let notes = report["result"]["plan"]["notes"].to_string();
     assert!(notes.contains("1 snapshot stays"), "{notes}");

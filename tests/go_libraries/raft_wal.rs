@@ -10,8 +10,7 @@ use serde_json::Value;
 use crate::support::go::{go, interop, library_dump, output_of, with_other_byte_order};
 use crate::support::raft_wal::{DUMPED, shortened_copy, unpacked};
 use crate::support::{
-    bolt, is_tested, json, migrate, migrate_with_warnings, raftlog, result_of, run_json, succeed,
-    text,
+    bolt, is_tested, json, migrate, migrate_with_warnings, result_of, run_json, succeed, text,
 };
 
 /// The kinds of logs that `tests/helpers/interop` generates.
@@ -157,10 +156,7 @@ fn a_node_continues_after_the_hole_that_a_restored_snapshot_leaves() {
     let path = dir.path().join("raft.db");
     let target = dir.path().join("wal");
     let arguments = ["migrate", text(&path), text(&target), "--to", "raft-wal"];
-    let (code, _, err) = result_of(&raftlog(arguments));
-    assert_ne!(code, 0);
-    assert!(err.contains("hole"), "{err}");
-    succeed(&[&arguments[..], &["--allow-loss", "hole"]].concat());
+    succeed(&arguments);
     let elected = output_of(program, &["elect", "wal", text(&target), text(dir.path())]);
     let elected: Value = serde_json::from_str(&elected).expect("JSON");
     assert!(elected["last"].as_u64() > Some(30), "{elected}");

@@ -29,6 +29,8 @@
 
 #[doc(hidden)]
 pub mod addresses;
+#[doc(hidden)]
+pub mod covered_hole;
 mod fields;
 mod group;
 pub mod nodes;

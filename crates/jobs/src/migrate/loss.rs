@@ -60,7 +60,8 @@ impl LossKind {
 
     /// Whether it is only reported, because no server needs what is lost.
     pub fn is_only_reported(self) -> bool {
-        self == LossKind::SUPERSEDED_RECORDS
+        // A hole that no snapshot covers is refused, whatever the operator accepts.
+        self == LossKind::SUPERSEDED_RECORDS || self == LossKind::HOLE
     }
 }
 
@@ -83,7 +84,7 @@ impl super::Plan {
     pub fn losses_of_node(&self) -> Losses {
         use LossName::*;
         let of_name = |name| match name {
-            Hole | Payloads | OtherTables | StateMachine | StaleStateMachine => Losses::ENTRIES,
+            Payloads | OtherTables | StateMachine | StaleStateMachine => Losses::ENTRIES,
             Term => Losses::VOTE,
             _ => Losses::NONE,
         };

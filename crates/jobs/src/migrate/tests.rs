@@ -118,7 +118,7 @@ fn every_loss_is_counted_and_stops_the_migration_until_it_is_accepted() {
     use LossName as L;
     let mut test = test_migration(&MINIMAL_PROFILE);
     let (what, outcome) = refused(test.run(&log_with_everything()));
-    assert_eq!(what, "the target cannot hold everything: 10 losses need your consent");
+    assert_eq!(what, "the target cannot hold everything: 9 losses need your consent");
     let expected = [
         (L::AppendedAt, 1),
         (L::Extensions, 1),
@@ -140,8 +140,8 @@ fn every_loss_is_counted_and_stops_the_migration_until_it_is_accepted() {
         losses(&outcome).into_iter().map(|(_, _, accepted)| accepted).collect();
     assert_eq!(
         accepted.iter().filter(|accepted| **accepted).count(),
-        1,
-        "superseded records need no consent"
+        2,
+        "superseded records and a covered hole need no consent"
     );
 
     test.options.allow_loss = LossName::ALL.to_vec();
@@ -468,11 +468,9 @@ fn if_the_target_cannot_hold_a_hole_the_hole_is_reported_before_anything_is_writ
         id: None,
         note: SharedBytes::default(),
     });
-    let (_, outcome) = refused(test.run(&log_with_hole));
-    assert_eq!(losses(&outcome), [(LossName::Hole, 2, false)]);
+    let outcome = test.run(&log_with_hole).expect("the snapshot covers the hole");
+    assert_eq!(losses(&outcome), [(LossName::Hole, 2, true)]);
     assert_eq!(outcome.migration.plan.groups[0].first_index, Some(LogIndex(9)));
-    test.options.allow_loss = vec![LossName::Hole];
-    let outcome = test.run(&log_with_hole).expect("accepted");
     assert_eq!(outcome.migration.compared.expect("compared").entries, 1);
     let compacted = test.written().unnamed_state().compacted;
     assert_eq!(compacted, Some(LogId { index: LogIndex(8), term: Term(1) }));
