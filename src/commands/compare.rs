@@ -82,20 +82,27 @@ pub fn run(session: &Session, arguments: &Compare) -> Result<Exit> {
         };
         nodes.order_by(|a, b| a.name.cmp(&b.name));
         answer.exit = match comparison.standing() {
-            Standing::Sound if comparison.concern().is_none() => Exit::Ok,
-            Standing::Sound | Standing::Doubtful => Exit::Warnings,
+            Standing::Sound => Exit::Ok,
+            Standing::Doubtful => Exit::Warnings,
             Standing::Partial => Exit::Partial,
             _ => Exit::Findings,
         };
         answer.advice = nodes.iter().find_map(|node| node.read.as_ref().err()?.advice.clone());
         answer.next = next_steps(arguments, &comparison, &nodes);
         let (paint, untold) = (session.out, std::mem::take(&mut comparison.untold));
-        let Comparison { outcome, joint_groups, obstacles, .. } = &comparison;
+        let Comparison { outcome, joint_groups, obstacles, returning, .. } = &comparison;
         answer.text = brief::headline(&comparison, paint);
         answer.text += &if paint.is_brief {
             brief::text(&comparison, paint)
         } else {
-            cluster::full_text(&outcome.cluster, joint_groups, obstacles, &outcome.findings, paint)
+            cluster::full_text(
+                &outcome.cluster,
+                joint_groups,
+                obstacles,
+                returning,
+                &outcome.findings,
+                paint,
+            )
         };
         // The other nodes are about to be emptied, so the advice about their faults would mislead.
         if paint.is_brief

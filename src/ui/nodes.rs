@@ -193,11 +193,10 @@ impl Home {
 impl Given {
     pub fn subject(&self) -> Option<Compared<'_>> {
         Some(match self.read.as_ref().ok()? {
-            Stored::Opened(opened)
-                if self.is_live_copy || self.home.as_ref().is_some_and(|home| home.live) =>
-            {
-                Compared::Live(opened.as_ref().into())
+            Stored::Opened(opened) if let Some(home) = &self.home => {
+                Compared::Backup { source: opened.as_ref().into(), is_live: home.live }
             }
+            Stored::Opened(opened) if self.is_live_copy => Compared::Live(opened.as_ref().into()),
             Stored::Opened(opened) => Compared::Store(opened.as_ref().into()),
             Stored::Summary(summary) => Compared::Summary(summary),
         })

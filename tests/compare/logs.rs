@@ -920,7 +920,7 @@ fn an_older_copy_of_a_node_does_not_count_as_a_second_voter() {
         fs::rename(dir(old), dir(new)).expect("renamed");
     }
     let (code, report, shown) = compare(&[&dir("a"), &dir("b"), &dir("c")]);
-    assert_eq!((code, verdict(&report)), (3, json!([3, 3, [dir("a"), dir("b")]])), "{shown}");
+    assert_eq!((code, verdict(&report)), (0, json!([3, 3, [dir("a"), dir("b")]])), "{shown}");
     assert!(shown.contains("Make sure that none is a copy of another"), "{shown}");
     let (code, report, shown) = compare(&[&dir("a"), &dir("b"), &dir("c"), &dir("monday")]);
     assert_eq!((code, verdict(&report)), (3, json!([3, 3, []])), "{shown}");

@@ -203,6 +203,10 @@ fn a_short_majority_with_a_proven_old_copy_gets_a_warning() {
         ((11, 2, (3, "n1")), (20, 4, (4, "n2")), "warning"),
         ((11, 2, (3, "n1")), (20, 4, (4, "n3")), "warning"),
         ((11, 4, (4, "n2")), (20, 4, (4, "n2")), "warning"),
+        // The leader n1 lacks entries that it has sent to n3.
+        ((11, 2, (2, "n1")), (12, 2, (2, "n1")), "warning"),
+        // Clients do not send so many writes without an answer.
+        ((11, 4, (4, "n3")), (40, 4, (4, "n3")), "warning"),
         // n3 has outlived its followers.
         ((11, 4, (4, "n3")), (20, 4, (4, "n3")), "info"),
         // n1 was killed between the two writes of its vote for n3.
@@ -212,6 +216,7 @@ fn a_short_majority_with_a_proven_old_copy_gets_a_warning() {
         let report = case.json("compare n1 n2 n3");
         let finding = report["findings"].as_array().unwrap().iter().find(|it| it["code"] == "R128");
         assert_eq!(finding.unwrap()["severity"], wanted, "{n1:?} {n3:?}");
+        assert_eq!(report["exit_code"], if wanted == "info" { 0 } else { 3 });
         assert_eq!(finding.unwrap()["remedy"]["name"], "start-in-order");
     }
 }

@@ -1,5 +1,6 @@
 //! Tests of `compare` and `summary`.
 
+mod healthy;
 mod logs;
 mod lost_commits;
 mod old_leaders;

@@ -151,20 +151,61 @@ fn the_old_leader_starts_last() {
 
 #[test]
 fn without_ids_the_steps_name_the_member_in_the_vote() {
+    let first = "c, together with 1 of the other voters, which must not be member 1";
+    let case = restored("leader-middle");
+    rename(&case, ["a", "b", "c"]);
+    assert_starts_with(&case, "compare a b c", first);
+    // Without a voter list, these may be a leader, a follower that lags, and a learner.
+    let purged = restored("leader-oldest");
+    rename(&purged, ["a", "b", "c"]);
+    purged.says("compare a b c", 0, &["R140", first]);
+}
+
+#[test]
+fn purged_logs_that_may_be_learners_get_a_note_with_the_start_order() {
+    let case = restored("leader-oldest");
+    rename(&case, ["m3", "m2", "m1"]);
+    case.says("compare m1 m2 m3", 0, &["R128", "start only m1 and m2"]);
+}
+
+#[test]
+fn hosts_that_are_numbered_from_0_do_not_identify_the_leader() {
+    let purged = restored("leader-oldest");
+    rename(&purged, ["node-1", "node-2", "node-0"]);
+    let young = LOG.cluster(&[30, 20, 30]);
+    rename(&young, ["node-0", "node-1", "node-2"]);
+    for case in [purged, young] {
+        for nodes in ["node-0 node-1 node-2", "node-0 node-1", "node-1 node-2"] {
+            case.says(&format!("compare {nodes}"), 0, &["R140"]);
+        }
+    }
     for name in ["leader-oldest", "leader-middle"] {
         let case = restored(name);
-        rename(&case, ["a", "b", "c"]);
-        let first = "c, together with 1 of the other voters, which must not be member 1";
-        assert_starts_with(&case, "compare a b c", first);
+        rename(&case, ["node-1", "node-2", "node-3"]);
+        assert_starts_with(&case, "compare node-1 node-2 node-3", "node-3 and node-2");
     }
 }
 
 #[test]
-fn purged_logs_show_lost_commits_if_the_leader_is_the_newest() {
-    let case = restored("leader-oldest");
-    rename(&case, ["m3", "m2", "m1"]);
-    assert_eq!(problem_codes(&case.json("compare m1 m2 m3")), ["R136"]);
-    case.says("compare m1 m2 m3", 1, &["start only m1 and m2"]);
+fn a_backup_needs_attention_only_if_it_is_ahead_of_its_node() {
+    let case = LOG.cluster(&[20, 20, 20]);
+    case.says("backup n2 early.tgz", 0, &[]);
+    LOG.write_all(&case, &[30, 30, 30]);
+    case.says("compare n1 n2 n3 early.tgz", 0, &[]);
+    case.says("backup n2 late.tgz", 0, &[]);
+    case.remove("n2");
+    Log { last: 20, ..LOG }.write(&case, "n2");
+    case.says("compare n1 n2 n3 late.tgz", 3, &[]);
+}
+
+#[test]
+fn discard_keeps_committed_entries_that_a_later_term_has_replaced() {
+    for (next_term_from, code) in [(31, 0), (30, 12)] {
+        let case = LOG.cluster(&[30]);
+        case.says("compact n1 --in-place", 0, &[]);
+        Log { next_term_from, last: 40, ..LOG }.write(&case, "n1");
+        case.says("discard n1", code, &[]);
+    }
 }
 
 #[test]

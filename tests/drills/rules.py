@@ -16,21 +16,6 @@ from tools import Broken, alarms_of, copy, raftlog, start_of
 from troubles import Case
 
 
-def asks_for_start_order(report: dict) -> bool:
-    """Whether `compare` only cautions that a minority has the last entry, and that is true. A leader that
-    is stopped last leaves the same files as followers that were restored from old copies."""
-    if report["exit_code"] != 3 or alarms_of(report):
-        return False
-    voters = [node for node in report["result"]["nodes"] if node["votes"]]
-    # A stored commit index tells the two cases apart.
-    if any(node["hard_state"]["commit"] is not None for node in voters):
-        return False
-    ends = [node["last_index"] or 0 for node in voters]
-    is_minority_ahead = 2 * ends.count(max(ends)) <= len(ends)
-    remedies = [finding["remedy"]["name"] for finding in report["findings"] if finding.get("remedy")]
-    return is_minority_ahead and remedies == ["start-in-order"]
-
-
 class Drill:
     def __init__(self, scene: Scene, case: Case, seed: int) -> None:
         self.scene, self.cluster, self.case, self.seed = scene, scene.cluster, case, seed
@@ -105,9 +90,6 @@ class Drill:
         paths = [self.cluster.path(node) for node in self.cluster.nodes]
         for command in [["verify", path] for path in paths] + [["compare", *paths]] * (len(paths) > 1):
             report = raftlog(self.scene.stage, *command)
-            if command[0] == "compare" and asks_for_start_order(report):
-                self.notes.append("compare asks for a start order")
-                continue
             if report["exit_code"] or command[0] == "verify" and start_of(report)["answer"] == "no":
                 raise Broken(f"rule 3: {' '.join(command)} exits with {report['exit_code']} {' '.join(alarms_of(report))}")
 

@@ -19,7 +19,7 @@ use crate::ui::report::{Paint, findings, words};
 
 /// The comparison of a cluster's nodes as text.
 pub fn text(cluster: &Cluster, damage: &Findings, paint: Paint) -> String {
-    full_text(cluster, &JointGroups::new(), &Obstacles::new(), damage, paint)
+    full_text(cluster, &JointGroups::new(), &Obstacles::new(), &[], damage, paint)
 }
 
 /// Like [`text`], but also explains the two majorities of each group that is in joint consensus,
@@ -28,6 +28,7 @@ pub(crate) fn full_text(
     cluster: &Cluster,
     joint_groups: &JointGroups,
     obstacles: &Obstacles,
+    returning: &[String],
     damage: &Findings,
     paint: Paint,
 ) -> String {
@@ -45,7 +46,7 @@ pub(crate) fn full_text(
         let obstacle = |node: &NodeView| obstacles.get(&(node.path.clone(), node.group.clone()));
         let starts: String = nodes
             .iter()
-            .map(|node| after_start(node, verdict, obstacle(node), damage, paint))
+            .map(|node| after_start(node, verdict, obstacle(node), returning, damage, paint))
             .collect();
         text.push_str(&verdict_text((verdict, joint), &nodes, has_left_out, &starts, paint));
     }
@@ -276,10 +277,11 @@ fn most_complete(
         }
         ranges => format!("is missing {}", ranges_text(ranges)),
     };
-    let no_vote = match first.votes || unknown_member_reason(first).is_some() {
-        true => "",
-        false => ", but it is not a voter and cannot lead",
-    };
+    let no_vote =
+        match first.votes || first.member.is_none() || unknown_member_reason(first).is_some() {
+            true => "",
+            false => ", but it is not a voter and cannot lead",
+        };
     format!(
         "{}: {}: {its_log} {end} and {lacks}{no_vote}\n",
         paint.strong("most complete"),
@@ -370,11 +372,12 @@ fn after_start(
     node: &NodeView,
     verdict: &GroupVerdict,
     obstacle: Option<&Fault>,
+    returning: &[String],
     damage: &Findings,
     paint: Paint,
 ) -> String {
     let path = words::escaped_except_backslashes(&node.path);
-    let mut text = log_after_start(node, verdict, damage);
+    let mut text = log_after_start(node, verdict, returning, damage);
     let is_printed_elsewhere =
         |why: &WhyNot| matches!(why.kind, WhyNotKind::Incomplete | WhyNotKind::UnknownMember);
     let why_not = node.why_not.as_ref().filter(|why| !is_printed_elsewhere(why));
@@ -478,7 +481,12 @@ fn uncertain_members(nodes: &[&NodeView]) -> String {
 }
 
 /// What happens to the log of a node when the cluster starts.
-fn log_after_start(node: &NodeView, verdict: &GroupVerdict, findings: &Findings) -> String {
+fn log_after_start(
+    node: &NodeView,
+    verdict: &GroupVerdict,
+    returning: &[String],
+    findings: &Findings,
+) -> String {
     let path = words::escaped_except_backslashes(&node.path);
     // `Some(false)`: this node is not the only voter.
     let rejoin = || {
@@ -504,6 +512,11 @@ fn log_after_start(node: &NodeView, verdict: &GroupVerdict, findings: &Findings)
             // Do not advise moving the data directory away, because it also holds the logs of other
             // groups.
             Some(_) => String::new(),
+            None if returning.contains(&node.path) => {
+                ". To bring it back, start it unchanged and let it join the other servers: their \
+                 leader adds it again"
+                    .to_owned()
+            }
             None => format!(". {}", rejoin()),
         };
         let uncommitted =

@@ -10,6 +10,7 @@
 //! earlier entries: only committed entries are compacted, and those are the same on every node.
 
 mod ahead;
+mod backups;
 mod comparison;
 mod left_out;
 mod lost_commits;
@@ -371,7 +372,9 @@ pub(crate) fn compare_nodes(
         contents.push(content);
         left_out.push(reason);
     }
-    for (reason, found) in left_out.iter_mut().zip(left_out::left_out(&contents, nodes)) {
+    let superseded_backups = backups::superseded(nodes, &contents);
+    let reasons = left_out::left_out(&contents, nodes, &superseded_backups);
+    for (reason, found) in left_out.iter_mut().zip(reasons) {
         *reason = reason.take().or(found);
     }
     let mut comparison = loop {
@@ -399,6 +402,7 @@ pub(crate) fn compare_nodes(
             Err(Failure { error, .. }) => return Err(error),
         }
     };
+    comparison.superseded_backups = superseded_backups;
     let outcome = &mut comparison.outcome;
     for view in &mut outcome.cluster.nodes {
         let node = nodes.iter().find(|node| node.path == view.path);
@@ -570,6 +574,9 @@ fn compare_logs(
     let newest = nodes.iter().find(|node| Some(node.path) == newest.map(String::as_str));
     Ok(Comparison {
         own_way: newest.and_then(|node| super::recover::own_way(node.content, node.path)),
+        returning: returning(nodes, &outcome.cluster),
+        superseded_backups: Vec::new(),
+        is_running: false,
         outcome,
         joint_groups,
         obstacles,
@@ -608,6 +615,24 @@ fn compare_logs(
         }),
         has_outdated_voters,
     })
+}
+
+/// The paths of the former members that a leader adds again when they start. A node that a recovery or a
+/// rewind has left behind must not start.
+fn returning(nodes: &[ComparedNode<'_>], cluster: &Cluster) -> Vec<String> {
+    let [verdict] = cluster.groups.as_slice() else { return Vec::new() };
+    if verdict.conflict.is_some() || verdict.may_lead.is_empty() {
+        return Vec::new();
+    }
+    let returns = |(node, view): &(&ComparedNode<'_>, &NodeView)| {
+        let knows_of_removal = view.last_index >= view.no_member_since;
+        node.content.is_added_again()
+            && node.content.obstacle(&view.group).is_none()
+            && view.no_member_since > Some(LogIndex(1))
+            && !view.is_left_out_by_file
+            && (knows_of_removal || verdict.servers > 1)
+    };
+    nodes.iter().zip(&cluster.nodes).filter(returns).map(|(node, _)| node.path.to_owned()).collect()
 }
 
 /// A warning for each node that is no member only by one character of its id. Two UUIDs are never so alike.

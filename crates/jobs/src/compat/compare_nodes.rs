@@ -65,7 +65,14 @@ pub fn compare_given(
     let entrants =
         nodes.iter().zip(&sources).map(|(&Given { path, same_as, is_clone, .. }, source)| {
             let opened = source.as_ref().map(|(source, found)| Origin::Store(source.with(found)));
-            Entrant { path, opened: opened.map_err(|why| *why), same_as, is_clone, is_live: false }
+            Entrant {
+                path,
+                opened: opened.map_err(|why| *why),
+                same_as,
+                is_clone,
+                is_live: false,
+                is_backup: false,
+            }
         });
     Ok(compare_nodes(&entrants.collect::<Vec<_>>(), group, Some(facts_only), observer)?.outcome)
 }

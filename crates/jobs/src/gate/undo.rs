@@ -17,7 +17,7 @@ use crate::model::change::Losses;
 use crate::model::{GroupId, IndexRange, LogIndex, Severity};
 use crate::node::logs::{ReadLog, end_of};
 use crate::node::other_logs::rivals;
-use crate::node::{Log, NodeState, watching};
+use crate::node::{Log, NodeState, tail, watching};
 use crate::source::{NamedSource, Running};
 use crate::state_store;
 use crate::store::journal::{GroupEnd, Recorded, Status, resolved};
@@ -72,10 +72,33 @@ fn has_reached_result(change: &Recorded, current: Option<&ReadLog>) -> bool {
         let heads = current.opened.store.heads(&group, IndexRange::single(LogIndex(end.index)));
         let same_index = heads.ok().and_then(|mut heads| heads.next()?.ok());
         // Only a later leader can have replaced that entry.
+        let missing = index.next().and_then(|next| IndexRange::new(next, LogIndex(end.index)));
+        let may_be_replaced = |missing| {
+            term.0 > end.term
+                && logs.get(&group).is_some_and(|log| log.is_only_voter() == Some(false))
+                && !tail::is_long(None, &group, missing)
+        };
         term.0 >= end.term
-            && index.0 >= end.index
+            && missing.is_none_or(may_be_replaced)
             && same_index.is_none_or(|found| found.head.term.0 >= end.term)
     })
+}
+
+/// Whether `new` lacks only uncommitted entries at the end of the `old` log, which a later leader has replaced.
+fn is_tail_replaced(kept: &ReadLog, old: &Log, new: &Log, overlap: &Overlap) -> bool {
+    let Some((first, last)) = overlap.replaced.zip(old.last) else { return false };
+    let Some(replaced) = IndexRange::new(first, last.index) else { return false };
+    let has_later_leader = new.recency().is_some_and(|(term, _)| term > last.term);
+    // A sole voter commits whatever it appends.
+    let is_alone = [old, new].iter().any(|log| log.is_only_voter() == Some(true));
+    let records_commits = old.state.hard.commit.is_some();
+    overlap.has_common_start
+        && overlap.has_other_term
+        && has_later_leader
+        && !is_alone
+        && old.committed_index() < Some(first)
+        && (records_commits
+            || !tail::is_long(Some(kept.opened.store.as_ref()), &old.group, replaced))
 }
 
 /// What the `changes` have replaced, the newest first. A redb log among them may need a layout to be recognised.
@@ -375,7 +398,12 @@ impl Gate<'_> {
                 let is_behind = log.last.is_some_and(|last| last.index > end_of(new))
                     || (!overlap.has_last && new.recency() < log.recency());
                 // A repair may have corrected a payload.
-                if is_behind || overlap.has_other_term || overlap.other_commands > 1 {
+                if overlap.other_commands > 1 {
+                    return Ok(false);
+                }
+                if (is_behind || overlap.has_other_term)
+                    && !is_tail_replaced(&old, log, new, &overlap)
+                {
                     return Ok(false);
                 }
             }

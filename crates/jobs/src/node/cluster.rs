@@ -4,7 +4,7 @@
 //! An operator writes a `peers.json` file to replace the membership of a hashicorp/raft cluster.
 //! The server reads it at its next start.
 
-use std::cmp::Reverse;
+use std::cmp::{Ordering, Reverse};
 use std::collections::BTreeSet;
 
 use crate::decode::same_servers;
@@ -130,7 +130,7 @@ impl Cluster {
     }
 
     /// Whether a node is doubtful: it could be a non-voter, or a copy of another node.
-    fn is_doubtful(&self, node: usize) -> bool {
+    pub(crate) fn is_doubtful(&self, node: usize) -> bool {
         self.nodes
             .get(node)
             .is_some_and(|node| !node.possible_nonvoters.is_empty() || node.may_be_copy)
@@ -204,6 +204,17 @@ impl Cluster {
         let is_idle = |voted: Term| voted < term || voted == term && facts.has_vote_for_old_copy;
         self.membership.as_ref().is_some_and(|it| it.since.term < term)
             && facts.vote_term.is_some_and(is_idle)
+    }
+
+    /// Whether a node has stood for election in `term`, as the leader of that term must have. `None` if its
+    /// last vote does not show that.
+    pub(crate) fn was_candidate_in(&self, node: usize, term: Term) -> Option<bool> {
+        let facts = self.nodes.get(node)?;
+        match facts.vote_term?.cmp(&term) {
+            Ordering::Less => Some(false),
+            Ordering::Equal => facts.has_own_vote,
+            Ordering::Greater => None,
+        }
     }
 
     /// Number of servers from which a majority is computed: the number of voters in the newest

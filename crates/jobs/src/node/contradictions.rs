@@ -50,6 +50,18 @@ fn membership_fault(message: String, expected: String, found: &str) -> Finding {
     Finding::new(Rule::DOUBTFUL_MEMBERS, kind)
 }
 
+impl NodeState {
+    /// Whether the node has been a member, and a leader adds it again after a removal.
+    pub(crate) fn is_added_again(&self) -> bool {
+        let Some(identity) = &self.identity else { return false };
+        let memberships =
+            self.logs.iter().flat_map(|log| log.membership.iter().chain(&log.earlier));
+        let mut servers = memberships.flat_map(|members| &members.servers);
+        self.server.is_some_and(|server| server.members.joins_by_gossip)
+            && servers.any(|server| server.id == identity.id)
+    }
+}
+
 /// The finding that the node is not a member of its own cluster.
 fn not_a_member(node: &NodeState, members: &Membership) -> Option<Finding> {
     let Identity { id, evidence, .. } = node.identity.as_ref()?;
@@ -67,6 +79,15 @@ fn not_a_member(node: &NodeState, members: &Membership) -> Option<Finding> {
         node.cluster.is_some() && members.servers.iter().all(|it| it.address.is_empty());
     if *evidence != Evidence::Files || !members.has_ids() || is_member || is_from_another_program {
         return None;
+    }
+    if node.is_added_again() {
+        let message = format!(
+            "this node is {id}, which is not a member since entry {}: it has left or was removed",
+            members.since.index
+        );
+        let detail =
+            "If it starts unchanged and joins the other servers, their leader adds it again";
+        return Some(membership_fault(message, one_of(&members.servers), id).with_detail(detail));
     }
     // A server that takes any text as its id is usually given one in its configuration.
     let unless = match node.server.and_then(|server| server.members.id_file) {

@@ -39,6 +39,8 @@ pub(super) struct ElectionFacts {
     pub term: Option<Term>,
     /// The term of the node's last vote.
     pub vote_term: Option<Term>,
+    /// Whether that vote names the node itself. `None` without a vote, or if the node's id is unknown.
+    pub has_own_vote: Option<bool>,
     /// Whether that vote names a given node whose files end in an earlier term.
     pub has_vote_for_old_copy: bool,
     /// The term of the node's last entry, if the node lost its current term and vote. Only set if
@@ -153,6 +155,7 @@ impl<'e> Electorate<'e> {
                     .and_then(|(id, log)| self.later_candidacy(id, log)),
                 term: log.and_then(|log| log.state.hard.term),
                 vote_term: log.and_then(|log| log.state.hard.vote.as_ref()?.term),
+                has_own_vote: self.has_own_vote(likely_id.as_deref(), log),
                 has_vote_for_old_copy: log.is_some_and(|log| self.has_vote_for_old_copy(log)),
                 term_of_lost_vote: log.and_then(|log| self.term_of_lost_vote(node, log)),
                 began_empty_log: given.began_empty_log() && self.voter_count != 1,
@@ -264,6 +267,15 @@ impl<'e> Electorate<'e> {
         let votes = self.logs().filter_map(|other| other.state.hard.vote.as_ref());
         let votes_for_node = votes.filter(|vote| is_vote_for(vote, server, is_hex));
         votes_for_node.filter_map(|vote| vote.term).max().filter(|voted| *voted > term)
+    }
+
+    /// See [`ElectionFacts::has_own_vote`].
+    fn has_own_vote(&self, id: Option<&str>, log: Option<&Log>) -> Option<bool> {
+        let vote = log?.state.hard.vote.as_ref()?;
+        let is_hex = self.logs().all(has_hex_ids);
+        let mut servers = self.membership?.servers.iter();
+        let candidate = servers.find(|server| is_vote_for(vote, server, is_hex))?;
+        Some(candidate.id == id?)
     }
 
     /// See [`ElectionFacts::has_vote_for_old_copy`].

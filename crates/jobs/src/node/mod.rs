@@ -18,6 +18,7 @@ mod requests;
 pub(crate) mod resuming;
 mod snapshots;
 mod start;
+pub(crate) mod tail;
 mod times;
 
 use std::collections::{BTreeMap, BTreeSet};

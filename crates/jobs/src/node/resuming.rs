@@ -68,7 +68,7 @@ impl OldLeader {
             let tells_nodes_apart = BTreeSet::from_iter(&ids).len() > 1;
             let is_plausible = members.is_some() || ids.contains(leader);
             if tells_nodes_apart && is_plausible && ids.iter().all(can_be_id) {
-                return Some(ids);
+                return (!is_numeric || !may_be_shifted(paths, &ids, members)).then_some(ids);
             }
         }
         None
@@ -82,6 +82,26 @@ impl fmt::Display for OldLeader {
             None => write!(out, "the member that led term {}", self.term),
         }
     }
+}
+
+/// Whether the `numbers` in `paths` may each be one off the id, because the node that would show it is absent.
+fn may_be_shifted(paths: &[&Path], numbers: &[String], members: Option<&Membership>) -> bool {
+    if numbers.iter().any(|number| number == "0") {
+        return false;
+    }
+    // Kubernetes names the pods of a StatefulSet `NAME-0`, `NAME-1` and so on.
+    let mut named = paths.iter().zip(numbers);
+    let are_ordinals =
+        named.all(|(path, number)| path.to_string_lossy().contains(&format!("-{number}")));
+    let Some(members) = members else {
+        // With a node 0, an even number of nodes makes a cluster of a usual size.
+        return are_ordinals && numbers.len().is_multiple_of(2);
+    };
+    let is_member = |id: u64| members.servers.iter().any(|server| server.id == id.to_string());
+    let precedes_member = |number: &String| {
+        number.parse::<u64>().is_ok_and(|number| is_member(number.saturating_add(1)))
+    };
+    is_member(0) || are_ordinals && numbers.iter().all(precedes_member)
 }
 
 /// The numbers in a path, from its end.

@@ -92,6 +92,7 @@ static FACTS: Facts = Facts {
     },
     members: MemberFacts {
         id_file: Some(IdFile { needs_uuid: true, can_be_configured: true }),
+        joins_by_gossip: true,
         ..Facts::NONE.members
     },
     entries: EntryFacts {

@@ -172,6 +172,8 @@ pub struct MemberFacts {
     /// Whether a node has another id in each of its many groups, each with its own voters. The
     /// address of a member then names its node.
     pub has_regions: bool,
+    /// Whether the leader adds every server that it meets in its gossip, including one that has left.
+    pub joins_by_gossip: bool,
     /// Whether each node that joins writes its own entry 1, which is never replicated.
     pub writes_own_first_entry: bool,
 }
@@ -187,6 +189,8 @@ pub struct EntryFacts {
     pub(super) request_flaw: Option<RequestCheck>,
     /// Whether it encrypts the data of its entries, memberships included.
     pub encrypts_entries: bool,
+    /// Whether a leader acknowledges a write only when its state file has that write.
+    pub saves_before_reply: bool,
     /// The types of request that its older releases do not know, and the release that brought them.
     pub request_types: &'static [(RangeInclusive<u64>, Release)],
     /// The states of a data directory that keep some releases from starting.
@@ -394,6 +398,7 @@ impl Facts {
             has_decimal_ids: false,
             has_hex_votes: false,
             has_regions: false,
+            joins_by_gossip: false,
             writes_own_first_entry: false,
         },
         entries: EntryFacts {
@@ -401,6 +406,7 @@ impl Facts {
             request_field: None,
             request_flaw: None,
             encrypts_entries: false,
+            saves_before_reply: false,
             request_types: &[],
             refuses: &[],
         },

@@ -110,11 +110,12 @@ static FACTS: Facts = Facts {
             Refusal {
                 trouble: Trouble::TruncatedWal,
                 releases: Releases::Through(Release(2, 0, 1)),
-                effect: "exits with \"sealed segment has no index block\"",
+                effect: "cannot send older entries to a follower (R121), or exits with \
+                    \"sealed segment has no index block\",",
             },
         ],
         decoder: Some(&decoders::VAULT),
-        ..Facts::NONE.entries
+        saves_before_reply: true, ..Facts::NONE.entries
     },
     operation: OperationFacts {
         recovers: Recovers::BySteps,

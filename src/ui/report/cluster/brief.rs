@@ -37,7 +37,7 @@ fn meaning(comparison: &Comparison) -> String {
         Vec::from_iter(nodes.map(|node| node.path.as_str()).collect::<BTreeSet<_>>())
     };
     let (compared, left_out) =
-        (paths(&|it| it.left_out.is_none()), paths(&|it| it.left_out.is_some()));
+        (paths(&|it| it.left_out.is_none()), paths(&|node| comparison.is_missed(node)));
     let (wrong, right): (Vec<&str>, Vec<&str>) =
         compared.iter().partition(|path| comparison.wrong_data.iter().any(|it| it == *path));
     let damaged = paths(&|node| error_of(comparison, node).is_some());
@@ -96,7 +96,7 @@ fn needs_attention(comparison: &Comparison, node: &NodeView) -> bool {
             && finding.file().is_some_and(|file| file.starts_with(&node.path))
     };
     comparison.outcome.findings.iter().any(is_own_warning)
-        || node.left_out.is_some()
+        || comparison.is_missed(node)
         || node.no_member_since.is_some()
         || node.why_not.as_ref().is_some_and(|why| why.kind != WhyNotKind::Incomplete)
 }
@@ -164,6 +164,10 @@ pub fn causes(comparison: &Comparison) -> Vec<&Finding> {
         it.file().is_some_and(|file| paths.iter().any(|path| file.starts_with(path)))
     };
     let is_relevant = |note: &Finding| {
+        // Copies of running servers always end at different entries.
+        if comparison.is_running && note.advice.is_none() {
+            return false;
+        }
         if note.code == Rule::RESUMING_LEADER {
             return true;
         }
@@ -239,7 +243,7 @@ fn group_notes(
     }
     for node in &nodes {
         let obstacle = comparison.obstacles.get(&(node.path.clone(), node.group.clone()));
-        text += &after_start(node, verdict, obstacle, printed, paint);
+        text += &after_start(node, verdict, obstacle, &comparison.returning, printed, paint);
     }
     let is_told = |it: &&_| Some(*it) == comparison.serious_conflict();
     let conflict =

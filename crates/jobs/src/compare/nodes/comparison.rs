@@ -32,6 +32,14 @@ pub struct Comparison {
     pub wrong_data: Vec<String>,
     /// The paths of the nodes that may resume as the leader without their latest entries.
     pub(crate) old_leaders: Vec<String>,
+    /// The paths of the backups that are left out because their nodes are at least as recent.
+    pub(super) superseded_backups: Vec<String>,
+    /// The paths of the former members that a leader adds again when they start.
+    #[doc(hidden)]
+    pub returning: Vec<String>,
+    /// Whether all nodes were read with `--live`, so that none is about to be restored or started.
+    #[doc(hidden)]
+    pub is_running: bool,
     /// What the summaries among the nodes cannot tell.
     pub untold: Vec<Untold>,
     /// What was compared besides the logs.
@@ -107,8 +115,10 @@ impl Comparison {
             same_as: twin.map(|twin| twin.position),
             is_clone: twin.is_some_and(|twin| twin.is_clone),
             is_live: subject.is_ok_and(Compared::is_live),
+            is_backup: matches!(subject, Ok(Compared::Backup { .. })),
         });
         let mut comparison = compare_nodes(&inputs.collect::<Vec<_>>(), group, wording, observer)?;
+        comparison.is_running = nodes.iter().all(|(_, node)| matches!(node, Ok(Compared::Live(_))));
         comparison.outcome.cluster.nodes.order_by_cached_key(|row| {
             let is_left_out = row.left_out.is_some();
             (is_left_out, (!is_left_out).then(|| row.group.clone()), position(&row.path))
@@ -187,6 +197,12 @@ impl Comparison {
         }
     }
 
+    /// Whether `node` is left out for a reason that needs attention.
+    #[doc(hidden)]
+    pub fn is_missed(&self, node: &NodeView) -> bool {
+        node.left_out.is_some() && !self.superseded_backups.contains(&node.path)
+    }
+
     /// The verdict.
     pub fn standing(&self) -> Standing {
         use WhyNotKind::{Fault, LostVote, OtherMembers, UnknownMember};
@@ -194,7 +210,8 @@ impl Comparison {
         if *unreadable || self.serious_conflict().is_some() || findings.errors() > 0 {
             return Standing::Damaged;
         }
-        let left_out = cluster.nodes.iter().filter_map(|node| node.left_out.as_ref());
+        let missed = cluster.nodes.iter().filter(|node| self.is_missed(node));
+        let left_out = missed.filter_map(|node| node.left_out.as_ref());
         let left_out = left_out.map(|left_out| match left_out.kind {
             LeftOutKind::Unreadable | LeftOutKind::OtherCluster => Standing::Partial,
             LeftOutKind::Copy => Standing::Doubtful,

@@ -2,22 +2,30 @@
 //! nodes.
 
 use std::cmp::Reverse;
+use std::path::Path;
 
 use crate::compare::Error;
 use crate::compare::nodes::subject::Entrant;
 use crate::compare::nodes::{LeftOut, LeftOutKind};
 use crate::model::{LogIndex, Server, Term};
 use crate::node::{Evidence, Identity, Log, Membership, NodeState};
+use crate::store::servers::has_word_for_copy;
 use crate::store::{Format, MemberAndCluster};
 
 /// For each node, the reason why it is left out of the comparison; `None` if it is compared. A node
 /// is left out if it belongs to a different cluster from most nodes, or if it is a copy of another
 /// node, because a copy must not count towards a majority. Most logs do not record their node's id.
 /// Such a log counts as a copy if it contains a membership and has the same bytes as another log.
-pub(super) fn left_out(nodes: &[Option<NodeState>], given: &[Entrant<'_>]) -> Vec<Option<LeftOut>> {
+pub(super) fn left_out(
+    nodes: &[Option<NodeState>],
+    given: &[Entrant<'_>],
+    superseded_backups: &[String],
+) -> Vec<Option<LeftOut>> {
+    let path = |at: &usize| given.get(*at).map(|node| node.path).unwrap_or_default();
+    let is_superseded = |at: usize| superseded_backups.iter().any(|backup| backup == path(&at));
     let mut clusters: Vec<Vec<usize>> = Vec::new();
     for (at, node) in nodes.iter().enumerate() {
-        let Some(node) = node else { continue };
+        let Some(node) = node.as_ref().filter(|_| !is_superseded(at)) else { continue };
         let belongs_to = |cluster: &&mut Vec<usize>| {
             let mut others = cluster.iter().filter_map(|other| nodes.get(*other)?.as_ref());
             others.all(|other| !are_in_different_clusters(other, node))
@@ -27,7 +35,6 @@ pub(super) fn left_out(nodes: &[Option<NodeState>], given: &[Entrant<'_>]) -> Ve
             None => clusters.push(vec![at]),
         }
     }
-    let path = |at: &usize| given.get(*at).map(|node| node.path).unwrap_or_default();
     let shortest_name = |cluster: &[usize]| cluster.iter().map(|at| path(at).len()).min();
     // Keep the cluster of most nodes, then the one with the most members, the shortest name, and
     // then the first: `max_by_key` returns the last, so reverse the order.
@@ -49,6 +56,10 @@ pub(super) fn left_out(nodes: &[Option<NodeState>], given: &[Entrant<'_>]) -> Ve
         |at: usize| given.get(at).is_some_and(|it| it.same_as.is_none() || it.is_clone);
     let reason = |at: usize| {
         let node = nodes.get(at)?.as_ref()?;
+        if is_superseded(at) {
+            let reason = "a backup of a given node, which is at least as recent".to_owned();
+            return Some(LeftOut { kind: LeftOutKind::Copy, reason });
+        }
         if !chosen.contains(&at) {
             let first = nodes.get(*chosen.first()?)?.as_ref()?;
             let first_path = chosen.first().map(path).unwrap_or_default();
@@ -91,16 +102,21 @@ pub(super) fn left_out(nodes: &[Option<NodeState>], given: &[Entrant<'_>]) -> Ve
             && is_follower(twin)
             && given.get(at)?.opened.is_ok_and(|it| it.traits().format == Format::BoltDb);
         let is_copy = has_members && (is_clone && !are_followers || !are_two_nodes);
-        if !is_copy {
+        if !is_copy || may_be_two_members(pair, chosen.len()) {
             return None;
         }
         let path = path(&equal);
         let reason = match is_clone {
             true => format!("all log files are identical to those in {path}: counted as a copy"),
-            false if node.logs.iter().any(|log| log.snapshots_in_view) => format!(
-                "identical to {path}: counted as a copy. If they are two nodes, name each \
+            false
+                if is_application(given.get(at)?)
+                    || node.logs.iter().any(|log| log.snapshots_in_view) =>
+            {
+                format!(
+                    "identical to {path}: counted as a copy. If they are two nodes, name each \
                  directory after its member id"
-            ),
+                )
+            }
             false => format!(
                 "identical to {path}: counted as a copy. If they are two nodes, specify their data \
                  directories"
@@ -109,6 +125,24 @@ pub(super) fn left_out(nodes: &[Option<NodeState>], given: &[Entrant<'_>]) -> Ve
         Some(LeftOut { kind: LeftOutKind::Copy, reason })
     };
     (0..nodes.len()).map(reason).collect()
+}
+
+fn is_application(given: &Entrant<'_>) -> bool {
+    given.opened.is_ok_and(|source| source.traits().is_redb_or_fastlog())
+}
+
+/// Whether `twins` are needed to make the `count` given nodes a whole cluster. An application's log records
+/// neither a time nor the node's id, so two followers often write the same bytes.
+fn may_be_two_members(twins: [(&NodeState, &Entrant<'_>); 2], count: usize) -> bool {
+    let is_whole =
+        |members: &Membership| (members.voter_count()..=members.servers.len()).contains(&count);
+    let [is_one_marked, is_other_marked] =
+        twins.map(|(_, given)| has_word_for_copy(Path::new(""), Path::new(given.path)));
+    is_one_marked == is_other_marked
+        && twins.iter().all(|(node, given)| {
+            is_application(given)
+                && node.logs.iter().filter_map(Log::last_known_membership).any(is_whole)
+        })
 }
 
 /// Of several copies of a node, the one with the highest rank is kept. The newest copy ranks first.
@@ -127,7 +161,7 @@ fn term_and_log_end(node: &NodeState) -> (Option<Term>, Option<(Term, LogIndex)>
 }
 
 /// The id of a node, if its files or the name of its directory reveal it.
-fn member_id(node: &NodeState) -> Option<&str> {
+pub(super) fn member_id(node: &NodeState) -> Option<&str> {
     let identity = node.identity.as_ref()?;
     (identity.evidence != Evidence::OnlyMember).then_some(&identity.id)
 }
@@ -175,7 +209,7 @@ fn have_different_ids(a: &NodeState, b: &NodeState) -> bool {
 }
 
 /// Whether two nodes cannot belong to one cluster.
-fn are_in_different_clusters(a: &NodeState, b: &NodeState) -> bool {
+pub(super) fn are_in_different_clusters(a: &NodeState, b: &NodeState) -> bool {
     if incompatible_products(a, b).is_some() {
         return true;
     }

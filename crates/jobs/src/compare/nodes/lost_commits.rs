@@ -9,7 +9,7 @@ use crate::compare::nodes::procedures::{mend_first, recover_from, start_in_order
 use crate::compare::nodes::{ComparedNode, ConflictKind, GroupVerdict, NodeView, WhyNotKind};
 use crate::model::remedy::Remedy;
 use crate::model::{Finding, IndexRange, LogIndex, Order, Rule, Severity, Term};
-use crate::node::{Cluster, Log};
+use crate::node::{Cluster, Log, tail};
 use crate::store::snapshots::is_hashicorp_format;
 
 /// The errors of the files beside a log. Any other error puts the log or its hard state in doubt, or
@@ -27,6 +27,7 @@ const BESIDE_LOG: [Rule; 8] = [
 
 /// What the files of one node show.
 struct Holding<'n> {
+    node: &'n ComparedNode<'n>,
     view: &'n NodeView,
     /// The last entry of the common history that it has. `None` if its files cannot tell.
     end: Option<LogIndex>,
@@ -44,7 +45,7 @@ struct Holding<'n> {
 }
 
 impl<'n> Holding<'n> {
-    fn of(node: &ComparedNode<'_>, view: &'n NodeView) -> Holding<'n> {
+    fn of(node: &'n ComparedNode<'n>, view: &'n NodeView) -> Holding<'n> {
         let log = node.content.log(&view.group);
         let recency = log.and_then(Log::recency);
         let last = recency.map(|(_, index)| index);
@@ -72,6 +73,7 @@ impl<'n> Holding<'n> {
             false => proven,
         };
         Holding {
+            node,
             view,
             end: end.max(proven).filter(|_| shows_end),
             // A hole shows that the reading went on behind the damage.
@@ -123,11 +125,16 @@ pub(super) fn check(
         return None;
     }
     let all: Vec<_> = nodes.iter().zip(views).map(|(node, view)| Holding::of(node, view)).collect();
-    proven_loss(&all, cluster, verdict).or_else(|| possible_loss(&all, cluster, verdict))
+    let proven = proven_loss(&all, cluster, verdict);
+    if proven.is_some() && cluster.membership.is_some() {
+        return proven;
+    }
+    let possible = possible_loss(&all, cluster, verdict);
+    possible.into_iter().chain(proven).max_by_key(|finding| finding.severity)
 }
 
 /// The caution for entries that a majority lacks, where no file says whether they were committed. A leader
-/// that outlives its followers leaves the same, so it is a warning only with the proof of an old copy.
+/// that outlives its followers leaves the same, so it is a warning only with evidence of an old copy.
 fn possible_loss(
     all: &[Holding<'_>],
     cluster: &Cluster,
@@ -136,9 +143,7 @@ fn possible_loss(
     let sound = all.iter().filter(|it| it.can_keep() && it.view.differs_from.is_none());
     let keeper = sound.min_by_key(|it| (Reverse(it.recency), it.needs_mending))?;
     let last = keeper.end?;
-    let is_end =
-        |end: &LogIndex| cluster.is_majority(|at| all.get(at).is_some_and(|it| it.ends_by(*end)));
-    let end = all.iter().filter_map(|it| it.end).filter(is_end).min()?;
+    let end = end_of_majority(all, cluster, |_| true)?;
     let (entries, before) = (IndexRange::new(end.next()?, last)?, last.previous()?);
     let behind: Vec<_> = all.iter().filter(|it| it.view.votes && it.ends_by(before)).collect();
     let (path, names) = (&keeper.view.path, paths(&behind));
@@ -150,7 +155,9 @@ fn possible_loss(
     }
     let lacked =
         format!("{path} has {}, which a majority of the voters do not have", entries.words());
-    let finding = if has_old_copy {
+    let stopped_end = end_of_majority(all, cluster, |holding| !holding.is_live);
+    let tail = stopped_end.and_then(|end| IndexRange::new(end.next()?, last));
+    let finding = if has_old_copy || tail.is_some() && has_forgetful_leader(keeper, all, cluster) {
         let old = match outdated.as_slice() {
             [only] => only.view.path.clone(),
             _ => format!("at least one of {names}"),
@@ -161,14 +168,73 @@ fn possible_loss(
         );
         let remedy = order_of_starts(keeper, all, verdict).unwrap_or_else(|| recover_from(path));
         Finding::note(Rule::UNCHECKED, found).as_severity(Severity::Warning).with_remedy(remedy)
-    } else {
+    } else if let Some(tail) = tail {
+        let server = keeper.node.content.server;
+        let saves_before_reply = server.is_some_and(|server| server.entries.saves_before_reply);
+        let store = keeper.node.source.store().map(|source| source.store);
+        let has_state =
+            saves_before_reply && keeper.view.snapshot.is_some() && !keeper.needs_mending;
+        if has_state && candidacies(keeper, all, cluster) == [Some(true)] {
+            // The leader has not applied these entries, so it has not acknowledged them.
+            return None;
+        }
+        let (severity, cause) = if !has_state && tail::is_long(store, &verdict.group, tail) {
+            (Severity::Warning, "which is more than a stop usually leaves")
+        } else {
+            (Severity::Info, "as is normal after a stop")
+        };
         let found = format!(
-            "{lacked}, and no file records what was committed: if one of {names} is an old copy, \
-             acknowledged writes are lost when these nodes run without {path}"
+            "{lacked}, {cause}: if one of {names} is an old copy, acknowledged writes are lost when \
+             these nodes run without {path}"
         );
-        Finding::note(Rule::UNCHECKED, found).with_remedy(order_of_starts(keeper, all, verdict))
+        Finding::note(Rule::UNCHECKED, found)
+            .as_severity(severity)
+            .with_remedy(order_of_starts(keeper, all, verdict))
+    } else {
+        note_on_live_copies(&lacked, &names, path)
     };
     Some(finding.at_index(entries.first()).in_group(&verdict.group))
+}
+
+/// The lowest index by which the logs of a majority end, among the nodes that `counts` selects.
+fn end_of_majority(
+    all: &[Holding<'_>],
+    cluster: &Cluster,
+    counts: fn(&Holding<'_>) -> bool,
+) -> Option<LogIndex> {
+    let is_end = |end: &LogIndex| {
+        cluster.is_majority(|at| all.get(at).is_some_and(|node| counts(node) && node.ends_by(*end)))
+    };
+    all.iter().filter_map(|node| node.end).filter(is_end).min()
+}
+
+fn note_on_live_copies(lacked: &str, behind: &str, keeper: &str) -> Finding {
+    let found = format!(
+        "{lacked}, as is normal for copies of running servers: if you restore them, do not let \
+         {behind} run without {keeper}"
+    );
+    Finding::note(Rule::UNCHECKED, found)
+}
+
+/// For each node that may have the last entry of `keeper`, whether it was a candidate in that entry's term.
+fn candidacies(keeper: &Holding<'_>, all: &[Holding<'_>], cluster: &Cluster) -> Vec<Option<bool>> {
+    let may_have_entry = |node: &Holding<'_>| {
+        node.is_live || node.may_be_cut || node.end.is_none() || node.recency >= keeper.recency
+    };
+    let holders = all.iter().enumerate().filter(|(_, node)| may_have_entry(node));
+    holders.map(|(at, _)| cluster.was_candidate_in(at, keeper.view.last_term?)).collect()
+}
+
+/// Whether only followers have the last entry of `keeper`, although every voter was given. A leader of
+/// hashicorp/raft stores an entry before it sends it, so the leader's files must then be an old copy.
+fn has_forgetful_leader(keeper: &Holding<'_>, all: &[Holding<'_>], cluster: &Cluster) -> bool {
+    // A leader that has just removed itself is no longer among the voters.
+    let has_settled_members =
+        cluster.membership.as_ref().is_some_and(|members| Some(members.since.index) < keeper.end);
+    is_hashicorp_format(keeper.node.source.traits().format)
+        && has_settled_members
+        && cluster.voter_count() == Some(cluster.given_voter_count())
+        && candidacies(keeper, all, cluster).iter().all(|candidacy| *candidacy == Some(false))
 }
 
 /// Whether a majority shows no part in electing the leader that wrote the last entry of `keeper`. One of
@@ -199,35 +265,33 @@ fn proven_loss(
     let witness =
         all.iter().min_by_key(|it| Reverse((it.committed, it.view.votes, !it.needs_mending)))?;
     let committed = witness.committed?;
-    let end_of_majority = |counts: fn(&Holding<'_>) -> bool| {
-        let is_end = |end: &LogIndex| {
-            cluster.is_majority(|at| all.get(at).is_some_and(|it| counts(it) && it.ends_by(*end)))
-        };
-        all.iter().filter_map(|it| it.end).filter(|end| *end < committed).filter(is_end).min()
+    let short_end = |counts: fn(&Holding<'_>) -> bool| {
+        end_of_majority(all, cluster, counts).filter(|end| *end < committed)
     };
     // A running server may have received the entries just after it was copied.
-    let proven_end = end_of_majority(|it| !it.is_live && !it.may_be_cut);
-    let readable_end = end_of_majority(|it| !it.is_live);
-    let end = proven_end.or(readable_end).or_else(|| end_of_majority(|_| true))?;
+    let proven_end = short_end(|it| !it.is_live && !it.may_be_cut);
+    let readable_end = short_end(|it| !it.is_live);
+    let end = proven_end.or(readable_end).or_else(|| short_end(|_| true))?;
     let (lost, before) = (IndexRange::new(end.next()?, committed)?, committed.previous()?);
     let behind: Vec<_> = all.iter().filter(|it| it.view.votes && it.ends_by(before)).collect();
     // The node that knows of the commit may have no vote, while a voter has the entries too.
     let has_all = |it: &&Holding<'_>| it.view.why_not.is_none() && it.end >= Some(committed);
     let keeper = all.iter().filter(has_all).min_by_key(|it| Reverse(it.recency)).unwrap_or(witness);
     let (path, entries, names) = (&keeper.view.path, lost.words(), paths(&behind));
-    let finding = if proven_end.is_some() {
+    let finding = if proven_end.is_some() && cluster.membership.is_none() {
+        let found = format!(
+            "{path} has the committed {entries}, which most of these nodes lack. That is normal if you \
+             gave learners or only some voters, but otherwise acknowledged writes are lost when {names} \
+             run without {path}"
+        );
+        Finding::note(Rule::UNCHECKED, found).with_remedy(order_of_starts(keeper, all, verdict))
+    } else if proven_end.is_some() {
         verdict.majority_through = verdict.majority_through.min(Some(end));
         let found = format!(
             "{path} has the committed {entries}, but the logs of a majority of the voters end earlier, so \
              {names} must not run without {path}: they would elect a leader and lose acknowledged writes"
         );
-        let mut finding = Finding::note(Rule::LOST_COMMIT, found);
-        if cluster.membership.is_none() {
-            finding = finding.with_detail(
-                "No log lists the voters, so this assumes that you gave all voters and no learner",
-            );
-        }
-        finding.with_remedy(
+        Finding::note(Rule::LOST_COMMIT, found).with_remedy(
             order_of_starts(keeper, all, verdict).unwrap_or_else(|| recover_from(path)),
         )
     } else if readable_end.is_some() {
@@ -237,11 +301,8 @@ fn proven_loss(
         );
         Finding::note(Rule::UNCHECKED, found).with_remedy(order_of_starts(keeper, all, verdict))
     } else {
-        let found = format!(
-            "{path} has committed {entries}, which most voters do not have, as is normal for \
-             copies of running servers: if you restore them, do not let {names} run without {path}"
-        );
-        Finding::note(Rule::UNCHECKED, found)
+        let lacked = format!("{path} has committed {entries}, which most voters do not have");
+        note_on_live_copies(&lacked, &names, path)
     };
     Some(finding.at_index(lost.first()).in_group(&verdict.group))
 }

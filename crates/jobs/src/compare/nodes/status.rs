@@ -9,7 +9,7 @@ use crate::compare::nodes::{
 };
 use crate::compare::recover::{Refusal, lone_copy, renamed_voter};
 use crate::model::remedy::{Advice, Remedy};
-use crate::model::{Finding, Rule};
+use crate::model::{Finding, Rule, Severity};
 
 /// The verdict on a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
@@ -45,7 +45,7 @@ pub enum Concern<'c> {
     NodesLeftOut,
     TooFewVoters,
     DoubtfulNodes,
-    /// A majority lacks entries of which no file says whether they were committed.
+    /// A majority lacks entries that an old copy among them may have acknowledged.
     PossibleLoss,
 }
 
@@ -69,18 +69,23 @@ impl Comparison {
         if findings.with_code(Rule::STATES_DIFFER) > 0 {
             return Some(Concern::DifferentData);
         }
-        let are_all_compared = self.outcome.cluster.nodes.iter().all(|it| it.left_out.is_none());
+        let are_all_compared = !self.outcome.cluster.nodes.iter().any(|node| self.is_missed(node));
+        let is_possible_loss = |finding: &Finding| {
+            finding.code == Rule::UNCHECKED
+                && finding.severity == Severity::Warning
+                && finding.advice.is_some()
+        };
         match self.standing() {
             Standing::Damaged => Some(Concern::Damage),
             Standing::Partial => Some(Concern::NodesLeftOut),
             Standing::Doubtful if self.lacks_majority() && are_all_compared => {
                 Some(Concern::TooFewVoters)
             }
-            Standing::Doubtful => Some(Concern::DoubtfulNodes),
-            Standing::Sound => {
-                let is_caution = |it: &Finding| it.advice.is_some() && it.code == Rule::UNCHECKED;
-                findings.iter().any(is_caution).then_some(Concern::PossibleLoss)
+            Standing::Doubtful if findings.iter().any(is_possible_loss) => {
+                Some(Concern::PossibleLoss)
             }
+            Standing::Doubtful => Some(Concern::DoubtfulNodes),
+            Standing::Sound => None,
         }
     }
 

@@ -19,6 +19,9 @@ pub enum Compared<'s> {
     /// A copy of its store that was made while its server ran.
     #[doc(hidden)]
     Live(Input<'s>),
+    /// The store in a backup.
+    #[doc(hidden)]
+    Backup { source: Input<'s>, is_live: bool },
 }
 
 /// A node that can be read.
@@ -41,11 +44,17 @@ pub(crate) struct Entrant<'s> {
     pub is_clone: bool,
     /// Whether its server may have gone on after it was read.
     pub is_live: bool,
+    pub is_backup: bool,
 }
 
 impl<'s> Compared<'s> {
     pub(super) fn is_live(self) -> bool {
-        matches!(self, Compared::Live(_) | Compared::Summary(Summary { is_live: true, .. }))
+        matches!(
+            self,
+            Compared::Live(_)
+                | Compared::Backup { is_live: true, .. }
+                | Compared::Summary(Summary { is_live: true, .. })
+        )
     }
 
     pub(crate) fn open_log(self) -> Option<Input<'s>> {
@@ -54,7 +63,9 @@ impl<'s> Compared<'s> {
 
     pub(super) fn origin(self) -> Result<Origin<'s>, &'s str> {
         match self {
-            Compared::Store(source) | Compared::Live(source) => Ok(Origin::Store(source)),
+            Compared::Store(source) | Compared::Live(source) | Compared::Backup { source, .. } => {
+                Ok(Origin::Store(source))
+            }
             Compared::Summary(summary) => match &summary.read {
                 Ok(read) => Ok(Origin::Summary(&summary.host, read)),
                 Err(why) => Err(why),

@@ -75,7 +75,11 @@ pub(super) fn judge(
     let voter_ends =
         voters.filter_map(|(_, lane)| lane.last.map(|id| id.index).max(lane.covered_through));
     if let Some(next) = voter_ends.max().and_then(LogIndex::next) {
-        for view in views.iter_mut().filter(|view| !view.votes && view.differs_from.is_none()) {
+        for (at, view) in views.iter_mut().enumerate() {
+            // A node that may be a voter may have helped to commit its entries.
+            if view.votes || cluster.is_doubtful(at) || view.differs_from.is_some() {
+                continue;
+            }
             view.alone = view.last_index.and_then(|last| IndexRange::new(next, last));
         }
     }
