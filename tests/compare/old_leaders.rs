@@ -165,7 +165,18 @@ fn without_ids_the_steps_name_the_member_in_the_vote() {
 fn purged_logs_that_may_be_learners_get_a_note_with_the_start_order() {
     let case = restored("leader-oldest");
     rename(&case, ["m3", "m2", "m1"]);
-    case.says("compare m1 m2 m3", 0, &["R128", "start only m1 and m2"]);
+    case.says("compare m1 m2 m3", 0, &["R128", "start only m1,", "must not be member 1"]);
+}
+
+#[test]
+fn misleading_names_do_not_start_the_old_leader() {
+    let case = restored("leader-middle");
+    rename(&case, ["host2", "host3", "host1"]);
+    let first = "host1, together with 1 of the other voters, which must not be member 1";
+    assert_starts_with(&case, "compare host1 host2 host3", first);
+    let case = restored("leader-middle");
+    rename(&case, ["host2", "host1", "host3"]);
+    case.says("compare host1 host2 host3", 1, &["which node is member 1"]);
 }
 
 #[test]

@@ -81,6 +81,12 @@ impl Group {
             };
             suspect.is_leader.is_none() || !(0..nodes.len()).any(is_newer_copy)
         });
+        // Hosts may be numbered otherwise than members, so a name alone must not clear every node that lags.
+        if suspects.iter().all(|suspect| suspect.is_leader != Some(true)) {
+            for suspect in &mut suspects {
+                suspect.is_leader = None;
+            }
+        }
         Some(Group {
             id,
             cluster,

@@ -45,6 +45,13 @@ pub(super) fn start_order(nodes: &[ComparedNode<'_>], groups: &[Group]) -> Optio
     if groups.iter().any(|group| group.has_lost_commits) {
         steps = steps.say("before any node starts, make sure that you have a backup of each");
     }
+    let mut suspects = groups.iter().flat_map(|group| &group.suspects);
+    if suspects.any(|suspect| suspect.is_leader == Some(false)) {
+        steps = steps.say(&format!(
+            "check in the application's configuration which node is {leader}: if the names do not \
+             show the ids, name each directory after its id, and compare again"
+        ));
+    }
     let steps = if is_majority(first) {
         steps.say(&hold).say(&format!("start only {}", names(first))).say(wait)
     } else if is_one_member && second.len() < late.len() {
