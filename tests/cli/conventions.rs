@@ -247,7 +247,7 @@ fn a_backup_is_verified_from_standard_input() {
     };
     let (code, out, err) = verify_truncated_by(0);
     assert_eq!(code, 0, "{out}{err}");
-    assert!(out.starts_with("ok  -: complete backup"), "{out}");
+    assert!(out.starts_with("ok  -: backup of the log only"), "{out}");
     assert_eq!(verify_truncated_by(100).0, 1);
 }
 

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::change::{Changed, Node};
 use crate::store::journal::{Recorded, Status, resolved};
+use crate::store::servers::may_be_application;
 use crate::vfs::{FileKind, parent_of};
 
 /// In a node with more names, every path outside it counts as linked.
@@ -53,7 +54,12 @@ impl Node {
         let paths = Node::paths_changed_by(change);
         let has_moved_in =
             change.journal.is_conversion() && paths.iter().any(|path| path.starts_with(&top));
-        change.status == Status::Applied
+        // A link to a second disk is the usual layout of a server, so a warning must do there.
+        let is_application = self
+            .description()
+            .is_some_and(|found| may_be_application(found.format, found.server()));
+        is_application
+            && change.status == Status::Applied
             && (change.journal.loses_entries || has_moved_in)
             && !self.behind_links(&paths).is_empty()
     }
