@@ -40,6 +40,9 @@ for line in "$STOP" "$START"; do command -v "${line%% *}" > /dev/null || refuse 
 # While the application runs (exit 11), raftlog can check only the settings.
 code=0; plan=$(convert --dry-run 2>&1) || code=$?
 case $code in 0 | 11) ;; *) printf '%s\n' "$plan" >&2; refuse "$code" "$flags" ;; esac
+live=; [ "$code" -eq 0 ] || live=yes
+code=0; plan=$(on_redb backup --dry-run ${live:+--live} "$DATA" "$archive" 2>&1) || code=$?
+if [ "$code" -eq 12 ]; then printf '%s\n' "$plan" >&2; refuse 12 "The backup would fail."; fi
 
 $STOP
 convert --dry-run --quiet || refuse $? "$flags"

@@ -412,6 +412,14 @@ fn make_backup(
     Ok((done.result, done.description, findings))
 }
 
+/// A dry run that prints nothing.
+pub(super) fn rehearse(session: &Session, flags: &Backup) -> Result<()> {
+    let (path, dest) = flags.paths(session)?;
+    let arguments = Resolved { path: path.clone(), dest: dest.clone(), flags };
+    let mut unprinted = Answer::new(Sources::default());
+    plan_backup(&session.clone().with_live(flags.live), &arguments, &mut unprinted).map(drop)
+}
+
 fn plan_backup(
     session: &Session,
     arguments: &Resolved<'_>,

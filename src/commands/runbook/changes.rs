@@ -58,6 +58,7 @@ impl Member<'_> {
             line.extend(command_line!["--in-place", "--dry-run"]);
             line.extend(self.state.iter().flat_map(|it| command_line!["--other-tables-to", it]));
             self.migrate("planning", line)?;
+            self.rehearse_backup()?;
         }
         Ok(())
     }

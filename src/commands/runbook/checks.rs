@@ -5,6 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use crate::commands::runbook::parts::{Member, command_line};
+use crate::commands::{Command, backup};
 use crate::runbook::is_usual_place;
 use crate::store::journal::resolved;
 use crate::store::open::app_files::app_files_at;
@@ -39,11 +40,32 @@ impl Member<'_> {
             return Ok(());
         }
         self.check_log()?;
+        // The script runs no other part of `plan` for a running server.
+        if steps().any(|step| step == "plan") && self.log_in_use()?.is_some() {
+            self.rehearse_backup()?;
+        }
         // Later steps find the node as the first of these has left it.
         match steps().find(|step| FORWARD_STEPS.contains(step) || BACKWARD_STEPS.contains(step)) {
             Some(step) if FORWARD_STEPS.contains(&step) => self.check_free_state(),
             Some(_) => self.check_state_for_rollback(),
             None => Ok(()),
+        }
+    }
+
+    /// Fails if the backup step would fail, which comes only after the servers are stopped.
+    pub(super) fn rehearse_backup(&self) -> Result<()> {
+        let is_running = self.log_in_use()?.is_some();
+        // `BACKUPS` may not exist yet, and has its own checks.
+        let mut line = command_line!["backup", self.data, "-", "--dry-run"];
+        line.extend(is_running.then(|| "--live".into()));
+        let Command::Backup(flags) = self.parse(line)?.0.command else { return Ok(()) };
+        match backup::rehearse(self.session, &flags) {
+            // A live copy can fail for reasons that end when the server stops.
+            Err(failure) if !is_running || failure.kind == Kind::Refused => {
+                self.say("the backup would fail");
+                Err(failure)
+            }
+            Ok(()) | Err(_) => Ok(()),
         }
     }
 

@@ -246,7 +246,7 @@ impl<'a> Member<'a> {
     }
 
     /// The log that a server has open. This takes no lock.
-    fn log_in_use(&self) -> Result<Option<&Path>> {
+    pub fn log_in_use(&self) -> Result<Option<&Path>> {
         for log in [&self.log, &self.new_log] {
             let user = process_using_log(self.fs(), log);
             if user.map_err(self.session.io_failure("examine", log))?.is_some() {
