@@ -163,6 +163,7 @@ pub fn open_and_compare(
     if let Some(exit) = session.interruption.exit() {
         return Err(Failure::cancelled(Some(exit)));
     }
+    session.share_layout(&mut nodes)?;
     if let Some(failure) = session.unusable_summary(&mut nodes, without_summary) {
         return Err(failure);
     }

@@ -15,6 +15,7 @@ use crate::ui::flags::*;
 use crate::ui::location;
 use crate::ui::opening::source_at;
 use crate::ui::quote::group_flag;
+use crate::ui::reach::share_layout;
 use crate::ui::report::output::tell;
 use crate::ui::report::{Exit, Sources, difference, words};
 use crate::ui::session::{Answer, Session};
@@ -60,11 +61,12 @@ pub fn run(session: &Session, arguments: &Diff) -> Result<Exit> {
 fn diff(session: &Session, arguments: &Diff, answer: &mut Answer<Difference>) -> Result<()> {
     let options = session.reading_options(arguments.reading);
     let [mut source_a, mut source_b] = [&arguments.a, &arguments.b].map(|path| source_at(path));
-    let open = |path, source| session.open_source(path, &options, source).map(|(_, opened)| opened);
+    let open = |path, source| session.open_source(path, &options, source);
     let stores =
         open(&arguments.a, &mut source_a).and_then(|a| Ok((a, open(&arguments.b, &mut source_b)?)));
     answer.sources = Sources::Many(vec![source_a, source_b]);
-    let (mut a, mut b) = stores?;
+    let ((reached_a, mut a), (reached_b, mut b)) = stores?;
+    share_layout(vec![(&reached_a, &mut a), (&reached_b, &mut b)], &options)?;
     session.refuse_set_aside(&a)?;
     session.refuse_set_aside(&b)?;
     // A copy in another format has no entries before the snapshot, and is no different for that.

@@ -22,6 +22,7 @@ use crate::inspect::{
 use crate::model::{EntryKind, Findings, IndexRange, LogIndex, Place, Selection};
 use crate::node::Evidence;
 use crate::store::open::kept_log;
+use crate::store::redb::has_known_terms;
 use crate::store::{Located, OpenOptions, OpenStore};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
@@ -353,7 +354,9 @@ fn show_overview(
     answer.next.extend(layout_file::suggestion(opened.store.as_ref(), &context));
     answer.next.explain(&findings);
     answer.sources = Sources::One(source);
-    answer.result = Some(Inspected { overview, contents, state, changes, imported_stores });
+    let unknown = overview::NotRead::of(opened.store.as_ref()).unknown;
+    answer.result =
+        Some(Inspected { overview, unknown, contents, state, changes, imported_stores });
     answer.findings = findings;
     Ok(())
 }
@@ -469,7 +472,9 @@ pub(super) fn stream(
     }
     let mut stream = Stream::new(output_of(session), form, items, has_group_names, session.out);
     stream.highlight(&options.filter);
-    if !arguments.records {
+    if !has_known_terms(opened.store.as_ref()) {
+        stream.mark_terms_as_unknown();
+    } else if !arguments.records {
         show_requests(
             session,
             arguments,

@@ -477,7 +477,7 @@ fn report(
     failure: Option<&Failure>,
     answer: &mut Answer<Migrated>,
 ) {
-    let Listed { outcome, unconfirmed, rollback_gaps, .. } = listed;
+    let Listed { outcome, unconfirmed, rollback_gaps, vote_warning, .. } = listed;
     let Outcome { mut migration, findings } = outcome;
     if let (Format::RaftFastlog, Some(level)) = (arguments.format(), arguments.durability) {
         migration.plan.notes.push(format!(
@@ -488,14 +488,22 @@ fn report(
     let mut shown = migration.clone();
     shown.plan.notes.extend(migration::rollback_notes(&rollback_gaps, session.out));
     migration.plan.notes.extend(rollback_gaps.iter().map(ToString::to_string));
+    migration.plan.notes.extend(vote_warning.map(str::to_owned));
     answer.is_plan = arguments.target_args.dry_run;
     answer.text = migration::unconfirmed_text(&unconfirmed, arguments.in_place, session.out);
     answer.text += &match failure.map(|failure| failure.kind.exit()) {
+        None if answer.is_plan && vote_warning.is_some() && shown.plan.losses.is_empty() => {
+            migration::plan_details(&shown.plan, session.out)
+                + &findings::brief(&findings, session.out)
+        }
         None => migration::done_text(&shown, &findings, session.elapsed_ms(), session.out),
         Some(_) if answer.is_plan => migration::plan_text(&shown.plan, &findings, session.out),
         Some(Exit::Findings) => findings::text(&findings, session.out),
         Some(_) => migration::losses_text(&migration.plan, session.err),
     };
+    if let Some(warning) = vote_warning {
+        session.warn(warning, answer);
+    }
     answer.exit =
         if request(session, arguments).has_warning(&findings) { Exit::Warnings } else { Exit::Ok };
     answer.result = Some(Migrated { migration, unconfirmed });

@@ -118,11 +118,15 @@ impl Session {
         if paths.is_empty() {
             return;
         }
-        let warning = changed::links_warning(paths);
+        self.warn(&changed::links_warning(paths), answer);
+    }
+
+    /// Prints a `warning` that does not change the exit code, even with `--quiet`.
+    pub fn warn<R>(&self, warning: &str, answer: &mut Answer<R>) {
         if self.flags.messages.quiet && !self.flags.output.is_json() {
             tell(&format!("warning: {warning}\n"));
         } else {
-            answer.text += &detail("warning", &warning);
+            answer.text += &detail("warning", warning);
         }
     }
 

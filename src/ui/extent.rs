@@ -3,6 +3,7 @@
 use crate::inspect::{EntryQuery, Filter, UtcTime};
 use crate::model::{Entry, GroupId, IndexRange, LogIndex, Selection};
 use crate::store::Store;
+use crate::store::redb::has_known_terms;
 use crate::ui::report::stream::shown_time;
 use crate::ui::report::words;
 
@@ -38,7 +39,9 @@ fn of_group(store: &dyn Store, group: &GroupId, query: &EntryQuery) -> String {
     };
     let end = IndexRange::single(bounds.last());
     let mut text = words::range(&bounds);
-    if query.term != Selection::ALL
+    if query.term != Selection::ALL && !has_known_terms(store) {
+        text += ", whose terms are unknown";
+    } else if query.term != Selection::ALL
         && let Some((first, last)) = read(bounds).next().zip(read(end).next())
     {
         text += &match first.term == last.term {

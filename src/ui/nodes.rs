@@ -18,7 +18,7 @@ use crate::ui::opening::{source_at, source_of};
 use crate::ui::pipe::is_piped;
 use crate::ui::plan::ClusterPlan;
 use crate::ui::quote::quoted_path;
-use crate::ui::reach::begins_as_archive;
+use crate::ui::reach::{Reached, begins_as_archive, share_layout};
 use crate::ui::report::{Source, archive, words};
 use crate::ui::session::Session;
 use crate::ui::step::Step;
@@ -37,6 +37,8 @@ pub struct Given {
     pub is_live_copy: bool,
     /// Whether its name or its first bytes show that it is meant to be a summary.
     is_summary: bool,
+    /// Where its log was opened.
+    reached: Option<Reached>,
 }
 
 pub enum Stored {
@@ -294,11 +296,21 @@ impl Session {
         Some(Failure::new(kind, message).hints([step_to_summarise(&name)]))
     }
 
+    /// Reads the redb logs among `nodes` with the layout that another node records.
+    pub fn share_layout(&self, nodes: &mut [Given]) -> Result<()> {
+        let logs = nodes.iter_mut().filter_map(|node| match (&node.reached, &mut node.read) {
+            (Some(reached), Ok(Stored::Opened(opened))) => Some((reached, &mut **opened)),
+            _ => None,
+        });
+        share_layout(logs.collect(), &self.open_options())
+    }
+
     /// Opens a node and describes it. From then on, this session sees the files in its backup.
     pub fn open_node(&mut self, name: &Path) -> (Given, Source) {
         let (mut source, mut home, node) =
             (source_at(name), None, name.to_string_lossy().into_owned());
         let mut is_live_copy = false;
+        let mut opened_at = None;
         let summary = self.read_summary(name);
         let is_summary = is_named_as_summary(name)
             || summary.as_ref().map_or_else(|failure| failure.kind != Kind::Io, Option::is_some);
@@ -345,9 +357,20 @@ impl Session {
             let opened = reached.open(name, &mut source, &options)?;
             self.refuse_outdated(&opened.description)?;
             self.print_evidence(&source);
+            opened_at = Some(reached);
             Ok(Stored::Opened(Box::new(opened)))
         });
-        (Given { name: name.to_owned(), read, home, is_live_copy, is_summary }, source)
+        (
+            Given {
+                name: name.to_owned(),
+                read,
+                home,
+                is_live_copy,
+                is_summary,
+                reached: opened_at,
+            },
+            source,
+        )
     }
 
     /// The summary at `path`. `None` if this is something else. An archive in a pipe is kept, so that

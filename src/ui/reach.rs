@@ -8,15 +8,17 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::backup::{self, Foreign, Origin, Provenance};
 use crate::live;
+use crate::migrate::layout_file::options_for_comparison;
 use crate::source::NamedSource;
 use crate::store::detect::Packing;
 use crate::store::open::recognise;
+use crate::store::redb::described::ConfirmedLayout;
 use crate::store::{Level, OpenOptions, OpenStore, unused_name};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::LiveArgs;
 use crate::ui::location;
-use crate::ui::opening::{is_stream, source_found, source_of};
+use crate::ui::opening::{is_stream, source_at, source_found, source_of};
 use crate::ui::pipe::is_piped;
 use crate::ui::quote::{new_path, quoted_path};
 use crate::ui::report::{Source, words};
@@ -240,6 +242,18 @@ impl Session {
     }
 }
 
+/// Opens those redb `logs` again that need the layout of another of them to be compared.
+pub fn share_layout(logs: Vec<(&Reached, &mut OpenStore)>, options: &OpenOptions) -> Result<()> {
+    let stores = Vec::from_iter(logs.iter().map(|(_, opened)| opened.store.as_ref()));
+    let needed = options_for_comparison(&stores, options);
+    for ((reached, opened), options) in logs.into_iter().zip(needed) {
+        if let Some(options) = options {
+            *opened = reached.open(&reached.path, &mut source_at(&reached.path), &options)?;
+        }
+    }
+    Ok(())
+}
+
 /// Whether `head` may be the beginning of an archive.
 pub fn begins_as_archive(head: &[u8]) -> bool {
     head.get(257..262) == Some(b"ustar") || backup::is_zip(head) || Packing::of(head).is_some()
@@ -264,6 +278,8 @@ impl Reached {
         source: &mut Source,
         options: &OpenOptions,
     ) -> Result<OpenStore> {
+        let layout = self.provenance.as_ref().and_then(|backup| backup.redb_layout.as_ref());
+        let options = &ConfirmedLayout::added_to(layout, options);
         let opened = self.session.open(&self.path, options);
         *source = match &opened {
             Ok(opened) => source_of(&opened.description),

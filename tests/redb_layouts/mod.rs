@@ -1,5 +1,6 @@
 //! Tests of redb logs whose layout raftlog does not know by name.
 
+mod confirmed;
 mod decoys;
 mod faults;
 mod field;

@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::api::{StoreError, io_error};
 use crate::target::CHANGES_FOLDER;
 use raftlog_model::Order;
+use raftlog_store_core::formats::redb::described::ConfirmedLayout;
 use raftlog_vfs::{Fs, OpenMode, parent_of, read_exact_at};
 
 pub use crate::io::paths::resolved;
@@ -199,6 +200,9 @@ pub struct Journal {
     /// See [`Journal::needs_leader`].
     #[serde(default)]
     pub needs_leader: Option<bool>,
+    /// The layout of the node's redb log, which the FastLog or the backup of this change has recorded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub redb_layout: Option<ConfirmedLayout>,
 }
 
 impl Journal {
@@ -320,6 +324,12 @@ pub fn concerning(fs: &dyn Fs, path: &Path) -> Result<Vec<Recorded>, StoreError>
         changes.extend(all.filter(|it| home == real || it.journal.watched.iter().any(overlaps)));
     }
     Ok(changes)
+}
+
+/// The newest layout that `changes` record, for a command that reads only the node's current log.
+pub(crate) fn layout_in(changes: &[Recorded]) -> Option<ConfirmedLayout> {
+    let newest = changes.iter().rev().find_map(|change| change.journal.redb_layout.clone());
+    newest.map(ConfirmedLayout::not_binding)
 }
 
 /// The number and the status in the name of a journal's file.

@@ -28,6 +28,9 @@ pub(super) fn add_hints(
         Kind::Refused if !unread.guesses.is_empty() => {
             failure.hints =
                 steps("compare the candidate layout with the application's source code");
+            if unread.absent_vote.is_some() && unread.guesses.len() == 1 {
+                failure.hints.push(Step::say("if the application keeps its term and vote in another file, add --allow-loss term"));
+            }
         }
         Kind::Refused if request.has_undecodable_entries(opened.into()) => {
             failure.hints = hints_for_undecodable(context, opened, request);

@@ -565,13 +565,17 @@ fn conflict_text(conflict: &Conflict, paint: Paint) -> String {
     let (a, b) = (&conflict.a, &conflict.b);
     let (path_a, path_b) =
         (words::escaped_except_backslashes(&a.path), words::escaped_except_backslashes(&b.path));
+    // No leader has term 0, so after entry 0 it stands for a term that was not read.
+    let [term_a, term_b] = [a.term, b.term].map(|term| {
+        if term.0 == 0 && conflict.index.0 > 0 { "unknown".to_owned() } else { term.to_string() }
+    });
     match conflict.kind {
         ConflictKind::Diverged => format!(
             "{} from index {index} on: term {} in {path_a}, term {} in {path_b}. Raft resolves \
              this when a leader is elected\n",
             paint.strong("the logs differ"),
-            a.term,
-            b.term
+            term_a,
+            term_b
         ),
         ConflictKind::Forked => format!(
             "{} at index {index}: term {} in {path_a}, term {} in {path_b}, and each side may have \
@@ -580,15 +584,15 @@ fn conflict_text(conflict: &Conflict, paint: Paint) -> String {
              Back up every node, do not run any two of them at the same time, and choose a side \
              before you move a data directory aside\n",
             paint.bad("two histories"),
-            a.term,
-            b.term
+            term_a,
+            term_b
         ),
         ConflictKind::Impossible if a.term != b.term => format!(
             "{} at index {index}: term {} in {path_a}, term {} in {path_b}. Raft did not cause this: \
              see the error\n",
             paint.bad("conflict"),
-            a.term,
-            b.term
+            term_a,
+            term_b
         ),
         ConflictKind::Impossible => format!(
             "{} at index {index}: {path_a} and {path_b} both have an entry of term {}, but their \

@@ -26,6 +26,8 @@ pub struct Inspected {
     pub overview: Overview,
     #[serde(flatten)]
     pub contents: Contents,
+    #[serde(flatten)]
+    pub(crate) unknown: super::overview::Unknown,
     /// A saved snapshot, a store file or a snapshot folder, which have no groups. With `--stats`, also
     /// the newest snapshot or the state file of a node.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -39,8 +39,10 @@ pub fn text(a: &str, b: &str, difference: &Difference, damage: &Findings, paint:
         .map(String::as_str)
         .partition(|field| *field == "snapshot");
     if !fields.is_empty() {
+        let is_unconfirmed = fields.contains(&"state:term");
+        let or_unknown = if is_unconfirmed { ", or needs --redb-layout for it" } else { "" };
         text.push_str(&format!(
-            "not compared, because at least one of the logs does not store it: {}\n",
+            "not compared, because at least one of the logs does not store it{or_unknown}: {}\n",
             fields_in_words(&fields)
         ));
     }
@@ -57,6 +59,7 @@ pub(super) fn fields_in_words(fields: &[&str]) -> String {
         "extensions" => "the extensions of each entry",
         "appended-at" => "the time of each entry",
         "state:commit" => "the commit index",
+        "state:term" => "the current term",
         "state:vote" => "the vote",
         other => other,
     });

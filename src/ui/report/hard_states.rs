@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use crate::inspect::GroupView;
 use crate::model::{Findings, GroupId, HardStateView, LogIndex};
-use crate::ui::report::overview::{NotRead, hard_state_with_grant};
+use crate::ui::report::overview::{NotRead, Unknown, hard_state_with_grant};
 use crate::ui::report::{Paint, words};
 
 pub(crate) struct HardStates {
@@ -32,6 +32,8 @@ pub(crate) struct HardStateLine {
     /// A field is null if the store does not record it, or if raftlog cannot read it.
     #[serde(flatten)]
     hard_state: HardStateView,
+    #[serde(flatten)]
+    unknown: Unknown,
     /// Whether a majority has granted the vote, which openraft calls `committed`. Null if the store does
     /// not record that, or if raftlog cannot read it.
     vote_granted: Option<bool>,
@@ -46,6 +48,7 @@ impl HardStates {
         self.groups.iter().map(|group| HardStateLine {
             group: group.group.clone(),
             hard_state: group.hard_state.clone(),
+            unknown: self.not_read.unknown,
             vote_granted: self.grants.get(&group.group).copied(),
             first_index: group.first_index,
             last_index: group.last_index,

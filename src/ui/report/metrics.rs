@@ -91,7 +91,7 @@ pub(crate) fn of_node(format: &str, node: &NodeState, sizes: &Sizes, now: u64) -
         ],
     ));
     for log in &node.logs {
-        let mut note = GroupNote::new(&log.group, &log.state, log.last.map(|last| last.term));
+        let mut note = GroupNote::new(&log.group, &log.state, log.last_term());
         note.last_index = note.last_index.or(log.state.covered_id().map(|id| id.index.0));
         all.extend(of_group(&note));
         all.extend(samples(

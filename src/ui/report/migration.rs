@@ -53,6 +53,11 @@ pub(crate) fn rollback_notes(gaps: &[RollbackGap], paint: Paint) -> Vec<String> 
 
 /// The plan of a dry run as text.
 pub fn plan_text(plan: &Plan, found: &Findings, paint: Paint) -> String {
+    plan_details(plan, paint) + &losses_text(plan, paint) + &findings::brief(found, paint)
+}
+
+/// The plan without its losses.
+pub(crate) fn plan_details(plan: &Plan, paint: Paint) -> String {
     let mut text = format!("{}   {} -> {}\n", paint.strong("plan"), plan.from, plan.to);
     let mut line = |label: &str, value: &str| text.push_str(&detail(label, value));
     match plan.groups.as_slice() {
@@ -80,7 +85,7 @@ pub fn plan_text(plan: &Plan, found: &Findings, paint: Paint) -> String {
         let title = Rule::parse(code).map(|rule| format!(": {}", rule.title()));
         line("accepts", &format!("{code}{}", title.unwrap_or_default()));
     }
-    text + &losses_text(plan, paint) + &findings::brief(found, paint)
+    text
 }
 
 /// The losses, one per line.

@@ -9,7 +9,7 @@ use crate::model::{EntryKind, Findings, LogState, Order, Server, VoteView};
 use crate::store::raft_engine::is_peer;
 use crate::store::redb::described::RecordedLayout;
 use crate::store::redb::other_tables::other_keys;
-use crate::store::redb::was_read_without_terms;
+use crate::store::redb::{has_known_terms, has_unknown_vote, was_read_without_terms};
 use crate::store::{Format, Store};
 use crate::ui::report::status::Status;
 use crate::ui::report::stream::shown_time;
@@ -33,9 +33,20 @@ pub enum View {
     Stats,
 }
 
+#[derive(Clone, Copy, Default, serde::Serialize, schemars::JsonSchema)]
+pub(crate) struct Unknown {
+    /// Present if the terms of the entries are unknown. Each is then null, or 0 where it cannot be null.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    entry_terms_unknown: bool,
+    /// Present if a null in the HardState means that the value is unknown, not that it is absent.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    hard_state_unknown: bool,
+}
+
 /// Which facts a store may hold although raftlog has not read them. These are not called absent.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct NotRead {
+    pub unknown: Unknown,
     vote: bool,
     /// Whether raftlog has a guess that the user can confirm.
     has_guess: bool,
@@ -52,6 +63,12 @@ impl NotRead {
             |it: &LogState| RecordedLayout::of(it).is_some() || was_read_without_terms(it);
         let (unread, records) = (store.unread(), state.as_ref().is_some_and(is_bytes));
         NotRead {
+            unknown: Unknown {
+                entry_terms_unknown: !has_known_terms(store),
+                hard_state_unknown: state
+                    .as_ref()
+                    .is_some_and(|state| has_unknown_vote(store, state)),
+            },
             vote: !unread.places_of_vote.is_empty(),
             has_guess: !unread.guesses.is_empty(),
             records,
@@ -100,7 +117,9 @@ pub(crate) fn text_with_gaps(
         (View::State, _) => {
             overview.groups.iter().map(|group| state_text(group, not_read, paint)).collect()
         }
-        (View::Stats, Some(stats)) => statistics(source, stats, &Contents::default(), paint),
+        (View::Stats, Some(stats)) => {
+            statistics(source, overview, stats, &Contents::default(), paint)
+        }
         (View::Stats, None) => String::new(),
     };
     with_findings(text, found, paint)
@@ -114,7 +133,8 @@ pub(crate) fn statistics_text(
     found: &Findings,
     paint: Paint,
 ) -> String {
-    let text = overview.stats.as_ref().map(|stats| statistics(source, stats, by_key, paint));
+    let text =
+        overview.stats.as_ref().map(|stats| statistics(source, overview, stats, by_key, paint));
     with_findings(text.unwrap_or_default(), found, paint)
 }
 
@@ -436,7 +456,13 @@ fn state_text(group: &GroupView, not_read: NotRead, paint: Paint) -> String {
 }
 
 /// The tables by key come before the histogram, because they are more often the answer.
-fn statistics(source: &Source, stats: &Stats, by_key: &Contents, paint: Paint) -> String {
+fn statistics(
+    source: &Source,
+    overview: &Overview,
+    stats: &Stats,
+    by_key: &Contents,
+    paint: Paint,
+) -> String {
     let sizes = stats.size_bytes;
     let sizes = [sizes.total, sizes.min, sizes.p50, sizes.p90, sizes.p99, sizes.max];
     let [total, min, p50, p90, p99, max] = sizes.map(words::size);
@@ -458,7 +484,7 @@ fn statistics(source: &Source, stats: &Stats, by_key: &Contents, paint: Paint) -
         request_table(stats, paint) + &downgrade_note(source, stats) + &upgrade_note(by_key),
         contents::text(by_key, paint),
         histogram(&stats.size_histogram, paint),
-        term_table(stats, paint),
+        term_table(overview, stats, paint),
     ];
     parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("\n")
 }
@@ -552,13 +578,18 @@ fn histogram(buckets: &[SizeBucket], paint: Paint) -> String {
     format!("{}\n{rows}", paint.faint("entries by payload size"))
 }
 
-fn term_table(stats: &Stats, paint: Paint) -> String {
+fn term_table(overview: &Overview, stats: &Stats, paint: Paint) -> String {
     let largest = stats.by_term.iter().map(|term| term.entries).max().unwrap_or(0);
     let mut grid = Grid::new(&["group", ">term", "indexes", ">entries", ""]);
     for term in &stats.by_term {
+        let is_unknown = term.term.0 == 0
+            && overview
+                .groups
+                .iter()
+                .any(|view| view.group == term.group && view.last_term.is_none());
         grid.row([
             words::group(&term.group),
-            term.term.to_string(),
+            if is_unknown { "?".to_owned() } else { term.term.to_string() },
             words::index_span(Some(term.first_index), Some(term.last_index)),
             words::grouped(term.entries),
             bar(term.entries, largest, BAR_COLUMNS / 2),

@@ -30,7 +30,7 @@ pub const NAMES: [&str; 14] = [
 enum Inspect {
     Overview(Box<AdvisedEnvelope<super::contents::Inspected>>),
     Source(SourceLine),
-    Entry(Box<super::stream::EntryWithRequest>),
+    Entry(Box<super::stream::MarkedEntry<super::stream::EntryWithRequest>>),
     Record(Box<inspect::RecordLine>),
     Snapshot(Box<inspect::SnapshotLine>),
     Finding(Box<Advised<ShownLine>>),
@@ -44,7 +44,7 @@ enum Inspect {
 enum Dump {
     Source(SourceLine),
     HardState(super::hard_states::HardStateLine),
-    Entry(Box<super::stream::EntryWithRequest>),
+    Entry(Box<super::stream::MarkedEntry<super::stream::EntryWithRequest>>),
     Snapshot(Box<inspect::SnapshotLine>),
     Finding(Box<Advised<ShownLine>>),
     Summary(SummaryLine),

@@ -54,6 +54,8 @@ pub struct Stream {
     writer: Writer,
     shown_count: u64,
     found: Findings,
+    /// Whether the terms of the entries are known.
+    has_terms: bool,
 }
 
 enum Writer {
@@ -78,6 +80,17 @@ pub(crate) struct EntryWithRequest {
     /// The same keys as a list.
     #[schemars(default)]
     keys: Vec<String>,
+}
+
+/// An entry as a line of the stream.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "{T}")]
+pub(crate) struct MarkedEntry<T> {
+    #[serde(flatten)]
+    entry: T,
+    /// Present if raftlog has not read the entry's term. `term` is then 0, and means nothing.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    term_unknown: bool,
 }
 
 impl EntryWithRequest {
@@ -170,7 +183,12 @@ impl Stream {
                 Writer::Csv { names: csv_names(items), writer, requests: None }
             }
         };
-        Stream { output, writer, shown_count: 0, found: Findings::default() }
+        Stream { output, writer, shown_count: 0, found: Findings::default(), has_terms: true }
+    }
+
+    /// For a log whose terms are unknown.
+    pub(crate) fn mark_terms_as_unknown(&mut self) {
+        self.has_terms = false;
     }
 
     /// Highlights the search terms of `filter`, if colour is enabled.
@@ -296,6 +314,14 @@ impl Stream {
             EntryItem::Finding(fault) => return self.finding(&(*fault).clone().into()),
             EntryItem::Entry(entry) => *entry,
         };
+        if !self.has_terms && !matches!(self.writer, Writer::History(..)) {
+            return self.item(&MarkedEntry { entry, term_unknown: true }, |_, text| {
+                let mut cells = entry_cells(entry, text, store);
+                let term_column = usize::from(text.with_group) + 1;
+                cells[term_column] = "?".to_owned();
+                cells
+            });
+        }
         let (requests, has_hex) = match &mut self.writer {
             Writer::History(history, _) => {
                 self.shown_count += 1;
@@ -676,6 +702,7 @@ fn csv_fields(item: &impl Serialize, names: &[&str]) -> Vec<String> {
     let json = serde_json::to_value(item).unwrap_or_default();
     let field = |name: &&str| match json.get(name).or_else(|| json["place"].get(name)) {
         None | Some(Value::Null) => String::new(),
+        Some(_) if *name == "term" && json["term_unknown"] == true => String::new(),
         // Base64 must stay decodable, and without brackets a formula can call nothing.
         Some(Value::String(text)) if name.ends_with("_b64") => text.clone(),
         Some(Value::String(text)) => as_plain_text(text),

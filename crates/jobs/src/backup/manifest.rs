@@ -10,6 +10,7 @@ use crate::model::{
     StoredFinding, Term, Vote,
 };
 use crate::store::Level;
+use crate::store::redb::described::ConfirmedLayout;
 
 /// The newest manifest version that this raftlog reads. It also versions the archive layout.
 pub const MANIFEST_VERSION: u32 = 2;
@@ -108,6 +109,9 @@ pub(super) struct Additions {
     /// Only for the node of an application.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scope: Option<crate::backup::Scope>,
+    /// The layout of the node's redb log, if it has one that is proven or confirmed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub redb_layout: Option<ConfirmedLayout>,
 }
 
 /// The manifest's record for a symbolic link.

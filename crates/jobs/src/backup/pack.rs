@@ -187,6 +187,7 @@ impl Request {
             wal_dir: provenance.wal_dir.clone(),
             links: special.links.iter().map(Link::line).collect(),
             scope: provenance.scope.clone(),
+            redb_layout: provenance.redb_layout.clone(),
         };
         Ok((manifest, additions))
     }
@@ -207,6 +208,7 @@ impl Request {
         let mut provenance = Provenance::at(self.selection.host.clone().map(origin));
         provenance.wal_dir = self.selection.wal_dir.as_ref().map(|dir| dir.display().to_string());
         provenance.scope.clone_from(&source.scope);
+        provenance.redb_layout.clone_from(&source.redb_layout);
         provenance.excluded = self.selection.patterns();
         let description = &source.description;
         provenance.member = description.ownership.as_ref().and_then(|layout| layout.node.clone());

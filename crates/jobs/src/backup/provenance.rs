@@ -10,6 +10,7 @@ use crate::backup::check::file_input;
 use crate::backup::manifest::{Additions, MANIFEST_BYTES_MAX, MANIFEST_NAME, Manifest, Origin};
 use crate::backup::read::Halt;
 use crate::backup::{Error, Scope, codec};
+use crate::store::redb::described::ConfirmedLayout;
 use crate::vfs::Fs;
 
 /// Which node a backup is from.
@@ -33,6 +34,10 @@ pub struct Provenance {
     /// The patterns of `--exclude`.
     #[serde(skip)]
     pub(super) excluded: Vec<String>,
+    /// The layout of the node's redb log.
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub redb_layout: Option<ConfirmedLayout>,
 }
 
 impl Provenance {
@@ -43,6 +48,7 @@ impl Provenance {
             member_by_name_only: additions.member_by_name_only,
             wal_dir: additions.wal_dir.clone(),
             scope: additions.scope.clone().or_else(|| Scope::inferred(manifest)),
+            redb_layout: additions.redb_layout.clone(),
             excluded: additions.excluded.clone(),
             ..Provenance::at(additions.origin.clone())
         }

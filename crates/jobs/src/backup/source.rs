@@ -11,6 +11,7 @@ use crate::backup::special_files::{OnDisk, SpecialFiles};
 use crate::backup::state::{excluded_fault, is_trimmed, left_out_fault, left_out_of_application};
 use crate::backup::{Error, Examiner, Scope, io_error};
 use crate::event::{Observer, Unobserved};
+use crate::migrate::layout_file::confirmed_in;
 use crate::model::Remedy;
 use crate::model::remedy::Wording;
 use crate::model::{Finding, Findings, GroupId, IndexRange, Place, Rule, Severity, Term};
@@ -20,6 +21,8 @@ use crate::state_store;
 use crate::store::node_files::NodeFiles;
 use crate::store::open::{Opener, lock_shared, recognise};
 use crate::store::place_of;
+use crate::store::redb::described::ConfirmedLayout;
+use crate::store::redb::has_known_terms;
 use crate::store::servers::{self, Advisor};
 use crate::store::{
     Format, Found, Level, OpenError, OpenOptions, OpenStore, Recognised, Store, StoreError,
@@ -56,6 +59,8 @@ pub(super) struct LockedSource {
     pub excluded: Vec<PathBuf>,
     /// What is packed of an application's node.
     pub scope: Option<Scope>,
+    /// The layout with which the first log was read, or which it records.
+    pub redb_layout: Option<ConfirmedLayout>,
     /// Whether the files beside the logs are left unchecked.
     is_alone: bool,
     wording: Wording,
@@ -200,7 +205,10 @@ pub(super) fn lock(
     }
     // As with damage, the archive is still made.
     findings.extend(left_out.clone().map(|fault| fault.as_severity(Severity::Warning)));
+    let redb_layout =
+        stores.iter().flatten().find_map(|opened| confirmed_in(opened.store.as_ref(), options));
     Ok(LockedSource {
+        redb_layout,
         description,
         list,
         special: SpecialFiles::default(),
@@ -400,12 +408,13 @@ impl LockedSource {
     pub fn groups(&self) -> Result<Vec<GroupNote>, Error> {
         let Some(Ok(opened)) = self.stores.first() else { return Ok(Vec::new()) };
         let store = opened.store.as_ref();
+        let has_terms = has_known_terms(store);
         let mut notes = Vec::new();
         for group in unless_damaged(store.groups())?.unwrap_or_default() {
             let Some(state) = unless_damaged(store.state(&group))? else { continue };
             let term = match state.bounds {
-                Some(bounds) => last_term(store, &group, bounds)?,
-                None => None,
+                Some(bounds) if has_terms => last_term(store, &group, bounds)?,
+                _ => None,
             };
             notes.push(GroupNote::new(&group, &state, term));
         }

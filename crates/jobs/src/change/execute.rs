@@ -126,6 +126,7 @@ impl Lease<'_> {
                 .then(|| change.ends.clone()),
             needs_leader: Some(change.needs_leader),
             position: change.position.clone(),
+            redb_layout: change.redb_layout.clone(),
             untouched: Some(untouched.cloned().map(JournalPath).collect()),
             ..Journal::default()
         };

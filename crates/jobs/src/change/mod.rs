@@ -35,6 +35,7 @@ use serde::Serialize;
 use crate::model::Order;
 use crate::model::change::{Action, Losses};
 use crate::store::journal::{GroupEnd, Recorded, Status};
+use crate::store::redb::described::ConfirmedLayout;
 
 pub use discard::{Discarded, Kept, kept_at, kept_bytes, may_be_needed};
 pub use error::Error;
@@ -84,6 +85,10 @@ pub struct Change {
     pub(crate) other_files: Vec<PathBuf>,
     /// See [`Change::later_files`].
     pub(crate) later_files: Vec<PathBuf>,
+    /// Whether a restore replaces a file besides the log.
+    pub(crate) replaces_other_file: bool,
+    /// See [`Journal::redb_layout`](crate::store::journal::Journal::redb_layout).
+    pub(crate) redb_layout: Option<ConfirmedLayout>,
 }
 
 /// Where the new files of a change come from. That decides how they are compared with the node.

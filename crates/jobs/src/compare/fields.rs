@@ -2,7 +2,7 @@
 //! operator ignores.
 
 use crate::compare::Error;
-use crate::model::{EntryFields, Field, StateDifference, StateFields};
+use crate::model::{EntryFields, Field, LogState, StateDifference, StateFields};
 use crate::store::{Profile, VoteForm};
 
 /// The fields that are compared.
@@ -10,6 +10,8 @@ use crate::store::{Profile, VoteForm};
 pub(super) struct ComparedFields {
     pub(super) entry: EntryFields,
     pub(super) state: StateFields,
+    /// Whether the terms of the entries are known in both stores.
+    pub(super) has_terms: bool,
     /// Ignored names that have no flag in `entry` or `state`: `presence`, `state` and
     /// `state:<key>`.
     ignored: Vec<String>,
@@ -31,6 +33,7 @@ impl ComparedFields {
         let mut fields = ComparedFields {
             entry: EntryFields::MEANING,
             state: StateFields::MEANING,
+            has_terms: true,
             ignored: Vec::new(),
             both_hold_any_key: a.holds.stable_keys && b.holds.stable_keys,
             not_comparable: Vec::new(),
@@ -53,6 +56,38 @@ impl ComparedFields {
         drop_unless(are_votes_comparable(a.vote, b.vote), "state:vote", &mut state.candidate);
         drop_unless(a.snapshot_marker && b.snapshot_marker, "snapshot", &mut state.snapshot);
         Ok(fields)
+    }
+
+    /// For a store whose entries have unknown terms.
+    pub(super) fn leave_out_terms(&mut self) {
+        self.has_terms = false;
+        self.entry.term = false;
+        self.add_not_comparable("term");
+    }
+
+    /// For two states of which one is not fully read: removes each value that either lacks. Their
+    /// records are still compared as bytes.
+    pub(super) fn leave_out_unknown(&mut self, a: &mut LogState, b: &mut LogState) {
+        self.keep_if_in_both("state:term", &mut a.hard.term, &mut b.hard.term);
+        self.keep_if_in_both("state:vote", &mut a.hard.vote, &mut b.hard.vote);
+        self.keep_if_in_both("state:commit", &mut a.hard.commit, &mut b.hard.commit);
+        if a.compacted != b.compacted {
+            self.keep_if_in_both("state:compacted", &mut a.compacted, &mut b.compacted);
+        }
+    }
+
+    fn keep_if_in_both<T>(&mut self, name: &'static str, a: &mut Option<T>, b: &mut Option<T>) {
+        if a.is_none() || b.is_none() {
+            *a = None;
+            *b = None;
+            self.add_not_comparable(name);
+        }
+    }
+
+    fn add_not_comparable(&mut self, name: &'static str) {
+        if !self.not_comparable.contains(&name) {
+            self.not_comparable.push(name);
+        }
     }
 
     fn ignore(&mut self, name: &str) -> Result<(), Error> {

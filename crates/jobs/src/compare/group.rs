@@ -58,7 +58,7 @@ impl<'s> Side<'s> {
     }
 
     /// The name of `group` in this store.
-    fn own_name<'g>(&self, group: &'g GroupId) -> &'g GroupId {
+    pub(super) fn own_name<'g>(&self, group: &'g GroupId) -> &'g GroupId {
         if self.ignores_group_name { &GroupId::Unnamed } else { group }
     }
 
@@ -188,8 +188,8 @@ impl Differ<'_> {
         self.first_difference = Some(FirstDifference {
             group: counts.group.clone(),
             index: Some(index),
-            a: a.and_then(|entry| field_text(entry, &field)),
-            b: b.and_then(|entry| field_text(entry, &field)),
+            a: a.and_then(|entry| field_text(entry, &field, self.fields.has_terms)),
+            b: b.and_then(|entry| field_text(entry, &field, self.fields.has_terms)),
             field: field.to_string(),
         });
     }
@@ -226,7 +226,7 @@ impl Differ<'_> {
 }
 
 /// The value of a field, as it is printed. Binary data is printed as its size and digest.
-fn field_text(entry: &EntryRef<'_>, field: &Field) -> Option<String> {
+fn field_text(entry: &EntryRef<'_>, field: &Field, has_term: bool) -> Option<String> {
     let digest = |bytes: &[u8]| {
         let digest = Sha::of(&[bytes]);
         format!("{} bytes, sha256 {digest}", bytes.len())
@@ -246,6 +246,7 @@ fn field_text(entry: &EntryRef<'_>, field: &Field) -> Option<String> {
             AppendTime::Absent | AppendTime::Nil => None,
         },
         Field::Note => Some(digest(entry.note)),
+        Field::Presence if !has_term => Some(digest(entry.payload_bytes())),
         Field::Presence => Some(format!("term {}, {}", entry.term, digest(entry.payload_bytes()))),
         Field::State(_) | Field::Snapshot => None,
     }

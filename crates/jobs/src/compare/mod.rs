@@ -51,6 +51,7 @@ use crate::compare::group::{Differ, GroupState, Side};
 use crate::event::{EntryCount, Meter, Observer, Phase, Stopped};
 use crate::model::{Findings, GroupId, IndexRange, LogIndex, Order, Selection};
 use crate::store::embedded::WayBack;
+use crate::store::redb::{has_known_terms, has_unknown_vote};
 use crate::store::{Store, StoreError};
 
 /// What is compared.
@@ -185,10 +186,15 @@ pub fn diff(
     options: &Options,
     observer: &mut dyn Observer,
 ) -> Result<Outcome, Error> {
+    let stored = [a, b];
     let (way_back_a, way_back_b) = (WayBack::beside(a, b)?, WayBack::beside(b, a)?);
     let a = way_back_a.as_ref().map_or(a, |view| view);
     let b = way_back_b.as_ref().map_or(b, |view| view);
-    let fields = ComparedFields::new(a.profile(), b.profile(), &options.ignore)?;
+    let mut fields = ComparedFields::new(a.profile(), b.profile(), &options.ignore)?;
+    let has_terms = stored.into_iter().all(has_known_terms);
+    if !has_terms {
+        fields.leave_out_terms();
+    }
     let (mut side_a, mut side_b) = (Side::new(a), Side::new(b));
     let (mut present, groups_b) = (a.groups()?, b.groups()?);
     let has_one_each = present.len() == 1 && groups_b.len() == 1;
@@ -207,6 +213,17 @@ pub fn diff(
     let (is_in_one_only, mut left_out) = (state_machine::is_in_one_only(a, b), BTreeSet::new());
     for group in &groups {
         let mut states = (side_a.state(group)?, side_b.state(group)?);
+        if let (GroupState(Some(state_a)), GroupState(Some(state_b))) = &mut states {
+            if way_back_a.is_some() {
+                state_machine::restore_mark(stored[0], side_a.own_name(group), state_a, state_b)?;
+            }
+            if way_back_b.is_some() {
+                state_machine::restore_mark(stored[1], side_b.own_name(group), state_b, state_a)?;
+            }
+            if has_unknown_vote(stored[0], state_a) || has_unknown_vote(stored[1], state_b) {
+                fields.leave_out_unknown(state_a, state_b);
+            }
+        }
         state_machine::leave_out(&mut states, is_in_one_only, &mut left_out);
         let range = selected_range(options.index, [states.0.last_index(), states.1.last_index()]);
         let indexes = |state: &GroupState| range.map_or(0, |range| state.indexes_in(range));

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use crate::compare::group::GroupState;
-use crate::model::LogState;
+use crate::model::{GroupId, LogState};
 use crate::store::redb::other_tables::{Whereabouts, other_keys, whereabouts, without_other_keys};
-use crate::store::{Format, Store};
+use crate::store::{Format, Store, StoreError};
 
 /// Whether one store is a FastLog, and the other a redb file that also holds a state machine. Only
 /// the redb file then has current values for the keys of that state machine.
@@ -14,6 +14,25 @@ pub(super) fn is_in_one_only(a: &dyn Store, b: &dyn Store) -> bool {
         (log.format(), shared.format()) == (Format::FastLog, Format::Redb)
             && !shared.other_contents().is_empty()
     })
+}
+
+/// `state` is what a rollback of `fastlog` would write. It lacks the compaction mark if the application
+/// derives that from a key of its state machine, so the FastLog's own mark is compared with `other`.
+pub(super) fn restore_mark(
+    fastlog: &dyn Store,
+    group: &GroupId,
+    state: &mut LogState,
+    other: &LogState,
+) -> Result<(), StoreError> {
+    if state.compacted.is_none() && other.compacted.is_some() {
+        match fastlog.state(group) {
+            Ok(own) => state.compacted = own.compacted,
+            // The first read has reported the damage.
+            Err(StoreError::Fault(_)) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(())
 }
 
 /// Removes the keys of the state machine from both states, if it `is_in_one_only` or was split off

@@ -14,6 +14,8 @@ use crate::node::{Log, NodeState};
 use crate::store::journal::resolved;
 use crate::store::node_files::is_reserved;
 use crate::store::open::app_files::has_own_writes;
+use crate::store::redb::described::RecordedLayout;
+use crate::store::redb::has_unknown_vote;
 use crate::store::snapshots::mixed_up_path;
 use crate::store::{Format, StateMark, StoreError};
 use crate::verify::Report;
@@ -107,7 +109,19 @@ impl Forgone {
     ) -> Result<(), StoreError> {
         let findings = own.node.findings();
         self.is_node_damaged |= findings.errors() > 0;
-        self.is_uncertain |= findings.iter().any(|it| may_hide_end(own, it));
+        let unread = own.opened.store.unread();
+        // A guess hides no row, and the rows are compared as bytes.
+        let has_only_guesses = !unread.guesses.is_empty()
+            && unread.misfits.is_empty()
+            && unread.places_of_vote.is_empty()
+            && unread.absent_vote.is_none();
+        let is_guess = |finding: &Finding| {
+            has_only_guesses
+                && !finding.is_error()
+                && matches!(finding.code, Rule::MISSING_TERM | Rule::UNDECODABLE)
+        };
+        self.is_uncertain |=
+            findings.iter().any(|finding| !is_guess(finding) && may_hide_end(own, finding));
         let by_group = by_group(&after.node);
         for log in &own.node.logs {
             let new = by_group.get(&log.group).copied();
@@ -131,6 +145,19 @@ impl Forgone {
                 self.is_uncertain |= new.is_some_and(|new| !has_snapshot(new, log, &overlap));
                 self.state |=
                     own.node.state.is_some_and(|it| !has_state(&after.node, it, &overlap));
+            }
+            if let Some(new) = new
+                && (has_unknown_vote(own.opened.store.as_ref(), &log.state)
+                    || has_unknown_vote(after.opened.store.as_ref(), &new.state))
+            {
+                // In a FastLog, the records may be older than the term and the vote.
+                let are_records_current =
+                    [own, after].iter().all(|read| read.format() == Format::Redb)
+                        || log.state.hard == new.state.hard;
+                let is_kept =
+                    |(key, value): (&Vec<u8>, _)| new.state.stable.get(key) == Some(value);
+                self.is_uncertain |= !are_records_current || !log.state.stable.iter().all(is_kept);
+                continue;
             }
             let (hard, new_hard) = (&log.state.hard, new.map(|it| &it.state.hard));
             let [term, new_term] =
@@ -184,6 +211,18 @@ impl Gate<'_> {
             stranger: identity::difference(node, own, &after.node, &change.lineage),
             ..Forgone::default()
         };
+        // An application whose log has no term keeps its term and vote in another file.
+        let has_vote_elsewhere = |log: &Log| {
+            log.last.is_some()
+                && log.state.hard.term.is_none()
+                && RecordedLayout::of(&log.state).is_some()
+                && before
+                    .read
+                    .iter()
+                    .all(|read| !has_unknown_vote(read.opened.store.as_ref(), &log.state))
+        };
+        forgone.is_uncertain |= change.replaces_other_file
+            && own.is_some_and(|own| own.logs.iter().any(has_vote_elsewhere));
         for log in &before.read {
             let stranger = forgone.stranger.clone();
             // The server may open this log again, and then gains nothing from a longer one beside it.

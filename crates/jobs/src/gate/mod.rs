@@ -19,11 +19,13 @@ use std::sync::Arc;
 
 use crate::change::{self, Change, Changed, Goal, Lease, Lineage, Node, Origin, Preview};
 use crate::event::Observer;
+use crate::migrate::layout_file::confirmed_in;
 use crate::model::Finding;
 use crate::model::change::Losses;
 use crate::node::logs::NodeLogs;
 use crate::store::journal::resolved;
 use crate::store::open::kept_log;
+use crate::store::redb::described::ConfirmedLayout;
 use crate::store::{Format, Level, OpenOptions, Owner, StoreError};
 use crate::verify::Answer;
 use crate::vfs::{Clock, Fs, parent_of};
@@ -160,9 +162,19 @@ impl Gate<'_> {
         };
         if let Some(preview) = Preview::of(&node.seen_in(self.fs), change, self.dry_run, observer)?
         {
+            let open = &ConfirmedLayout::added_to(change.redb_layout.as_ref(), self.open);
+            let before = Gate { open, ..*self }.logs_at_risk(node, change, &preview, observer)?;
+            let of_node = before
+                .read
+                .iter()
+                .filter_map(|log| confirmed_in(log.opened.store.as_ref(), self.open));
+            judged.change.redb_layout =
+                ConfirmedLayout::choose(change.redb_layout.clone().into_iter().chain(of_node));
+            let open = &ConfirmedLayout::added_to(judged.change.redb_layout.as_ref(), self.open);
+            let with_layout = Gate { open, ..*self };
             let new_log = change.new_log_path();
             let path = node.subject(preview.fs.as_ref(), self.path, new_log);
-            let report = self.verify(&preview.fs, &path, new_log, observer)?;
+            let report = with_layout.verify(&preview.fs, &path, new_log, observer)?;
             // Some servers are recognised only by their entries.
             server = report.node.as_ref().and_then(|it| it.server).or(server);
             check_format(server)?;
@@ -175,12 +187,11 @@ impl Gate<'_> {
             judged.change.position = report.node.as_ref().map(|it| undo::position([it]));
 
             judged.change.ends = report.node.as_ref().map(undo::ends).unwrap_or_default();
-            let before = self.logs_at_risk(node, change, &preview, observer)?;
             judged.logs_at_risk.clone_from(&before.paths);
             if change.lineage == Lineage::Derived {
                 judged.forgone = Forgone::by_extent(&before, &report);
             } else {
-                let after = self.read(&preview.fs, &path, Level::Full, observer)?;
+                let after = with_layout.read(&preview.fs, &path, Level::Full, observer)?;
                 judged.forgone = self.by_contents(node, change, &before, &after, observer)?;
                 let conditions = procedures::for_older_files(&before, after.furthest(), &judged);
                 judged.change.conditions.extend(conditions);

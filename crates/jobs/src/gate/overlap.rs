@@ -6,6 +6,7 @@ use crate::model::{Entry, EntryKind, GroupId, IndexRange, LogIndex};
 use crate::node::Log;
 use crate::node::logs::ReadLog;
 use crate::store::StoreError;
+use crate::store::redb::has_known_terms;
 
 /// How a log that leaves a node relates to the log that stays.
 #[derive(Default)]
@@ -37,6 +38,8 @@ impl Overlap {
         let stopped = |_| StoreError::Stopped;
         let mut meter = Meter::start(Phase::Comparing, None, None, observer).map_err(stopped)?;
         let begins_with_cluster = log.first.is_some_and(|it| it.index.0 <= 1);
+        let has_terms =
+            [leaving, staying].iter().all(|log| has_known_terms(log.opened.store.as_ref()));
         let mut overlap = Overlap::default();
         while others.peek().is_some()
             && let Some(entry) = own.next().transpose()?
@@ -49,17 +52,19 @@ impl Overlap {
                 same_index = Some(other?).filter(|it| it.index == entry.index);
             }
             let Some(other) = same_index else { continue };
-            let is_equal = entry.term == other.term && has_same_contents(&entry, &other);
+            let is_same_payload = has_same_contents(&entry, &other);
+            // An unknown term is somewhere in the payload, so another payload may have another term.
+            let is_same_term = if has_terms { entry.term == other.term } else { is_same_payload };
+            let is_equal = is_same_term && is_same_payload;
             let are_commands = [entry.kind, other.kind] == [EntryKind::Command; 2];
             overlap.has_common_start |= is_equal && overlap.replaced.is_none();
             overlap.has_last |= is_equal && log.last == Some(entry.id());
-            overlap.has_other_term |= entry.term != other.term;
-            if entry.term != other.term || (are_commands && !is_equal) {
+            overlap.has_other_term |= !is_same_term;
+            if !is_same_term || (are_commands && !is_equal) {
                 overlap.replaced.get_or_insert(entry.index);
             }
             // A leader may replace the last entries of a log, but not all since the cluster began.
-            let must_be_equal =
-                entry.term == other.term || (begins_with_cluster && overlap.same_commands == 0);
+            let must_be_equal = is_same_term || (begins_with_cluster && overlap.same_commands == 0);
             overlap.same_commands += u64::from(are_commands && is_equal);
             overlap.other_commands += u64::from(are_commands && must_be_equal && !is_equal);
         }

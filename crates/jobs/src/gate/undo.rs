@@ -9,6 +9,7 @@ use xxhash_rust::xxh3::Xxh3;
 use crate::change::{self, Changed, Effect, Lease, Node, Origin, REVERT, kept_at, kept_bytes};
 use crate::event::Observer;
 use crate::gate::loss::{by_group, has_reliable_extent};
+use crate::store::redb::described::ConfirmedLayout;
 
 use crate::gate::overlap::Overlap;
 use crate::gate::{Error, Forgone, Gate, Judged, later_state};
@@ -184,7 +185,9 @@ impl Gate<'_> {
         let changed_parts = Node::parts_changed_by(earlier);
         let has_changed_log = now.paths.iter().any(|it| changed_parts.contains(&resolved(fs, it)));
         let mut judge = |cleared: &[PathBuf]| {
-            self.judge(node, &node.reversal(earlier, cleared, self.open)?, observer)
+            let mut reversal = node.reversal(earlier, cleared, self.open)?;
+            reversal.redb_layout.clone_from(&earlier.journal.redb_layout);
+            self.judge(node, &reversal, observer)
         };
         let mut judged = if has_changed_log || now.paths.is_empty() {
             // Later snapshots belong to the log that leaves. They stay only if the server needs them,
@@ -242,6 +245,21 @@ impl Gate<'_> {
     /// `Damaged`, `NoStateMachine`, `OtherStateMachine`, `OnlyCopy` or `NotContinued`, or if a file cannot
     /// be read.
     pub fn check_deletion(
+        &self,
+        node: &Node,
+        changes: &[Recorded],
+        live: &live::Options,
+        observer: &mut dyn Observer,
+    ) -> Result<(), Error> {
+        let applied = changes.iter().rev().filter(|change| change.status == Status::Applied);
+        let layout = ConfirmedLayout::choose(
+            applied.filter_map(|change| change.journal.redb_layout.clone()),
+        );
+        let open = &ConfirmedLayout::added_to(layout.as_ref(), self.open);
+        Gate { open, ..*self }.check_old_files(node, changes, live, observer)
+    }
+
+    fn check_old_files(
         &self,
         node: &Node,
         changes: &[Recorded],

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use crate::change::{Change, Error, Goal, Installation, Lease, Log, Node};
 use crate::gate::{self, Gate};
 use crate::in_place::Conversion;
+use crate::migrate::layout_file::confirmed_in;
 use crate::migrate::{self, Destined};
 use crate::model::IoError;
 use crate::model::change::Action;
@@ -16,6 +17,7 @@ use crate::store::node_files::is_reserved;
 use crate::store::open::app_files::{
     AppFiles, has_own_writes, is_same_place, is_source_of, kind_of_store, namesake,
 };
+use crate::store::redb::described::ConfirmedLayout;
 use crate::store::releases::Releases;
 use crate::store::target::Target;
 use crate::store::target::placeholder::Placeholder;
@@ -77,6 +79,9 @@ impl Conversion {
         let mut replaces_file = merges_place;
         if let Some(files) = &rolled_back {
             files.refuse_other_node(fs, &place)?;
+            let layout = confirmed_in(source.store.as_ref(), gate.open);
+            let open = &ConfirmedLayout::added_to(layout.as_ref(), gate.open);
+            let gate = &Gate { open, ..*gate };
             replaces_file |= is_old_log(gate, files, source, &place);
             if replaces_file {
                 refuse_loss_of_old_log(gate, files, source, &place, merges_place)?;

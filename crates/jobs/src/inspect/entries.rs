@@ -15,6 +15,7 @@ use crate::model::{
 };
 use crate::store::ahead::Ahead;
 use crate::store::open::memberships;
+use crate::store::redb::has_known_terms;
 use crate::store::servers::decoders::{Decoder, Trail};
 use crate::store::servers::{owner_of_keys, owner_of_requests};
 use crate::store::{HeadPiece, Located, Store};
@@ -148,6 +149,9 @@ pub(super) fn selected_range(
     options: &EntryQuery,
     bounds: Option<IndexRange>,
 ) -> Result<Option<SelectedRange>, Error> {
+    if options.term != Selection::ALL && !has_known_terms(store) {
+        return Ok(None);
+    }
     let last_index = bounds.map(|bounds| bounds.last());
     let indexes = options.index.resolve(last_index.map(|LogIndex(index)| index));
     let indexes =

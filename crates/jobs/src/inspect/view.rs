@@ -12,7 +12,6 @@ use crate::model::{
 };
 use crate::node::{Log, Membership};
 use crate::store::etcd_wal::NODE_ID_KEY;
-use crate::store::redb::described::RecordedLayout;
 use crate::store::{Snapshots, Space};
 
 /// The `result` field of the overview and of `--state`.
@@ -88,7 +87,7 @@ impl GroupView {
             ..SnapshotView::from(known)
         });
         // Where a layout does not locate the terms, the entries have a 0 in their place.
-        let has_terms = RecordedLayout::of(&log.state).is_none_or(|it| it.has_terms());
+        let has_terms = log.last_term().is_some();
         GroupView {
             group: log.group,
             first_index: log.first.map(|id| id.index),

@@ -3,8 +3,11 @@
 use toml::de::{DeTable, DeValue};
 
 use crate::model::LogState;
-use crate::store::redb::described::{LayoutPart, LogLayout, VALUE_CHARS_MAX, shortened};
+use crate::store::redb::described::{
+    ConfirmedLayout, LayoutPart, LogLayout, VALUE_CHARS_MAX, shortened,
+};
 use crate::store::redb::other_tables::LAYOUT_KEY;
+use crate::store::{Format, OpenOptions, Store};
 
 /// The longest layout that raftlog prints has a tenth of this.
 pub const BYTES_MAX: u64 = 1 << 20;
@@ -16,6 +19,39 @@ const SIMILARITY_MIN: f64 = 0.6;
 /// The layout file that the program has given to a group.
 pub fn text_in(state: &LogState) -> Option<&[u8]> {
     state.stable.get(LAYOUT_KEY).map(|value| &*value.bytes)
+}
+
+/// The layout of the node's redb log, as far as `store`, which was opened with `options`, confirms one.
+pub fn confirmed_in(store: &dyn Store, options: &OpenOptions) -> Option<ConfirmedLayout> {
+    if store.format() != Format::FastLog {
+        return ConfirmedLayout::of(store, None);
+    }
+    let of_program = || {
+        let state = store.state(store.groups().ok()?.first()?).ok()?;
+        parse(text_in(&state)?).ok()
+    };
+    ConfirmedLayout::of(store, LogLayout::given_in(&options.redb).or_else(of_program))
+}
+
+/// For each of the `stores` that are to be compared, the options with which it must be opened again, if
+/// it is a redb log that needs the layout of another store.
+pub fn options_for_comparison(
+    stores: &[&dyn Store],
+    options: &OpenOptions,
+) -> Vec<Option<OpenOptions>> {
+    let layout =
+        ConfirmedLayout::choose(stores.iter().filter_map(|store| confirmed_in(*store, options)));
+    let shared = ConfirmedLayout::added_to(layout.as_ref(), options);
+    let is_binding = layout.is_some_and(|layout| layout.is_binding);
+    let for_store = |store: &&dyn Store| {
+        let unread = store.unread();
+        let is_unconfirmed = unread.doubts().next().is_some()
+            || !unread.places_of_vote.is_empty()
+            || !store.profile().holds.terms;
+        let needs_layout = store.format() == Format::Redb && (is_binding || is_unconfirmed);
+        (needs_layout && shared != *options).then(|| shared.clone())
+    };
+    stores.iter().map(for_store).collect()
 }
 
 /// # Errors

@@ -228,7 +228,22 @@ impl<'p> Planner<'p> {
             self.read_group(position, &mut reader, early_copy, &mut meter, observer)?;
         }
         meter.finish(observer)?;
-        self.findings.merge(reader.damage.findings);
+        let unread = store.unread();
+        if unread.absent_vote.is_some()
+            && unread.places_of_vote.is_empty()
+            && reader.damage.findings.errors() == 0
+        {
+            // The operator has answered this warning by accepting the loss.
+            self.findings.extend(reader.damage.findings.iter().cloned().map(|finding| {
+                if finding.code == Rule::MISSING_TERM {
+                    finding.as_severity(Severity::Info)
+                } else {
+                    finding
+                }
+            }));
+        } else {
+            self.findings.merge(reader.damage.findings);
+        }
         self.findings.merge(reader.rule_findings);
         // The only snapshot fault that matters for the copy is damage (R109). Other snapshot faults
         // affect only the server's next start.

@@ -13,7 +13,7 @@ use crate::migrate::{
     Unconfirmed, layout_file,
 };
 use crate::model::remedy::{Wording, facts_only};
-use crate::model::{Code, Durability, Finding, Findings, GroupId, Severity, TimeForm};
+use crate::model::{Code, Durability, Finding, Findings, GroupId, Rule, Severity, TimeForm};
 use crate::node::advise;
 use crate::store::embedded::{Instructions, NamedKey, RollbackGap, WayBack, rollback_gaps};
 use crate::store::redb::described::{LogLayout, SCHEMA_NAME};
@@ -60,6 +60,9 @@ pub struct Request {
     pub destined: Option<Destined>,
 }
 
+const NO_VOTE: &str = "the new log has no term and no vote: the application must keep reading them from \
+    where it stores them now, or the node can vote twice in one term";
+
 /// The outcome of a migration, and the facts that its notes do not state yet.
 #[derive(Debug)]
 #[non_exhaustive]
@@ -70,11 +73,13 @@ pub struct Listed {
     pub unconfirmed: Vec<Unconfirmed>,
     /// What the rollback of a conversion from redb will need.
     pub rollback_gaps: Vec<RollbackGap>,
+    /// The warning for a converted log that has entries, but no term and no vote.
+    pub vote_warning: Option<&'static str>,
 }
 
 impl From<Outcome> for Listed {
     fn from(outcome: Outcome) -> Listed {
-        Listed { outcome, unconfirmed: Vec::new(), rollback_gaps: Vec::new() }
+        Listed { outcome, unconfirmed: Vec::new(), rollback_gaps: Vec::new(), vote_warning: None }
     }
 }
 
@@ -156,9 +161,10 @@ impl Request {
         targets: &RealTargets<'_>,
         observer: &mut dyn Observer,
     ) -> Result<Outcome, Error> {
-        let Listed { mut outcome, unconfirmed, rollback_gaps } =
+        let Listed { mut outcome, unconfirmed, rollback_gaps, vote_warning } =
             self.run_listing(opened, target, other_tables, targets, observer)?;
         let notes = &mut outcome.migration.plan.notes;
+        notes.extend(vote_warning.map(str::to_owned));
         notes.extend(rollback_gaps.iter().map(ToString::to_string));
         notes.extend(unconfirmed.iter().map(|place| format!("unconfirmed: {place}")));
         Ok(outcome)
@@ -233,6 +239,7 @@ impl Request {
         };
         let node = opened.app_files(targets.fs.as_ref());
         let unconfirmed = task.unconfirmed(targets.fs.as_ref(), node.as_ref())?;
+        let lacks_term = self.to != source.store.format() && self.lacks_term(source.store)?;
         let mut migrated = match other_tables {
             None => task.run(target, observer),
             Some(file) => split_or_join(task, target, file, observer),
@@ -243,7 +250,30 @@ impl Request {
         let mut outcome = migrated?;
         outcome.migration.plan.notes.extend(self.notes(opened));
         let rollback_gaps = self.gaps_of_rollback(targets.fs.as_ref(), source.store)?;
-        Ok(Listed { outcome, unconfirmed, rollback_gaps })
+        let is_warned = lacks_term && outcome.findings.with_code(Rule::MISSING_TERM) > 0;
+        Ok(Listed {
+            outcome,
+            unconfirmed,
+            rollback_gaps,
+            vote_warning: is_warned.then_some(NO_VOTE),
+        })
+    }
+
+    /// Whether a chosen group has entries, but no current term. The plan reports an unreadable state.
+    fn lacks_term(&self, store: &dyn Store) -> Result<bool, StoreError> {
+        for group in store.groups()? {
+            if self.group.as_ref().is_some_and(|chosen| *chosen != group) {
+                continue;
+            }
+            match store.state(&group) {
+                Ok(state) if state.bounds.is_some() && state.hard.term.is_none() => {
+                    return Ok(true);
+                }
+                Err(error @ StoreError::Io(_)) => return Err(error),
+                Ok(_) | Err(_) => {}
+            }
+        }
+        Ok(false)
     }
 
     /// What the request and the program say about a rollback of `source`.

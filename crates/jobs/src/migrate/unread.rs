@@ -19,6 +19,7 @@ pub(super) fn refuse_doubts(source: Source<'_>, options: &Options) -> Result<(),
     let mut unread = source.store.unread();
     if options.allow_loss.contains(&LossKind::TERM.into()) {
         unread.misfits.retain(|misfit| !unread.misfits_of_vote.contains(misfit));
+        unread.guesses.retain(|guess| unread.absent_vote.as_ref() != Some(guess));
     }
     let doubts: Vec<&str> = unread.doubts().map(String::as_str).collect();
     let lead = match unread.misfits.is_empty() {
@@ -44,6 +45,9 @@ pub(super) fn lost_vote(
     let keeps_all_rows = is_same_program
         && source.other_contents().is_empty()
         && !matches!(sharing, Sharing::Join { .. });
+    if unread.places_of_vote.is_empty() && !keeps_all_rows {
+        return unread.absent_vote.map(|reason| (LossKind::TERM, 1, reason));
+    }
     (!unread.places_of_vote.is_empty() && !keeps_all_rows).then(|| {
         let reason = format!(
             "raftlog has not read the term or the vote, and a node without them can vote twice; they \

@@ -36,6 +36,9 @@ pub struct Unread {
     /// The misfits that concern only the term and the vote of the node.
     #[doc(hidden)]
     pub misfits_of_vote: Vec<String>,
+    /// The guess that the application keeps its term and vote outside the file.
+    #[doc(hidden)]
+    pub absent_vote: Option<String>,
     /// The rows that may hold a term or a vote which was not read.
     pub places_of_vote: Vec<String>,
     /// Whether a row that was not read may say where the log was purged.
@@ -75,6 +78,7 @@ impl FromIterator<Unread> for Unread {
             add(&mut sum.misfits, one.misfits);
             add(&mut sum.misfits_of_vote, one.misfits_of_vote);
             add(&mut sum.places_of_vote, one.places_of_vote);
+            sum.absent_vote = sum.absent_vote.or(one.absent_vote);
             sum.may_hold_purge_mark |= one.may_hold_purge_mark;
             sum
         })

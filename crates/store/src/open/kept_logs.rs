@@ -7,6 +7,7 @@ use std::sync::Arc;
 use crate::api::{
     Format, OpenOptions, OpeningStep, OpeningWatch, Store, StoreError, StoreFile, leftover,
 };
+use crate::formats::redb::described::ConfirmedLayout;
 use crate::journal::{self, Status, resolved};
 use crate::open::{Found, OpenStore, recognise};
 use crate::servers::{Recognised, has_usual_name};
@@ -51,7 +52,8 @@ pub(crate) fn note_kept_logs(
                 total_bytes: read_bytes.saturating_add(step.total_bytes),
             })
         };
-        let redb = options.redb.clone();
+        let layout = ConfirmedLayout::of(store.as_ref(), None);
+        let redb = ConfirmedLayout::added_to(layout.as_ref(), options).redb;
         let options = OpenOptions { alone: true, redb, ..OpenOptions::default() };
         let kept = match OpenStore::open(fs, clock, &place.file, &options, &mut watch_kept) {
             Ok(kept) if formats.contains(&kept.description.format) => kept,

@@ -23,6 +23,9 @@ use crate::api::{Format, Level, OpeningWatch, Store, StoreError, leftover, unwat
 use crate::formats::boltdb::BoltDbStore;
 use crate::formats::driver::Opening;
 use crate::formats::driver_of;
+use crate::formats::fastlog::FastLogStore;
+use crate::formats::redb::described::ConfirmedLayout;
+use crate::journal;
 use crate::open::kept_logs::{note_journaled_files, note_kept_logs};
 use crate::open::later_conversion::note_later_conversion;
 
@@ -228,10 +231,14 @@ impl Opener<'_> {
         if options.live && !format.can_be_followed() {
             return Err(not_followable(format, &description.store).into());
         }
-        let store = self.drive(&mut description, watch, |opening| match level == Level::Full {
-            true => driver_of(format).open_for_check(opening),
-            false => driver_of(format).open_or_find(opening),
-        })?;
+        let options =
+            &ConfirmedLayout::added_to(self.layout_of_node(&description)?.as_ref(), options);
+        let opener = Opener { options, ..self };
+        let store =
+            opener.drive(&mut description, watch, |opening| match level == Level::Full {
+                true => driver_of(format).open_for_check(opening),
+                false => driver_of(format).open_or_find(opening),
+            })?;
         let store = store.map_err(|finding| *finding)?;
         if format.facts().is_directory {
             add_linked_files(fs.as_ref(), store.as_ref(), &mut description);
@@ -261,6 +268,22 @@ impl Opener<'_> {
         note_journaled_files(fs.as_ref(), &mut opened.description);
         note_later_conversion(self, &mut opened, watch)?;
         Ok(opened)
+    }
+
+    /// The layout that a change to a redb `log`, or the FastLog beside it, records.
+    fn layout_of_node(self, log: &Recognised) -> Result<Option<ConfirmedLayout>, StoreError> {
+        if log.format != Format::Redb || self.options.redb.schema.is_some() {
+            return Ok(None);
+        }
+        let of_change = journal::layout_in(&journal::concerning(self.fs.as_ref(), &log.store)?);
+        let beside = app_files::usual_fastlog(&log.store);
+        if of_change.is_some() || self.options.alone || self.fs.list(&beside).is_err() {
+            return Ok(of_change);
+        }
+        // Without a readable FastLog, the redb log is still read, and asks for its layout.
+        let fastlog = FastLogStore::open_watched(self.fs, &beside, true, &mut unwatched).ok();
+        let layout = fastlog.and_then(|fastlog| ConfirmedLayout::of(&fastlog, None));
+        Ok(layout.map(ConfirmedLayout::not_binding))
     }
 
     fn salvage(

@@ -5,6 +5,7 @@ use std::collections::{BTreeSet, HashSet};
 use crate::api::Format;
 use crate::codec::ValueCodec;
 use crate::formats::embedded::GroupLayout;
+use crate::formats::redb::was_read_without_terms;
 use crate::servers::snapshots::{Snapshot, is_hashicorp_format};
 use raftlog_model::{
     EntryKind, GroupId, IndexRange, LogId, LogIndex, LogState, Server, Suffrage, Term,
@@ -51,6 +52,13 @@ pub struct Log {
 }
 
 impl Log {
+    /// The term of the last entry; `None` if there is no entry, or if its term is unknown.
+    #[doc(hidden)]
+    pub fn last_term(&self) -> Option<Term> {
+        let term = self.last?.term;
+        (term.0 > 0 || !was_read_without_terms(&self.state)).then_some(term)
+    }
+
     /// The newest membership that could be read. Unlike [`Log::membership`], it may be outdated,
     /// because a later membership change may be unreadable.
     #[doc(hidden)]

@@ -123,6 +123,13 @@ impl Walk<'_> {
         let is_broken_state = is_state && fs.metadata(at).is_err();
         // Inside the directories of its state, only the operator and the server create links.
         if is_link && !is_broken_state && !is_in_state && !place.is_followed(at) {
+            // A state machine on another disk may be unchanged, and then needs no restore.
+            let is_file = |fs: &dyn Fs, path: &Path| {
+                fs.metadata(path).is_ok_and(|found| found.kind == FileKind::File)
+            };
+            if is_file(self.backup, new) && is_file(fs, at) && self.is_same(new, at)? {
+                return Ok(());
+            }
             let found =
                 "this is now a symbolic link, so the backup's file or directory is not restored";
             self.actions.findings.push(Finding::note(Rule::STRAY_FILES, found).at(place_of(at)));

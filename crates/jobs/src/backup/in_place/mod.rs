@@ -16,10 +16,12 @@ use crate::backup::manifest::NAMES_MAX;
 use crate::backup::{Manifest, Provenance};
 use crate::change::{Change, Lineage, Log, Node};
 use crate::event::Observer;
+use crate::migrate::layout_file::confirmed_in;
 use crate::model::change::Losses;
 use crate::model::{Findings, IoError};
 use crate::node::logs::NodeLogs;
 use crate::store::node_files::NodeFiles;
+use crate::store::redb::described::ConfirmedLayout;
 use crate::store::servers::usual_place_of_log;
 use crate::store::target::wal_placeholder;
 use crate::store::{Input, Level, OpenOptions, Owner, StoreError};
@@ -87,19 +89,25 @@ impl Unpacked<'_> {
         observer: &mut dyn Observer,
     ) -> Result<Replacement, Error> {
         self.refuse_by_verdict()?;
+        let of_backup = self.provenance.redb_layout.clone();
+        let for_node = &ConfirmedLayout::added_to(of_backup.as_ref(), options);
+        // The backup may also replace the files around the log that the operator has named.
+        let top = node.description().and_then(|it| it.data_dir.as_deref()).unwrap_or(path);
+        let own = if node.has_only_copies() {
+            NodeLogs::default()
+        } else {
+            NodeLogs::read(fs, clock, top, for_node, Level::Quick, observer)?
+        };
+        let of_node =
+            own.furthest().and_then(|log| confirmed_in(log.opened.store.as_ref(), options));
+        let layout = ConfirmedLayout::choose(of_backup.into_iter().chain(of_node));
+        let options = &ConfirmedLayout::added_to(layout.as_ref(), options);
         let backup = NodeLogs::read(self.fs, clock, self.path, options, Level::Quick, observer)?;
         let backup = backup
             .furthest()
             .ok_or_else(|| Error::Unsound("its log cannot be opened".to_owned()))?;
         let product = self.manifest.layout.as_ref().and_then(|it| Owner::with_id(&it.product));
         let server = product.or(backup.node.server).filter(|it| it.is_known);
-        // The backup may also replace the files around the log that the operator has named.
-        let top = node.description().and_then(|it| it.data_dir.as_deref()).unwrap_or(path);
-        let own = if node.has_only_copies() {
-            NodeLogs::default()
-        } else {
-            NodeLogs::read(fs, clock, top, options, Level::Quick, observer)?
-        };
         refuse_other_server(&own, server)?;
         let place = Place::of((fs.as_ref(), node, path), &own, (self, server, backup))?;
         self.refuse_links_to_state(&place)?;
@@ -114,6 +122,8 @@ impl Unpacked<'_> {
         let (staying, later): (Vec<_>, Vec<_>) =
             later.into_iter().partition(|file| later_files::must_stay(file, &place, self, backup));
         let mut change = Change::of(actions.list);
+        change.redb_layout = layout;
+        change.replaces_other_file = actions.replaces_other_file;
         change.ownership = actions.ownership;
         change.other_files = Vec::from_iter(actions.other_files);
         change.new_log = Some(Log::new(place.log, backup.format()));

@@ -59,6 +59,10 @@ pub(super) fn judge(
         view.compared_from = lane.compared_from;
         view.differs_from = lane.first_difference.map(|id| id.index);
         view.differs_term = lane.first_difference.map(|id| id.term);
+        if !node.source.traits().holds_terms {
+            view.last_term = None;
+            view.differs_term = None;
+        }
         view.may_lead = has_terms.then(|| !contradicts_committed && cluster.may_lead(at));
         view.votes = cluster.is_voter(at);
         view.why_not = cluster.hindrance(at).as_ref().map(|hindrance| why_not(hindrance, cluster));
@@ -311,7 +315,7 @@ impl NodeView {
             member: content.identity.as_ref().map(|identity| identity.id.clone()),
             first_index: log.and_then(|log| Some(log.first?.index)),
             last_index: log.and_then(|log| Some(log.last?.index)),
-            last_term: log.and_then(|log| Some(log.last?.term)),
+            last_term: log.and_then(|log| log.last_term()),
             hard_state: state.map(|state| HardStateView::from(&state.hard)).unwrap_or_default(),
             // Whether this is an etcd log.
             is_etcds: state.is_some() && content.keys.has_hex_votes,

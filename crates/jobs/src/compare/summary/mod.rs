@@ -18,6 +18,7 @@ use crate::model::remedy::Wording;
 use crate::model::{Findings, GroupId, IndexRange};
 use crate::node::{Log, NodeState};
 use crate::store::open::memberships;
+use crate::store::redb::has_known_terms;
 use crate::store::{Format, Input, Level, Recognised, Store};
 use crate::vfs::{FileKind, Fs, OpenMode};
 
@@ -78,7 +79,7 @@ impl Traits {
         let (holds, is_in_use) = (&store.profile().holds, store.is_in_use());
         Traits {
             format: store.format(),
-            holds_terms: holds.terms,
+            holds_terms: has_known_terms(store),
             holds_extensions: holds.extensions,
             is_in_use,
         }

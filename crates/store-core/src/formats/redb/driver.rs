@@ -9,7 +9,9 @@ use crate::api::{
 use crate::containers::btree::Catcher;
 use crate::formats::content::Content;
 use crate::formats::driver::{Driver, FileStart, LogRules, Opening, Writing};
-use crate::formats::redb::described::{SCHEMA_NAME, without_optional_layout};
+use crate::formats::redb::described::{
+    ConfirmedLayout, SCHEMA_NAME, without_optional_layout, without_recorded_layout,
+};
 use crate::formats::redb::format::{HEADER_BYTES, Header, MAGIC};
 use crate::formats::redb::links::RedbLinks;
 use crate::formats::redb::lock::{lock, lock_file};
@@ -95,13 +97,18 @@ impl Driver for RedbDriver {
 
     fn open(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Store>, StoreError> {
         let (fs, given) = (opening.fs.as_ref(), &opening.options.redb);
-        let plain = without_optional_layout(given, |given| {
+        let open = |given: &RedbSchema| -> Result<Box<dyn Store>, StoreError> {
             let files = opening.files.iter().map(|file| (file.clone(), None)).collect();
             Ok(match is_directory(opening) {
                 true => Box::new(RedbDirectory::open(fs, opening.store, files, given)?),
                 false => Box::new(RedbStore::open(fs, opening.store, given, None)?),
             })
-        });
+        };
+        let plain = if ConfirmedLayout::is_in(given) {
+            without_recorded_layout(given, open)?
+        } else {
+            without_optional_layout(given, open)
+        };
         let given = plain.as_ref().unwrap_or(given);
         if is_directory(opening) {
             let files = locked_files(opening)?;

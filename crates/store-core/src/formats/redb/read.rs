@@ -15,7 +15,9 @@ use crate::containers::btree::{Help, PageBuffer};
 use crate::formats::redb::commit::{
     ChosenCommit, choose_commit, ensure_supported_version, first_damage,
 };
-use crate::formats::redb::described::{self, Hint, Reading, RecordedLayout};
+use crate::formats::redb::described::{
+    self, ConfirmedLayout, Hint, LogLayout, Reading, RecordedLayout,
+};
 use crate::formats::redb::directory::UnrelatedFiles;
 use crate::formats::redb::entries::{EntryWalk, HeadWalk};
 use crate::formats::redb::format::{HEADER_BYTES, Header, PAGE_BYTES, Slot};
@@ -355,10 +357,42 @@ impl RedbStore {
     }
 }
 
+/// Like [`search`], for one of several files. A layout does not make a log of a file that it does not fit.
+fn search_among_files(
+    pages: &Pages,
+    tables: &[Table],
+    given: &RedbSchema,
+) -> Result<Log, StoreError> {
+    let found = search(pages, tables, given);
+    if !LogLayout::is_in(given) {
+        return found;
+    }
+    let may_be_other_log = match &found {
+        // The operator has not chosen a recorded layout, so it must not hide another log.
+        Err(StoreError::Refused { .. }) => ConfirmedLayout::is_in(given),
+        Ok(Log::Described(log)) if log.has_other_rows() => true,
+        _ => return found,
+    };
+    if may_be_other_log {
+        match search(pages, tables, &RedbSchema { schema: None, ..given.clone() }) {
+            Ok(log) if !log.has_doubts() => return Ok(log),
+            Err(error @ StoreError::Io(_)) => return Err(error),
+            Ok(_) | Err(_) => {}
+        }
+    }
+    Err(StoreError::NotFound {
+        path: pages.path().to_path_buf(),
+        reason: "a redb database that the layout does not describe".to_owned(),
+        seen: Vec::new(),
+    })
+}
+
 /// Whether the redb file at `path` holds a Raft log. Also `true` if damage makes it impossible to
 /// tell.
 pub fn holds_log(fs: &dyn Fs, path: &Path, given: &RedbSchema) -> Result<bool, StoreError> {
-    match RedbStore::open(fs, path, given, None) {
+    let find =
+        |pages: &Pages, tables: &[Table]| Ok((search_among_files(pages, tables, given)?, None));
+    match RedbStore::of_file(fs, path, None, find) {
         Err(StoreError::NotFound { .. }) => Ok(false),
         Err(error @ StoreError::Io(_)) => Err(error),
         // An empty table with the name of some project's record table proves nothing.
@@ -396,7 +430,7 @@ pub fn tables_without_log(
     let mut all = Vec::new();
     let found = RedbStore::of_file(fs, path, None, |pages, tables| {
         all.extend(tables.iter().map(|table| (table.name.clone(), table.definition.rows)));
-        Ok((search(pages, tables, given)?, None))
+        Ok((search_among_files(pages, tables, given)?, None))
     });
     match found {
         Err(StoreError::NotFound { .. }) => Ok(all),

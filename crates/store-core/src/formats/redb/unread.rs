@@ -1,13 +1,14 @@
 //! Finds the records that a log may have although raftlog cannot read them, because it does not
 //! know their key or their encoding. Such a record is not missing, so it is no damage.
 
+use crate::api::{Format, Store};
 use crate::codec::{Encoding, ValueCodec};
 use crate::formats::redb::described::RecordedLayout;
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::schemas;
 use crate::formats::redb::stable::StateRecord;
 use crate::formats::redb::words::{may_name_other_state, may_name_vote};
-use raftlog_model::LogState;
+use raftlog_model::{GroupId, IndexRange, LogState};
 
 /// The keys and tables that may hold the vote of a log from redb in which raftlog found none, for
 /// example `key raft_vote`. `other_tables` gives the names and row counts of the tables that belong
@@ -32,6 +33,33 @@ pub fn places_of_vote(
 pub fn was_read_without_terms(state: &LogState) -> bool {
     state.schema.as_deref() == Some(ValueCodec::Raw.as_str())
         || RecordedLayout::of(state).is_some_and(|description| !description.has_terms())
+}
+
+/// Whether the terms of the entries in `store` are known. If not, each entry has a 0 in place of its
+/// term, which must be neither shown nor compared.
+pub fn has_known_terms(store: &dyn Store) -> bool {
+    let lacks_terms = |group: &GroupId| {
+        let state = store.state(group).ok().filter(was_read_without_terms)?;
+        let last = state.bounds?.last();
+        let found = store.heads(group, IndexRange::single(last)).ok()?.next()?.ok()?;
+        // An adapter gives its entries their terms, also if raftlog cannot read its codec.
+        Some(found.head.term.0 == 0 && last.0 > 1)
+    };
+    if store.format() != Format::FastLog {
+        return store.profile().holds.terms;
+    }
+    store.groups().unwrap_or_default().first().and_then(lacks_terms) != Some(true)
+}
+
+/// Whether a group of `store` with this `state` may have a term or a vote that `state` does not show.
+pub fn has_unknown_vote(store: &dyn Store, state: &LogState) -> bool {
+    if state.hard.vote.is_some() && state.hard.term.is_some() {
+        return false;
+    }
+    let unread = store.unread();
+    let is_unread = unread.doubts().next().is_some()
+        || was_read_without_terms(state) && !has_known_terms(store);
+    !unread.places_of_vote.is_empty() || state.hard.term.is_none() && is_unread
 }
 
 /// Whether a log without a readable purge mark may have one all the same.

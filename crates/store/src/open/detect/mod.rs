@@ -23,6 +23,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::api::{Format, OpenOptions, StoreError, StoreFile, io_error};
+use crate::formats::redb::described::ConfirmedLayout;
 use crate::journal::{self, Recorded};
 use crate::open::OpenError;
 use crate::open::detect::directory::detect_directory;
@@ -80,7 +81,9 @@ pub fn recognise(fs: &Arc<dyn Fs>, path: &Path, options: &OpenOptions) -> Result
 }
 
 fn find(fs: &Arc<dyn Fs>, path: &Path, options: &OpenOptions) -> Result<Found, OpenError> {
-    refuse_unfinished(journal::concerning(fs.as_ref(), path)?)?;
+    let changes = journal::concerning(fs.as_ref(), path)?;
+    let options = &ConfirmedLayout::added_to(journal::layout_in(&changes).as_ref(), options);
+    refuse_unfinished(changes)?;
     let metadata = match fs.metadata(path) {
         Ok(metadata) => metadata,
         Err(_) if wal_placeholder::is_at(fs.as_ref(), path) => {

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use crate::api::{Format, Names, RedbSchema, StoreError, StoreFile};
+use crate::formats::redb::described::LogLayout;
 use crate::formats::redb::{
     RedbDirectory, group_of, holds_log, name_pattern_of, uses_one_file_per_group,
 };
@@ -110,6 +111,11 @@ pub(super) fn take_databases(
             true => databases.push(one),
             false => candidates.push(one),
         }
+    }
+    if candidates.is_empty() && LogLayout::is_in(schema) {
+        // The layout fits no file. Opening the likely log says why.
+        *candidates = databases;
+        return take_databases(fs, candidates, &RedbSchema { schema: None, ..schema.clone() });
     }
     Ok(databases)
 }

@@ -298,6 +298,7 @@ impl LogLayout {
             section,
             corrects: true,
             is_optional: false,
+            is_recorded: false,
             types: None,
         }
         .into()

@@ -176,6 +176,11 @@ impl DescribedLog {
         !self.reading.doubts.is_empty()
     }
 
+    /// Whether the rows of the log's table are not the entries that the layout describes.
+    pub fn has_other_rows(&self) -> bool {
+        self.reading.doubts.iter().any(|doubt| !doubt.is_guess && doubt.subject == Subject::Terms)
+    }
+
     pub fn unread(&self) -> Unread {
         let words = |is_guess| {
             let doubts = self.reading.doubts.iter().filter(|doubt| doubt.is_guess == is_guess);
@@ -183,7 +188,16 @@ impl DescribedLog {
         };
         let of_vote =
             self.reading.doubts.iter().filter(|it| !it.is_guess && it.subject == Subject::Vote);
+        let is_absent_vote = |doubt: &&Doubt| {
+            doubt.is_guess && doubt.subject == Subject::Vote && !self.has(Role::CurrentTerm)
+        };
         Unread {
+            absent_vote: self
+                .reading
+                .doubts
+                .iter()
+                .find(is_absent_vote)
+                .map(|doubt| doubt.words.clone()),
             guesses: words(true),
             misfits: words(false),
             misfits_of_vote: of_vote.map(|doubt| doubt.words.clone()).collect(),

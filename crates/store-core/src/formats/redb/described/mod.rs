@@ -8,6 +8,7 @@
 //! `field` and `key` are the two small languages of a layout. `rows` walks the entries, `records`
 //! reads and updates the rest, and `log` puts both together.
 
+mod confirmed;
 mod field;
 mod file_section;
 mod find;
@@ -27,6 +28,8 @@ mod salvage;
 mod way_back;
 mod write;
 
+#[doc(hidden)]
+pub use confirmed::ConfirmedLayout;
 pub use layout::LogLayout;
 #[doc(hidden)]
 pub use layout::{LayoutPart, VALUE_CHARS_MAX, shortened};
@@ -34,6 +37,7 @@ pub use recorded::{RecordedLayout, SCHEMA_NAME};
 pub use way_back::{Obstacle, obstacles};
 
 pub(super) use {
+    confirmed::without_recorded_layout,
     field::{Name, Node, Syntax},
     find::{Hint, USUAL_ID_MAX, is_one_record, possible_logs, unread_by},
     layout::Role,

@@ -53,7 +53,10 @@ pub fn without_optional_layout(
 }
 
 /// Whether `named` has each value that the layout reads in `described`.
-fn confirms((described, named): (&dyn Store, &dyn Store), group: &GroupId) -> Option<bool> {
+pub(super) fn confirms(
+    (described, named): (&dyn Store, &dyn Store),
+    group: &GroupId,
+) -> Option<bool> {
     fn is_in<T: PartialEq>(own: Option<T>, other: Option<T>) -> bool {
         own.is_none() || own == other
     }

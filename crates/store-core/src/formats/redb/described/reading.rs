@@ -27,6 +27,9 @@ pub struct Given {
     /// Whether a named encoding that agrees with the layout reads the file in its place.
     #[serde(default)]
     pub is_optional: bool,
+    /// Whether it is a [`ConfirmedLayout`](super::ConfirmedLayout).
+    #[serde(default)]
+    pub is_recorded: bool,
     /// The tables that go with the log, if a converted log records them.
     pub types: Option<BTreeMap<String, TableTypes>>,
 }

@@ -191,6 +191,7 @@ impl RecordedLayout {
             section: None,
             corrects: self.is_corrected,
             is_optional: false,
+            is_recorded: false,
             types: Some(self.types.clone()),
         }
         .into()

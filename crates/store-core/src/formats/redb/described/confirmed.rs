@@ -1,0 +1,117 @@
+//! A layout that a FastLog, a backup or a journal records, so that nobody has to confirm it again.
+
+use serde::{Deserialize, Serialize};
+
+use crate::api::{Format, OpenOptions, RedbSchema, Store, StoreError};
+use crate::formats::embedded::{Instructions, WayBack};
+use crate::formats::redb::described::layout::LogLayout;
+use crate::formats::redb::described::optional::confirms;
+use crate::formats::redb::described::reading::Given;
+use crate::formats::redb::described::recorded::RecordedLayout;
+use crate::formats::redb::note::RedbNote;
+
+/// Unlike a layout file, it is ignored for a file that it does not fit.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct ConfirmedLayout {
+    /// In JSON. It is parsed only when it is used, so a later syntax cannot invalidate a backup.
+    layout: String,
+    /// Whether it is from a FastLog that has whole rows as payloads. A redb log is comparable with
+    /// that FastLog only if it is read in the same way, even if raftlog could decode it.
+    #[serde(default)]
+    pub is_binding: bool,
+}
+
+impl ConfirmedLayout {
+    /// The layout with which a redb log was read without doubts, or with which a FastLog would be
+    /// rolled back. `supplied` replaces the layout that the conversion has recorded.
+    pub fn of(store: &dyn Store, supplied: Option<LogLayout>) -> Option<ConfirmedLayout> {
+        let is_fastlog = store.format() == Format::FastLog;
+        if !is_fastlog && (store.format() != Format::Redb || has_doubts(store)) {
+            return None;
+        }
+        let group = store.groups().ok()?.into_iter().next()?;
+        let state = store.state(&group).ok()?;
+        let recorded = RedbNote::read(&state.note).described;
+        let mut layout = supplied.clone().or(recorded.map(|recorded| recorded.layout))?;
+        if is_fastlog {
+            // Later writes may have added records, or have shown which of two fields is the term.
+            let instructions = Instructions { layout: supplied, ..Instructions::default() };
+            let rollback = WayBack::new(store, &Default::default()).following(instructions);
+            let rollback: &dyn Store = &rollback;
+            if let Some(current) = rollback.state(&group).ok().as_ref().and_then(RecordedLayout::of)
+            {
+                layout = current.layout;
+            }
+        }
+        Some(ConfirmedLayout {
+            layout: serde_json::to_string(&layout).ok()?,
+            is_binding: is_fastlog && RecordedLayout::of(&state).is_some(),
+        })
+    }
+
+    /// The first binding layout, or else the first of all.
+    pub fn choose(all: impl IntoIterator<Item = ConfirmedLayout>) -> Option<ConfirmedLayout> {
+        all.into_iter().min_by_key(|layout| !layout.is_binding)
+    }
+
+    /// For a log that is not compared with the FastLog.
+    pub fn not_binding(self) -> ConfirmedLayout {
+        ConfirmedLayout { is_binding: false, ..self }
+    }
+
+    /// `options` with the `confirmed` layout, unless they already say how a redb log is read.
+    pub fn added_to(confirmed: Option<&ConfirmedLayout>, options: &OpenOptions) -> OpenOptions {
+        let mut options = options.clone();
+        let chosen = RedbSchema { file_pattern: None, ..options.redb.clone() };
+        if chosen == RedbSchema::default()
+            && let Some(confirmed) = confirmed
+            && let Ok(layout) = serde_json::from_str::<LogLayout>(&confirmed.layout)
+            && layout.flaw().is_none()
+        {
+            let given = Given {
+                layout,
+                file: None,
+                section: None,
+                corrects: false,
+                is_optional: !confirmed.is_binding,
+                is_recorded: true,
+                types: None,
+            };
+            options.redb.schema = RedbSchema::from(given).schema;
+        }
+        options
+    }
+
+    /// Whether the layout in `schema` is from [`ConfirmedLayout::added_to`].
+    pub fn is_in(schema: &RedbSchema) -> bool {
+        Given::in_schema(schema).is_some_and(|given| given.is_recorded)
+    }
+}
+
+fn has_doubts(store: &dyn Store) -> bool {
+    store.unread().doubts().next().is_some()
+}
+
+/// The options without the recorded layout in `given`, if the file is better read without it: the
+/// layout does not fit, or the search finds the same values, and perhaps records that are newer.
+pub fn without_recorded_layout(
+    given: &RedbSchema,
+    open: impl Fn(&RedbSchema) -> Result<Box<dyn Store>, StoreError>,
+) -> Result<Option<RedbSchema>, StoreError> {
+    let open_without_doubts = |schema: &RedbSchema| match open(schema) {
+        Err(error @ StoreError::Io(_)) => Err(error),
+        opened => Ok(opened.ok().filter(|store| !has_doubts(store.as_ref()))),
+    };
+    let plain = RedbSchema { schema: None, ..given.clone() };
+    let Some(described) = open_without_doubts(given)? else { return Ok(Some(plain)) };
+    let is_binding = Given::in_schema(given).is_some_and(|given| !given.is_optional);
+    if is_binding && described.unread().places_of_vote.is_empty() {
+        return Ok(None);
+    }
+    let Some(found) = open_without_doubts(&plain)? else { return Ok(None) };
+    let groups = described.groups()?;
+    let agrees = found.unread().places_of_vote.is_empty()
+        && found.groups()? == groups
+        && groups.iter().all(|group| confirms((&*described, &*found), group) == Some(true));
+    Ok(agrees.then_some(plain))
+}
