@@ -26,6 +26,7 @@ mod inspect;
 mod jobs;
 mod keys;
 mod locks;
+mod maintenance;
 mod memory;
 mod one_pass;
 mod ownership;

@@ -1,0 +1,104 @@
+//! Runs `procedure.sh` on the healthy redb logs among the fixtures. Every command must exit with 0.
+
+use std::fs;
+
+use crate::support::scripts::Shell;
+use crate::support::{archives, ci_or_deep, fixtures, skip_if_quick};
+
+const PROCEDURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/maintenance/procedure.sh");
+const WITH_LOGS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/maintenance/with-logs.sh");
+
+/// Runs `script` among the files of `archive`. There, `maintain LOG...` takes one cluster through the
+/// procedure, and `each LOG...` takes each log through it alone.
+fn run(archive: &str, script: &str) {
+    let shell = Shell(tempfile::tempdir().unwrap());
+    let path = fixtures().join(archive);
+    if archive.ends_with(".tar.gz") {
+        archives::unpack_file(&path, shell.0.path());
+    } else if archive.ends_with(".gz") {
+        fs::write(shell.path("raft.redb"), archives::inflated(&path)).unwrap();
+    } else {
+        fs::copy(path, shell.path("raft.redb")).unwrap();
+    }
+    let printed = shell.run(0, &format!("PROCEDURE='{PROCEDURE}'; . '{WITH_LOGS}'; {script}"));
+    let commands = printed.lines().filter(|line| line.starts_with("+ raftlog")).count();
+    assert!(commands > 0, "{printed}");
+    eprintln!("{archive}: {commands} commands");
+}
+
+#[test]
+fn nodes_with_their_state_machine_in_any_place() {
+    if skip_if_quick() {
+        return;
+    }
+    run("redb/cases/maintenance.tar.gz", "each *; on_other_disk shared; linked two-files sm.redb");
+    run("embedding/1-shared-file.tar.gz", "each n1; on_other_disk n1; CONFIRM=yes each n1");
+    run("embedding/4-log-and-sm.tar.gz", "maintain n?; CONFIRM=yes maintain n?");
+}
+
+#[test]
+fn layouts_of_public_programs() {
+    if skip_if_quick() {
+        return;
+    }
+    run("redb/cases/redb-layouts.tar.gz", "each *.redb");
+    run("redb/cases/redb-search.tar.gz", "each *.redb");
+}
+
+#[test]
+fn home_made_logs() {
+    if skip_if_quick() {
+        return;
+    }
+    run("redb/cases/redb-home-made.tar.gz", "each *.redb");
+    run("redb/cases/redb-broken-rules.tar.gz", "each {healthy,json-rows,entries-only}.redb");
+    run("redb/cases/layout-of-another-node.tar.gz", "LAYOUT=raft.layout each raft.redb");
+    for file in ["redb-format-2.tar.gz", "one-term.redb.gz", "json-bytes.redb.gz"] {
+        run(&format!("redb/cases/{file}"), "each *.redb");
+    }
+    for name in ["stale-tail", "null-purge-mark", "last-log-id", "mark-in-other-table"] {
+        run(&format!("embedding/7-{name}.tar.gz"), "each before.redb");
+    }
+}
+
+#[test]
+fn clusters_of_real_programs() {
+    if skip_if_quick() {
+        return;
+    }
+    let clusters =
+        "for program in *; do maintain $program/*-[123].*; done; each platoon/purged.redb";
+    run("redb/cases/redb-real-logs.tar.gz", clusters);
+    run("repair/three-groups.tar.gz", "each n1");
+}
+
+#[test]
+fn named_encodings() {
+    if skip_if_quick() {
+        return;
+    }
+    run("redb/redb-real.tar.gz", "each *-{full,purged}.redb");
+    run(
+        "redb/redb-schema.tar.gz",
+        "each {json,protobuf}-*.redb schema-{arr8,bytes,names,vec}.redb",
+    );
+    for file in [
+        "redb/redb-groups.tar.gz",
+        "embedding/5-bincode2.tar.gz",
+        "rust-app/raft.redb",
+        "dkron/raft.redb",
+    ] {
+        run(file, "each *.redb");
+    }
+}
+
+#[test]
+fn a_layout_file_for_logs_that_need_none() {
+    if skip_if_quick() {
+        return;
+    }
+    let logs = ci_or_deep("$(ls *.redb | sed -n 2p)", "*.redb");
+    for name in ["layouts", "search", "home-made"] {
+        run(&format!("redb/cases/redb-{name}.tar.gz"), &format!("CONFIRM=yes each {logs}"));
+    }
+}
