@@ -508,6 +508,7 @@ fn compare_logs(
         Ok::<(), Failure>(())
     })?;
     meter.finish(observer)?;
+    old_leaders::doubt_names(&mut ordered_groups);
     old_leaders::object(nodes, &ordered_groups, &mut objections);
     if let [only] = cluster.groups.as_slice() {
         cluster.majority_through = only.majority_through;

@@ -81,12 +81,6 @@ impl Group {
             };
             suspect.is_leader.is_none() || !(0..nodes.len()).any(is_newer_copy)
         });
-        // Hosts may be numbered otherwise than members, so a name alone must not clear every node that lags.
-        if suspects.iter().all(|suspect| suspect.is_leader != Some(true)) {
-            for suspect in &mut suspects {
-                suspect.is_leader = None;
-            }
-        }
         Some(Group {
             id,
             cluster,
@@ -137,6 +131,17 @@ impl Group {
         };
         let severity = if self.is_at_risk() { Severity::Error } else { Severity::Info };
         Some(Finding::note(Rule::RESUMING_LEADER, found).as_severity(severity).in_group(&self.id))
+    }
+}
+
+/// Hosts may be numbered otherwise than members, so names alone must not clear every node that lags.
+pub(super) fn doubt_names(groups: &mut [Group]) {
+    let mut suspects = groups.iter().flat_map(|group| &group.suspects);
+    if suspects.any(|suspect| suspect.is_leader == Some(true)) {
+        return;
+    }
+    for suspect in groups.iter_mut().flat_map(|group| &mut group.suspects) {
+        suspect.is_leader = None;
     }
 }
 
