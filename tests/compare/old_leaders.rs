@@ -155,17 +155,16 @@ fn without_ids_the_steps_name_the_member_in_the_vote() {
     let case = restored("leader-middle");
     rename(&case, ["a", "b", "c"]);
     assert_starts_with(&case, "compare a b c", first);
-    // Without a voter list, these may be a leader, a follower that lags, and a learner.
     let purged = restored("leader-oldest");
     rename(&purged, ["a", "b", "c"]);
-    purged.says("compare a b c", 0, &["R140", first]);
+    assert_starts_with(&purged, "compare a b c", first);
 }
 
 #[test]
-fn purged_logs_that_may_be_learners_get_a_note_with_the_start_order() {
+fn purged_logs_are_at_risk_if_most_of_them_lack_committed_entries() {
     let case = restored("leader-oldest");
     rename(&case, ["m3", "m2", "m1"]);
-    case.says("compare m1 m2 m3", 0, &["R128", "start only m1,", "must not be member 1"]);
+    case.says("compare m1 m2 m3", 1, &["R140", "start only m1,", "must not be member 1"]);
 }
 
 #[test]
@@ -185,8 +184,9 @@ fn hosts_that_are_numbered_from_0_do_not_identify_the_leader() {
     rename(&purged, ["node-1", "node-2", "node-0"]);
     let young = LOG.cluster(&[30, 20, 30]);
     rename(&young, ["node-0", "node-1", "node-2"]);
+    young.says("compare node-0 node-1 node-2", 0, &["R140"]);
     for case in [purged, young] {
-        for nodes in ["node-0 node-1 node-2", "node-0 node-1", "node-1 node-2"] {
+        for nodes in ["node-0 node-1", "node-1 node-2"] {
             case.says(&format!("compare {nodes}"), 0, &["R140"]);
         }
     }
@@ -207,6 +207,23 @@ fn a_backup_needs_attention_only_if_it_is_ahead_of_its_node() {
     case.remove("n2");
     Log { last: 20, ..LOG }.write(&case, "n2");
     case.says("compare n1 n2 n3 late.tgz", 3, &[]);
+}
+
+#[test]
+fn a_backup_whose_committed_entries_were_replaced_needs_attention() {
+    let case = LOG.cluster(&[30, 30, 30]);
+    case.says("backup n2 b.tgz", 0, &[]);
+    Log { next_term_from: 25, ..LOG }.write_all(&case, &[40, 40, 40]);
+    case.says("compare n1 n2 n3 b.tgz", 3, &[]);
+}
+
+#[test]
+fn three_backups_of_one_node_are_no_cluster() {
+    let case = LOG.cluster(&[20, 20, 20]);
+    for name in ["a", "b", "c"] {
+        case.says(&format!("backup n2 {name}.tgz"), 0, &[]);
+    }
+    case.says("compare a.tgz b.tgz c.tgz", 3, &[]);
 }
 
 #[test]

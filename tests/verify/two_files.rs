@@ -42,3 +42,18 @@ fn a_vote_is_not_guessed_among_several_files() {
         shell.run(12, &format!("cp {further} app/c.db && raftlog verify app"));
     }
 }
+
+#[test]
+fn a_restore_of_the_entries_leaves_the_vote_in_place() {
+    let shell = node("a.db", "b.db");
+    shell.run(0, "raftlog backup app/a.db log.tar --alone");
+    shell.run(0, "raftlog restore log.tar app --in-place --allow-loss all,other-files");
+    shell.run(0, "cmp app/b.db two-files/raft-stable.db");
+}
+
+#[test]
+fn a_known_server_gets_no_vote_from_another_file() {
+    let shell = node("a.db", "b.db");
+    shell.run(0, "cp app/a.db n/server/raft/raft.db && cp app/b.db n/server/raft");
+    shell.says(1, "raftlog verify n --json", "R113");
+}

@@ -92,14 +92,18 @@ fn is_tail_replaced(kept: &ReadLog, old: &Log, new: &Log, overlap: &Overlap) -> 
     let has_later_leader = new.recency().is_some_and(|(term, _)| term > last.term);
     // A sole voter commits whatever it appends.
     let is_alone = [old, new].iter().any(|log| log.is_only_voter() == Some(true));
-    let records_commits = old.state.hard.commit.is_some();
+    let has_others = [old, new].iter().any(|log| log.is_only_voter() == Some(false));
+    let records_commits = old.state.hard.commit > Some(LogIndex(0));
+    let is_short = || !tail::is_long(Some(kept.opened.store.as_ref()), &old.group, replaced);
+    // A purged log may list no voters.
+    let is_uncommitted =
+        if has_others { records_commits || is_short() } else { records_commits && is_short() };
     overlap.has_common_start
         && overlap.has_other_term
         && has_later_leader
         && !is_alone
         && old.committed_index() < Some(first)
-        && (records_commits
-            || !tail::is_long(Some(kept.opened.store.as_ref()), &old.group, replaced))
+        && is_uncommitted
 }
 
 /// What the `changes` have replaced, the newest first. A redb log among them may need a layout to be recognised.

@@ -7,7 +7,7 @@ use crate::model::{AppendTime, AsEntryRef, GroupId, IndexRange, Term};
 use crate::store::Store;
 
 /// A tail is long from this number of appends on. Concurrent requests share an append and its time.
-const LONG_APPENDS: u64 = 20;
+pub(crate) const LONG_APPENDS: u64 = 20;
 /// hashicorp/raft steps down within two leases, and its servers allow a lease of at most five seconds.
 const LEADING_ALONE_SECONDS_MAX: u64 = 10;
 

@@ -61,7 +61,8 @@ static FACTS: Facts = Facts {
         refuses: &[refuses_times(TimeForm::Old, Releases::Before(Release(2, 5, 0)))],
         decoder: Some(&decoders::OPENBAO),
         request_types: REQUESTS,
-        saves_before_reply: true, ..Facts::NONE.entries
+        saves_before_reply: true,
+        ..Facts::NONE.entries
     },
     operation: OperationFacts {
         recovers: Recovers::BySteps,

@@ -115,7 +115,8 @@ static FACTS: Facts = Facts {
             },
         ],
         decoder: Some(&decoders::VAULT),
-        saves_before_reply: true, ..Facts::NONE.entries
+        saves_before_reply: true,
+        ..Facts::NONE.entries
     },
     operation: OperationFacts {
         recovers: Recovers::BySteps,

@@ -28,7 +28,7 @@ pub(super) struct Place {
     pub has_server: bool,
     /// Whether the operator has named the log, whose directory may be no node.
     pub is_log_named: bool,
-    /// What the node's FastLog needs besides its own files.
+    /// What the node's log needs besides its own files.
     pub companions: Vec<PathBuf>,
     /// The log in the unpacked backup.
     pub unpacked_log: PathBuf,
@@ -142,7 +142,7 @@ impl Place {
         } else if backup.opened.description.has_free_names() {
             files.ignore_names();
         }
-        let mut companions = Vec::new();
+        let mut companions = Vec::from_iter(found.and_then(Recognised::stable_file));
         for old_log in found.map(|found| absolute(fs, &found.store)).into_iter().chain(own_log) {
             files.add(old_log, Role::Log);
         }

@@ -4,7 +4,8 @@ use std::ffi::OsString;
 
 use crate::compare::nodes::left_out::{are_in_different_clusters, member_id};
 use crate::compare::nodes::subject::{Entrant, Origin};
-use crate::model::{Entry, EntryKind, IndexRange};
+use crate::model::{Entry, EntryKind, IndexRange, LogIndex};
+use crate::node::tail::LONG_APPENDS;
 use crate::node::{Log, Membership, NodeState};
 
 #[derive(Clone, Copy)]
@@ -27,6 +28,20 @@ pub(super) fn superseded(given: &[Entrant<'_>], contents: &[Option<NodeState>]) 
     backups.iter().map(|backup| backup.given.path.to_owned()).collect()
 }
 
+/// The last entry of `log` that no later leader is expected to replace.
+fn settled_index(log: &Log) -> Option<LogIndex> {
+    let open_entries = if log.is_only_voter() == Some(true) { 0 } else { LONG_APPENDS };
+    let before_tail = log.last.map(|last| LogIndex(last.index.0.saturating_sub(open_entries)));
+    log.committed_index().max(before_tail)
+}
+
+/// The name of the directory of a node, or of the directory that was backed up.
+pub(super) fn directory_name(source: Origin<'_>) -> Option<OsString> {
+    let description = source.description();
+    let directory = description.data_dir.as_deref().or(description.store.parent())?;
+    Some(std::path::absolute(directory).ok()?.file_name()?.to_owned())
+}
+
 impl<'n> Readable<'n> {
     /// The `nodes` of which this may be a backup. Empty if it may stand for a node that was not given.
     fn possible_origins(&self, nodes: &[Readable<'n>]) -> Vec<Readable<'n>> {
@@ -37,8 +52,8 @@ impl<'n> Readable<'n> {
             origins.retain(|node| member_id(node.content) == Some(id));
             return origins;
         }
-        let name = self.directory_name();
-        origins.retain(|node| name.is_some() && node.directory_name() == name);
+        let name = directory_name(self.source);
+        origins.retain(|node| name.is_some() && directory_name(node.source) == name);
         // A name proves nothing if every machine uses it.
         if origins.len() == 1 && nodes.len() > 1 {
             return origins;
@@ -48,12 +63,6 @@ impl<'n> Readable<'n> {
         if voters.is_some_and(|voters| voters <= nodes.len()) { nodes.to_vec() } else { Vec::new() }
     }
 
-    fn directory_name(&self) -> Option<OsString> {
-        let description = self.source.description();
-        let directory = description.data_dir.as_deref().or(description.store.parent())?;
-        Some(std::path::absolute(directory).ok()?.file_name()?.to_owned())
-    }
-
     fn supersedes(&self, backup: &Readable<'_>) -> bool {
         let is_continued = |old: &Log| {
             let Some(new) = self.content.log(&old.group) else { return false };
@@ -61,26 +70,31 @@ impl<'n> Readable<'n> {
                 && backup.content.obstacle(&old.group).is_none()
                 && new.state.hard.term >= old.state.hard.term
                 && new.recency() >= old.recency()
-                && new.recency().map(|(_, index)| index) >= old.committed_index()
+                && new.recency().map(|(_, index)| index) >= settled_index(old)
                 && !self.contradicts(backup, old)
         };
         !are_in_different_clusters(self.content, backup.content)
             && backup.content.logs.iter().all(is_continued)
     }
 
-    /// Whether this node has replaced the last entry of the log `old` in a way that Raft does not.
+    /// Whether this node has replaced entries of the log `old` in a way that Raft does not.
     fn contradicts(&self, backup: &Readable<'_>, old: &Log) -> bool {
-        let Some(own) = self.entry_at_end_of(old) else { return false };
-        let Some(saved) = backup.entry_at_end_of(old) else { return true };
-        if own.term != saved.term {
-            return old.committed_index() >= Some(saved.index);
-        }
-        own.kind == EntryKind::Command && own.payload_bytes() != saved.payload_bytes()
+        let settled = settled_index(old);
+        let last = old.last.map(|last| last.index);
+        [settled, last].into_iter().flatten().any(|index| {
+            let Some(own) = self.entry_at(old, index) else { return false };
+            // An earlier entry may be purged.
+            let Some(saved) = backup.entry_at(old, index) else { return Some(index) == last };
+            if own.term != saved.term {
+                return settled >= Some(index);
+            }
+            own.kind == EntryKind::Command && own.payload_bytes() != saved.payload_bytes()
+        })
     }
 
     /// `None` for a summary, or if the entry is missing or unreadable, which the comparison of the logs reports.
-    fn entry_at_end_of(&self, log: &Log) -> Option<Entry> {
-        let range = IndexRange::single(log.last?.index);
+    fn entry_at(&self, log: &Log, index: LogIndex) -> Option<Entry> {
+        let range = IndexRange::single(index);
         let mut entries = self.source.store()?.store.entries(&log.group, range).ok()?;
         Some(entries.next()?.ok()?.entry)
     }

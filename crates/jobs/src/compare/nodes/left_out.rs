@@ -138,7 +138,12 @@ fn may_be_two_members(twins: [(&NodeState, &Entrant<'_>); 2], count: usize) -> b
         |members: &Membership| (members.voter_count()..=members.servers.len()).contains(&count);
     let [is_one_marked, is_other_marked] =
         twins.map(|(_, given)| has_word_for_copy(Path::new(""), Path::new(given.path)));
-    is_one_marked == is_other_marked
+    let [one_name, other_name] =
+        twins.map(|(_, given)| given.opened.ok().and_then(super::backups::directory_name));
+    let may_be_own_backup =
+        twins.iter().any(|(_, given)| given.is_backup) && one_name == other_name;
+    !may_be_own_backup
+        && is_one_marked == is_other_marked
         && twins.iter().all(|(node, given)| {
             is_application(given)
                 && node.logs.iter().filter_map(Log::last_known_membership).any(is_whole)

@@ -81,13 +81,9 @@ impl Group {
             };
             suspect.is_leader.is_none() || !(0..nodes.len()).any(is_newer_copy)
         });
-        Some(Group {
-            id,
-            cluster,
-            members,
-            suspects,
-            has_lost_commits: risk == Some(Rule::LOST_COMMIT),
-        })
+        let has_lost_commits = risk == Some(Rule::LOST_COMMIT)
+            || (cluster.membership.is_none() && most_lack_commits(nodes, &suspects, &id));
+        Some(Group { id, cluster, members, suspects, has_lost_commits })
     }
 
     fn waiting(&self) -> impl Iterator<Item = &Suspect> {
@@ -132,6 +128,17 @@ impl Group {
         let severity = if self.is_at_risk() { Severity::Error } else { Severity::Info };
         Some(Finding::note(Rule::RESUMING_LEADER, found).as_severity(severity).in_group(&self.id))
     }
+}
+
+/// Whether most of the `nodes` are `suspects` that lack a committed entry. Without a voter list they might be
+/// learners, but that is much rarer than a restore from backups of different ages.
+fn most_lack_commits(nodes: &[ComparedNode<'_>], suspects: &[Suspect], group: &GroupId) -> bool {
+    let committed =
+        nodes.iter().filter_map(|node| node.content.log(group)?.committed_index()).max();
+    let lacks_commits = |suspect: &&Suspect| {
+        !suspect.is_live && recency(nodes, suspect.node, group).map(|(_, index)| index) < committed
+    };
+    suspects.iter().filter(lacks_commits).count() > nodes.len() / 2
 }
 
 /// Hosts may be numbered otherwise than members, so names alone must not clear every node that lags.
