@@ -23,6 +23,14 @@ fn nodes(format: &str) -> Shell {
     shell
 }
 
+fn write_state(shell: &Shell, path: &str, value: &str) {
+    let state = redb::Database::create(shell.path(path)).unwrap();
+    let transaction = state.begin_write().unwrap();
+    let table = redb::TableDefinition::<&str, &str>::new("data");
+    transaction.open_table(table).unwrap().insert("key", value).unwrap();
+    transaction.commit().unwrap();
+}
+
 fn verdict(shell: &Shell, path: &str) -> Value {
     let printed = shell.run(0, &format!("raftlog verify {path} --json"));
     serde_json::from_str::<Value>(&printed).unwrap()["result"]["stores"][0].take()
@@ -139,12 +147,7 @@ fn a_purged_log_that_is_restored_alone_leaves_the_state_in_place() {
         return;
     }
     let shell = nodes("redb");
-    let state = redb::Database::create(shell.path("late/sm.redb")).unwrap();
-    let transaction = state.begin_write().unwrap();
-    let table = redb::TableDefinition::<&str, &str>::new("data");
-    transaction.open_table(table).unwrap().insert("key", "value").unwrap();
-    transaction.commit().unwrap();
-    drop(state);
+    write_state(&shell, "late/sm.redb", "value");
     shell.run(0, "touch -t 202001010000 late/* && cp -a late before");
     shell.run(0, "raftlog backup late/log.redb log.tar && rm late/log.redb");
     shell.run(0, "raftlog restore log.tar late --in-place --allow-loss all,other-files");
@@ -184,4 +187,39 @@ fn a_restore_keeps_what_the_backup_could_not_include() {
     shell.run(0, "echo 1 | tee late/kv.db late/kv.db-wal && touch -t 203701010000 disk/data");
     shell.says(3, "raftlog restore b.tar late --in-place --allow-loss all,other-files", "late/sm");
     assert_eq!(names_in(&shell.path("late")), [".raftlog", "kv.db", "kv.db-wal", "log.redb", "sm"]);
+}
+
+#[test]
+fn a_configuration_file_does_not_make_the_backup_of_a_log_complete() {
+    let shell = nodes("redb");
+    shell.run(0, "mv late/state.bin . && echo 'id = 1' > late/config.toml");
+    shell.says(0, "raftlog backup late b.tar", "R107");
+    shell.says(0, "raftlog verify b.tar", "backup of the log only");
+}
+
+#[test]
+fn a_state_machine_behind_a_link_is_restored_with_its_log() {
+    let shell = nodes("redb");
+    shell.run(0, "mkdir disk && echo 1 > disk/other && rm late/state.bin");
+    write_state(&shell, "disk/sm.redb", "early");
+    shell.run(0, "ln -s $PWD/disk/sm.redb early && cp -a early/sm.redb late");
+    shell.run(0, "raftlog backup early b.tar && cp disk/sm.redb early-state");
+    write_state(&shell, "disk/sm.redb", "late");
+    shell.run(0, "cp disk/sm.redb late-state");
+
+    let refusal = shell.run(12, "raftlog restore b.tar late --in-place");
+    shell.says(0, raftlog_commands(&refusal).last().unwrap(), "disk/sm.redb");
+    shell.run(0, "test -L late/sm.redb && cmp early-state disk/sm.redb && test -f disk/other");
+    shell.run(0, "raftlog revert late && cmp late-state disk/sm.redb");
+}
+
+#[test]
+fn the_original_gets_its_log_back_after_a_converted_copy_was_deleted() {
+    let shell = nodes("redb");
+    shell.run(0, "mkdir ssd && cp late/log.redb ssd && mv late/log.redb before");
+    shell.run(0, "ln -s $PWD/ssd/log.redb late && cp -a late trial");
+    shell.run(0, "raftlog migrate trial --to fastlog --in-place && rm -r trial");
+    shell.says(1, "raftlog verify late", "copy that file over the placeholder");
+    shell.run(0, "cp ssd/.raftlog/*/old/log.redb late/log.redb && cmp before ssd/log.redb");
+    shell.run(0, "raftlog verify late --before-start");
 }

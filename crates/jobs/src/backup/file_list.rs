@@ -221,11 +221,15 @@ pub(super) fn is_followed(fs: &dyn Fs, root: &Path, nodes: &[NodeFiles], link: &
     if nodes.iter().any(|node| node.follows_link(link)) {
         return !leads_back(fs, link);
     }
-    // An application chooses the name of its state machine, so only the format shows it.
     nodes.iter().any(|node| node.is_near_log(link))
-        && fs.metadata(link).is_ok_and(|found| found.kind == FileKind::File)
+        && is_database(fs, link)
         && !is_second_name(fs, root, nodes, link)
-        && Habits::of(fs, link).is_ok_and(|habits| habits.are_known())
+}
+
+/// An application chooses the name of its state machine, so only the format shows it.
+pub(super) fn is_database(fs: &dyn Fs, path: &Path) -> bool {
+    fs.metadata(path).is_ok_and(|found| found.kind == FileKind::File)
+        && Habits::of(fs, path).is_ok_and(|habits| habits.are_known())
 }
 
 /// Whether a backup of `root` reaches the target of `link` in another way too.

@@ -19,6 +19,9 @@ use crate::vfs::{FileKind, Fs, parent_of};
 
 /// A log may lie in a directory with any number of other files.
 const NAMED_MAX: usize = 20;
+/// The endings of configuration files, keys and locks. They do not make the backup of a log complete.
+const SETTINGS: [&str; 12] =
+    ["toml", "yaml", "yml", "conf", "cfg", "ini", "env", "pem", "crt", "key", "pid", "lock"];
 
 /// What a backup has of an application's node.
 #[derive(
@@ -27,7 +30,7 @@ const NAMED_MAX: usize = 20;
 #[serde(default)]
 #[non_exhaustive]
 pub struct Scope {
-    /// Whether it has nothing but the log.
+    /// Whether it has nothing but the log, apart from configuration files and text logs.
     pub log_only: bool,
     /// The first 20 files and directories that were beside the log or were excluded, and that it lacks.
     pub left_out: Vec<String>,
@@ -78,8 +81,9 @@ impl Scope {
                 resolved(fs, path).starts_with(&real_log)
             }
         };
-        let has_other_files =
-            list.files.iter().any(|file| !is_of_log(&file.path) && may_hold_state(fs, &file.path));
+        let may_be_state =
+            |path: &Path| !is_of_log(path) && !is_setting(path) && may_hold_state(fs, path);
+        let has_other_files = list.files.iter().any(|file| may_be_state(&file.path));
         // The log's own file may be all that the node has.
         let has_all_tables = !log.store.other_contents().is_empty() && left_out.is_empty();
         let name = |path: &PathBuf| path.strip_prefix(top).unwrap_or(path).display().to_string();
@@ -108,6 +112,10 @@ impl Scope {
         let note = Finding::note(Rule::GAP_AFTER_SNAPSHOT, found).as_severity(Severity::Info);
         (self.log_only || !self.left_out.is_empty()).then_some(note)
     }
+}
+
+fn is_setting(path: &Path) -> bool {
+    path.extension().is_some_and(|ending| SETTINGS.iter().any(|known| ending == *known))
 }
 
 /// Whether `path` may hold state of the application. Operators also keep their backups beside the log.

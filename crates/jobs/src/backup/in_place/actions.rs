@@ -5,6 +5,7 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use crate::archive::BLOCK_BYTES;
+use crate::backup::file_list::is_database;
 use crate::backup::in_place::Unpacked;
 use crate::backup::in_place::place::Place;
 use crate::backup::links::target_inside;
@@ -122,7 +123,7 @@ impl Walk<'_> {
         // A link that leads nowhere is replaced itself.
         let is_broken_state = is_state && fs.metadata(at).is_err();
         // Inside the directories of its state, only the operator and the server create links.
-        if is_link && !is_broken_state && !is_in_state && !place.is_followed(at) {
+        if is_link && !is_broken_state && !is_in_state && !self.follows(at, new) {
             // A state machine on another disk may be unchanged, and then needs no restore.
             let is_file = |fs: &dyn Fs, path: &Path| {
                 fs.metadata(path).is_ok_and(|found| found.kind == FileKind::File)
@@ -171,6 +172,18 @@ impl Walk<'_> {
             self.install(new, at, is_state, old.is_some());
         }
         Ok(())
+    }
+
+    /// Whether the backup's `new` belongs behind `link`. That includes the state machine of an application,
+    /// to which the backup has followed the same link.
+    fn follows(&self, link: &Path, new: &Path) -> bool {
+        if self.place.is_followed(link) {
+            return true;
+        }
+        !self.place.has_server
+            && self.place.files.is_near_log(link)
+            && self.fs.metadata(link).is_ok_and(|found| found.kind == FileKind::File)
+            && is_database(self.backup, new)
     }
 
     fn install(&mut self, new: &Path, at: &Path, is_state: bool, is_taken: bool) {

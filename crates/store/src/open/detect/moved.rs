@@ -374,7 +374,10 @@ pub(super) fn error(fs: &dyn Fs, placeholder: &Path, fastlog: &Path) -> OpenErro
     let mut found =
         format!("the log is missing: {} records that it has moved here", placeholder.display());
     let old_files = resolved(fs, placeholder).with_file_name(CHANGES_FOLDER);
+    let mut mistake = "put the old redb file back: it is missing every later entry and vote";
     if fs.read_link(placeholder).is_ok() && fs.list(&old_files).is_ok() {
+        mistake = "put the old redb file back if this node has run on FastLog: it is then missing \
+            every later entry and vote. If only the trial copy has, copy that file over the placeholder";
         found += &format!(
             "; if only a trial copy was converted through this link, and this node has never run on \
              FastLog, its current log is among the old files in {}",
@@ -384,9 +387,7 @@ pub(super) fn error(fs: &dyn Fs, placeholder: &Path, fastlog: &Path) -> OpenErro
     no_log_fault(fastlog, found)
         .with_precaution(Precaution::Mount(". If it is on a separate disk"))
         .with_precaution(Precaution::IfMoved)
-        .with_precaution(Precaution::Refrain(
-            "put the old redb file back: it is missing every later entry and vote",
-        ))
+        .with_precaution(Precaution::Refrain(mistake))
         .with_remedy(remedy)
         .into()
 }
