@@ -214,7 +214,7 @@ fn a_backup_whose_committed_entries_were_replaced_needs_attention() {
     let case = LOG.cluster(&[30, 30, 30]);
     case.says("backup n2 b.tgz", 0, &[]);
     Log { next_term_from: 25, ..LOG }.write_all(&case, &[40, 40, 40]);
-    case.says("compare n1 n2 n3 b.tgz", 3, &[]);
+    case.says("compare n1 n2 n3 b.tgz", 1, &["DIVERGED", "entry 25"]);
 }
 
 #[test]

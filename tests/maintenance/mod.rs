@@ -10,6 +10,10 @@ const WITH_LOGS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/maintenance/
 
 /// Runs `script` among the files of `archive`. There, `maintain LOG...` takes one cluster through the
 /// procedure, and `each LOG...` takes each log through it alone.
+#[expect(
+    clippy::print_stderr,
+    reason = "with --nocapture, this shows how many commands have passed"
+)]
 fn run(archive: &str, script: &str) {
     let shell = Shell(tempfile::tempdir().unwrap());
     let path = fixtures().join(archive);

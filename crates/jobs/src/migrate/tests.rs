@@ -447,7 +447,7 @@ static WITHOUT_HOLES: LazyLock<Profile> =
 
 #[test]
 fn if_the_target_cannot_hold_a_hole_the_hole_is_reported_before_anything_is_written() {
-    let mut test = test_migration(&WITHOUT_HOLES);
+    let test = test_migration(&WITHOUT_HOLES);
     test.run(&sound_log()).expect("a log without holes loses nothing");
     fs::remove_file(test.path("target")).expect("the first target");
     let mut log_with_hole = MemoryStore::of(&[(5, 1), (6, 1), (9, 2)]);
