@@ -218,6 +218,21 @@ fn a_backup_whose_committed_entries_were_replaced_needs_attention() {
 }
 
 #[test]
+fn a_recorded_restore_tells_an_old_copy_from_a_follower_that_lags() {
+    let case = LOG.cluster(&[20, 30, 30]);
+    rename(&case, ["east", "north", "west"]);
+    case.says("compare east north west", 0, &[]);
+    case.says("backup east b.tgz", 0, &[]);
+    Log { last: 30, ..LOG }.write(&case, "east");
+    case.says("restore b.tgz east --in-place --allow-loss", 0, &[]);
+    case.says("compare east north west", 1, &["AT RISK", "R140"]);
+
+    // The node has followed a leader since.
+    Log { last: 29, ..LOG }.write(&case, "east");
+    case.says("compare east north west", 0, &[]);
+}
+
+#[test]
 fn three_backups_of_one_node_are_no_cluster() {
     let case = LOG.cluster(&[20, 20, 20]);
     for name in ["a", "b", "c"] {

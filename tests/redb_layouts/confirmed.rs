@@ -151,7 +151,10 @@ fn a_state_machine_behind_a_link_is_reported_only_if_it_has_changed() {
         "mv n/sm.redb . && ln -s $PWD/sm.redb n && raftlog backup n b.tar.gz --redb-layout layout",
     );
     shell.run(0, "raftlog restore b.tar.gz n --in-place");
-    shell.says(3, "truncate -s +4096 sm.redb; raftlog restore b.tar.gz n --in-place", "R117");
+    shell.run(0, "cp sm.redb before && truncate -s +4096 sm.redb");
+    shell.says(12, "raftlog restore b.tar.gz n --in-place", "other-files");
+    shell.run(0, "raftlog restore b.tar.gz n --in-place --allow-loss other-files");
+    shell.run(0, "cmp before sm.redb");
 }
 
 #[test]

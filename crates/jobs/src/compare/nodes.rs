@@ -54,6 +54,7 @@ use crate::model::{
     Finding, Findings, GroupId, HardStateView, IndexRange, LogIndex, Rule, SnapshotView, Term,
 };
 use crate::node::{self, NodeState, advise, is_placeholder};
+use crate::store::journal::GroupEnd;
 use crate::store::servers::questions::Objection;
 use crate::store::servers::{Recovers, differ_in_one_byte, is_uuid};
 use crate::store::{Format, StoreError};
@@ -383,7 +384,8 @@ pub(crate) fn compare_nodes(
         let (positions, compared): (Vec<usize>, Vec<ComparedNode<'_>>) = compared
             .filter_map(|(at, ((node, content), _))| {
                 let (source, content) = (node.opened.ok()?, content.as_ref()?);
-                Some((at, ComparedNode { path: node.path, source, content, is_live: node.is_live }))
+                let Entrant { path, is_live, shortened_to, .. } = *node;
+                Some((at, ComparedNode { path, source, content, is_live, shortened_to }))
             })
             .unzip();
         if let (true, Some(error)) = (compared.is_empty(), failure.take()) {
@@ -434,6 +436,7 @@ struct ComparedNode<'s> {
     /// What was read from its store.
     content: &'s NodeState,
     is_live: bool,
+    shortened_to: &'s [GroupEnd],
 }
 
 impl ComparedNode<'_> {

@@ -72,6 +72,7 @@ pub fn compare_given(
                 is_clone,
                 is_live: false,
                 is_backup: false,
+                shortened_to: &[],
             }
         });
     Ok(compare_nodes(&entrants.collect::<Vec<_>>(), group, Some(facts_only), observer)?.outcome)

@@ -109,8 +109,17 @@ impl Comparison {
         nodes.order_by_key(|(path, _)| *path);
         let origins: Vec<_> =
             nodes.iter().map(|(_, node)| node.and_then(Compared::origin).ok()).collect();
-        let inputs = nodes.iter().zip(twins(fs, &origins)).map(|((path, subject), twin)| Entrant {
+        let mut shortened = Vec::new();
+        for (_, node) in &nodes {
+            shortened.push(match node {
+                Ok(node) => node.shortened_to(fs)?,
+                Err(_) => Vec::new(),
+            });
+        }
+        let facts = nodes.iter().zip(twins(fs, &origins)).zip(&shortened);
+        let inputs = facts.map(|(((path, subject), twin), shortened_to)| Entrant {
             path,
+            shortened_to,
             opened: subject.and_then(Compared::origin),
             same_as: twin.map(|twin| twin.position),
             is_clone: twin.is_some_and(|twin| twin.is_clone),

@@ -1,7 +1,7 @@
 //! Finds leaders of openraft that may [resume](crate::node::resuming) without their latest entries (R140).
 //!
 //! Such a leader has the same files as a follower that lags. So the finding is an error only if the node's id
-//! or name shows that it is the leader, or if lost commits (R136) prove that some node is an old copy.
+//! or name shows that it is the leader, or if lost commits (R136) or a recorded restore prove an old copy.
 
 mod procedures;
 
@@ -27,6 +27,8 @@ struct Suspect {
     is_live: bool,
     /// False for a summary that does not even show whether the node runs openraft.
     is_vote_known: bool,
+    /// Whether its log still ends where a restore or a repair has cut it.
+    is_shortened: bool,
 }
 
 impl Suspect {
@@ -42,7 +44,7 @@ pub(super) struct Group {
     /// The likely member id of each node.
     members: Vec<Option<String>>,
     suspects: Vec<Suspect>,
-    has_lost_commits: bool,
+    has_old_copy: bool,
 }
 
 impl Group {
@@ -81,9 +83,10 @@ impl Group {
             };
             suspect.is_leader.is_none() || !(0..nodes.len()).any(is_newer_copy)
         });
-        let has_lost_commits = risk == Some(Rule::LOST_COMMIT)
+        let has_old_copy = risk == Some(Rule::LOST_COMMIT)
+            || suspects.iter().any(|suspect| suspect.is_shortened && suspect.is_leader.is_none())
             || (cluster.membership.is_none() && most_lack_commits(nodes, &suspects, &id));
-        Some(Group { id, cluster, members, suspects, has_lost_commits })
+        Some(Group { id, cluster, members, suspects, has_old_copy })
     }
 
     fn waiting(&self) -> impl Iterator<Item = &Suspect> {
@@ -91,7 +94,7 @@ impl Group {
     }
 
     fn is_at_risk(&self) -> bool {
-        self.waiting().any(|suspect| suspect.is_leader == Some(true) || self.has_lost_commits)
+        self.waiting().any(|suspect| suspect.is_leader == Some(true) || self.has_old_copy)
     }
 
     fn finding(&self, nodes: &[ComparedNode<'_>]) -> Option<Finding> {
@@ -219,7 +222,10 @@ fn suspect(nodes: &[ComparedNode<'_>], position: usize, group: &GroupId) -> Opti
     if node.content.obstacle(group).is_some() {
         return None;
     }
-    let (_, end) = log.recency()?;
+    let (last_term, end) = log.recency()?;
+    let is_shortened = node.shortened_to.iter().any(|cut| {
+        cut.group.as_deref() == group.name() && cut.term == last_term.0 && cut.index == end.0
+    });
     let others = nodes.iter().enumerate();
     let with_more = others.filter(|(_, other)| has_entry_after(other, group, &leader, end));
     let (ahead, _) = with_more.max_by_key(|(other, _)| recency(nodes, *other, group))?;
@@ -230,6 +236,7 @@ fn suspect(nodes: &[ComparedNode<'_>], position: usize, group: &GroupId) -> Opti
         is_leader: None,
         is_live: node.is_live,
         is_vote_known,
+        is_shortened,
     })
 }
 

@@ -6,7 +6,9 @@ use crate::compare::summary::{Summarized, Summary, Traits};
 use crate::event::Observer;
 use crate::model::{GroupId, IndexRange, LogIndex, Term};
 use crate::node::NodeState;
+use crate::store::journal::{self, GroupEnd, Status};
 use crate::store::{Input, Level, Recognised, StoreError};
+use crate::vfs::Fs;
 
 /// A node to compare.
 #[derive(Clone, Copy)]
@@ -45,6 +47,8 @@ pub(crate) struct Entrant<'s> {
     /// Whether its server may have gone on after it was read.
     pub is_live: bool,
     pub is_backup: bool,
+    /// See [`Compared::shortened_to`].
+    pub shortened_to: &'s [GroupEnd],
 }
 
 impl<'s> Compared<'s> {
@@ -55,6 +59,16 @@ impl<'s> Compared<'s> {
                 | Compared::Backup { is_live: true, .. }
                 | Compared::Summary(Summary { is_live: true, .. })
         )
+    }
+
+    /// Where the log ended after the last recorded change that has lost entries, such as a restore.
+    pub(super) fn shortened_to(self, fs: &dyn Fs) -> Result<Vec<GroupEnd>, StoreError> {
+        let Compared::Store(source) = self else { return Ok(Vec::new()) };
+        let changes = journal::concerning(fs, &source.description.path)?;
+        let last = changes
+            .into_iter()
+            .rfind(|change| change.status == Status::Applied && change.journal.loses_entries);
+        Ok(last.and_then(|change| change.journal.ends).unwrap_or_default())
     }
 
     pub(crate) fn open_log(self) -> Option<Input<'s>> {

@@ -42,7 +42,7 @@ pub(super) fn start_order(nodes: &[ComparedNode<'_>], groups: &[Group]) -> Optio
     let wait = "wait until they have a leader and a write succeeds";
     let is_one_member = waiting.iter().all(|suspect| suspect.leader.id == leader.id);
     let mut steps = Procedure::new(START_IN_ORDER, Loss::Nothing);
-    if groups.iter().any(|group| group.has_lost_commits) {
+    if groups.iter().any(|group| group.has_old_copy) {
         steps = steps.say("before any node starts, make sure that you have a backup of each");
     }
     let mut suspects = groups.iter().flat_map(|group| &group.suspects);
