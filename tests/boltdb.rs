@@ -18,9 +18,7 @@ use sha2::{Digest, Sha256};
 
 use crate::support::archives::unpack;
 use crate::support::bolt::{DUMPED, Dump, dump, file};
-use crate::support::{
-    is_tested, json, quick_or_ci, raftlog, result_of, skip_if_quick, succeed, text,
-};
+use crate::support::{is_tested, json, quick_or_ci, raftlog, result_of, succeed, text};
 
 /// Normalises a dumped entry for comparison. Dumps from different raft-boltdb versions have
 /// different fields.
@@ -177,10 +175,8 @@ fn first_bytes_of_times(path: &Path) -> Vec<u8> {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_append_time_form_is_reported_and_is_only_changed_on_request() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let [dkron, nomad] = ["dkron-single", "nomad-bolt"].map(|name| bundled_file(name, dir.path()));
     let cases = [(&dkron, "old", "new"), (&nomad, "new", "old")];

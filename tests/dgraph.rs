@@ -10,9 +10,7 @@ use serde_json::{Value, json};
 
 use crate::support::codes::{DAMAGE, DAMAGED_DATABASE, TORN_TAIL};
 use crate::support::dumps::{dumped, inspected, unpacked};
-use crate::support::{
-    problem_codes, quick_or_ci, raftlog, result_of, run_json, skip_if_quick, text,
-};
+use crate::support::{problem_codes, quick_or_ci, raftlog, result_of, run_json, text};
 
 const STORES: [&str; 8] = [
     "conflict",
@@ -243,10 +241,8 @@ fn an_interrupted_write_is_only_a_warning_when_the_log_is_migrated_as_a_named_gr
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_linked_entry_file_is_listed_and_backed_up() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked("dgraph", "plain", dir.path());
     let (link, moved) = (path.join("00001.wal"), dir.path().join("moved"));
@@ -273,10 +269,8 @@ fn assert_backup_has_entry_file(log: &std::path::Path) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_linked_entry_file_inside_the_source_is_backed_up_under_its_own_name() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked("dgraph", "plain", dir.path());
     fs::rename(path.join("00001.wal"), path.join("moved")).expect("moved");

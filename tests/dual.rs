@@ -14,7 +14,7 @@ use raftlog::model::{
     Candidate, Entry, Field, GroupId, HardState, IndexRange, LogId, LogIndex, LogState, Term, Vote,
 };
 
-use crate::support::{SetOnDrop, skip_if_quick, wait_until};
+use crate::support::{SetOnDrop, wait_until};
 use redb_log::RedbLog;
 
 fn fastlog(dir: &Path) -> FastLog {
@@ -70,10 +70,8 @@ fn read_all(log: &dyn NodeLog, group: &GroupId) -> (LogState, Vec<Entry>) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_running_node_moves_from_redb_to_fastlog_and_loses_nothing() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("a directory");
     let (old_path, new_path) = (dir.path().join("raft.redb"), dir.path().join("log"));
     let dual = DualLog::new(Box::new(old_log(&old_path)), Box::new(fastlog(&new_path)));
@@ -130,10 +128,8 @@ fn a_running_node_moves_from_redb_to_fastlog_and_loses_nothing() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn differences_are_reported_and_prevent_the_switch() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("a directory");
     // Keep a handle to the second log, so that the test can bypass the `DualLog` and write to it.
     let second = Arc::new(fastlog(&dir.path().join("log")));
@@ -166,10 +162,8 @@ fn differences_are_reported_and_prevent_the_switch() {
 /// A `DualLog` removes a group from the first log and then from the second. After a crash between
 /// these two writes, the second log may still have the group.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_group_that_only_the_second_log_has_does_not_stop_the_switch() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("a directory");
     let new = fastlog(&dir.path().join("log"));
     NodeLog::write(&new, &[change(&group(8), Action::Create)]).expect("written");
@@ -179,10 +173,8 @@ fn a_group_that_only_the_second_log_has_does_not_stop_the_switch() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_group_that_differs_in_the_second_log_is_copied_again() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("a directory");
     let new = fastlog(&dir.path().join("log"));
     let other = [change(&group(0), Action::Create), change(&group(0), append(1..=9, 7))];
@@ -235,10 +227,8 @@ impl NodeLog for Failing {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn only_a_failure_of_the_first_log_stops_the_node() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("a directory");
     let is_broken = Arc::new(AtomicBool::new(false));
     let log = fastlog(&dir.path().join("log"));

@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::support::case::Case;
 use crate::support::schema::assert_fits;
 use crate::support::scripts::Shell;
-use crate::support::{raftlog, redb, result_of, skip_if_quick, text};
+use crate::support::{raftlog, redb, result_of, text};
 
 fn run(store: &str, command: &str, flags: &str) -> (i32, String, String) {
     result_of(&raftlog([command, store].into_iter().chain(flags.split_whitespace())))
@@ -28,10 +28,8 @@ fn of_type<'a>(lines: &'a [Value], name: &str) -> Vec<&'a Value> {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_hard_state_comes_first_and_the_entries_are_those_of_inspect() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("dkron-single");
     let node = text(&case.dir);
     for flags in ["", "--last 3", "--index 5..7 --payload hex", "--key window", "--grep tick-08"] {

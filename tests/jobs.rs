@@ -180,10 +180,8 @@ fn next_number(number: u64) -> u64 {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_failed_call_is_reported_and_leaves_nothing() {
-    if support::skip_if_quick() {
-        return;
-    }
     // A failed split must leave both targets or none, so the job with the log covers both.
     for job in JOBS.iter().filter(|job| job.target != STATE) {
         let start = (job.start)(Profile::StrictPosix);

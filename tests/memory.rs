@@ -112,10 +112,8 @@ fn assert_small_memory(store: &Path, case: &str, reader: Reader, exit_codes: &[i
 const EXIT_CODES: [i32; 5] = [0, 1, 3, 4, 15];
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_log_larger_than_the_memory_limit_is_read_within_the_limit() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let fs: Arc<dyn Fs> = Arc::new(OsFs);
     let (entries, payload_bytes) = ci_or_deep((7_500, 16 << 10), (200_000, 1 << 10));
@@ -148,10 +146,8 @@ fn small_etcd_log(dir: &Path) -> (PathBuf, Vec<u8>) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_etcd_record_that_claims_to_be_large_uses_little_memory() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let (path, bytes) = small_etcd_log(dir.path());
     let frames = frames(&bytes);
@@ -230,10 +226,8 @@ fn etcd_snapshots_that_claim_to_be_large_use_little_memory() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_raft_wal_frame_that_claims_to_be_large_uses_little_memory() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let path = shortened_copy(&unpacked(&TWO_SEGMENTS, dir.path()), &dir.path().join("copy"));
     let sealed = path.join("00000000000000000001-0000000000000000.wal");
@@ -279,10 +273,8 @@ fn a_raft_wal_frame_that_claims_to_be_large_uses_little_memory() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_d_engine_log_that_repeats_an_entry_is_read_within_the_limit() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     fs::create_dir(dir.path().join("logs")).expect("directory");
     // A length prefix, then a no-op with index 1 and term 1.
@@ -320,10 +312,8 @@ fn grow_consul_log(node: &Path) -> u64 {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_log_larger_than_64_mib_is_rewound_within_that() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     support::archives::unpack("skips", dir.path());
     let [node, out] = ["c-tree", "out"].map(|name| dir.path().join(name));

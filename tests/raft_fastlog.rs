@@ -17,7 +17,7 @@ use crate::support::codes::{
 use crate::support::raft_fastlog::{ALL, dumped, inspected, named, unpacked};
 use crate::support::{
     archives, bolt, expect_exit, inspect_records, is_tested, json, migrate_with_warnings,
-    quick_or_ci, result_of, run_json, skip_if_quick, succeed, text,
+    quick_or_ci, result_of, run_json, succeed, text,
 };
 
 /// Index and message of all findings with this code.
@@ -64,10 +64,8 @@ fn the_smallest_files_are_read_in_both_readings() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn verify_reports_every_ghost_with_its_consequence() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     for bundled in ALL.iter().filter(|one| is_tested(one.fixture)) {
         let path = unpacked(bundled, dir.path());
@@ -218,10 +216,8 @@ fn integers_are_converted_to_the_byte_order_of_the_target() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn losses_are_listed_and_must_be_accepted() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let wide = bolt::DUMPED.iter().find(|one| one.fixture == "wide-boltdb1").expect("bundled");
     let source = bolt::file(wide, dir.path());
@@ -288,10 +284,8 @@ fn an_empty_log_is_written_so_that_it_is_recognised() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_torn_tail_is_left_out_and_reported_with_its_consequence() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let whole = std::fs::read(unpacked(named("ghosts.db"), dir.path())).expect("file");
     let path = dir.path().join("torn");
@@ -424,10 +418,8 @@ fn repair_lists_every_entry_that_is_lost_with_a_sector() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn repair_finds_the_next_entry_inside_a_damaged_record() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked(named("plain.db"), dir.path());
     let bytes = std::fs::read(&path).expect("file");

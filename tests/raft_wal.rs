@@ -86,10 +86,8 @@ fn a_migration_recovers_a_complete_log_that_raft_wal_refuses() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn every_bundled_directory_survives_a_conversion_to_every_format_and_back() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     for (number, bundled) in DUMPED.iter().enumerate().filter(|(_, one)| is_tested(one.fixture)) {
         let path = unpacked(bundled, dir.path());
@@ -107,10 +105,8 @@ fn every_bundled_directory_survives_a_conversion_to_every_format_and_back() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn boltdb_files_survive_a_conversion_to_raft_wal_and_back() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     for (number, bundled) in
         bolt::DUMPED.iter().enumerate().filter(|(_, one)| is_tested(one.fixture))
@@ -223,10 +219,8 @@ fn a_restored_directory_equals_the_original_byte_for_byte() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn one_wrong_byte_in_a_converted_log_is_damage_and_not_a_torn_write() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let churn = bolt::DUMPED.iter().find(|one| one.fixture == "bolt1-churn").expect("bundled");
     let wal = migrate(&bolt::file(churn, dir.path()), dir.path().join("wal"), "raft-wal", &[]);
@@ -254,10 +248,8 @@ fn one_wrong_byte_in_a_converted_log_is_damage_and_not_a_torn_write() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_log_without_its_tail_is_an_error_and_not_an_empty_log() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let tail_of = |wal: &Path| {
         let names = contents(wal).into_iter().map(|(path, _)| path);

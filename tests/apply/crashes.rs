@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 
 use raftlog::vfs::sim::{CallNo, Disk, Fault, FaultPlan, ImageSampling, Refusal, Seed};
 
-use crate::support::{Level, ci_or_deep, level, quick_or_ci, skip_if_quick};
+use crate::support::{Level, ci_or_deep, level, quick_or_ci};
 use cases::CASES;
 use machine::Syncs;
 use trial::{Command, Trial, Trouble, Verdict, flushed, is_unfinished};
@@ -103,10 +103,8 @@ fn a_full_disk_or_an_error_at_any_call_harms_nothing() {
 
 /// Leaves out each statement of the executor that makes a sync, and requires that a check then fails.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn every_sync_is_needed() {
-    if skip_if_quick() {
-        return;
-    }
     if !cfg!(debug_assertions) {
         return skipped_tests::skip(
             "the backtraces of an optimised build do not show each statement",

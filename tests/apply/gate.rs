@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use super::{Machine, RESCUED, commands};
+use crate::support::fixtures;
 use crate::support::scripts::Shell;
-use crate::support::{fixtures, skip_if_quick};
 
 /// The values of `--allow-loss` that a refusal asks for.
 fn asked_for(report: &Value) -> &str {
@@ -58,10 +58,8 @@ fn a_restore_needs_consent_for_writes_that_only_the_state_file_has() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_restore_that_contains_the_whole_node_needs_no_consent() {
-    if skip_if_quick() {
-        return;
-    }
     let machine = Machine::with_archive(RESCUED);
     for node in ["etcd", "consul"] {
         machine.run(0, &format!("raftlog backup {node} {node}.tar.gz"));
@@ -73,10 +71,8 @@ fn a_restore_that_contains_the_whole_node_needs_no_consent() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_restore_needs_consent_for_a_second_log() {
-    if skip_if_quick() {
-        return;
-    }
     for second in ["raft.db", "raft.db.bak"] {
         let machine = Machine::with_archive(RESCUED);
         machine.run(0, &format!("cd two-logs/raft && mv raft.db x && mv x {second}"));
@@ -89,10 +85,8 @@ fn a_restore_needs_consent_for_a_second_log() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn another_identity_needs_its_own_consent() {
-    if skip_if_quick() {
-        return;
-    }
     let machine = Machine::with_archive(RESCUED);
     machine.run(0, "raftlog backup etcd b.tar.gz");
     let last = machine.last_index("etcd");
@@ -106,10 +100,8 @@ fn another_identity_needs_its_own_consent() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn every_change_that_takes_etcd_back_ends_with_the_same_step() {
-    if skip_if_quick() {
-        return;
-    }
     let last_step = |command: &str| {
         let machine = Machine::with_archive(RESCUED);
         machine.run(0, "raftlog backup etcd-earlier b.tar.gz");
@@ -127,10 +119,8 @@ fn every_change_that_takes_etcd_back_ends_with_the_same_step() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_revert_after_a_start_needs_consent_and_can_be_undone() {
-    if skip_if_quick() {
-        return;
-    }
     let machine = Machine::with_archive(RESCUED);
     let (node, after_start) = ("repaired-and-run", machine.contents("repaired-and-run"));
     let revert = format!("raftlog revert {node}");
@@ -158,10 +148,8 @@ fn a_revert_needs_no_consent_if_the_server_has_only_opened_the_log() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_revert_removes_the_files_that_the_server_has_added_to_the_new_log() {
-    if skip_if_quick() {
-        return;
-    }
     let machine = Machine::with_archive("repair/single-nodes");
     let before = machine.contents("redb");
     machine.run(0, "raftlog migrate redb --to fastlog --in-place");
@@ -213,10 +201,8 @@ fn a_revert_needs_consent_for_a_state_file_that_is_ahead_of_the_log() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_change_is_reverted_only_once_and_only_after_later_ones() {
-    if skip_if_quick() {
-        return;
-    }
     let machine = Machine::with_archive(RESCUED);
     for writes in 1..=2 {
         machine.run(0, "raftlog migrate consul --to boltdb --in-place");
@@ -243,10 +229,8 @@ fn the_conversion_of_a_node_that_cannot_start_is_refused_also_in_a_dry_run() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn discard_does_not_ask_again_for_a_loss_that_was_accepted() {
-    if skip_if_quick() {
-        return;
-    }
     let machine = Machine::with("1-shared-file");
     machine.outcome("raftlog migrate . --to fastlog --in-place --allow-loss other-tables");
     machine.run(0, "raftlog discard .");
@@ -258,10 +242,8 @@ fn discard_does_not_ask_again_for_a_loss_that_was_accepted() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_revert_does_not_give_up_an_intact_log_for_old_files_that_were_damaged_since() {
-    if skip_if_quick() {
-        return;
-    }
     let old = "v/.raftlog/1/old/raft.redb";
     let log = fixtures().join("dkron/raft.redb");
     for damage in [

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use crate::apply::{Machine, commands};
-use crate::support::{names_in, run_printed, skip_if_quick};
+use crate::support::{names_in, run_printed};
 
 #[test]
 fn the_whole_rescue_is_two_commands_and_needs_no_other_program() {
@@ -23,10 +23,8 @@ fn the_whole_rescue_is_two_commands_and_needs_no_other_program() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_loss_needs_consent_and_a_backup_avoids_it() {
-    if skip_if_quick() {
-        return;
-    }
     let machine = Machine::with("only-voters");
     machine.run(0, "mv only-voters/* .");
     let old = machine.contents("consul");
@@ -48,10 +46,8 @@ fn a_loss_needs_consent_and_a_backup_avoids_it() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn what_is_safe_only_on_a_single_node_is_refused_in_a_cluster() {
-    if skip_if_quick() {
-        return;
-    }
     let machine = Machine::with("consul-chunk");
     machine.run(0, "mv consul-chunk/* . && raftlog backup n1 n1.tar");
     machine.changes_nothing(12, "raftlog rewind n1 --before 10 --in-place --allow-loss", "n1");
@@ -65,10 +61,8 @@ fn what_is_safe_only_on_a_single_node_is_refused_in_a_cluster() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn every_damaged_node_is_made_better_or_left_alone_and_can_be_reverted() {
-    if skip_if_quick() {
-        return;
-    }
     for fixture in ["dkron-damage", "only-voters", "cut-logs"] {
         let machine = Machine::with(fixture);
         machine
@@ -112,10 +106,8 @@ fn joined_voters() -> Machine {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_node_is_not_rebuilt_alone_if_damage_hides_that_the_others_became_voters() {
-    if skip_if_quick() {
-        return;
-    }
     let machine = joined_voters();
     for command in [
         "repair promoted --in-place",
@@ -134,10 +126,8 @@ fn a_node_is_not_rebuilt_alone_if_damage_hides_that_the_others_became_voters() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_entry_with_a_zeroed_sector_is_taken_from_a_backup() {
-    if skip_if_quick() {
-        return;
-    }
     let machine = joined_voters();
     let refused = machine.changes_nothing(12, "raftlog repair zeroed --in-place", "zeroed");
     let [with_base] = commands(&refused)[..] else { panic!("{refused}") };
@@ -180,10 +170,8 @@ fn the_old_files_of_a_damaged_node_are_only_moved() {
 
 /// No file of this node shows any more that the cluster has grown.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_node_that_loses_entries_is_started_only_if_it_has_no_other_voters() {
-    if skip_if_quick() {
-        return;
-    }
     let machine = joined_voters();
     machine.run(0, "rm zeroed/raft/raft.db");
     let restore = "raftlog restore zeroed.tar.gz zeroed --in-place";

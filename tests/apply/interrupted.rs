@@ -1,7 +1,7 @@
 //! The real binary is killed or interrupted in the middle of a change.
 
 use crate::apply::{Machine, commands};
-use crate::support::{problem_codes, raftlog_commands, run_printed, skip_if_quick};
+use crate::support::{problem_codes, raftlog_commands, run_printed};
 
 /// `command` with `fault` at the `nth` call of `calls`. Returns its exit code, or `None` without strace.
 fn run_with(
@@ -20,10 +20,8 @@ fn run_with(
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_killed_change_is_reported_and_can_be_finished_or_reverted() {
-    if skip_if_quick() {
-        return;
-    }
     let machine = Machine::with("vault-mount");
     machine.run(0, "mv vault-mount/* . && mv n1 old && cp -a old node");
     let old = machine.contents("node");
@@ -68,10 +66,8 @@ fn ctrl_c_leaves_the_old_files_or_finishes() {
 
 /// Without that node, the recovery would keep one that lacks acknowledged writes.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_node_is_not_given_up_after_a_killed_recovery() {
-    if skip_if_quick() {
-        return;
-    }
     let machine = Machine::with("dkron-3node");
     machine.run(0, "mv dkron-3node/* .");
     let write = "raftlog recover n2 --member n2 --write";

@@ -10,13 +10,11 @@ use raftlog::vfs::os::{OsClock, OsFs};
 use serde_json::json;
 
 use super::{Machine, RESCUED, commands};
-use crate::support::{archives, skip_if_quick};
+use crate::support::archives;
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_commit_that_redb_rolls_back_needs_only_a_start() {
-    if skip_if_quick() {
-        return;
-    }
     let machine = Machine::with_archive(RESCUED);
     for statement in ["", "--sole-voter"] {
         let node = format!("redb-full-disk {statement}");
@@ -27,10 +25,8 @@ fn a_commit_that_redb_rolls_back_needs_only_a_start() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_sole_voter_that_has_purged_its_membership_can_say_so() {
-    if skip_if_quick() {
-        return;
-    }
     let machine = Machine::with_archive("repair/single-nodes");
     let node = "fastlog-purged";
     machine.zero_page("fastlog-purged/log.fastlog/00000003.seg", 5);
@@ -52,10 +48,8 @@ fn a_missing_anchor_costs_a_sole_voter_no_entry() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_files_may_contradict_the_statement() {
-    if skip_if_quick() {
-        return;
-    }
     let machine = Machine::with("repair-vote-lost-says-start");
     let assessment = machine.assessment("n2");
     assert_eq!(
@@ -80,10 +74,8 @@ fn a_missing_log_is_replaced_with_an_empty_one_in_the_term_of_the_snapshot() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_start_with_the_wrong_setting_is_reverted() {
-    if skip_if_quick() {
-        return;
-    }
     for is_printed in [true, false] {
         let machine = Machine::with_archive(RESCUED);
         machine.json(1, "raftlog verify two-logs --before-start");
@@ -102,10 +94,8 @@ fn a_start_with_the_wrong_setting_is_reverted() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_converted_log_with_later_writes_is_kept_instead() {
-    if skip_if_quick() {
-        return;
-    }
     let machine = Machine::with_archive(RESCUED);
     machine.run(0, "cp consul-earlier/raft/raft.db two-logs/.raftlog/1/old/raft");
     machine.follow_verify("two-logs");
@@ -124,10 +114,8 @@ fn replacing_the_log_with_a_newer_copy_announces_its_loss() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_printed_command_succeeds_where_commands_used_to_disagree() {
-    if skip_if_quick() {
-        return;
-    }
     for (fixture, node) in [
         ("etcd-6b-torn-and-old-store-3.7", "6b-torn-and-old-store-3.7"),
         ("dkron-fastlog", "fast-torn"),
@@ -168,10 +156,8 @@ fn one_call_of_the_library_does_what_the_command_does() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_base_that_cannot_help_promises_nothing() {
-    if skip_if_quick() {
-        return;
-    }
     let machine = Machine::with_archive(RESCUED);
     machine.run(0, "echo text > junk && raftlog backup etcd foreign.tar && raftlog backup consul-earlier old.tar");
     machine.zero_page("consul/raft/raft.db", 27);
@@ -192,10 +178,8 @@ fn a_base_that_cannot_help_promises_nothing() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_base_with_more_than_a_repair_keeps_is_restored() {
-    if skip_if_quick() {
-        return;
-    }
     let machine = Machine::with_archive("repair/single-nodes");
     let last = machine.last_index("fastlog");
     machine.run(0, "raftlog backup fastlog b.tar");
@@ -211,10 +195,8 @@ fn a_base_with_more_than_a_repair_keeps_is_restored() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_snapshot_beyond_the_log_shows_a_loss_even_if_the_store_is_missing() {
-    if skip_if_quick() {
-        return;
-    }
     let machine = Machine::with_archive("repair/lost-ends");
     let first = &machine.assessment("etcd")["options"][0];
     assert_eq!(first["loses"], "later-writes", "{first}");

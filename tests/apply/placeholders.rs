@@ -4,7 +4,7 @@
 use std::fs;
 
 use crate::support::case::Case;
-use crate::support::{apply_command, run_printed, skip_if_quick};
+use crate::support::{apply_command, run_printed};
 
 const NODE: &str = "nomad-bolt";
 const FILE: &str = "server/raft/raft.db";
@@ -30,10 +30,8 @@ fn has_placeholder(case: &Case, node: &str) -> bool {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn other_commands_accept_the_placeholder_and_leave_it_in_place() {
-    if skip_if_quick() {
-        return;
-    }
     let case = converted();
     for command in [
         "verify NODE --strict",
@@ -51,10 +49,8 @@ fn other_commands_accept_the_placeholder_and_leave_it_in_place() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_restored_node_has_the_placeholder() {
-    if skip_if_quick() {
-        return;
-    }
     let case = converted();
     succeed(&case, "backup NODE wal.tar.gz --live");
     succeed(&case, "restore wal.tar.gz new");
@@ -70,10 +66,8 @@ fn a_restored_node_has_the_placeholder() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_boltdb_log_replaces_the_placeholder_and_revert_puts_it_back() {
-    if skip_if_quick() {
-        return;
-    }
     let case = converted();
     for command in
         ["migrate NODE --to boltdb --in-place", "restore bolt.tar.gz NODE --in-place --allow-loss"]
@@ -86,10 +80,8 @@ fn a_boltdb_log_replaces_the_placeholder_and_revert_puts_it_back() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn apply_switches_in_both_directions() {
-    if skip_if_quick() {
-        return;
-    }
     let case = converted();
     for (name, format) in [("raft.db", "boltdb"), ("wal", "raft-wal")] {
         let printed =

@@ -4,7 +4,6 @@
 use std::os::unix::fs::MetadataExt;
 
 use crate::apply::Machine;
-use crate::support::skip_if_quick;
 
 const SKIP: &str = "raftlog rewind node --skip 16 --in-place --allow-loss";
 const SHOWS_SKIP: &str = "raftlog inspect node --entries --index 16 | grep -q noop";
@@ -16,10 +15,8 @@ fn nomad() -> Machine {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn links_stay_and_their_targets_are_replaced() {
-    if skip_if_quick() {
-        return;
-    }
     for part in ["node", "node/server", "node/server/raft", "node/server/raft/raft.db"] {
         let machine = nomad();
         machine.run(
@@ -122,10 +119,8 @@ fn root_gives_the_new_files_to_the_servers_user() {
 
 /// Dgraph takes every `.wal` file below its log for a part of it.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn old_files_are_not_kept_where_the_server_would_read_them() {
-    if skip_if_quick() {
-        return;
-    }
     let machine = Machine::with("dgraph-log-made-anew");
     machine.run(0, "mv dgraph*/alpha-1/w . && rm -r dgraph* && raftlog backup w w.tar.gz");
     machine.write_to("w/00001.wal");
@@ -158,10 +153,8 @@ fn nomad_on_bolt() -> Machine {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_fresh_volume_takes_the_new_log_and_keeps_lost_and_found() {
-    if skip_if_quick() {
-        return;
-    }
     let script = format!(
         "wal=node/server/raft/wal; mkdir $wal; mount -t tmpfs none $wal; mkdir $wal/lost+found
          {TO_WAL}; test -d $wal/lost+found; raftlog verify --strict node
@@ -173,10 +166,8 @@ fn a_fresh_volume_takes_the_new_log_and_keeps_lost_and_found() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_link_to_a_converted_log_is_kept_with_the_old_files() {
-    if skip_if_quick() {
-        return;
-    }
     let (machine, log) = (nomad_on_bolt(), "node/server/raft/raft.db");
     machine
         .run(0, &format!("mkdir disk away && mv {log} disk && ln -s \"$PWD/disk/raft.db\" {log}"));
@@ -190,10 +181,8 @@ fn the_link_to_a_converted_log_is_kept_with_the_old_files() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_old_log_of_a_compaction_is_no_warning_after_a_conversion() {
-    if skip_if_quick() {
-        return;
-    }
     let machine = nomad_on_bolt();
     machine.run(0, &format!("raftlog compact node --in-place && {TO_WAL}"));
     machine.run(0, "raftlog verify --strict node && raftlog verify --live node");

@@ -12,7 +12,7 @@ use raftlog::vfs::os::OsFs;
 use serde_json::{Value, json};
 
 use super::{Machine, RESCUED, commands};
-use crate::support::{ci_or_deep, fixtures, names_in, skip_if_quick, used_len};
+use crate::support::{ci_or_deep, fixtures, names_in, used_len};
 
 /// No fixture has more faults than this.
 const CHANGES_MAX: usize = 4;
@@ -154,19 +154,16 @@ fn check_archives(archives: impl Iterator<Item = String>, changes_min: usize) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn they_hold_for_a_sample_of_the_fixtures() {
-    if skip_if_quick() {
-        return;
-    }
     let sample = ["mixed/cases/only-voters", "raft-fastlog/cases/dkron-fastlog"];
     check_archives(sample.into_iter().map(str::to_owned), 3);
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn they_hold_for_every_fixture() {
-    if !skip_if_quick() {
-        check_archives(archives_in(".").into_iter(), 50);
-    }
+    check_archives(archives_in(".").into_iter(), 50);
 }
 
 /// Zeroes a page of one file of `node`, flips a bit in it, truncates it or deletes it.
@@ -189,10 +186,8 @@ fn damage(machine: &Machine, node: &str, random: &mut fastrand::Rng) -> String {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn they_hold_for_seeded_damage() {
-    if skip_if_quick() {
-        return;
-    }
     let nodes = [
         (RESCUED, "consul", ""),
         (RESCUED, "consul-snapshots", ""),

@@ -1,9 +1,9 @@
 //! Changes to a node that has, or once had, both a redb log and a FastLog.
 
 use crate::support::archives::unpack;
+use crate::support::fixtures;
 use crate::support::scripts::Shell;
 use crate::support::stores::write_bolt_log;
-use crate::support::{fixtures, skip_if_quick};
 
 /// A node `v` on redb with two entries, and the log `later.db`, which has a third.
 fn with_redb() -> Shell {
@@ -15,10 +15,8 @@ fn with_redb() -> Shell {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_log_that_a_compaction_has_kept_does_not_pass_for_a_missing_log() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = Shell::new();
     shell.run(0, &format!("mkdir v && cp {} v", fixtures().join("dkron/raft.redb").display()));
     shell.run(0, "raftlog backup v b.tar && raftlog compact v --in-place && rm v/raft.redb");
@@ -62,10 +60,8 @@ fn runbook(more: &str, steps: &str) -> String {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_runbook_leaves_a_placeholder_if_the_operator_has_converted_the_log() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = with_redb();
     shell.run(0, "raftlog migrate later.db v/raft.redb.fastlog --to fastlog");
     run_runbook(&shell, "");
@@ -75,10 +71,8 @@ fn a_runbook_leaves_a_placeholder_if_the_operator_has_converted_the_log() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_damaged_page_of_the_old_log_does_not_stop_a_rollback() {
-    if skip_if_quick() {
-        return;
-    }
     let (shell, log) = (Shell::new(), fixtures().join("dkron/raft.redb"));
     shell.run(0, &format!("mkdir v && cp {} v", log.display()));
     run_runbook(&shell, "freeze convert switch");
@@ -88,10 +82,8 @@ fn a_damaged_page_of_the_old_log_does_not_stop_a_rollback() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_runbook_does_not_ignore_the_later_writes_of_a_fastlog_with_another_name() {
-    if skip_if_quick() {
-        return;
-    }
     for (steps, log_afterwards) in [("", "v/segments"), ("rollback", "v/raft.redb")] {
         let shell = with_redb();
         shell.run(0, "raftlog migrate later.db v/segments --to fastlog && cp -a v before");
@@ -103,10 +95,8 @@ fn a_runbook_does_not_ignore_the_later_writes_of_a_fastlog_with_another_name() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_runbook_leaves_an_unused_copy_and_the_fastlog_of_another_log_alone() {
-    if skip_if_quick() {
-        return;
-    }
     let other_log = "raftlog migrate later.db v/other.redb --to redb && \
                      raftlog migrate v/other.redb --to fastlog --in-place";
     for (preparation, setting) in [
@@ -152,10 +142,8 @@ fn discard_explains_why_it_refuses_a_log_that_is_named_like_a_copy() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_redb_log_does_not_pass_for_the_node_once_its_conversion_has_run_on() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = with_redb();
     shell.run(0, "raftlog migrate v/raft.redb v/raft.redb.fastlog --to fastlog");
     shell.run(0, "raftlog diff v earlier.db && rm -r v/raft.redb.fastlog");
@@ -181,10 +169,8 @@ fn a_redb_log_does_not_pass_for_the_node_once_its_conversion_has_run_on() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_log_behind_a_link_is_converted_back_to_its_own_disk() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = with_redb();
     shell.run(0, "mkdir disk && mv v/raft.redb disk && ln -s ../disk/raft.redb v");
     run_runbook(&shell, "freeze convert switch clean rollback");
@@ -193,10 +179,8 @@ fn a_log_behind_a_link_is_converted_back_to_its_own_disk() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_runbook_passes_the_roles_of_keys_to_a_rollback() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = Shell::new();
     unpack("7-last-log-id", &shell.path("later"));
     shell.run(0, "mkdir v && cp later/before.redb v/raft.redb");
@@ -222,10 +206,8 @@ fn a_fastlog_that_has_a_later_term_or_cannot_be_opened_may_be_the_log_in_use() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_rollback_in_place_replaces_the_redb_log_beside_the_fastlog_unless_that_is_ahead() {
-    if skip_if_quick() {
-        return;
-    }
     let rollback = "raftlog migrate v/raft.redb.fastlog --to redb --in-place";
     for target in ["", "v/raft.redb"] {
         let shell = with_redb();
@@ -242,10 +224,8 @@ fn a_rollback_in_place_replaces_the_redb_log_beside_the_fastlog_unless_that_is_a
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_runbook_notices_a_leftover_state_machine_in_its_plan_and_accepts_one_on_another_disk() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = Shell::new();
     unpack("1-shared-file", shell.0.path());
     shell.run(0, "mkdir v disk && cp n1/log.redb v/raft.redb");
@@ -258,10 +238,8 @@ fn a_runbook_notices_a_leftover_state_machine_in_its_plan_and_accepts_one_on_ano
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_node_can_be_switched_again_after_a_late_rollback_with_its_state_machine() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = Shell::new();
     unpack("1-shared-file", shell.0.path());
     shell.run(0, "mkdir -p v/log v/sm && cp n1/log.redb v/log");
@@ -271,10 +249,8 @@ fn a_node_can_be_switched_again_after_a_late_rollback_with_its_state_machine() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_rollback_does_not_replace_a_file_that_has_other_tables_or_cannot_be_read() {
-    if skip_if_quick() {
-        return;
-    }
     let rollback = "raftlog migrate v/log.redb.fastlog --to redb --in-place";
     let shell = Shell::new();
     unpack("1-shared-file", shell.0.path());

@@ -4,7 +4,7 @@ use std::fs::File;
 
 use crate::apply::{Machine, commands};
 use crate::support::lock::ServerLock;
-use crate::support::{names_in, skip_if_quick};
+use crate::support::names_in;
 
 const REPAIR: &str = "raftlog repair node --out new";
 const LOG: &str = "node/raft/raft.db";
@@ -76,10 +76,8 @@ fn nothing_is_changed_while_a_process_has_the_log_open() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_missing_incomplete_or_foreign_result_is_refused() {
-    if skip_if_quick() {
-        return;
-    }
     let other = "raftlog repair log-cut --out other";
     for spoil in ["rm new", "truncate -s -4096 new", &format!("{other}; mv other new")] {
         let machine = Machine::with_damaged_dkron();
@@ -109,10 +107,8 @@ fn a_result_that_lacks_entries_needs_consent() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn old_files_are_no_problem_until_they_are_discarded() {
-    if skip_if_quick() {
-        return;
-    }
     let machine = Machine::with_damaged_dkron();
     machine.run(0, &format!("cp {LOG} damaged && raftlog repair node --in-place"));
     machine.run(0, "raftlog verify --strict node && raftlog verify --strict --live node");

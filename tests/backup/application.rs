@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use crate::support::archives::unpack;
 use crate::support::scripts::Shell;
-use crate::support::{names_in, quick_or_ci, raftlog_commands, skip_if_quick};
+use crate::support::{names_in, quick_or_ci, raftlog_commands};
 
 const UNCHECKED: &str = "the application's state is not checked";
 /// Servers use all but the first for their own files.
@@ -37,10 +37,8 @@ fn verdict(shell: &Shell, path: &str) -> Value {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_backup_names_the_files_that_it_leaves_out() {
-    if skip_if_quick() {
-        return;
-    }
     for (format, log) in [("redb", "late/log.redb"), ("fastlog", "late/log.redb.fastlog")] {
         let shell = nodes(format);
         shell.run(0, "echo started > late/app.log");
@@ -72,10 +70,8 @@ fn a_verdict_says_that_the_state_is_not_checked() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn no_name_beside_the_log_means_anything() {
-    if skip_if_quick() {
-        return;
-    }
     for format in ["redb", "fastlog"] {
         let shell = nodes(format);
         shell.run(0, "raftlog backup early early.tar");
@@ -91,10 +87,8 @@ fn no_name_beside_the_log_means_anything() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_suggested_restore_moves_the_later_files_and_nothing_else() {
-    if skip_if_quick() {
-        return;
-    }
     for format in ["redb", "fastlog"] {
         let shell = nodes(format);
         shell.run(0, "mkdir early/sm late/sm late/logs && echo 1 | tee early/sm/1.sst early/kv.db");
@@ -142,10 +136,8 @@ fn the_node_of_a_fastlog_on_another_disk_can_be_backed_up_alone() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_purged_log_that_is_restored_alone_leaves_the_state_in_place() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = nodes("redb");
     write_state(&shell, "late/sm.redb", "value");
     shell.run(0, "touch -t 202001010000 late/* && cp -a late before");
@@ -177,10 +169,8 @@ fn a_restore_on_a_copy_does_not_delete_the_log_of_the_original() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_restore_keeps_what_the_backup_could_not_include() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = nodes("redb");
     shell.run(0, "mkdir disk && ln -s $PWD/disk early/sm && cp -a early/sm late");
     shell.run(3, "raftlog backup early b.tar --exclude kv.db");

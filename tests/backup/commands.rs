@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use crate::support::{
-    self, names_in, raftlog, raftlog_in, random_bytes, result_of, skip_if_quick, temp_with_node,
+    self, names_in, raftlog, raftlog_in, random_bytes, result_of, temp_with_node,
 };
 
 const RAFTLOG: &str = env!("CARGO_BIN_EXE_raftlog");
@@ -254,10 +254,8 @@ fn verify_refuses_to_choose_a_group_of_an_archive() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_recorded_finding_has_a_path_relative_to_the_source() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = temp_with_node();
     let damaged = support::redb("redb-damaged", "dmg-leaf-value");
     fs::copy(&damaged, dir.path().join("node/raft/raft.db")).unwrap();
@@ -406,10 +404,8 @@ fn a_fastlog_directory_is_restored_unchanged() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_interrupted_backup_leaves_no_archive() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = temp_with_node();
     fs::write(dir.path().join("node/noise"), random_bytes(16 << 20)).unwrap();
     for (signal, expected) in [("INT", 130), ("TERM", 143)] {

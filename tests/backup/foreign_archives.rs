@@ -145,10 +145,8 @@ fn packed_files_whose_paths_are_too_deep_or_too_long_are_skipped() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_archive_with_too_many_files_is_refused_and_the_error_states_the_limit() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = temp_with_node();
     pack_node_with(dir.path(), (0..20_001).map(|number| number.to_string()));
     let (code, _, err) = raftlog_in(dir.path(), &["verify", "a.tar"]);
@@ -178,10 +176,8 @@ fn verify_checks_the_log_in_a_data_directory_packed_with_tar() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_archive_too_large_for_memory_is_refused_and_the_error_states_the_limit() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().unwrap();
     // The archive holds a file of 513 MiB. It stays small because that file is one highly
     // compressible MiB, repeated 513 times.

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use serde_json::Value;
 
-use crate::support::{self, archives, result_of, skip_if_quick};
+use crate::support::{self, archives, result_of};
 
 const REFUSED: i32 = 12;
 
@@ -66,10 +66,8 @@ impl Site {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_restore_needs_consent_replaces_the_node_and_can_be_reverted() {
-    if skip_if_quick() {
-        return;
-    }
     for server in ["consul", "nomad", "etcd", "vault"] {
         let site = Site::of(server);
         let end = |node: &str| {
@@ -119,10 +117,8 @@ fn later_raft_state_goes_and_other_files_stay() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_node_that_cannot_be_read_may_lose_anything() {
-    if skip_if_quick() {
-        return;
-    }
     for damage in [
         "echo junk > data/raft/raft.db",
         ": > data/raft/raft.db",
@@ -137,10 +133,8 @@ fn a_node_that_cannot_be_read_may_lose_anything() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_empty_directory_loses_nothing_and_gets_the_recorded_owner() {
-    if skip_if_quick() {
-        return;
-    }
     for server in ["nomad", "etcd"] {
         let site = Site::of(server);
         site.run(
@@ -156,10 +150,8 @@ fn an_empty_directory_loses_nothing_and_gets_the_recorded_owner() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_backup_of_a_log_or_a_folder_goes_to_its_place() {
-    if skip_if_quick() {
-        return;
-    }
     for (part, node) in [
         ("raft", "data"),
         ("raft", "data/raft"),
@@ -204,10 +196,8 @@ fn links_stay_and_only_those_of_the_server_are_followed() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_log_goes_into_the_wal_dir_also_after_a_wipe() {
-    if skip_if_quick() {
-        return;
-    }
     let site = Site::of("etcd");
     site.run(0, "mv data/member/wal fast");
     for wipe in ["", "rm -rf data fast; mkdir data fast"] {
@@ -222,10 +212,8 @@ fn the_log_goes_into_the_wal_dir_also_after_a_wipe() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_backup_that_was_made_with_a_wal_dir_asks_for_it() {
-    if skip_if_quick() {
-        return;
-    }
     let site = Site::of("etcd");
     site.run(0, "mv data/member/wal fast && raftlog backup data b.tar --wal-dir fast");
     for wipe in ["", "rm -rf data fast; mkdir data fast"] {
@@ -244,10 +232,8 @@ fn a_backup_that_was_made_with_a_wal_dir_asks_for_it() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_backup_of_another_node_is_refused() {
-    if skip_if_quick() {
-        return;
-    }
     let site = Site::of("consul");
     site.refuses("../nomad/old.tar.zst", "data", "--allow-loss");
     let other = Site::unpacked("keyring-consul", "");
@@ -260,10 +246,8 @@ fn the_backup_of_another_node_is_refused() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_cluster_with_the_same_ids_is_told_by_its_entries() {
-    if skip_if_quick() {
-        return;
-    }
     let (site, other) = (Site::of("vault"), Site::unpacked("vault-mount", ""));
     site.run(0, &format!("raftlog backup {}/n1 other.tar.gz", other.dir.display()));
     site.refuses("other.tar.gz", "data", "--allow-loss");
@@ -279,10 +263,8 @@ fn a_member_is_told_when_it_may_start() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_incomplete_damaged_or_unsound_backup_is_refused() {
-    if skip_if_quick() {
-        return;
-    }
     let site = Site::of("vault");
     site.run(3, "raftlog backup old/raft incomplete.tar.gz");
     site.refuses("incomplete.tar.gz", "data", "--allow-loss");

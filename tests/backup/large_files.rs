@@ -13,7 +13,6 @@ use raftlog::vfs::Fs;
 use raftlog::vfs::os::{OsClock, OsFs};
 
 use crate::support::scripts::Shell;
-use crate::support::skip_if_quick;
 
 fn with_large_file() -> Shell {
     let shell = Shell::new();
@@ -22,10 +21,8 @@ fn with_large_file() -> Shell {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_archive_has_the_manifest_of_a_stream_and_its_printed_digest() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = with_large_file();
     shell.run(0, "SOURCE_DATE_EPOCH=1 raftlog backup -q d - | tar xz MANIFEST.json");
     for name in ["b.tar.zst", "b.tar"] {

@@ -110,10 +110,8 @@ fn listing(dir: &Path) -> Vec<(String, u32, i64, i64, Option<Sha>)> {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_data_directory_is_restored_with_every_byte_mode_and_time() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().unwrap();
     let data = data_dir(dir.path());
     let before = listing(&data);
@@ -146,10 +144,8 @@ fn a_single_file_is_restored_below_the_target() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_same_input_gives_the_same_archive_and_its_reported_digest_matches_sha256sum() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().unwrap();
     let data = data_dir(dir.path());
     let (one, two) = (dir.path().join("one"), dir.path().join("two"));
@@ -168,10 +164,8 @@ fn the_same_input_gives_the_same_archive_and_its_reported_digest_matches_sha256s
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn tar_lists_and_unpacks_an_archive() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().unwrap();
     let data = data_dir(dir.path());
     let archive = dir.path().join("a.tar.gz");
@@ -217,10 +211,8 @@ fn an_operator_can_check_the_manifest_with_sed_and_sha256sum() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn every_compression_level_reads_back() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().unwrap();
     let data = data_dir(dir.path());
     let mut sizes = Vec::new();
@@ -238,10 +230,8 @@ fn every_compression_level_reads_back() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_restore_without_enough_free_space_is_refused_before_it_writes() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().unwrap();
     let data = data_dir(dir.path());
     let archive = dir.path().join("a.tar.gz");
@@ -274,10 +264,8 @@ fn a_restore_without_enough_free_space_is_refused_before_it_writes() {
 
 /// A Dgraph server's newest log file is 256 MiB long, but is sparse: most of it is a hole.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn zeros_need_no_free_space_in_a_restore() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().unwrap();
     let data = data_dir(dir.path());
     fs::File::create(data.join("preallocated")).unwrap().set_len(16 << 20).unwrap();
@@ -337,10 +325,8 @@ fn a_damaged_store_is_packed_and_the_archive_records_the_damage() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn links_and_pipes_are_reported_and_not_packed() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().unwrap();
     let data = data_dir(dir.path());
     symlink("/etc/passwd", data.join("raft/link")).unwrap();
@@ -368,10 +354,8 @@ fn links_and_pipes_are_reported_and_not_packed() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_symlinked_store_is_packed_under_the_path_of_the_link() {
-    if support::skip_if_quick() {
-        return;
-    }
     for linked in ["raft", "raft/raft.db"] {
         let dir = tempfile::tempdir().unwrap();
         let data = data_dir(dir.path());
@@ -387,10 +371,8 @@ fn a_symlinked_store_is_packed_under_the_path_of_the_link() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_link_to_a_data_directory_is_followed() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().unwrap();
     let data = data_dir(dir.path());
     symlink(&data, dir.path().join("link")).unwrap();
@@ -402,10 +384,8 @@ fn a_link_to_a_data_directory_is_followed() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn names_that_an_archive_cannot_hold_are_restored() {
-    if support::skip_if_quick() {
-        return;
-    }
     use std::ffi::OsStr;
     use std::os::unix::ffi::OsStrExt;
     for name in [b"\xff\xfe".as_slice(), b"a\\b", b"a\nb"] {
@@ -468,10 +448,8 @@ fn a_dry_restore_verifies_and_writes_nothing() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_stream_is_restored_after_it_was_verified() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().unwrap();
     let data = data_dir(dir.path());
     let archive = dir.path().join("a.tar.gz");
@@ -507,10 +485,8 @@ impl Observer for StopAfter {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn stopping_at_any_event_leaves_nothing_behind() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().unwrap();
     let data = data_dir(dir.path());
     let archive = dir.path().join("a.tar.gz");
@@ -553,10 +529,8 @@ impl<F: FnMut(&Event)> Observer for AtEvents<F> {
 type Change = fn(&Path);
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_source_that_changes_while_it_is_packed_is_an_error() {
-    if support::skip_if_quick() {
-        return;
-    }
     let changes: [(&str, Change); 5] = [
         ("grown", |data| append(&data.join("raft/peers.json"), b"x")),
         ("cut", |data| fs::write(data.join("raft/peers.json"), b"[").unwrap()),
@@ -591,10 +565,8 @@ fn append(path: &Path, bytes: &[u8]) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_locked_store_is_not_packed() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().unwrap();
     let data = data_dir(dir.path());
     for held in ["raft/raft.db", "raft/snapshots/1-8-1700000000000/state.bin"] {

@@ -8,8 +8,8 @@ use serde_json::Value;
 
 use crate::support::archives::unpack_file;
 use crate::support::case::Case;
+use crate::support::fixtures;
 use crate::support::scripts::Shell;
-use crate::support::{fixtures, skip_if_quick};
 
 pub(super) fn report(shell: &Shell, code: i32, arguments: &str) -> Value {
     shell.run(code, &format!("raftlog {arguments} --json 2>/dev/null")).parse().unwrap()
@@ -31,10 +31,8 @@ fn target(shell: &Shell, link: &str) -> String {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn sockets_and_pipes_are_named_in_a_note_wherever_they_are() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = Shell::new();
     shell.run(
         0,
@@ -62,10 +60,8 @@ const LINKS: &str = r"cd d && mkdir -p logs/old && echo 1 > app-1.log && ln -s a
     ln -s $(printf './%.0s' {1..70})old logs/far";
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn links_that_stay_inside_are_stored_as_they_are() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = Shell::new();
     shell.run(0, LINKS);
     for (flag, name) in [("", "stopped"), ("--live", "live")] {
@@ -99,10 +95,8 @@ fn a_dangling_link_and_a_loop_are_stored_with_a_note() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn broken_links_among_the_files_of_a_log_stop_no_backup() {
-    if skip_if_quick() {
-        return;
-    }
     for (fixture, node) in [
         ("raft-engine/tikv", "tikv"),
         ("dqlite/single", "single/n1"),
@@ -156,10 +150,8 @@ const LINKS_INSIDE: [&str; 2] = [
 ];
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_log_that_its_server_reaches_through_a_link_is_no_copy() {
-    if skip_if_quick() {
-        return;
-    }
     let outside = "mv raft ../outside && ln -s ../outside raft && ln -s raft/raft.db latest.db";
     for arrange in LINKS_INSIDE.into_iter().chain([outside]) {
         with_linked_log(arrange, |shell| {
@@ -174,10 +166,8 @@ fn a_log_that_its_server_reaches_through_a_link_is_no_copy() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_log_file_behind_a_link_is_stored_once() {
-    if skip_if_quick() {
-        return;
-    }
     for (arrange, second_name, to_log) in [
         (
             "mkdir store && mv raft/raft.db store && ln -s ../store/raft.db raft/",
@@ -205,10 +195,8 @@ fn a_log_file_behind_a_link_is_stored_once() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_log_of_a_server_may_be_in_an_unrelated_folder() {
-    if skip_if_quick() {
-        return;
-    }
     for (name, noted) in [("raft", ["pipe", "raft"]), ("other", ["other", "pipe"])] {
         let shell = Shell::new();
         shell.run(0, &format!("cd n && mkdir disk && mv server/raft disk/{name}"));
@@ -236,10 +224,8 @@ fn a_linked_folder_above_the_log_is_a_part_of_the_source() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_node_whose_disk_is_not_mounted_will_not_start_but_can_be_backed_up() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = Shell::new();
     unpack_file(
         &fixtures().join("boltdb/cases/vault-only-voter-log-deleted.tar.gz"),
@@ -255,10 +241,8 @@ fn a_node_whose_disk_is_not_mounted_will_not_start_but_can_be_backed_up() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_restore_in_place_keeps_the_file_behind_a_later_link() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = Shell::new();
     unpack_file(&fixtures().join("etcd/etcd34-snap.tar.gz"), shell.0.path());
     shell.run(0, "mv etcd34-snap e && raftlog backup e b.tar && cp e/member/snap/db whole");
@@ -276,10 +260,8 @@ fn a_restore_in_place_says_that_it_replaces_a_broken_link() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_linked_store_of_etcd_survives_a_restore_in_place_and_its_revert() {
-    if skip_if_quick() {
-        return;
-    }
     for target in ["db.real", "../../../disk/db"] {
         let shell = Shell::new();
         unpack_file(&fixtures().join("etcd/etcd34-snap.tar.gz"), shell.0.path());
@@ -308,10 +290,8 @@ fn the_old_files_behind_a_link_to_the_snapshots_are_no_snapshot() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_restore_in_place_keeps_the_link_to_the_log() {
-    if skip_if_quick() {
-        return;
-    }
     for arrange in LINKS_INSIDE {
         with_linked_log(arrange, |shell| {
             shell.run(0, "raftlog backup d b.tar && cp -aL d whole && rm -r d/raft/raft.db");
@@ -323,10 +303,8 @@ fn a_restore_in_place_keeps_the_link_to_the_log() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_restore_in_place_names_the_broken_link_to_the_log() {
-    if skip_if_quick() {
-        return;
-    }
     for remedy in ["mkdir d/real", "rm d/raft"] {
         with_linked_log(LINKS_INSIDE[0], |shell| {
             shell.run(0, "raftlog backup d b.tar && cp -aL d whole && rm -r d/real");
@@ -432,10 +410,8 @@ fn a_link_that_leaves_is_reported_and_never_followed() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_restore_in_place_replaces_links_and_not_their_targets() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = Shell::new();
     shell.run(0, LINKS);
     shell.run(0, "raftlog backup d b.tgz && cp -a d whole && echo kept > outside && cd d &&
@@ -497,10 +473,8 @@ fn discard_moves_the_links_that_a_restore_has_replaced() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_broken_link_among_the_snapshots_of_etcd_does_not_stop_a_backup() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = Shell::new();
     crate::support::archives::unpack_file(
         &fixtures().join("etcd/etcd34-snap.tar.gz"),

@@ -47,10 +47,8 @@ fn back_up_beside(shell: &Shell, store: &str, mut write: impl FnMut(u64) + Send)
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn redb_is_caught_while_it_reuses_its_pages() {
-    if support::skip_if_quick() {
-        return;
-    }
     let shell = Shell::new();
     let database = Database::create(shell.path("log.redb")).unwrap();
     let rows = support::redb_builder::openraft_json(20_000);
@@ -96,10 +94,8 @@ fn half_a_record_of_raft_fastlog_is_no_damage() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_lock_of_a_server_does_not_matter_but_damage_does() {
-    if support::skip_if_quick() {
-        return;
-    }
     let shell = Shell::new();
     let log = File::options().write(true).open(shell.path("d/raft/raft.db")).unwrap();
     log.lock().unwrap();
@@ -136,10 +132,8 @@ fn state_of(pid: u32) -> char {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_paused_server_goes_on_if_raftlog_is_killed() {
-    if support::skip_if_quick() {
-        return;
-    }
     let shell = Shell::new();
     // It has the log open, and appends to a large file of an unknown format without a break.
     let server = "exec 3>>d/raft/raft.db; head -c 50M /dev/zero > d/state; exec 4>>d/state

@@ -555,10 +555,8 @@ fn a_newer_manifest_is_reported_as_unsupported_not_damaged() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn decompression_bombs_are_refused() {
-    if support::skip_if_quick() {
-        return;
-    }
     // The header and the manifest declare an 8 TiB file, which could not fit in an archive this
     // small even when compressed.
     let mut line = listed_file("data/a", b"");
@@ -579,7 +577,7 @@ fn decompression_bombs_are_refused() {
     assert_eq!(findings_in(&bomb), []);
 
     if support::level() != support::Level::Deep {
-        return skipped_tests::skip("needs RAFTLOG_TESTS=deep");
+        return skipped_tests::skip("a part needs RAFTLOG_TESTS=deep");
     }
     let many: Vec<Value> =
         (0..100_001).map(|n| listed_file(&format!("data/{n:06}"), b"")).collect();

@@ -6,13 +6,11 @@ use std::os::unix::process::CommandExt;
 
 use crate::support::archives::inflated;
 use crate::support::scripts::Shell;
-use crate::support::{copied_binary, names_in, result_of, skip_if_quick};
+use crate::support::{copied_binary, names_in, result_of};
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn other_compressions_are_read_and_their_damage_is_found() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = Shell::new();
     shell.run(0, "raftlog backup -q d b.tgz");
     let tar = inflated(&shell.path("b.tgz"));
@@ -34,10 +32,8 @@ fn other_compressions_are_read_and_their_damage_is_found() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_name_gets_what_it_promises_or_a_refusal() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = Shell::new();
     for (name, rest) in [
         ("b.tar.gz.age", "&& age -r"),

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::support::scripts::Shell;
-use crate::support::{archives, names_in, skip_if_quick};
+use crate::support::{archives, names_in};
 
 /// With the nodes `n1/dkron`, `n2/dkron` and `n3/dkron`, and the empty directory `all`.
 fn cluster() -> Shell {
@@ -14,10 +14,8 @@ fn cluster() -> Shell {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn every_description_of_a_backup_has_its_member_and_its_host() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = cluster();
     let host = shell.run(0, "uname -n").trim().to_owned();
     let path = shell.path("n2/dkron").canonicalize().unwrap().display().to_string();
@@ -47,10 +45,8 @@ fn every_description_of_a_backup_has_its_member_and_its_host() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn parallel_backups_get_names_that_sort_and_expire() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = cluster();
     let script = "for n in 1 2 3 1 2 3; do raftlog backup -q n$n/dkron all & pids+=($!); done
         for pid in ${pids[@]}; do wait $pid || exit; done";

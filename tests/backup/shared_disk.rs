@@ -3,7 +3,7 @@
 use super::links::{named, report};
 use crate::support::archives::{unpack, unpack_file};
 use crate::support::scripts::Shell;
-use crate::support::{command_after, fixtures, skip_if_quick};
+use crate::support::{command_after, fixtures};
 
 /// The folders of other programs. Most have a name that some server uses for its state.
 const FOLDERS: &str = "app db snap meta p tablets 2026-01-01";
@@ -40,10 +40,8 @@ fn with_unknown(format: &str) -> Shell {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_known_server_gets_its_own_files_back_and_other_programs_keep_theirs() {
-    if skip_if_quick() {
-        return;
-    }
     for (node, link, log) in [
         ("d", "d/raft", "raft.db"),
         ("n", "n/server", "raft/raft.db"),
@@ -77,10 +75,8 @@ fn is_refused_for(shell: &Shell, command: &str, names: &str) -> String {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn other_files_among_the_segments_and_the_snapshots_need_their_own_consent() {
-    if skip_if_quick() {
-        return;
-    }
     let folders =
         "1700000000000.jpg 2026-01-16.tmp 20260101120000 5d41402abc4b2a76b9719d911017c592";
     for link in ["e/member/wal", "e/member/snap", "d/raft/snapshots"] {
@@ -117,10 +113,8 @@ fn the_backup_of_another_member_is_refused_with_the_other_files_that_it_would_ch
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_known_server_on_its_own_disk_gets_every_file_back() {
-    if skip_if_quick() {
-        return;
-    }
     for link in ["e/member", "e/member/snap", "e/member/wal", "n/server", "n/server/raft", "d/raft"]
     {
         let (shell, node) = (with_etcd(), &link[..1]);
@@ -151,10 +145,8 @@ fn a_shared_directory_is_not_set_aside_as_a_whole_without_consent() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn unknown_files_of_an_unknown_application_need_their_own_consent() {
-    if skip_if_quick() {
-        return;
-    }
     for (format, link) in [("redb", "u/raft"), ("fastlog", "u/raft"), ("fastlog", "u/raft/log")] {
         let shell = with_unknown(format);
         link_to_disk(&shell, link);
@@ -170,10 +162,8 @@ fn unknown_files_of_an_unknown_application_need_their_own_consent() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_disk_with_only_a_log_and_its_snapshots_needs_no_such_consent() {
-    if skip_if_quick() {
-        return;
-    }
     for (format, link, file) in [
         ("redb", "u/raft", "log"),
         ("fastlog", "u/raft", "log/anchor.fastlog"),
@@ -247,10 +237,8 @@ fn a_wiped_disk_gets_every_file_of_an_unknown_application_without_consent() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_revert_asks_before_it_takes_other_files_from_a_disk_that_was_wiped() {
-    if skip_if_quick() {
-        return;
-    }
     for (node, link) in [("d", "d/raft"), ("e", "e/member"), ("u", "u/raft")] {
         let shell = if node == "u" { with_unknown("redb") } else { with_etcd() };
         link_to_disk(&shell, link);
@@ -268,10 +256,8 @@ fn a_revert_asks_before_it_takes_other_files_from_a_disk_that_was_wiped() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_revert_asks_before_it_takes_other_files_from_among_the_snapshots() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = Shell::new();
     shell.run(0, "mkdir -p n/server/raft/snapshots");
     link_to_disk(&shell, "n/server/raft/snapshots");
@@ -297,10 +283,8 @@ fn a_revert_asks_before_it_takes_other_files_from_among_the_snapshots() {
 
 /// The readers of these formats list every file of their directory.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn other_files_among_those_of_raft_engine_and_rocksdb_need_their_own_consent() {
-    if skip_if_quick() {
-        return;
-    }
     for (archive, log) in
         [("raft-engine/rotated", "rotated"), ("rocksdb/openraft", "rocksdb-openraft")]
     {
@@ -329,10 +313,8 @@ fn with_dqlite() -> Shell {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn every_command_asks_before_it_takes_other_files() {
-    if skip_if_quick() {
-        return;
-    }
     let to_raft_wal =
         "raftlog migrate n --to raft-wal --in-place --allow-loss && raftlog discard n";
     for (before, link, command) in [
@@ -360,10 +342,8 @@ fn every_command_asks_before_it_takes_other_files() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_revert_behind_a_link_keeps_the_log_directory_that_it_removes() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = Shell::new();
     link_to_disk(&shell, "n/server/raft");
     shell.run(0, "raftlog migrate n --to raft-wal --in-place --allow-loss");
@@ -385,10 +365,8 @@ fn a_conversion_is_refused_in_its_dry_run_too_but_not_for_the_archive_of_a_fastl
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_files_of_an_application_on_dqlite_outlast_a_repair_and_its_revert() {
-    if skip_if_quick() {
-        return;
-    }
     let in_place = "raftlog repair NODE --in-place --allow-loss";
     let applied = "raftlog repair NODE --out new 2>&1 | grep 'raftlog apply' | sh";
     for (is_linked, node, repair) in [
@@ -413,10 +391,8 @@ fn the_files_of_an_application_on_dqlite_outlast_a_repair_and_its_revert() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_restore_of_dqlite_leaves_the_later_files_of_the_application() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = Shell::new();
     unpack_file(&fixtures().join("dqlite/single.tar.gz"), shell.0.path());
     shell.run(
@@ -429,10 +405,8 @@ fn a_restore_of_dqlite_leaves_the_later_files_of_the_application() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_repair_of_lxd_keeps_its_copy_of_the_database_for_a_revert() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = Shell::new();
     unpack_file(&fixtures().join("dqlite/cases/lxd-db-bin-is-newer.tar.gz"), shell.0.path());
     shell.run(0, "mv lxd-db-bin-is-newer/lxd l");

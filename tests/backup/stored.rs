@@ -11,7 +11,7 @@ use std::process::Command;
 use serde_json::Value;
 
 use crate::support::case::Case;
-use crate::support::{names_in, problem_codes, raftlog_in, result_of, skip_if_quick};
+use crate::support::{names_in, problem_codes, raftlog_in, result_of};
 
 /// Runs a script in which `raftlog` is the real binary, and returns its standard output.
 #[track_caller]
@@ -52,10 +52,8 @@ fn a_log_wins_over_a_database_that_is_only_recognised() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn no_file_name_stops_a_backup_or_costs_its_bytes() {
-    if skip_if_quick() {
-        return;
-    }
     let case = node();
     let (long, deep) = ("n".repeat(255), format!("{}/", "d".repeat(90)).repeat(6) + "f");
     let names: [&[u8]; 7] =

@@ -1,7 +1,7 @@
 //! The output of `backup`, `restore` and `compact` mends a wrong turn in one step.
 
 use crate::support::scripts::Shell;
-use crate::support::{self, problem_codes, skip_if_quick};
+use crate::support::{self, problem_codes};
 
 /// With `dk`, a node of Dkron whose log begins after its snapshot.
 fn with_snapshots() -> Shell {
@@ -19,10 +19,8 @@ fn command_in<'p>(printed: &'p str, start: &str) -> &'p str {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_backup_that_leaves_out_raft_state_prints_the_whole_one() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = with_snapshots();
     support::archives::unpack("openbao-raft", shell.0.path());
     for (source, node, cause) in [
@@ -77,10 +75,8 @@ fn a_copy_does_not_replace_a_log_that_was_written_since() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_script_in_the_help_of_compact_runs_every_night() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = with_snapshots();
     let help = shell.run(0, "mkdir kept && raftlog compact --help");
     let lines = help.lines().skip_while(|line| !line.contains("compact -q")).take(3);

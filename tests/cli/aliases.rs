@@ -1,13 +1,10 @@
 //! An alias runs its command, and leaves no trace of having been used.
 
 use crate::support::scripts::Shell;
-use crate::support::skip_if_quick;
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_alias_prints_what_its_command_prints() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = Shell::new();
     for (aliases, command, rest) in [
         ("check fsck validate", "verify", "d --output prometheus | grep raftlog_last_index"),

@@ -11,7 +11,7 @@ use std::process::Command;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::support::{archives, copied_binary, raftlog, redb, result_of, skip_if_quick, text};
+use crate::support::{archives, copied_binary, raftlog, redb, result_of, text};
 
 /// A temporary directory with the files of one test.
 struct Files {
@@ -131,10 +131,8 @@ fn unsupported_versions_are_not_reported_as_corrupt() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_error_for_an_unsupported_database_names_a_tool_that_reads_it() {
-    if skip_if_quick() {
-        return;
-    }
     let files = Files::new();
     let cockroach = files.path("cockroach-mixed");
     let message = "`cockroach debug raft-log";
@@ -171,10 +169,8 @@ fn the_error_for_an_unsupported_database_names_a_tool_that_reads_it() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn logical_damage_is_reported_with_its_finding_code() {
-    if skip_if_quick() {
-        return;
-    }
     let cases = [
         ("bad-entry", [1, 1, 1], "R122"),
         ("key-differs", [1, 1, 1], "R120"),
@@ -194,10 +190,8 @@ fn logical_damage_is_reported_with_its_finding_code() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn truncated_redb_files_are_refused_or_found_damaged() {
-    if skip_if_quick() {
-        return;
-    }
     let whole = fs::read(redb("redb-twins", "twin-golib-bolt2-novote")).expect("fixture");
     for length in [1, 9, 63, 320, 4095, 4096, 8192, whole.len() / 2, whole.len() - 1] {
         let files = Files::new();

@@ -65,10 +65,8 @@ fn cells(rows: &[Value]) -> Vec<&str> {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_options_choose_what_is_measured() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = BenchDir::new();
     let rows = temp.rows("--workload A --value-size 128,4KiB");
     let engines: Vec<&str> =
@@ -110,10 +108,8 @@ fn the_options_choose_what_is_measured() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn every_workload_is_measured_with_each_of_its_engines() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = BenchDir::new();
     let built_in = "fastlog,limit,limit-joined,limit-direct,redb,redb-shared,redb-dedicated";
     let workloads = [
@@ -162,10 +158,8 @@ fn peers_are_measured_if_they_were_built_in() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_time_and_memory_needed_to_open_a_log_are_reported() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = BenchDir::new();
     let rows = temp.rows("--workload G --engine limit,fastlog --log 300x4KiB");
     let operations: Vec<&str> = rows.iter().filter_map(|row| row["operation"].as_str()).collect();
@@ -182,10 +176,8 @@ fn the_time_and_memory_needed_to_open_a_log_are_reported() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn without_the_limit_engine_there_is_no_ratio_and_no_verdict() {
-    if support::skip_if_quick() {
-        return;
-    }
     let rows = BenchDir::new().rows("--workload A --engine fastlog --value-size 128");
     assert_eq!(rows.len(), 1);
     assert!(rows[0]["ops_per_s"]["median"].as_f64() > Some(0.0));
@@ -212,10 +204,8 @@ fn the_table_describes_the_workload_and_stderr_estimates_time_and_space() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn invalid_options_are_refused_before_any_file_is_created() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = BenchDir::new();
     for (arguments, code, message) in [
         ("--workload X", 2, "possible values: A, "),
@@ -253,10 +243,8 @@ fn invalid_options_are_refused_before_any_file_is_created() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_report_is_a_self_contained_page_and_never_overwrites_a_file() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = BenchDir::new();
     let elsewhere = tempfile::tempdir().expect("a directory");
     let page = elsewhere.path().join("bench.html");
@@ -306,10 +294,8 @@ fn one_cell_is_measured_in_the_given_directory() {
 
 /// Empty payloads expose the per-entry overhead. The 64 MiB limit applies to the whole process.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_million_empty_entries_fit_in_64_mib() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = BenchDir::new();
     let cell = "S after-entries fastlog -1 disk-first immediate 0 1 1 1000000 0.01";
     let output = raftlog(["bench", "--cell", cell, "--dir", &temp.path().to_string_lossy()]);
@@ -358,10 +344,8 @@ fn two_signals_at_once_count_as_one() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn ctrl_c_prints_finished_cells_and_leaves_no_files() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = BenchDir::new();
     let mut child = start_bench(&temp, "limit,fastlog", "1");
     // The second cell has begun once a FastLog store exists.
@@ -391,10 +375,8 @@ fn names_if_present(dir: &Path) -> Vec<String> {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn jobs_run_on_every_format_and_are_compared_with_the_go_libraries() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = BenchDir::new();
     let go = support::go::interop_with_raft_fastlog();
     let mut arguments = "--jobs --log 300x128 --rounds 1 --json".to_owned();
@@ -485,10 +467,8 @@ fn flags_without_effect_on_the_chosen_workloads_are_refused() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_ageing_log_is_measured_and_removed() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("a directory");
     let flags =
         ["--ageing", "--log", "4000x100", "--rounds", "1", "--dir", support::text(dir.path())];

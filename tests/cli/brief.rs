@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use crate::support::{archives, fixtures, raftlog_commands, raftlog_in, skip_if_quick, text};
+use crate::support::{archives, fixtures, raftlog_commands, raftlog_in, text};
 
 fn with_stores(names: &[&str]) -> tempfile::TempDir {
     let temp = tempfile::tempdir().expect("directory");
@@ -34,10 +34,8 @@ fn a_command_of_d_engine_is_named_with_its_key() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn nothing_is_suggested_that_has_nothing_to_find() {
-    if skip_if_quick() {
-        return;
-    }
     let temp = with_stores(&["dkron-single"]);
     let simulate = "simulate --steps 24 --states 4 --points 4 --durability -1 --jobs none";
     for command in ["repair dkron-single --out new.db", simulate] {

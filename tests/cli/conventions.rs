@@ -10,7 +10,7 @@ use std::process::{Command, Stdio};
 use serde_json::Value;
 
 use crate::support;
-use crate::support::{raftlog, redb, result_of, skip_if_quick};
+use crate::support::{raftlog, redb, result_of};
 
 fn binary() -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_raftlog"));
@@ -28,10 +28,8 @@ fn run(arguments: &str) -> (i32, String, String) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn usage_errors_exit_with_2_and_print_nothing_on_stdout() {
-    if skip_if_quick() {
-        return;
-    }
     let mistakes = [
         ("", "Usage:"),
         ("frobnicate", "unrecognized subcommand"),
@@ -149,10 +147,8 @@ fn long_help_begins_with_examples_and_short_help_is_short() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn short_help_fits_on_a_screen_and_long_help_has_everything() {
-    if skip_if_quick() {
-        return;
-    }
     const SCREEN: usize = 24;
     for command in
         ["inspect", "dump", "verify", "migrate", "compact", "backup", "restore", "diff", "repair"]
@@ -178,10 +174,8 @@ fn short_help_fits_on_a_screen_and_long_help_has_everything() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn flags_that_few_need_have_their_own_section_in_every_command() {
-    if skip_if_quick() {
-        return;
-    }
     for command in raftlog::cli::command().get_subcommands().map(clap::Command::get_name) {
         let (_, long, _) = run(&format!("{command} --help"));
         let at = |text: &str| long.find(text);

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::support::scripts::Shell;
-use crate::support::{archives, fixtures, skip_if_quick};
+use crate::support::{archives, fixtures};
 
 const TINY: &str = "--steps 2 --states 1 --points 1 --no-faults --jobs none";
 
@@ -46,10 +46,8 @@ fn restore_warns_that_a_changed_file_will_pass_for_sound() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn simulate_gives_no_advice_for_another_engine() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = with("dkron-fastlog");
     let simulate = format!("raftlog simulate fast-healthy --engine fastlog --durability 1 {TINY}");
     let printed = shell.run(0, &simulate);
@@ -110,10 +108,8 @@ fn compact_refuses_a_damaged_log() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn simulate_reaches_a_running_server_and_a_backup() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = with("dkron-single");
     shell.run(0, "mv dkron-single d");
     let simulate = format!("raftlog simulate d --engine fastlog {TINY}");

@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::support::case::Case;
 use crate::support::lock::{ServerLock, wait_for_starting_children};
 use crate::support::schema::assert_fits;
-use crate::support::{copy_tree, names_in, result_of, skip_if_quick};
+use crate::support::{copy_tree, names_in, result_of};
 
 const OK: i32 = 0;
 const USAGE: i32 = 2;
@@ -152,10 +152,8 @@ fn every_command_takes_every_input_and_shared_flag() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn every_command_with_json_reports_its_errors_in_json() {
-    if skip_if_quick() {
-        return;
-    }
     let site = Site::new();
     let program = raftlog::cli::command();
     let has_json = |it: &&clap::Command| it.get_arguments().any(|it| it.get_id() == "json");
@@ -229,10 +227,8 @@ fn every_command_accepts_quiet() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_target_is_an_argument_or_follows_out() {
-    if skip_if_quick() {
-        return;
-    }
     let site = Site::new();
     for line in [
         "migrate n1 --out t --to fastlog",
@@ -299,10 +295,8 @@ fn a_path_in_the_wrong_place_is_not_called_an_unknown_flag() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn allow_loss_has_one_grammar_and_takes_no_path() {
-    if skip_if_quick() {
-        return;
-    }
     let site = Site::new();
     site.expect("rewind n1 --before 141 --out early", OK);
     site.expect("backup early early.tar", OK);
@@ -347,10 +341,8 @@ fn a_bare_allow_loss_does_not_give_up_the_identity() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_flag_without_effect_gets_a_note_and_keeps_the_exit_code() {
-    if skip_if_quick() {
-        return;
-    }
     let site = Site::new();
     for (line, flag) in [
         ("repair n1 --out new", "--allow-loss"),
@@ -399,10 +391,8 @@ fn a_live_plan_ends_in_a_command_for_the_stopped_server() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn running_nodes_and_piped_backups_are_compared() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("dkron-3node");
     let stopped = case.json("compare n1 n2 n3");
     let script = "for n in n1 n2 n3; do \"$0\" backup -q $n $n.tar; done; \

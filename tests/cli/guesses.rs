@@ -10,7 +10,7 @@ use raftlog::fastlog::{FastLog, Options};
 use raftlog::model::Durability;
 
 use crate::support::case::Case;
-use crate::support::{fixtures, names_in, skip_if_quick};
+use crate::support::{fixtures, names_in};
 
 /// A directory with the node `n1`.
 pub(crate) fn with_node() -> Case {
@@ -43,10 +43,8 @@ fn follow(case: &Case, arguments: &str) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_guess_gets_a_whole_command_that_runs() {
-    if skip_if_quick() {
-        return;
-    }
     let case = with_node();
     let log = std::fs::read(case.dir.join("n1/raft/raft.db")).unwrap();
     for (typed, meant) in [
@@ -98,10 +96,8 @@ fn a_guess_gets_a_whole_command_that_runs() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_flag_in_the_wrong_place_or_of_another_tool_gets_a_command_that_runs() {
-    if skip_if_quick() {
-        return;
-    }
     let case = with_node();
     for (typed, meant) in [
         ("--json verify n1", "verify n1 --json"),
@@ -182,10 +178,8 @@ fn a_format_that_cannot_hold_the_log_leads_to_one_that_can() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_value_finds_its_flag_and_its_spelling() {
-    if skip_if_quick() {
-        return;
-    }
     let case = with_node();
     for (typed, meant) in [
         ("simulate --durability MemFirst", "simulate --strategy mem-first"),
@@ -376,10 +370,8 @@ fn a_flag_to_compare_leads_to_the_command() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_running_server_leads_first_to_live_in_every_command_that_has_it() {
-    if skip_if_quick() {
-        return;
-    }
     let case = with_node();
     let log = std::fs::File::open(case.dir.join("n1/raft/raft.db")).unwrap();
     log.lock().unwrap();

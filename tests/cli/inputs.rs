@@ -45,10 +45,8 @@ fn a_cell_of_csv_is_never_a_formula_or_an_escape() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn too_little_memory_is_an_error_that_leaves_nothing() {
-    if crate::support::skip_if_quick() {
-        return;
-    }
     let shell = Shell::new();
     shell.write_log(&[&vec![b'x'; 100 << 20]]);
     let script = "ulimit -c 0 -v 250000; MALLOC_ARENA_MAX=1 raftlog migrate f.db m.db --to boltdb";

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use serde_json::Value;
 
 use crate::support::schema::assert_fits;
-use crate::support::{raftlog, redb, result_of, skip_if_quick};
+use crate::support::{raftlog, redb, result_of};
 
 fn schema(command: &str) -> Value {
     let (code, stdout, stderr) = result_of(&raftlog(["schema", command]));
@@ -36,10 +36,8 @@ fn fixture(archive: &str, name: &str) -> String {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn inspect_matches_its_schema() {
-    if skip_if_quick() {
-        return;
-    }
     let schema = schema("inspect");
     let stores = [
         ("redb-twins", "twin-dkron-single", 0),
@@ -84,10 +82,8 @@ fn inspect_matches_its_schema() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn verify_matches_its_schema_and_sorts_findings_by_offset() {
-    if skip_if_quick() {
-        return;
-    }
     let schema = schema("verify");
     run_json(&schema, &format!("verify {}", fixture("redb-twins", "twin-v1")), 0);
     run_json(&schema, &format!("verify {}", fixture("redb-unclean", "torn-commit")), 3);
@@ -111,10 +107,8 @@ fn verify_matches_its_schema_and_sorts_findings_by_offset() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn simulate_matches_its_schema() {
-    if skip_if_quick() {
-        return;
-    }
     let schema = schema("simulate");
     let small = "simulate --steps 24 --images 4 --points 4";
     run_json(&schema, small, 0);
@@ -129,10 +123,8 @@ fn simulate_matches_its_schema() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn migrate_backup_restore_and_diff_match_their_schemas() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let at = |name: &str| -> PathBuf { dir.path().join(name) };
     let source = fixture("redb-twins", "twin-dkron-single");

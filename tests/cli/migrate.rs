@@ -11,9 +11,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
 use crate::support::stores::{write_large_log, write_store_with_groups};
-use crate::support::{
-    ci_or_deep, quick_or_ci, raftlog, redb, result_of, skip_if_quick, text, wait_until,
-};
+use crate::support::{ci_or_deep, quick_or_ci, raftlog, redb, result_of, text, wait_until};
 
 fn json(arguments: &[&str]) -> Value {
     let output = raftlog(arguments);
@@ -71,10 +69,8 @@ fn a_plan_never_underestimates_the_space_needed() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_redb_target_that_fits_twice_is_not_refused() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().unwrap();
     let [source, target] = ["log", "log.redb"].map(|name| dir.path().join(name));
     write_large_log(Format::FastLog, &source, 20_000, 900);
@@ -146,10 +142,8 @@ fn a_wrong_source_format_is_refused_and_the_error_names_the_right_one() {
 
 /// Corrupts one byte of the partial target while raftlog is paused with SIGSTOP.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_target_that_does_not_read_back_as_written_is_set_aside() {
-    if skip_if_quick() {
-        return;
-    }
     /// An offset that falls within the first segment's entries.
     const OFFSET: u64 = 64 << 10;
     let dir = tempfile::tempdir().expect("a directory");

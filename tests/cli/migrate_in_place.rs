@@ -9,7 +9,7 @@ use crate::support::archives::unpack;
 use crate::support::etcd::contents;
 use crate::support::lock::ServerLock;
 use crate::support::{
-    self, expect_exit, names_in, raftlog_commands, run_as_printed, skip_if_quick, succeed, text,
+    self, expect_exit, names_in, raftlog_commands, run_as_printed, succeed, text,
 };
 
 /// Unpacks `archive`. Returns the temporary directory, and the data directory `node` in it.
@@ -34,10 +34,8 @@ fn format_of(path: &Path) -> String {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_new_log_goes_where_the_server_looks_and_can_be_reverted() {
-    if skip_if_quick() {
-        return;
-    }
     let (_temp, dir) = node("nomad-bolt", "nomad-bolt");
     let (before, raft) = (contents(&dir), dir.join("server/raft"));
     let command = ["migrate", text(&dir), "--to", "raft-wal", "--in-place"];
@@ -84,10 +82,8 @@ fn a_copy_in_the_same_format_replaces_the_log() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_shared_redb_file_is_split_and_joined_in_one_change_each() {
-    if skip_if_quick() {
-        return;
-    }
     let (_temp, dir) = node("1-shared-file", "n1");
     let [log, fastlog, state] =
         ["log.redb", "log.redb.fastlog", "state.redb"].map(|it| dir.join(it));
@@ -116,10 +112,8 @@ fn a_shared_redb_file_is_split_and_joined_in_one_change_each() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_fastlog_without_a_data_directory_is_replaced_by_a_file_and_by_a_copy() {
-    if skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     let source = support::fixtures().join("dkron/raft.redb");
     let log = support::migrate(&source, temp.path().join("log"), "fastlog", &[]);

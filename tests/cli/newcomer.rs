@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::support::redb_builder::{Rows, write_redb};
 use crate::support::scripts::Shell;
-use crate::support::{archives, fixtures, raftlog_commands, skip_if_quick};
+use crate::support::{archives, fixtures, raftlog_commands};
 
 /// A directory with the logs of three applications, and Dkron's entries in `data/raft.redb`.
 fn with_logs() -> Shell {
@@ -64,10 +64,8 @@ fn words(line: &str) -> Vec<&str> {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_applications_redb_log_is_converted_without_a_format() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = with_logs();
     shell.run(0, "raftlog backup data data.tar");
     for source in ["data/raft.redb", "data", "data.tar", "json-bytes.redb", "openraft.redb"] {
@@ -79,10 +77,8 @@ fn an_applications_redb_log_is_converted_without_a_format() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn any_other_conversion_needs_a_format() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = with_logs();
     archives::unpack("dkron-single", shell.0.path());
     shell.run(0, "raftlog backup dkron-single dkron.tar && raftlog migrate data log");
@@ -98,10 +94,8 @@ fn any_other_conversion_needs_a_format() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_conversion_says_in_one_line_when_a_rollback_needs_more() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = with_logs();
     for (log, flag) in [("json-bytes", "--allow-loss snapshot-marker"), ("openraft", "--redb-key")]
     {
@@ -239,10 +233,8 @@ fn every_json_array_of_bytes_is_searched_but_only_text_is_shown_as_text() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_first_guess_gets_a_command_that_runs() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = with_logs();
     shell.run(0, "mkdir dir && raftlog migrate data log && raftlog backup data a.tar");
     for (typed, meant) in [
@@ -277,10 +269,8 @@ fn a_misspelt_format_or_an_index_is_not_taken_for_a_target() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_wrong_flag_of_simulate_leads_to_the_right_one() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = with_logs();
     let short = "--points 1 --states 1 --durability 1";
     let typed = format!("simulate --entries 10 {short}");

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use crate::support::{archives, paste, raftlog_in, skip_if_quick, without_label};
+use crate::support::{archives, paste, raftlog_in, without_label};
 
 fn json_in(dir: &Path, arguments: &[&str]) -> Value {
     let (_, out, err) = raftlog_in(dir, &[arguments, &["--json"]].concat());
@@ -52,10 +52,8 @@ const WIPED: &str =
     "dd if=/dev/zero of=raft/raft.db bs=4096 seek=20 count=4 conv=notrunc 2>/dev/null";
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn all_commands_give_the_same_remedy_for_the_same_trouble() {
-    if skip_if_quick() {
-        return;
-    }
     for (trouble, name) in
         [(LOST, "rejoin"), (MOVED, "rearrange"), (COMPRESSED, "rearrange"), (WIPED, "repair")]
     {
@@ -81,10 +79,8 @@ fn all_commands_give_the_same_remedy_for_the_same_trouble() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_steps_of_a_remedy_can_be_carried_out() {
-    if skip_if_quick() {
-        return;
-    }
     for trouble in [MOVED, COMPRESSED, "xz raft/raft.db || gzip raft/raft.db"] {
         let temp = nodes(trouble);
         carry_out(temp.path(), remedies(&json_in(temp.path(), &["verify", "a b"]))[0]);
@@ -133,10 +129,8 @@ fn a_lost_log_is_explained_in_these_words() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn at_80_columns_no_command_breaks_a_word() {
-    if skip_if_quick() {
-        return;
-    }
     if Command::new("script").args(["-qec", "true", "/dev/null"]).output().is_err() {
         return skipped_tests::skip("`script` is needed for a terminal");
     }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use raftlog::store::Format;
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::support::{self, names_in, skip_if_quick};
+use crate::support::{self, names_in};
 
 fn start(arguments: &[&Path]) -> Child {
     Command::new(env!("CARGO_BIN_EXE_raftlog"))
@@ -91,10 +91,8 @@ fn assert_stopped(output: &Output, code: i32, dir: &Path) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn signals_stop_every_long_job_and_leave_nothing_behind() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let source = dir.path().join("log.redb");
     // Enough entries that a job can be stopped halfway, even on a fast machine.

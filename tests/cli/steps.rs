@@ -6,7 +6,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use crate::support::{archives, fixtures, names_in, raftlog_in, skip_if_quick, without_label};
+use crate::support::{archives, fixtures, names_in, raftlog_in, without_label};
 
 /// No command with this path fits on a line of any terminal that is tested.
 const FOLDER: &str = "a folder with a long name, and with spaces at which a terminal could wrap a \
@@ -149,10 +149,8 @@ fn assert_changes_no_file(text: &str) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn no_command_changes_a_node_through_the_shell_or_drops_its_flags() {
-    if skip_if_quick() {
-        return;
-    }
     let mut checked = 0;
     for archive in archives() {
         let scene = Scene::of(&archive);
@@ -194,10 +192,8 @@ fn no_command_changes_a_node_through_the_shell_or_drops_its_flags() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_command_that_is_copied_from_a_terminal_is_the_one_that_a_pipe_shows() {
-    if skip_if_quick() {
-        return;
-    }
     if Command::new("script").args(["-qec", "true", "/dev/null"]).output().is_err() {
         return skipped_tests::skip("`script` is needed for a terminal");
     }

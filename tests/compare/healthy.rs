@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::support::case::Case;
 use crate::support::stores::write_server;
-use crate::support::{copy_tree, problem_codes, skip_if_quick};
+use crate::support::{copy_tree, problem_codes};
 
 const ALL: &str = "compare n1 n2 n3";
 
@@ -23,20 +23,16 @@ fn run(case: &Case, script: &str) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_entry_that_the_leader_of_vault_has_not_applied_is_no_risk() {
-    if skip_if_quick() {
-        return;
-    }
     let case = healthy("vault-stopped");
     case.says(ALL, 0, &[]);
     run(&case, "mv n1 a; mv n2 b; mv n3 c; raftlog compare a b c");
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn only_live_copies_may_be_far_apart() {
-    if skip_if_quick() {
-        return;
-    }
     let case = healthy("nomad-running");
     for (flag, code) in [(" --live", 0), ("", 3)] {
         let copy = format!("raftlog backup $n $n.tgz{flag}; raftlog summary $n{flag} > $n.summary");
@@ -48,20 +44,16 @@ fn only_live_copies_may_be_far_apart() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn discard_accepts_that_vault_has_replaced_the_last_entry_of_its_old_leader() {
-    if skip_if_quick() {
-        return;
-    }
     let case = healthy("vault-stopped");
     run(&case, "raftlog compact n1 --in-place; cp -r ../vault-later/n1/. n1");
     case.says("discard n1", 0, &[]);
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn discard_accepts_only_a_tail_that_raft_may_have_replaced() {
-    if skip_if_quick() {
-        return;
-    }
     let members = [("n1", 0), ("n2", 0), ("n3", 0)];
     // The old log has the entries up to 50, of term 2.
     for (voters, replaced_from, last, code) in
@@ -82,10 +74,8 @@ fn discard_accepts_only_a_tail_that_raft_may_have_replaced() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_segment_without_an_index_hinders_followers_but_not_the_start() {
-    if skip_if_quick() {
-        return;
-    }
     let case = healthy("vault-wal");
     case.says("verify n1", 3, &["R121", "follower", "migrate n1 --to raft-wal --in-place"]);
     assert_eq!(case.start("n1")["starts"], "yes");
@@ -95,10 +85,8 @@ fn a_segment_without_an_index_hinders_followers_but_not_the_start() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_node_that_may_be_a_voter_may_have_committed_its_entries() {
-    if skip_if_quick() {
-        return;
-    }
     let case = healthy("vault-lagging");
     let report = case.json(ALL);
     assert_eq!(report["result"]["plan"]["course"], "repair");
@@ -108,10 +96,8 @@ fn a_node_that_may_be_a_voter_may_have_committed_its_entries() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_hole_that_the_snapshot_covers_needs_no_consent() {
-    if skip_if_quick() {
-        return;
-    }
     let case = healthy("vault-caught-up");
     run(&case, "raftlog backup n2 b.tgz; mkdir ../bare; cp n2/raft/raft.db ../bare");
     case.says("migrate n2 --to raft-wal --in-place", 0, &["R101"]);
@@ -123,10 +109,8 @@ fn a_hole_that_the_snapshot_covers_needs_no_consent() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_server_that_has_left_can_start_unchanged() {
-    if skip_if_quick() {
-        return;
-    }
     let case = healthy("consul-left");
     assert_eq!(problem_codes(&case.json("verify n2")), ["R110"]);
     case.says("verify n2", 3, &["starts unchanged"]);
@@ -134,10 +118,8 @@ fn a_server_that_has_left_can_start_unchanged() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_backup_may_be_older_than_its_node_but_not_newer() {
-    if skip_if_quick() {
-        return;
-    }
     let case = healthy("nomad");
     run(
         &case,
@@ -149,10 +131,8 @@ fn a_backup_may_be_older_than_its_node_but_not_newer() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn identical_followers_count_if_they_complete_the_cluster() {
-    if skip_if_quick() {
-        return;
-    }
     let case = healthy("openraft-twins");
     case.says(ALL, 0, &[]);
     copy_tree(&case.dir.join("n2"), &case.dir.join("n2.bak"));

@@ -52,10 +52,8 @@ fn entries(indexes: std::ops::RangeInclusive<u64>, term: u64) -> Vec<(u64, u64)>
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn three_real_nodes_agree_entry_by_entry_though_their_votes_differ() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = three_nodes(temp.path());
     let (code, report, shown) = compare(&[&n1, &n2, &n3]);
@@ -84,10 +82,8 @@ fn three_real_nodes_agree_entry_by_entry_though_their_votes_differ() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn logs_in_different_formats_are_compared_by_their_entries() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = three_nodes(temp.path());
     // Keep all three logs outside any data directory. If one stayed in its data directory,
@@ -110,10 +106,8 @@ fn logs_in_different_formats_are_compared_by_their_entries() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_purged_log_agrees_with_a_complete_log_that_begins_at_0() {
-    if support::skip_if_quick() {
-        return;
-    }
     let [full, purged] =
         ["real-tatara-full", "real-tatara-purged"].map(|name| support::redb("redb-real", name));
     let temp = tempfile::tempdir().expect("directory");
@@ -139,10 +133,8 @@ fn a_purged_log_agrees_with_a_complete_log_that_begins_at_0() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_old_leaders_tail_is_a_conflict_that_raft_resolves() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = ["n1", "n2", "n3"].map(|name| temp.path().join(name));
     write_bolt_log(&n1, &[entries(1..=15, 1), entries(16..=19, 2)].concat());
@@ -164,10 +156,8 @@ fn an_old_leaders_tail_is_a_conflict_that_raft_resolves() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn different_entries_with_the_same_index_and_term_are_impossible() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = three_nodes(temp.path());
     let log = n2.join("raft/raft.db");
@@ -202,10 +192,8 @@ fn erase_page_with_entries(node: &Path) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_leader_is_not_expected_to_fill_a_gap_within_a_log() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = three_nodes(temp.path());
     erase_page_with_entries(&n1);
@@ -216,10 +204,8 @@ fn the_leader_is_not_expected_to_fill_a_gap_within_a_log() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_unreadable_node_is_listed_and_the_others_are_still_compared() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = three_nodes(temp.path());
     let log = fs::File::options().read(true).write(true).open(n2.join("raft/raft.db"));
@@ -253,10 +239,8 @@ fn an_unreadable_node_is_listed_and_the_others_are_still_compared() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn memory_does_not_grow_with_the_logs() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     let nodes = ["n1", "n2", "n3"].map(|name| temp.path().join(name));
     let (entries, payload_bytes) = support::ci_or_deep((8_000, 16 << 10), (200_000, 1 << 10));
@@ -273,10 +257,8 @@ fn memory_does_not_grow_with_the_logs() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn copies_and_members_of_other_clusters_are_left_out() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     let [one, other, alone] = [OVERWRITE, INSTALLED, BASIC].map(support::etcd::unpacked);
     let copy = temp.path().join("copy.fl");
@@ -301,10 +283,8 @@ fn left_out(report: &Value) -> Vec<(String, String)> {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn two_of_five_voters_cannot_elect_a_leader() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     support::etcd::unpack("etcd37-five-two-left", temp.path());
     let [m1, m2] = ["m1", "m2"].map(|name| temp.path().join("five").join(name));
@@ -319,10 +299,8 @@ fn two_of_five_voters_cannot_elect_a_leader() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn entry_1_may_list_the_members_in_another_order() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     unpack("nomad-3node-tailcut", temp.path());
     let [s1, s2, s3, before] = ["s1", "s2", "s3", "before-s3"]
@@ -342,10 +320,8 @@ fn entry_1_may_list_the_members_in_another_order() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn entries_in_a_snapshot_are_not_compared_but_show_what_others_lack() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     unpack("survivors", temp.path());
     let [n1, n2, other] = ["n1", "n2", "other"].map(|name| temp.path().join("compare").join(name));
@@ -394,10 +370,8 @@ fn change_port(node: &Path, old: &str, new: &str) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_node_that_was_recovered_with_a_peers_json_stays_in_its_cluster() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     unpack("survivors", temp.path());
     let [n1, n2] = ["n1", "n2"].map(|name| temp.path().join("compare").join(name));
@@ -417,10 +391,8 @@ fn a_node_that_was_recovered_with_a_peers_json_stays_in_its_cluster() {
 /// After a forced recovery, `n2` continued alone while `n1` and `n3` continued together. Each side
 /// may have committed entries.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn two_histories_after_a_forced_recovery_are_not_resolved_by_raft() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     unpack("survivors", temp.path());
     let [n1, n2, n3] = ["n1", "n2", "n3"].map(|name| temp.path().join("compare").join(name));
@@ -444,10 +416,8 @@ fn two_histories_after_a_forced_recovery_are_not_resolved_by_raft() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_removed_member_does_not_vote_and_gets_no_entries() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     unpack("survivors", temp.path());
     let [n1, n2] = ["n1", "n2"].map(|name| temp.path().join("compare").join(name));
@@ -464,10 +434,8 @@ fn a_removed_member_does_not_vote_and_gets_no_entries() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn two_copies_of_a_log_without_a_data_directory_count_once() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     unpack("survivors", temp.path());
     let [a, b] = ["a.db", "b.db"].map(|name| temp.path().join(name));
@@ -492,10 +460,8 @@ fn two_copies_of_a_log_without_a_data_directory_count_once() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn only_voters_elect_and_are_elected() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     let dir = |name: &str| temp.path().join(name);
     let members = [("a", VOTER), ("b", VOTER), ("c", VOTER), ("d", NONVOTER)];
@@ -513,10 +479,8 @@ fn only_voters_elect_and_are_elected() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn during_joint_consensus_nodes_must_be_a_majority_of_both_sets_whichever_members_they_are() {
-    if support::skip_if_quick() {
-        return;
-    }
     use redb::ReadableTable;
     let dir = tempfile::tempdir().expect("directory");
     let node = |name: &str, last: u64, sets: [[u64; 3]; 2]| {
@@ -571,10 +535,8 @@ fn during_joint_consensus_nodes_must_be_a_majority_of_both_sets_whichever_member
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_members_in_a_snapshot_are_outdated_after_an_unreadable_change() {
-    if support::skip_if_quick() {
-        return;
-    }
     let members_and_voters = |commit: u64| {
         let mut log = WalBuilder::with_entries(5, 1);
         log.marker(5, 1);
@@ -643,10 +605,8 @@ fn why_not(report: &Value) -> Vec<&str> {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_directory_name_alone_does_not_identify_a_member() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = three_nodes(temp.path());
     [&n1, &n2, &n3].into_iter().for_each(|node| make_n3_nonvoter(node));
@@ -673,10 +633,8 @@ fn a_directory_name_alone_does_not_identify_a_member() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_node_that_fails_verify_cannot_lead() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     unpack("nomad-3node-tailcut", temp.path());
     let [s1, s2, s3] =
@@ -706,10 +664,8 @@ fn a_node_that_fails_verify_cannot_lead() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_peers_json_on_one_node_alone_would_make_two_clusters() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = three_nodes(temp.path());
     let server = |id: &str, port: u16| json!({"id": id, "address": format!("127.0.0.1:{port}")});
@@ -740,10 +696,8 @@ fn a_peers_json_on_one_node_alone_would_make_two_clusters() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_peers_json_on_one_node_does_not_replace_a_healthy_majority() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     unpack("nomad-3node-tailcut", temp.path());
     let [s1, s2, s3] =
@@ -774,10 +728,8 @@ fn a_peers_json_on_one_node_does_not_replace_a_healthy_majority() {
 /// `repair` finds the entries of a file that lost its first pages, but not the node's term and
 /// vote.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_node_whose_stored_vote_is_lost_does_not_lead_while_another_can() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = three_nodes(temp.path());
     let log = n1.join("raft/raft.db");
@@ -799,10 +751,8 @@ fn a_node_whose_stored_vote_is_lost_does_not_lead_while_another_can() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn two_nodes_that_were_each_recovered_alone_would_be_two_clusters() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     unpack("nomad-3node-tailcut", temp.path());
     let [s1, s2] = ["s1", "s2"].map(|name| temp.path().join("nomad-3node-wal-tailcut").join(name));
@@ -817,10 +767,8 @@ fn two_nodes_that_were_each_recovered_alone_would_be_two_clusters() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_newer_tail_that_contradicts_a_majority_is_a_fork() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = ["n1", "n2", "n3"].map(|name| temp.path().join(name));
     for (node, tail) in
@@ -834,10 +782,8 @@ fn a_newer_tail_that_contradicts_a_majority_is_a_fork() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn entries_that_only_a_learner_has_are_reported() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     let dir = |name: &str| temp.path().join(name);
     let members = [("a", VOTER), ("b", VOTER), ("c", VOTER), ("d", NONVOTER)];
@@ -854,10 +800,8 @@ fn entries_that_only_a_learner_has_are_reported() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn copies_of_a_node_count_once_under_any_directory_name() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = three_nodes(temp.path());
     for clone in [&n2, &n3] {
@@ -870,10 +814,8 @@ fn copies_of_a_node_count_once_under_any_directory_name() {
 
 /// Two servers can write identical raft-fastlog files, so only the operator knows if one is a copy.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn equal_logs_that_may_be_copies_are_mentioned() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = three_nodes(temp.path());
     let log = n1.join("raft/raft.db");
@@ -890,10 +832,8 @@ fn equal_logs_that_may_be_copies_are_mentioned() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_older_copy_of_a_node_does_not_count_as_a_second_voter() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     let dir = |name: &str| temp.path().join(name);
     for (name, last) in [("n1", 20), ("n2", 19), ("n3", 18), ("n1.old", 9), ("monday", 8)] {
@@ -930,10 +870,8 @@ fn an_older_copy_of_a_node_does_not_count_as_a_second_voter() {
 /// A data directory holds two logs. Its `node-id` file matches one of them, but the server may be
 /// using the other.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn compare_does_not_advise_moving_data_away_if_a_directory_holds_two_logs() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     unpack("nomad-bolt", temp.path());
     unpack("nomad-wal", temp.path());
@@ -965,10 +903,8 @@ fn compare_does_not_advise_moving_data_away_if_a_directory_holds_two_logs() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_snapshot_of_another_cluster_affects_only_its_own_node() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     unpack("nomad-3node-tailcut", temp.path());
     let [s1, s2, s3] =
@@ -989,10 +925,8 @@ fn a_snapshot_of_another_cluster_affects_only_its_own_node() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_copied_node_id_and_a_server_of_another_program_are_recognised() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     unpack("nomad-3node-tailcut", temp.path());
     let [s1, s2, s3] =
@@ -1009,10 +943,8 @@ fn a_copied_node_id_and_a_server_of_another_program_are_recognised() {
 
 /// Only the copy can start, so `compare` leaves out the damaged node and not the copy.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_sound_copy_is_preferred_over_its_damaged_original() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     unpack("nomad-bolt", temp.path());
     let (node, copy) = (temp.path().join("nomad-bolt"), temp.path().join("copy"));
@@ -1028,10 +960,8 @@ fn a_sound_copy_is_preferred_over_its_damaged_original() {
 
 /// The `node-id` file next to a raft-wal log does not prove which node wrote the log.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_raft_wal_copied_from_another_node_does_not_count_as_a_second_voter() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     unpack("nomad-3node-tailcut", temp.path());
     let [s1, s2, s3] =
@@ -1065,10 +995,8 @@ fn membership_from_a_forced_recovery_wins_over_a_former_members_longer_log() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_vote_of_a_node_that_lost_its_log_is_not_counted() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = three_nodes(temp.path());
     fs::remove_file(n2.join("raft/raft.db")).expect("removed");
@@ -1081,10 +1009,8 @@ fn the_vote_of_a_node_that_lost_its_log_is_not_counted() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_vote_of_an_old_copy_of_a_node_is_not_counted() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = ["n1", "n2", "n3"].map(|name| temp.path().join(name));
     for (node, last, vote) in [(&n1, 19, (3, "n2")), (&n2, 9, (1, "n1")), (&n3, 18, (3, "n2"))] {
@@ -1099,10 +1025,8 @@ fn the_vote_of_an_old_copy_of_a_node_is_not_counted() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_reason_why_a_node_cannot_lead_is_printed_once() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = three_nodes(temp.path());
     erase_page_with_entries(&n1);
@@ -1112,10 +1036,8 @@ fn the_reason_why_a_node_cannot_lead_is_printed_once() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn without_a_majority_the_next_step_may_be_a_recovery() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, _] = three_nodes(temp.path());
     let recover = format!(

@@ -4,8 +4,8 @@ use serde_json::{Value, json};
 
 use crate::support::case::Case;
 use crate::support::etcd_builder::{WalBuilder, change_members};
+use crate::support::problem_codes;
 use crate::support::stores::write_server_that_voted;
-use crate::support::{problem_codes, skip_if_quick};
 
 fn may_lead(case: &Case, nodes: &str) -> Value {
     case.json(&format!("compare {nodes}"))["result"]["groups"][0]["may_lead"].take()
@@ -30,10 +30,8 @@ fn committed_entries_that_a_majority_lacks_are_an_error() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn backups_and_summaries_show_the_loss_unless_they_are_live() {
-    if skip_if_quick() {
-        return;
-    }
     for (flag, wanted) in [("", json!(["start-in-order", 43])), ("--live", json!([null, 54]))] {
         let case = Case::of("etcd-old-copy");
         case.shell(&format!(
@@ -84,10 +82,8 @@ fn only_a_majority_of_the_voters_counts() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_node_with_wrong_data_may_not_lead() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("etcd-changed-value");
     assert_eq!(may_lead(&case, "n1 n2 n3"), json!(["n2"]));
     let report = case.json("compare n1 n2 n3");
@@ -106,10 +102,8 @@ fn the_order_of_starts_counts_only_nodes_that_can_start() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_error_beside_the_log_hides_no_loss() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("etcd-old-copy");
     case.shell("truncate -s 9000 n3/member/snap/db; raftlog summary n3 > n3.summary");
     for nodes in ["n1 n2 n3", "n1 n2 n3.summary"] {
@@ -149,10 +143,8 @@ fn no_order_of_starts_helps_against_a_later_term() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_node_that_does_not_start_with_its_data_may_not_lead() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("rqlite-snapshots");
     assert_eq!(may_lead(&case, "good"), json!(["good"]));
     for node in ["snap-page", "snap-wal-cut", "snap-db-gone"] {
@@ -222,10 +214,8 @@ fn a_short_majority_with_a_proven_old_copy_gets_a_warning() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_wrong_id_neither_makes_nor_hides_a_second_history() {
-    if skip_if_quick() {
-        return;
-    }
     let (old, new) = ((11, 2, (2, "n1")), (20, 3, (3, "n2")));
     for (nodes, kind) in [([old, new, new], "diverged"), ([new, old, old], "forked")] {
         let case = three_voters(nodes);
@@ -256,10 +246,8 @@ fn of_two_equal_logs_the_identified_one_counts() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_order_of_the_arguments_decides_nothing() {
-    if skip_if_quick() {
-        return;
-    }
     const CLUSTERS: [&str; 7] = [
         "consul-twin-logs",
         "etcd-old-copy",

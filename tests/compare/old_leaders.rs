@@ -9,7 +9,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::support::case::Case;
-use crate::support::{problem_codes, quick_or_ci, raftlog_in, skip_if_quick};
+use crate::support::{problem_codes, quick_or_ci, raftlog_in};
 
 openraft::declare_raft_types!(Types: D = String, R = (), Node = EmptyNode, SnapshotData = std::io::Cursor<Vec<u8>>);
 
@@ -252,10 +252,8 @@ fn discard_keeps_committed_entries_that_a_later_term_has_replaced() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn backups_and_summaries_show_the_risk_unless_they_are_live() {
-    if skip_if_quick() {
-        return;
-    }
     let case = restored("leader-oldest");
     for (node, name) in [("n1", "a"), ("n2", "b"), ("n3", "c")] {
         case.says(&format!("backup {node} {name}.tgz"), 0, &[]);
@@ -376,10 +374,8 @@ fn all_groups_get_one_start_order() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn restore_has_a_note_for_a_node_that_may_resume() {
-    if skip_if_quick() {
-        return;
-    }
     let cases = [
         (LOG, json!("info")),
         (Log { is_granted: false, ..LOG }, Value::Null),

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use crate::support::case::Case;
 use crate::support::etcd_builder::{WalBuilder, change_members};
-use crate::support::{self, problem_codes, skip_if_quick};
+use crate::support::{self, problem_codes};
 
 fn empty_case() -> Case {
     let temp = tempfile::tempdir().unwrap();
@@ -36,10 +36,8 @@ fn a_node_from_before_the_cluster_grew_would_elect_itself() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn only_votes_that_would_be_granted_count() {
-    if skip_if_quick() {
-        return;
-    }
     const ADD: u64 = 0;
     const REMOVE: u64 = 1;
     // Entry n adds member n, and the next entries remove members. Each node has its last index.
@@ -99,10 +97,8 @@ fn write_openraft_log(case: &Case, name: &str, last: u64, voters: [&[&[u64]]; 2]
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn logs_of_openraft_need_no_member_ids() {
-    if skip_if_quick() {
-        return;
-    }
     let check = |old: &[&[u64]], new: &[&[u64]], ends: [u64; 3], wanted: &str| {
         let case = empty_case();
         for (name, last) in ["a", "b", "c"].into_iter().zip(ends) {

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::support::case::Case;
-use crate::support::{archives, names_in, skip_if_quick, text};
+use crate::support::{archives, names_in, text};
 
 /// `None` if `compare` cannot open the log, and so says nothing about a start.
 fn has_obstacle(case: &Case, node: &str) -> Option<bool> {
@@ -20,10 +20,8 @@ fn nodes_below(dir: &Path) -> Vec<PathBuf> {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn on_fixture_nodes() {
-    if skip_if_quick() {
-        return;
-    }
     let mut compared = 0;
     for name in archives::cases() {
         let case = Case::of(&name);

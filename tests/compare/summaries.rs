@@ -6,7 +6,6 @@ use serde_json::Value;
 
 use crate::support;
 use crate::support::scripts::Shell;
-use crate::support::skip_if_quick;
 
 /// With the nodes `s1`, `s2` and `s3` of a Nomad cluster, and a summary and a backup of each.
 fn with_cluster() -> Shell {
@@ -18,10 +17,8 @@ fn with_cluster() -> Shell {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn summaries_and_backups_give_the_answer_of_directories() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = with_cluster();
     let answer = |nodes: &str| {
         let output = shell.command(&format!("raftlog compare --json {nodes}")).output().unwrap();
@@ -76,10 +73,8 @@ fn a_summary_is_read_as_people_save_it_but_not_if_it_is_cut_or_edited() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_summary_that_did_not_arrive_is_an_error_and_no_lost_voter() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = with_cluster();
     let text = fs::read_to_string(shell.path("s1.summary")).unwrap();
     let lengths = [0, 1, 9, 18, 20, 200, text.len() / 2, text.len() - 2];

@@ -17,7 +17,7 @@ use crate::support::dumps::unpacked;
 use crate::support::etcd::{self, Frame, frames};
 use crate::support::{
     bolt, ci_or_deep, is_tested, quick_or_ci, raft_engine, raft_fastlog, raft_wal, raftlog, redb,
-    redb_names, result_of, rocksdb, skip_if_quick, text, used_len,
+    redb_names, result_of, rocksdb, text, used_len,
 };
 
 const BOLTDB: FormatRules = FormatRules {
@@ -149,10 +149,8 @@ fn touches_record(case: &Case<'_>, kind: &str) -> bool {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn raft_fastlog_without_deleted_entries() {
-    if skip_if_quick() {
-        return;
-    }
     damage(&RAFT_FASTLOG);
 }
 
@@ -226,10 +224,8 @@ fn batch_ends(case: &Case<'_>) -> Vec<usize> {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn raft_wal_segments() {
-    if skip_if_quick() {
-        return;
-    }
     damage(&RAFT_WAL);
 }
 
@@ -470,10 +466,8 @@ fn dgraph_entries() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn dgraph_state() {
-    if skip_if_quick() {
-        return;
-    }
     damage(&FormatRules {
         can_damage: |path| !is_segment(path),
         // Length of the state, and index of the snapshot.
@@ -539,10 +533,8 @@ fn d_engine() {
 /// Damages the files next to etcd's log. raftlog must report damage to the newest snapshot. Damage
 /// to the other files must not change the log.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn etcd_snapshots_and_key_value_store() {
-    if skip_if_quick() {
-        return;
-    }
     damage(&FormatRules {
         stores: |dir| {
             let member = |name: &&str| {
@@ -609,10 +601,8 @@ fn rocksdb_logs_and_tables() {
 /// The MANIFEST records which tables are in use. Without it, replaced entries can come back, and
 /// raftlog must report that.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn rocksdb_manifest() {
-    if skip_if_quick() {
-        return;
-    }
     damage(&FormatRules {
         can_damage: |path| !(ROCKSDB.can_damage)(path),
         integer_fields: &[],

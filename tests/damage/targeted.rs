@@ -17,8 +17,7 @@ use super::{
 };
 use crate::support::etcd::{self, frames};
 use crate::support::{
-    bolt, ci_or_deep, quick_or_ci, raft_wal, raftlog, redb, result_of, rocksdb, share_of_time,
-    skip_if_quick, text,
+    bolt, ci_or_deep, quick_or_ci, raft_wal, raftlog, redb, result_of, rocksdb, share_of_time, text,
 };
 
 const PAGE: usize = 4096;
@@ -125,10 +124,8 @@ fn the_order_of_rocksdb_batches_is_that_of_their_sequence_numbers() {
 
 /// Changes pages and corrects their checksums, so only their structure can show the change.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn wrong_redb_pages_with_correct_checksums_do_not_panic() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("forged.redb");
     fs::copy(redb("redb-basic", "compacted"), &path).expect("copied");
@@ -329,10 +326,8 @@ fn an_interrupted_etcd_write_is_recognised_wherever_the_reserved_space_ends() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_etcd_log_full_of_damage_needs_little_memory() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let name = dir.path().join("0000000000000000-0000000000000000.wal");
     // The checksum record that starts every segment, followed by records with wrong checksums. The

@@ -12,7 +12,7 @@ use serde_json::Value;
 use crate::support::archives::unpack;
 use crate::support::codes::{DAMAGE, GAP_AFTER_SNAPSHOT};
 use crate::support::etcd;
-use crate::support::{migrate, raftlog, result_of, run_json, skip_if_quick, text};
+use crate::support::{migrate, raftlog, result_of, run_json, text};
 
 /// The warning that Vault cannot start while raftlog has its log locked.
 const LOCK_WARNING: &str = "Vault exits after 1 second";
@@ -40,10 +40,8 @@ fn problems(command: &[&str], dir: &Path) -> (i32, Vec<String>) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_node_that_will_never_vote_is_a_warning_in_every_command() {
-    if skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     unpack("nomad-compacted", temp.path());
     let dir = temp.path().join("base");
@@ -88,10 +86,8 @@ fn a_missing_snapshot_is_an_error_in_every_command() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_backup_verifies_both_logs_of_a_directory() {
-    if skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     unpack("compacted-server", temp.path());
     let raft = temp.path().join("nomad/server/raft");

@@ -8,9 +8,7 @@ use serde_json::Value;
 
 use crate::support::archives::unpack;
 use crate::support::codes::{LEFTOVER, SERVER_REFUSES, UNKNOWN_MEMBERS};
-use crate::support::{
-    copy_tree, problem_codes, raftlog, redb, result_of, run_json, skip_if_quick, text,
-};
+use crate::support::{copy_tree, problem_codes, raftlog, redb, result_of, run_json, text};
 
 /// Unpacks a fixture and returns the path of `dir` in it.
 fn unpack_dir(temp: &Path, fixture: &str, dir: &str) -> PathBuf {
@@ -150,10 +148,8 @@ fn append_times_that_the_server_cannot_read_are_reported() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_raft_wal_data_directory_is_recognised_and_backed_up() {
-    if skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     let dir = unpack_dir(temp.path(), "nomad-wal", "nomad-wal");
     let (code, report) = run_json(&["inspect", text(&dir)]);
@@ -237,10 +233,8 @@ fn inspect_shows_what_the_next_start_does_with_peers_json() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_directory_with_two_logs_is_refused_and_the_error_says_which_one_the_server_opens() {
-    if skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     let dir = unpack_dir(temp.path(), "nomad-bolt", "nomad-bolt");
     let other = unpack_dir(temp.path(), "nomad-wal", "nomad-wal");
@@ -269,10 +263,8 @@ fn a_directory_with_two_logs_is_refused_and_the_error_says_which_one_the_server_
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn every_command_treats_a_migrated_log_next_to_the_old_one_as_a_leftover() {
-    if skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     let dir = temp.path().join("data");
     fs::create_dir_all(dir.join("raft/snapshots")).expect("directories");

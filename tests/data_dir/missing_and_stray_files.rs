@@ -23,7 +23,7 @@ use crate::support::codes::{
 use crate::support::stores::write_bolt_log;
 use crate::support::{
     advice, copy_tree, dumps, etcd, findings, pairs, paste, paste_change, quick_or_ci, raftlog,
-    raftlog_commands, result_of, run_json, skip_if_quick, text,
+    raftlog_commands, result_of, run_json, text,
 };
 
 /// Unpacks a fixture into a temporary directory. Returns the directory, which must live as long as
@@ -90,10 +90,8 @@ fn a_copied_directory_is_a_leftover_and_still_backed_up() {
 /// If the log was renamed and the server was then started, the server has created an empty log. The
 /// renamed log is then newer than the one that the server uses.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_newer_log_next_to_the_active_log_is_an_error() {
-    if skip_if_quick() {
-        return;
-    }
     let (temp, dir) = unpacked("nomad-bolt", "nomad-bolt");
     unpack("small", temp.path());
     let (log, old) = (dir.join("server/raft/raft.db"), dir.join("server/raft/raft.db.old"));
@@ -196,10 +194,8 @@ fn a_log_named_vault_db_is_read_as_a_log() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_log_in_a_format_that_its_server_does_not_open_is_an_error() {
-    if skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     let convert_in_place = |dir: &Path, log: &Path, format: &str| {
         let new = temp.path().join("new");
@@ -277,10 +273,8 @@ fn an_empty_log_file_is_reported() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_missing_log_is_an_error_and_its_directory_is_still_backed_up() {
-    if skip_if_quick() {
-        return;
-    }
     for (fixture, inside, log, advice) in [
         (
             "compacted-server",
@@ -354,10 +348,8 @@ fn snapshots_in_a_renamed_directory_are_found() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_advice_for_a_compressed_log_is_to_unpack_it() {
-    if skip_if_quick() {
-        return;
-    }
     let (_temp, dir) = unpacked("dkron-single", "dkron-single");
     let (log, packed) = (dir.join("raft/raft.db"), dir.join("raft/raft.db.gz"));
     let mut gzip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
@@ -382,10 +374,8 @@ fn the_advice_for_a_compressed_log_is_to_unpack_it() {
 
 /// A disk may lose the beginning of a log, or another program may write its own file there.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_log_without_its_beginning_is_repaired_and_never_called_empty() {
-    if skip_if_quick() {
-        return;
-    }
     let (temp, dir) = unpacked("dkron-single", "dkron-single");
     let (log, new) = (dir.join("raft/raft.db"), temp.path().join("new"));
     let mut bytes = fs::read(&log).expect("log");
@@ -418,10 +408,8 @@ fn move_one_level_down(folder: &Path) -> PathBuf {
 
 /// After the printed commands, the server must find its log and its snapshots.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_printed_commands_fix_a_log_that_is_one_level_too_deep() {
-    if skip_if_quick() {
-        return;
-    }
     for (fixture, inside, folder) in [
         ("compacted-server", "nomad", "server/raft"),
         ("nomad-wal", "nomad-wal", "server/raft/wal"),
@@ -448,10 +436,8 @@ fn the_printed_commands_fix_a_log_that_is_one_level_too_deep() {
 /// right place if `data/raft` is. Only the path that the operator gives shows which of the two is
 /// meant.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_folder_that_holds_only_a_folder_of_the_same_name_is_reported() {
-    if skip_if_quick() {
-        return;
-    }
     for (fixture, folder) in [("dkron-single", "raft"), ("nomad-bolt", "server")] {
         let (_temp, dir) = unpacked(fixture, fixture);
         let folder = dir.join(folder);
@@ -465,10 +451,8 @@ fn a_folder_that_holds_only_a_folder_of_the_same_name_is_reported() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_log_in_a_renamed_directory_is_not_found_by_its_server() {
-    if skip_if_quick() {
-        return;
-    }
     let (_temp, dir) = unpacked("dkron-single", "dkron-single");
     let (raft, old) = (dir.join("raft"), dir.join("raft.old"));
     fs::rename(&raft, &old).expect("renamed");
@@ -498,10 +482,8 @@ fn a_log_in_a_renamed_directory_is_not_found_by_its_server() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_vault_database_is_mentioned_if_the_log_is_lost() {
-    if skip_if_quick() {
-        return;
-    }
     let (temp, dir) = unpacked("openbao-raft", "openbao-raft");
     let log = dir.join("raft/raft.db");
     fs::write(&log, "").expect("written");
@@ -659,10 +641,8 @@ fn append_times_are_checked_against_the_releases_that_read_them() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn peers_json_is_checked_with_the_rules_of_its_server() {
-    if skip_if_quick() {
-        return;
-    }
     let (_temp, consul) = unpacked("consul-peers-json", "consul2");
     let peers = consul.join("raft/peers.json");
     let (code, findings, shown) = verify(&consul);
@@ -754,10 +734,8 @@ fn an_incomplete_copy_of_a_segment_is_not_a_torn_write() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_log_format_that_its_server_does_not_support_is_an_error() {
-    if skip_if_quick() {
-        return;
-    }
     let (temp, dir) = unpacked("openbao-raft", "openbao-raft");
     let (log, wal) = (dir.join("raft/raft.db"), dir.join("raft/wal"));
     for source in [&dir, &log] {

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::support::scripts::Shell;
-use crate::support::{self, archives, skip_if_quick};
+use crate::support::{self, archives};
 
 const SERVERS: [&str; 4] = ["consul", "nomad", "etcd", "vault"];
 const APPLICATIONS: [&str; 2] = ["redb", "fastlog"];
@@ -41,10 +41,8 @@ fn move_into(shell: &Shell, folder: &str) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_restore_in_place_leaves_a_saved_copy_alone() {
-    if skip_if_quick() {
-        return;
-    }
     for kind in SERVERS.into_iter().chain(APPLICATIONS) {
         let shell = with_node(kind);
         for folder in ["old", "incident-7"] {
@@ -73,10 +71,8 @@ fn a_directory_above_the_node_can_still_be_named() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn no_change_acts_on_a_copy_unless_it_is_named() {
-    if skip_if_quick() {
-        return;
-    }
     for (kind, format) in [("consul", "raft-wal"), ("redb", "fastlog")] {
         let shell = with_node(kind);
         move_into(&shell, "old");
@@ -88,10 +84,8 @@ fn no_change_acts_on_a_copy_unless_it_is_named() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn snapshots_of_the_file_system_are_no_part_of_the_node() {
-    if skip_if_quick() {
-        return;
-    }
     for (kind, folder) in [("consul", ".snapshot"), ("redb", ".zfs"), ("fastlog", ".snapshots")] {
         let shell = with_node(kind);
         let snapshot = format!("data/{folder}/hourly.0");
@@ -114,10 +108,8 @@ fn snapshots_of_the_file_system_are_no_part_of_the_node() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_copy_inside_a_node_does_not_keep_it_from_starting() {
-    if skip_if_quick() {
-        return;
-    }
     for kind in ["consul", "redb", "fastlog"] {
         let shell = with_node(kind);
         shell.run(0, "cp -a data saved");
@@ -142,10 +134,8 @@ fn a_converted_copy_with_damage_does_not_keep_the_node_from_starting() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn copies_beside_the_folder_of_the_log_do_not_keep_the_node_from_starting() {
-    if skip_if_quick() {
-        return;
-    }
     for kind in APPLICATIONS {
         let shell = with_node(kind);
         move_into(&shell, "raft");
@@ -155,10 +145,8 @@ fn copies_beside_the_folder_of_the_log_do_not_keep_the_node_from_starting() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_dated_copy_of_the_folder_of_the_log_never_becomes_the_node() {
-    if skip_if_quick() {
-        return;
-    }
     for (kind, format) in [("consul", "raft-wal"), ("redb", "fastlog"), ("fastlog", "redb")] {
         for copy in ["raft-2024-01-01", "raft.20240101T1200Z", "raft_old"] {
             let shell = with_node(kind);
@@ -183,10 +171,8 @@ fn a_copy_does_not_stand_in_for_a_destroyed_log() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn shards_below_a_log_are_not_taken_for_copies() {
-    if skip_if_quick() {
-        return;
-    }
     for folders in ["shard-1", "7", "groups/users", "tenant1 tenant2"] {
         let shell = with_node("redb");
         shell.run(0, &format!("cd data; for dir in {folders}; do mkdir -p $dir; cp raft.redb $dir; done; truncate -s 9000 $dir/raft.redb"));
@@ -196,10 +182,8 @@ fn shards_below_a_log_are_not_taken_for_copies() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_place_of_a_node_changes_no_answer_and_a_change_to_a_copy_spares_the_original() {
-    if skip_if_quick() {
-        return;
-    }
     for server in SERVERS {
         let shell = with_node(server);
         let expected = answer(&shell, "--before-start data");
@@ -223,10 +207,8 @@ fn the_place_of_a_node_changes_no_answer_and_a_change_to_a_copy_spares_the_origi
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn links_have_the_same_roles_with_and_without_live() {
-    if skip_if_quick() {
-        return;
-    }
     let cases = [
         ("consul", "raft"),
         ("vault", "vault.db"),
@@ -273,10 +255,8 @@ fn a_node_whose_only_log_is_a_copy_is_not_ok() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_hidden_snapshots_of_an_application_are_backed_up_and_restored() {
-    if skip_if_quick() {
-        return;
-    }
     for file in [".snapshots/state.bin", ".snap/7/state.bin"] {
         let shell = with_node("redb");
         shell.run(0, &format!("mkdir -p $(dirname data/{file}) && echo old > data/{file}"));

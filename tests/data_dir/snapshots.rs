@@ -14,7 +14,7 @@ use crate::support::codes::{
     UNKNOWN_MEMBERS, WRONG_HARD_STATE,
 };
 use crate::support::stores::{write_bolt_log, write_snapshot};
-use crate::support::{etcd, findings, pairs, raftlog, result_of, run_json, skip_if_quick, text};
+use crate::support::{etcd, findings, pairs, raftlog, result_of, run_json, text};
 
 /// Writes a hashicorp/raft data directory. `entries` are (index, term) pairs, and `snapshot` is the
 /// (term, index) of the snapshot's last entry.
@@ -146,10 +146,8 @@ fn a_copy_of_a_snapshot_is_useless_without_the_original() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_printed_command_puts_renamed_snapshots_back() {
-    if skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     unpack("compacted-server", temp.path());
     let dir = temp.path().join("nomad");
@@ -203,10 +201,8 @@ fn damaged_etcd_snapshots_do_not_get_the_advice_for_hashicorp_raft() {
 /// OpenBao keeps all its data in the database `vault.db`, which raftlog treats as its snapshot. If
 /// the log still has every entry, OpenBao can rebuild that database.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn damage_to_the_openbao_database_is_an_error() {
-    if skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     unpack("openbao-raft", temp.path());
     let dir = temp.path().join("openbao-raft");
@@ -306,10 +302,8 @@ fn a_backup_includes_the_snapshots_and_their_findings() {
 /// hashicorp/raft never removes unfinished snapshots, so there may be very many of them. Their
 /// names may sort before that of the newest snapshot, which must still be found.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_newest_snapshot_is_found_among_very_many() {
-    if skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     let dir = data_dir(&temp.path().join("data"), &range(9_001..=9_005, 2), Some((2, 9_000)));
     for index in 1..=1_030 {

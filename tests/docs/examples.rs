@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::docs::readme::page;
-use crate::support::{archives, result_of, skip_if_quick};
+use crate::support::{archives, result_of};
 
 const PAGES: [&str; 8] =
     ["README", "backup", "clusters", "inspect", "keys", "migrate", "repair", "undo"];
@@ -74,10 +74,8 @@ fn exit_codes(text: &str) -> Option<Vec<i32>> {
 
 /// The commands of a block exit with 0, unless the line before the block has a code for each.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn every_command_ends_with_the_exit_code_on_its_page() {
-    if skip_if_quick() {
-        return;
-    }
     for name in PAGES {
         let (temp, text) = (example_data(), page(&format!("docs/{name}.md")));
         let pieces: Vec<&str> = text.split("```bash\n").collect();

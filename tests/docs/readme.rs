@@ -13,7 +13,7 @@ use raftlog::store::open::{reads, target_profile};
 use raftlog::store::{Format, Product, SinkOptions};
 
 use crate::support;
-use crate::support::{result_of, skip_if_quick};
+use crate::support::result_of;
 
 pub const TO_FASTLOG: &str = "packaging/scripts/to-fastlog.sh";
 pub const TO_REDB: &str = "packaging/scripts/to-redb.sh";
@@ -79,10 +79,8 @@ fn the_conversion_and_rollback_scripts_run_verbatim() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_way_back_finishes_for_node_ids_that_raftlog_cannot_decode() {
-    if skip_if_quick() {
-        return;
-    }
     // The script of release 0.3.0 finds out that the log is of this kind from the text of the plan.
     let scripts = [page(TO_REDB), crate::runbook::released_script("to-redb")];
     for (script, name) in scripts.iter().flat_map(|it| [(it, "u128"), (it, "std-string")]) {

@@ -9,7 +9,7 @@ use std::path::Path;
 
 use crate::docs::examples::{example_data, shell};
 use crate::docs::readme::{blocks, markdown_in, page};
-use crate::support::{self, result_of, skip_if_quick};
+use crate::support::{self, result_of};
 
 /// The time of every backup, and the same time as it appears in the name of an archive.
 const BACKUP_TIME_UNIX_S: &str = "1798513200";
@@ -195,10 +195,8 @@ fn the_examples_print_what_the_readme_shows() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_examples_print_what_their_guide_shows() {
-    if skip_if_quick() {
-        return;
-    }
     let guides = markdown_in("docs/guides");
     for guide in &guides {
         assert!(page(guide).contains("```text\n$ "), "{guide} has no transcript");

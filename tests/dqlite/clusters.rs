@@ -6,7 +6,7 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use crate::support::dumps::unpacked;
-use crate::support::{problem_codes, raftlog_in, skip_if_quick};
+use crate::support::{problem_codes, raftlog_in};
 
 fn ask(cluster: &Path, arguments: &[&str]) -> (i32, Value) {
     let (code, out, err) = raftlog_in(cluster, &[arguments, &["--json"]].concat());
@@ -14,10 +14,8 @@ fn ask(cluster: &Path, arguments: &[&str]) -> (i32, Value) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_newest_node_is_found_in_open_segments_and_from_summaries() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     for (name, leaders) in [("quorum-lost", json!(["n2"])), ("lagging", json!(["n2"]))] {
         let cluster = unpacked("dqlite", name, dir.path());
@@ -32,10 +30,8 @@ fn the_newest_node_is_found_in_open_segments_and_from_summaries() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn entries_that_have_shifted_are_noticed_and_only_their_node_is_blamed() {
-    if skip_if_quick() {
-        return;
-    }
     for (name, nodes) in [
         ("conflict-resolved", &["n2", "n1", "n3"][..]),
         ("conflict-resolved", &["n2", "n1"]),
@@ -81,10 +77,8 @@ fn a_former_member_on_its_old_files_is_an_error() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn former_members_are_not_started_beside_a_recovered_node_that_has_gone_on() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     for name in ["recovered", "quorum-lost"] {
         unpacked("dqlite", name, dir.path());
@@ -97,10 +91,8 @@ fn former_members_are_not_started_beside_a_recovered_node_that_has_gone_on() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_lagging_node_that_was_reconfigured_is_not_the_one_to_keep() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let forced = unpacked("dqlite", "reconfigured-stale-peer", dir.path());
     let cluster = unpacked("dqlite", "quorum-lost", dir.path());
@@ -120,10 +112,8 @@ fn a_lagging_node_that_was_reconfigured_is_not_the_one_to_keep() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn sound_clusters_get_no_finding() {
-    if skip_if_quick() {
-        return;
-    }
     for name in ["clean", "compacted", "conflict", "installed", "killed", "lagging", "quorum-lost"]
     {
         let dir = tempfile::tempdir().expect("directory");
@@ -161,10 +151,8 @@ fn its_peers_show_that_the_first_node_has_forgotten_them() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_damaged_node_with_later_entries_is_named_beside_the_most_complete() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let cluster = unpacked("dqlite", "quorum-lost", dir.path());
     super::damage::flip(&cluster.join("n2/open-1"), 20_000);
@@ -177,10 +165,8 @@ fn a_damaged_node_with_later_entries_is_named_beside_the_most_complete() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_damaged_older_metadata_file_costs_neither_vote_nor_entries() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let cluster = unpacked("dqlite", "killed", dir.path());
     super::damage::zero(&cluster.join("n2/metadata2"), 0..32);
@@ -203,10 +189,8 @@ fn a_stale_peer_that_would_win_after_reconfigure_is_an_error() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn recover_prints_the_owners_procedure_for_the_node_that_is_left() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let cluster = unpacked("dqlite", "quorum-lost", dir.path());
     let (_, report) = ask(&cluster, &["recover", "n2"]);
@@ -266,10 +250,8 @@ fn a_repair_that_copies_a_damaged_yaml_file_says_so() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_damaged_follower_is_filled_again_and_keeps_its_vote() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let cluster = unpacked("dqlite", "killed", dir.path());
     super::damage::zero(&cluster.join("n1/open-1"), 4096..8192);

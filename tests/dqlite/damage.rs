@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::{dump, dumped_entries, entries, single};
 use crate::support::dumps::unpacked;
-use crate::support::{names_in, raftlog_in, run_json, skip_if_quick, text};
+use crate::support::{names_in, raftlog_in, run_json, text};
 
 /// The size of a batch with one row.
 const BATCH: u64 = 8_280;
@@ -147,10 +147,8 @@ fn last_of_sound(node: &Path, written: &[Value]) -> u64 {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn verify_predicts_the_start_and_the_remedy_loses_least() {
-    if skip_if_quick() {
-        return;
-    }
     let written = dumped_entries(&dump("single"), &json!("n1"));
     let mut wrong = Vec::new();
     for (name, damage, server, remedy_name, last) in TABLE {
@@ -209,10 +207,8 @@ fn repair_does_not_give_unproven_indexes_a_name() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_open_segment_that_was_put_aside_is_used_only_if_nothing_was_written_since() {
-    if skip_if_quick() {
-        return;
-    }
     for (seconds, last) in [(1_700_000_000, 248), (1_900_000_000, 238)] {
         let dir = tempfile::tempdir().expect("directory");
         let node = single(dir.path());

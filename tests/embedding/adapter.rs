@@ -11,8 +11,8 @@ use raftlog_openraft::{
 
 use super::field::go_back;
 use super::{Contents, Types, block_on, lead, log_id};
+use crate::support::raftlog_in;
 use crate::support::redb_builder::{openraft_json, openraft_vote, write_redb};
-use crate::support::{raftlog_in, skip_if_quick};
 
 /// A codec that raftlog cannot read: JSON behind a version byte.
 pub(super) struct Versioned;
@@ -62,10 +62,8 @@ fn goes_there_and_back<K: Codec>() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_log_that_was_born_on_fastlog_goes_to_redb_and_returns_in_every_codec() {
-    if skip_if_quick() {
-        return;
-    }
     goes_there_and_back::<Json>();
     goes_there_and_back::<Postcard>();
     goes_there_and_back::<Msgpack>();

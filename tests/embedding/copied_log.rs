@@ -4,8 +4,8 @@ use raftlog_openraft::{LogStore, Postcard};
 
 use super::{Types, block_on};
 use crate::support::archives::unpack;
+use crate::support::names_in;
 use crate::support::scripts::Shell;
-use crate::support::{names_in, skip_if_quick};
 
 /// The FastLog `out`, and the directory `n1` with its source.
 fn converted() -> Shell {
@@ -24,10 +24,8 @@ fn in_the_directory_of_its_source_it_takes_the_place_of_that_source() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn in_another_directory_no_path_is_invented() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = converted();
     shell.run(0, "mkdir unused && cp -a out unused/log.fastlog && cp -a unused used");
     shell.run(0, "raftlog migrate unused --to redb --in-place");

@@ -4,7 +4,7 @@ use std::process::Output;
 
 use crate::support::scripts::Shell;
 use crate::support::strace::with_failing_call;
-use crate::support::{fixtures, result_of, skip_if_quick, text};
+use crate::support::{fixtures, result_of, text};
 
 const IO_ERROR: i32 = 14;
 /// More reads than any of these commands makes of one file.
@@ -27,10 +27,8 @@ fn run(shell: &Shell, file: &str, nth: u32, words: &[&str]) -> Option<Output> {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_conversion_fails_or_is_complete() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = converted();
     let rollback = ["migrate", "app/raft.redb.fastlog", "--to", "redb"];
     let conversion = ["migrate", "raft.redb", "--to", "fastlog"];
@@ -49,10 +47,8 @@ fn a_conversion_fails_or_is_complete() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_backup_reports_the_error_and_not_a_moved_log() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = converted();
     let anchor = "app/raft.redb.fastlog/anchor.fastlog";
     for nth in 1..10 {

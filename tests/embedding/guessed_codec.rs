@@ -7,7 +7,7 @@ use raftlog_openraft::{Bincode2, Codec, CodecError, Error, LogStore, Postcard};
 use redb::TableDefinition;
 
 use super::{Contents, Types, block_on, lead, log_id, with_tables};
-use crate::support::{migrate, skip_if_quick, succeed, text};
+use crate::support::{migrate, succeed, text};
 
 /// A codec of the application's own.
 struct Wrapped;
@@ -62,10 +62,8 @@ fn runs_and_rolls_back<K: Codec>(is_in_place: bool) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_codec_of_the_first_application_replaces_the_guess() {
-    if skip_if_quick() {
-        return;
-    }
     runs_and_rolls_back::<Bincode2>(true);
     runs_and_rolls_back::<Bincode2>(false);
 }

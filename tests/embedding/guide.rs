@@ -11,9 +11,7 @@ use redb2::TableDefinition;
 
 use super::field::go_back;
 use super::{Contents, log_id, unpacked};
-use crate::support::{
-    self, fixtures, inspect_states, migrate, names_in, raftlog_in, skip_if_quick,
-};
+use crate::support::{self, fixtures, inspect_states, migrate, names_in, raftlog_in};
 
 /// Votes for `node` in the next term, and appends and commits one command. Returns its id.
 fn write_command(path: &Path, node: Option<Candidate>, command: &[u8]) -> LogId {
@@ -48,10 +46,8 @@ fn a_bare_command_goes_back_as_an_entry_of_openraft() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_long_run_of_bare_commands_has_the_leader_of_the_entry_before_it() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = unpacked("2-stale-keys");
     let (path, command) =
         (dir.path().join("log.redb.fastlog"), Postcard::encode(&"new".to_owned()).unwrap());

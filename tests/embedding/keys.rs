@@ -11,7 +11,7 @@ use redb::{ReadableDatabase, TableDefinition};
 
 use super::field::go_back;
 use super::{Types, block_on, lead, log_id};
-use crate::support::{names_in, raftlog_in, skip_if_quick};
+use crate::support::{names_in, raftlog_in};
 
 const BACK: [&str; 5] = ["migrate", "log", "log.redb", "--to", "redb"];
 const WITH_STATE: [&str; 2] = ["--other-tables-from", "state.redb"];
@@ -91,10 +91,8 @@ fn a_name_that_the_program_gives_later_replaces_the_assumed_one() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_vote_under_any_key_is_found_once_it_is_named_and_is_never_split_off() {
-    if skip_if_quick() {
-        return;
-    }
     for (table, key, entries) in [
         ("raft_meta", "raft_vote", 0),
         ("raft_meta", "x", 1),
@@ -183,10 +181,8 @@ fn moved_log_with(dir: &Path, key: (&str, &str, Vec<u8>)) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_key_that_describes_the_log_is_brought_up_to_date_or_refused() {
-    if skip_if_quick() {
-        return;
-    }
     let back = [&BACK[..], &WITH_STATE, &["--redb-key", "snapshot=snapshot"]].concat();
     let (big, little) =
         (|number: u64| number.to_be_bytes().to_vec(), |number: u64| number.to_le_bytes().to_vec());

@@ -7,8 +7,8 @@ use raftlog_raft_rs::{Error, LogStore};
 use redb::{Database, TableDefinition, WriteTransaction};
 
 use crate::support::archives::unpack;
+use crate::support::fixtures;
 use crate::support::scripts::Shell;
-use crate::support::{fixtures, skip_if_quick};
 
 const CONVERT: &str = "raftlog migrate v --to fastlog --in-place --other-tables-to v/state.redb";
 const FASTLOG: &str = "v/log.redb.fastlog";
@@ -35,10 +35,8 @@ fn put(transaction: &WriteTransaction, table: &str, key: &str, value: &[u8]) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn verify_reports_an_empty_state_machine() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = node();
     shell.run(0, &format!("{CONVERT} && rm v/state.redb"));
     Database::create(shell.path("v/state.redb")).unwrap();
@@ -46,10 +44,8 @@ fn verify_reports_an_empty_state_machine() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_adapter_needs_the_state_machine_that_an_earlier_release_split_off() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = Shell::new();
     unpack("raft-rs-split-0.5.0", shell.0.path());
     let state = shell.path("v/state.redb");
@@ -61,10 +57,8 @@ fn the_adapter_needs_the_state_machine_that_an_earlier_release_split_off() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_log_without_entries_is_not_joined_with_an_outdated_state_machine() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = node();
     shell.run(3, "raftlog inspect v --layout > layout");
     edit(&shell, "v/log.redb", |transaction| {

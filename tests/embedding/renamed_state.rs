@@ -5,9 +5,9 @@ use redb2::{TableDefinition, WriteTransaction};
 
 use super::{Types, block_on, lead, log_id};
 use crate::support::archives::unpack;
+use crate::support::fixtures;
 use crate::support::lock::ServerLock;
 use crate::support::scripts::Shell;
-use crate::support::{fixtures, skip_if_quick};
 
 const STATE: TableDefinition<&str, &[u8]> = TableDefinition::new("state_machine");
 const META: TableDefinition<&str, &[u8]> = TableDefinition::new("meta");
@@ -61,10 +61,8 @@ fn lower_applied(transaction: &WriteTransaction) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn before_the_first_start_only_the_same_rows_replace_the_old_files() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = converted(false);
     put_changed_store(&shell, add_row);
     shell.says(12, "raftlog discard n1", "cache.redb");
@@ -73,10 +71,8 @@ fn before_the_first_start_only_the_same_rows_replace_the_old_files() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn after_a_start_the_rows_may_differ_but_the_store_may_not_be_foreign_or_older() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = converted(true);
     for change in [change_types, drop_keys, lower_applied] {
         put_changed_store(&shell, change);
@@ -90,10 +86,8 @@ fn after_a_start_the_rows_may_differ_but_the_store_may_not_be_foreign_or_older()
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_foreign_store_does_not_pass_at_the_recorded_path() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = converted(false);
     put_changed_store(&shell, add_row);
     shell.says(12, "mv n1/cache.redb n1/state.redb && raftlog discard n1", "state.redb");
@@ -104,10 +98,8 @@ fn a_foreign_store_does_not_pass_at_the_recorded_path() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_application_may_change_its_tables_but_not_forget_what_it_has_applied() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = converted(true);
     put_changed_store(&shell, change_types);
     shell.run(0, "mv n1/cache.redb n1/state.redb && raftlog discard n1 --dry-run");
@@ -119,10 +111,8 @@ fn an_application_may_change_its_tables_but_not_forget_what_it_has_applied() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_renamed_store_without_a_table_of_its_own_is_recognised() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = converted(false);
     shell.run(0, &format!("mkdir v && cp {} v", fixtures().join("rust-app/raft.redb").display()));
     shell.run(0, "raftlog migrate v --to fastlog --in-place --other-tables-to v/state.redb");
@@ -131,10 +121,8 @@ fn a_renamed_store_without_a_table_of_its_own_is_recognised() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_node_that_was_split_with_a_layout_is_healthy_with_and_without_it() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = Shell::new();
     let archive = fixtures().join("redb/cases/redb-format-2.tar.gz");
     shell.run(0, &format!("tar xzf {} && mkdir v && mv format-2.redb v", archive.display()));
@@ -147,10 +135,8 @@ fn a_node_that_was_split_with_a_layout_is_healthy_with_and_without_it() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_renamed_store_that_has_applied_more_may_have_other_tables() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = converted(true);
     let builder = LogStore::<Types, Postcard>::builder(shell.path("n1/log.redb.fastlog"));
     lead(&mut block_on(builder.open()).unwrap(), 1, 10);

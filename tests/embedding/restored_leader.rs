@@ -8,7 +8,6 @@ use raftlog_openraft::{Builder, LogStore, Postcard};
 
 use super::{Contents, Types, block_on, lead, log_id};
 use crate::support::scripts::Shell;
-use crate::support::skip_if_quick;
 
 type Store = LogStore<Types, Postcard>;
 
@@ -40,10 +39,8 @@ fn a_copy_holds_an_election_once_and_the_original_resumes() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_restore_in_place_holds_an_election_even_if_every_commit_is_synced() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = Shell::new();
     let start = || block_on(builder(&shell, "node").sync_commit_index().open()).unwrap();
     let mut store = start();
@@ -91,10 +88,8 @@ fn a_group_that_is_first_opened_at_a_later_start_holds_an_election_too() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_conversion_resumes_but_its_backup_from_before_the_first_start_does_not() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = Shell::new();
     lead(&mut open(&shell, "first"), 1, 10);
     shell.run(0, "mkdir node && raftlog migrate first/log node/log.redb --to redb");
@@ -105,10 +100,8 @@ fn a_conversion_resumes_but_its_backup_from_before_the_first_start_does_not() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_restore_replaces_an_anchor_that_has_not_changed() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = Shell::new();
     let mut store = open(&shell, "running");
     lead(&mut store, 1, 10);

@@ -11,7 +11,7 @@ use redb::{ReadableDatabase, TableDefinition};
 use serde_json::{Value, json};
 
 use super::{Contents, Types, block_on, lead, log_id, unpacked};
-use crate::support::{names_in, raftlog_in, skip_if_quick};
+use crate::support::{names_in, raftlog_in};
 
 const WITH_STATE: &str = "migrate raft.fastlog back.redb --to redb --other-tables-from state.redb";
 const ALONE: &str = "migrate log.fastlog back.redb --to redb";
@@ -261,10 +261,8 @@ fn a_node_on_an_adapter_that_began_on_fastlog_needs_a_layout_with_types() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_older_log_never_comes_back_with_the_state_machine() {
-    if skip_if_quick() {
-        return;
-    }
     let temp = unpacked("6-stale-log-in-state");
     let dir = temp.path();
     let back = "migrate data/log.fastlog back.redb --to redb --other-tables-from data/state.redb";

@@ -7,7 +7,7 @@ use raft::storage::MemStorage;
 use raftlog_raft_rs::{LogStore, Switch};
 
 use super::unpacked;
-use crate::support::{json, raftlog_in, skip_if_quick, text};
+use crate::support::{json, raftlog_in, text};
 
 const RELEASED_IMPORT: &str = "6-stale-log-in-state";
 
@@ -21,10 +21,8 @@ fn assert_fastlog_is_the_log(data: &Path) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_directory_and_its_backup_are_sound() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = unpacked(RELEASED_IMPORT);
     assert_fastlog_is_the_log(&dir.path().join("data"));
     for command in [
@@ -57,10 +55,8 @@ fn the_old_log_never_stands_in_for_the_fastlog() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_import_records_which_file_it_is_and_hides_no_other_log() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = unpacked(RELEASED_IMPORT);
     let (old, data) = (dir.path().join("data/state.redb"), dir.path().join("node"));
     fs::create_dir(&data).unwrap();

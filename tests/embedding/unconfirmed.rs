@@ -13,8 +13,8 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::{Contents, Types, block_on, lead, log_id, with_tables};
+use crate::support::raftlog_in;
 use crate::support::redb_builder::{TextRows, openraft_json, write_redb};
-use crate::support::{raftlog_in, skip_if_quick};
 
 const OLD: &str = "raft.redb";
 const NEW: &str = "raft.redb.fastlog";
@@ -148,10 +148,8 @@ fn join_roll_back_and_revert<K: Codec>(fail_to_start: fn(&Path)) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_purge_mark_is_unconfirmed_unless_the_node_had_one_in_redb() {
-    if skip_if_quick() {
-        return;
-    }
     let mark = json!([{ "table": "meta", "key": "last_purged" }]);
     for is_converted_by_command in [true, false] {
         let purged = old_node(101, vec![("last_purged", encoded(log_id(2, 3, 100)))]);
@@ -193,10 +191,8 @@ fn roll_back_imported(node: &TempDir, code: i32, vote_key: &str) -> Value {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_rollback_that_contradicts_the_imported_store_is_refused() {
-    if skip_if_quick() {
-        return;
-    }
     roll_back_imported(&imported::<Json>(old_node(0, vec![])), 12, "vote");
     let with_option = old_node(0, vec![("committed", encoded(Some(log_id(2, 3, 140))))]);
     roll_back_imported(&imported::<Postcard>(with_option), 12, "vote");
@@ -242,10 +238,8 @@ fn vote_without_adapter(dir: &Path) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_vote_with_a_member_that_raftlog_would_drop_is_not_rewritten() {
-    if skip_if_quick() {
-        return;
-    }
     for (more, code) in [("", 0), (r#","lease":7"#, 12)] {
         let temp = tempfile::tempdir().unwrap();
         let dir = temp.path();
@@ -339,10 +333,8 @@ fn an_unchanged_log_gets_back_a_record_that_its_layout_would_update() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_record_is_updated_only_if_its_original_bytes_are_reproduced() {
-    if skip_if_quick() {
-        return;
-    }
     for (code, id) in [(0, (2u64, 3u64, 140u64)), (12, (140, 2, 3)), (12, (3, 2, 140))] {
         let node = old_node(0, vec![("top", encoded(id))]);
         run(node.path(), 0, THERE);

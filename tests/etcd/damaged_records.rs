@@ -20,7 +20,7 @@ use crate::support::etcd_records::{
     ENTRY, HEAD, SNAPSHOT_MARKER, STATE, damage, entry, first_segment, state,
 };
 use crate::support::{
-    advice, findings, json, pairs, raftlog, result_of, run_json, skip_if_quick, stdout_of, text,
+    advice, findings, json, pairs, raftlog, result_of, run_json, stdout_of, text,
 };
 
 #[test]
@@ -77,10 +77,8 @@ fn logs_that_etcd_refuses_are_not_reported_as_sound() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn entries_of_a_new_term_without_their_state_are_a_torn_write() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let log = dir.path().join("log");
     fs::create_dir(&log).expect("directory");
@@ -188,10 +186,8 @@ fn a_record_that_is_intact_except_for_its_length_is_damage_and_not_a_torn_write(
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_last_record_that_some_releases_refuse_is_reported_with_advice() {
-    if skip_if_quick() {
-        return;
-    }
     for (name, releases) in
         [("early-end", "etcd from 3.7 on"), ("past-the-end", "etcd 3.5.5 to 3.5.6")]
     {

@@ -6,7 +6,6 @@ use raftlog::vfs::Fs;
 use raftlog::vfs::os::OsFs;
 
 use crate::support::case::Case;
-use crate::support::skip_if_quick;
 
 #[test]
 fn the_log_of_a_restored_member_never_rebuilds_its_store() {
@@ -66,10 +65,8 @@ fn every_value_must_decode() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_wrong_byte_in_the_log_and_a_damaged_store_are_repaired_one_after_the_other() {
-    if skip_if_quick() {
-        return;
-    }
     for (name, at, is_cut) in [("etcd-5-value-3.6", 2_000, false), ("etcd-7-owner-3.6", 163, true)]
     {
         let case = Case::of(name);
@@ -124,10 +121,8 @@ fn a_downgraded_member_does_not_replay_a_newer_version() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_log_may_lie_in_a_directory_of_its_own() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("etcd-9-wal-dir-3.6");
     case.says("verify data", 10, &["raftlog accepts the same flag"]);
     for flags in ["", " --before-start", " --live"] {
@@ -143,10 +138,8 @@ fn the_log_may_lie_in_a_directory_of_its_own() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_stores_of_members_are_compared() {
-    if skip_if_quick() {
-        return;
-    }
     Case::of("etcd-10a-stores-differ-3.6").says("compare n1 n2 n3", 1, &["R133", "n2 differs"]);
     let case = Case::of("etcd-10b-one-value-differs-3.6");
     case.says("compare -v n1 n3", 0, &["compared: the logs and the key-value stores"]);
@@ -178,10 +171,8 @@ fn a_new_member_hands_out_no_revision_twice() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn any_number_of_snapshots_can_be_moved_away() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("etcd-13-many-snaps-3.6");
     // The log of this copy ends at entry 272. While they are intact, its later snapshots prove a loss.
     assert_eq!(case.verdict("."), "no unknown restore-or-continue later-writes");

@@ -9,7 +9,7 @@ use super::{
 use crate::support;
 use crate::support::codes::{STATE_MACHINE_DIFFERS, UNKNOWN_MEMBERS};
 use crate::support::etcd::{BASIC, INSTALLED, SNAP, contents, unpack};
-use crate::support::{raftlog, result_of, run_json, skip_if_quick, text};
+use crate::support::{raftlog, result_of, run_json, text};
 
 /// etcd 3.5 needs the key-value store that it received together with the snapshot, and does not
 /// start without it.
@@ -50,10 +50,8 @@ fn a_key_value_store_older_than_the_newest_marker_is_an_error() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_snap_files_newer_than_the_key_value_store_have_to_be_moved_away() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let root = copy_member("older-than-snap", dir.path().join("data"));
     let problem = expect_problem(&root, 1, STATE_MACHINE_DIFFERS, "error");
@@ -99,10 +97,8 @@ fn with_a_complete_log_but_no_key_value_store_the_snap_files_have_to_be_moved_aw
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_damaged_key_value_store_has_to_be_moved_away_if_the_log_is_complete() {
-    if skip_if_quick() {
-        return;
-    }
     for (name, advice) in [(BASIC, "move db out of"), (SNAP, "move db and the .snap files out of")]
     {
         let dir = tempfile::tempdir().expect("directory");

@@ -16,10 +16,8 @@ use crate::support::etcd_records::ENTRY;
 use crate::support::{inspect_entries, json, raftlog, result_of, stdout_of, text};
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_log_converts_to_fastlog_without_losses_and_to_redb_with_listed_losses() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     for archive in [BASIC, SNAP, OVERWRITE, INSTALLED, WRITTEN_BY_WAL_PACKAGE] {
         let source = unpacked(archive);
@@ -103,10 +101,8 @@ fn a_vote_for_a_numeric_id_is_kept_in_formats_without_numeric_ids() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_entry_too_large_for_raft_wal_is_refused_before_anything_is_written() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     let data = temp.path().join("data");
     let mut log = WalBuilder::with_entries(2, 1);
@@ -161,10 +157,8 @@ fn a_dry_run_and_the_migration_agree_on_entries_of_unknown_types() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn many_members_become_groups_of_one_log() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let target = dir.path().join("groups.fl");
     let bolt = support::bolt::file(&support::bolt::DUMPED[0], dir.path());

@@ -111,10 +111,8 @@ fn a_log_with_more_segments_than_the_open_file_limit_is_read() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn opening_a_large_log_can_be_interrupted() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     let data = temp.path().join("data");
     let mut log = WalBuilder::new();

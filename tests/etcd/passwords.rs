@@ -5,13 +5,11 @@ use std::fs;
 use crate::support::etcd::varint_of;
 use crate::support::etcd_builder::{WalBuilder, bytes};
 use crate::support::etcd_records::{ENTRY, HEAD, first_segment};
-use crate::support::{raftlog, result_of, skip_if_quick, stdout_of, text};
+use crate::support::{raftlog, result_of, stdout_of, text};
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_password_is_printed_only_if_raw_bytes_are_requested() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let password = "correct-horse";
     let user = [&[0x0au8, 4][..], b"root", &[0x12, 13], password.as_bytes()].concat();

@@ -76,10 +76,8 @@ fn assert_same_entry(dumped: &DumpedEntry, entry: &Value, decoded: &Value, is_cu
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn entries_agree_with_etcd_dump_logs_one_by_one() {
-    if support::skip_if_quick() {
-        return;
-    }
     let archives = [
         (BASIC, "basic", 0),
         (SNAP, "snap", 0),
@@ -124,10 +122,8 @@ fn entries_agree_with_etcd_dump_logs_one_by_one() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn verify_reports_findings_only_for_the_log_with_an_interrupted_write() {
-    if support::skip_if_quick() {
-        return;
-    }
     for archive in ALL {
         let dir = unpacked(archive);
         let before = contents(&dir);
@@ -174,10 +170,8 @@ fn logs_written_directly_by_etcds_wal_package_are_read() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn records_show_what_was_overwritten() {
-    if support::skip_if_quick() {
-        return;
-    }
     let out =
         stdout_of(0, &["inspect", "--records", "--format", "jsonl", text(&unpacked(OVERWRITE))]);
     let records: Vec<Value> =
@@ -233,10 +227,8 @@ fn state_records_show_their_term_and_vote() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn backup_compare_and_simulate_accept_an_etcd_log() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let archive = dir.path().join("member.tar.gz");
     stdout_of(0, &["backup", text(&unpacked(SNAP)), text(&archive)]);

@@ -14,7 +14,7 @@ use crate::support::etcd::{
 };
 use crate::support::etcd_builder::WalBuilder;
 use crate::support::etcd_records::{CHECKSUM, ENTRY, METADATA, STATE, entry, state};
-use crate::support::{json, raftlog, result_of, run_json, skip_if_quick, stdout_of, text};
+use crate::support::{json, raftlog, result_of, run_json, stdout_of, text};
 
 #[test]
 fn a_missing_newest_segment_is_reported() {
@@ -60,10 +60,8 @@ fn etcds_leftover_files_are_not_part_of_the_log() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn foreign_segments_are_reported_and_no_entry_is_lost() {
-    if skip_if_quick() {
-        return;
-    }
     // This segment name sorts after all the others.
     let later = "0000000000000064-0000000000fffff0.wal";
     for (archive, other, whose) in
@@ -180,10 +178,8 @@ fn renamed_segments_are_reported_with_their_proper_names() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn more_than_a_thousand_renamed_segments_are_all_counted() {
-    if skip_if_quick() {
-        return;
-    }
     let segment = WalBuilder::with_entries(1, 1).segments.remove(0).1;
     let error_for = |name: fn(u64) -> String| {
         let temp = tempfile::tempdir().expect("directory");

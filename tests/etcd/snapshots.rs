@@ -16,14 +16,12 @@ use crate::support::etcd::{INSTALLED, SNAP, contents, frames, unpack, write_spar
 use crate::support::etcd_builder::{WalBuilder, write_snap};
 use crate::support::etcd_records::{ENTRY, damage, write_log_with_snapshot};
 use crate::support::{
-    advice, findings, json, pairs, raftlog, result_of, run_json, skip_if_quick, stdout_of, text,
+    advice, findings, json, pairs, raftlog, result_of, run_json, stdout_of, text,
 };
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn snapshots_and_the_key_value_store_are_checked_with_the_log() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     unpack(SNAP, dir.path());
     let root = dir.path().join(SNAP);

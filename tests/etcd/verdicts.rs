@@ -7,7 +7,7 @@ use serde_json::Value;
 use crate::support::case::Case;
 use crate::support::etcd::{frames, segment};
 use crate::support::etcd_builder::{bytes as field, numbers};
-use crate::support::{archives, fixtures, problem_codes, skip_if_quick};
+use crate::support::{archives, fixtures, problem_codes};
 
 const PAGE_BYTES: usize = 4096;
 
@@ -58,10 +58,8 @@ fn refused_writes_change_no_value() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_only_member_gets_the_true_bytes_from_its_log() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("etcd-values");
     for (node, text, answer) in [
         ("puts", "first-write", "no yes"),
@@ -101,10 +99,8 @@ fn a_changed_old_revision_stops_no_start() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_changed_key_is_found_also_with_a_changed_value_or_in_a_deletion() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("etcd-members");
     for node in ["key-and-value", "deleted-key"] {
         assert_eq!(problem_codes(&case.json(&format!("verify {node}"))), ["R135"]);
@@ -134,10 +130,8 @@ fn a_removed_member_must_join_again() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_whole_log_keeps_the_writes_that_a_restored_store_lacks() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("etcd-members");
     assert_eq!(case.verdict("restored-store"), "no unknown move-away nothing");
     follow_remedy(&case, "restored-store");
@@ -176,10 +170,8 @@ fn a_restored_store_needs_the_restored_log() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn snapshots_beyond_the_log_prove_lost_writes() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("etcd-lost-writes");
     assert_eq!(problem_codes(&case.json("verify member1")), ["R118"]);
     assert_eq!(case.verdict("member1"), "no yes restore-or-continue later-writes");
@@ -280,10 +272,8 @@ fn replace(case: &Case, node: &str, pairs: &[(String, String)]) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn more_changed_rows_never_turn_no_into_yes() {
-    if skip_if_quick() {
-        return;
-    }
     let (newest_first, oldest_first, scattered) = (99, 1, 37);
     for (node, stride, parts, most) in [
         ("creates", newest_first, &["VAL"][..], 100),
@@ -314,10 +304,8 @@ fn a_row_that_has_become_a_later_write_is_out_of_order() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_missing_row_is_an_error() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("etcd-restores");
     for (store, code) in
         [("first", "R135"), ("middle", "R119"), ("count", "R119"), ("last", "R135")]
@@ -372,10 +360,8 @@ fn after_flip(case: &Case, node: &str, text: &str, offset: isize, bit: u8) -> St
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_log_confirms_the_switch_and_the_revision_of_authentication() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("etcd-secured");
     for (node, text, offset, bit, wanted) in [
         ("only", "authEnabled", 11, 1, "R135 no yes"),
@@ -391,10 +377,8 @@ fn the_log_confirms_the_switch_and_the_revision_of_authentication() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_small_bucket_counts_as_far_as_the_release_reads_it() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("etcd-secured");
     for (node, text, offset, bit, wanted) in [
         // `only` is of etcd 3.6, and `n1` of 3.4.
@@ -412,10 +396,8 @@ fn a_small_bucket_counts_as_far_as_the_release_reads_it() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn leases_compactions_and_members_count_as_etcd_reads_them() {
-    if skip_if_quick() {
-        return;
-    }
     // `swaps` is of etcd 3.6, and `compacted` and `n1` are of 3.4.
     let cases = ["etcd-values", "etcd-members", "etcd-secured"].map(Case::of);
     for (node, text, offset, bit, wanted) in [
@@ -464,10 +446,8 @@ fn pages(bytes: &[u8], flags: u8) -> Vec<usize> {
 
 /// etcd 3.4.16 serves every key of such a store, and 3.6 panics when it opens the file.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_page_that_does_not_fit_its_parent_may_have_all_rows() {
-    if skip_if_quick() {
-        return;
-    }
     // As before a compaction, the first leaf begins below the key that its parent has for it.
     fn raise_first_key(bytes: &mut [u8]) {
         for at in pages(bytes, 1) {

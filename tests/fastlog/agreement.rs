@@ -187,10 +187,8 @@ fn assert_taken(dir: &Path, case: &str) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn every_command_takes_what_valid_calls_and_crashes_leave() {
-    if crate::support::skip_if_quick() {
-        return;
-    }
     for seed in 0..ci_or_deep(4, 100) {
         let mut dice = Dice::new(Seed(seed));
         let mut disk = SimFs::new(Profile::StrictPosix).disk();

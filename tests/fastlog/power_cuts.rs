@@ -133,10 +133,8 @@ fn read_with_archive(fs: &SimFs) -> Vec<Entry> {
 /// The log and its archive lose power at the same time. Between them, they must hold every entry
 /// both after the power cut and after the next purge.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_power_cut_while_segments_are_archived_loses_nothing() {
-    if crate::support::skip_if_quick() {
-        return;
-    }
     for level in [Durability::High, Durability::Mid] {
         let fs = SimFs::new(Profile::StrictPosix);
         fs.create_dir(Path::new("/archive")).expect("made");

@@ -53,6 +53,7 @@ fn library_configurations(bundled: &Bundled) -> &'static [(&'static str, &'stati
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn raft_boltdb_reads_the_same_log_from_a_copy_and_its_original() {
     let Some(program) = interop() else { return };
     let dir = tempfile::tempdir().expect("directory");
@@ -73,6 +74,7 @@ fn raft_boltdb_reads_the_same_log_from_a_copy_and_its_original() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn raft_boltdb_appends_to_migrated_files() {
     let Some(program) = interop() else { return };
     let dir = tempfile::tempdir().expect("directory");
@@ -93,6 +95,7 @@ fn raft_boltdb_appends_to_migrated_files() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn append_times_in_the_old_form_are_read_by_the_old_library() {
     let Some(program) = interop() else { return };
     let dir = tempfile::tempdir().expect("directory");
@@ -114,6 +117,7 @@ fn assert_last_index_and_term(path: &Path, elected: &Value) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_node_starts_from_a_migrated_file_and_raftlog_reads_the_result() {
     let Some(program) = interop() else { return };
     let dir = tempfile::tempdir().expect("directory");
@@ -131,6 +135,7 @@ fn a_node_starts_from_a_migrated_file_and_raftlog_reads_the_result() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn raft_fastlog_finds_no_ghost_entries_in_migrated_files() {
     let Some(program) = interop_with_raft_fastlog() else { return };
     let dir = tempfile::tempdir().expect("directory");
@@ -151,6 +156,7 @@ fn raft_fastlog_finds_no_ghost_entries_in_migrated_files() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn both_libraries_read_the_same_log_from_boltdb_and_raft_fastlog() {
     let Some(program) = interop_with_raft_fastlog() else { return };
     let dir = tempfile::tempdir().expect("directory");
@@ -171,6 +177,7 @@ fn both_libraries_read_the_same_log_from_boltdb_and_raft_fastlog() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn raft_fastlog_appends_to_migrated_files() {
     let Some(program) = interop_with_raft_fastlog() else { return };
     let dir = tempfile::tempdir().expect("directory");
@@ -195,6 +202,7 @@ fn raft_fastlog_appends_to_migrated_files() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_node_starts_from_a_migrated_raft_fastlog_file_but_panics_on_a_ghost_entry() {
     let Some(program) = interop_with_raft_fastlog() else { return };
     let dir = tempfile::tempdir().expect("directory");
@@ -246,6 +254,7 @@ fn choose_damage(round: u64, random: &mut Random, page: &[u8]) -> (usize, Vec<u8
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn raftlog_finds_all_damage_that_bbolt_finds() {
     const PAGE: usize = 4096;
     let rounds = ci_or_deep(30, 60);

@@ -138,6 +138,7 @@ fn assert_same_lines(lines: &[Value], expected: &[Value], case: &str) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn raftlog_and_etcd_agree_on_every_bundled_log() {
     let Some(program) = interop_etcd() else { return };
     for archive in ALL {
@@ -156,6 +157,7 @@ fn generate(program: &Path, shape: &str, seed: u64, temp: &Path) -> PathBuf {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn raftlog_and_etcd_agree_on_generated_logs() {
     let Some(program) = interop_etcd() else { return };
     let temp = tempfile::tempdir().expect("directory");
@@ -189,6 +191,7 @@ fn assert_can_continue(program: &Path, dir: &Path, expected: &[Value]) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn etcd_opens_a_repaired_log_and_appends_to_it() {
     let Some(program) = interop_etcd() else { return };
     let temp = tempfile::tempdir().expect("directory");
@@ -238,6 +241,7 @@ fn etcd_opens_a_repaired_log_and_appends_to_it() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_log_that_etcd_has_open_is_locked() {
     let Some(program) = interop_etcd() else { return };
     let dir = tempfile::tempdir().expect("directory");
@@ -275,6 +279,7 @@ fn a_log_that_etcd_has_open_is_locked() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn etcd_starts_from_its_snapshot_if_the_repaired_log_lacks_its_beginning() {
     let Some(program) = interop_etcd() else { return };
     let mut started = 0;

@@ -34,6 +34,7 @@ fn as_raft_fastlog(lines: &[Value]) -> Vec<Value> {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn generated_boltdb_logs_survive_a_migration_to_every_format_and_back() {
     let Some(program) = interop() else { return };
     let with_raft_fastlog = interop_with_raft_fastlog();
@@ -71,6 +72,7 @@ fn generated_boltdb_logs_survive_a_migration_to_every_format_and_back() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn generated_raft_fastlog_logs_survive_a_migration_to_every_format_and_back() {
     let Some(program) = interop_with_raft_fastlog() else { return };
     // For an unused store, the library leaves an empty file, which cannot be recognised.
@@ -95,6 +97,7 @@ fn generated_raft_fastlog_logs_survive_a_migration_to_every_format_and_back() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_node_with_a_restored_snapshot_starts_from_a_migrated_log() {
     // The library that writes the log, the target format, and the library that reads the new log.
     for (writer, format, reader) in [

@@ -43,6 +43,7 @@ fn count_sound_entries(path: &Path) -> u64 {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn raft_wal_reads_the_same_log_from_a_copy_and_its_original() {
     let Some(program) = interop() else { return };
     let dir = tempfile::tempdir().expect("directory");
@@ -65,6 +66,7 @@ fn raft_wal_reads_the_same_log_from_a_copy_and_its_original() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn raft_wal_appends_to_and_truncates_migrated_logs() {
     let Some(program) = interop() else { return };
     for (shape, entries) in [("mixed", 200), ("sizes", 60), ("late", 120), ("empty", 0)] {
@@ -93,6 +95,7 @@ fn raft_wal_appends_to_and_truncates_migrated_logs() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn generated_logs_survive_a_migration_to_every_format_and_back() {
     let Some(program) = interop() else { return };
     for (number, shape) in SHAPES.iter().enumerate() {
@@ -116,6 +119,7 @@ fn generated_logs_survive_a_migration_to_every_format_and_back() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn raft_wal_reads_migrated_boltdb_logs_unchanged() {
     let Some(program) = interop() else { return };
     for (version, form) in [("v1", "old"), ("v2", "old"), ("v2", "new")] {
@@ -132,6 +136,7 @@ fn raft_wal_reads_migrated_boltdb_logs_unchanged() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_node_starts_from_a_migrated_directory_and_raftlog_reads_the_result() {
     let Some(program) = interop() else { return };
     let dir = tempfile::tempdir().expect("directory");
@@ -149,6 +154,7 @@ fn a_node_starts_from_a_migrated_directory_and_raftlog_reads_the_result() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_node_continues_after_the_hole_that_a_restored_snapshot_leaves() {
     let Some(program) = interop() else { return };
     let dir = tempfile::tempdir().expect("directory");

@@ -22,7 +22,7 @@ use crate::support::etcd::{self, Frame, frames};
 use crate::support::following::{Following, follow_in_process};
 use crate::support::go::{interop, interop_etcd, output_of};
 use crate::support::raft_wal::{TWO_SEGMENTS, shortened_copy, unpacked};
-use crate::support::{raftlog, result_of, skip_if_quick};
+use crate::support::{raftlog, result_of};
 
 /// The term of the entries written by the `cut` command in `tests/helpers/interop`.
 const TERM_AFTER_CONFLICT: u64 = 1 << 20;
@@ -78,6 +78,7 @@ fn entries_of_a_growing_segment_appear_in_whole_batches() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn hashicorp_raft_wal_is_followed_while_it_appends_and_rotates_segments() {
     let Some(program) = interop() else { return };
     let dir = tempfile::tempdir().expect("directory");
@@ -98,6 +99,7 @@ fn hashicorp_raft_wal_is_followed_while_it_appends_and_rotates_segments() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn entries_that_replace_others_after_a_conflict_are_shown() {
     let Some(program) = interop() else { return };
     let dir = tempfile::tempdir().expect("directory");
@@ -182,10 +184,8 @@ fn write_etcd_log(dir: &Path, entries: u64) -> (fs::File, u64) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn waiting_for_entries_reads_very_little() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("log");
     let log = fastlog(&path);
@@ -379,10 +379,8 @@ fn an_etcd_log_is_followed_through_partial_records_and_new_segments() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn etcd_entries_after_a_conflict_or_a_snapshot_are_shown() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     // `hole` is the first index that the log lacks because it received a snapshot from the leader.
     // It is `None` for the log with a conflict.
@@ -465,6 +463,7 @@ fn an_etcd_log_that_lost_its_tail_in_a_power_cut_is_followed() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn etcds_wal_package_is_followed_while_it_appends_and_rotates_segments() {
     let Some(program) = interop_etcd() else { return };
     let dir = tempfile::tempdir().expect("directory");
@@ -534,10 +533,8 @@ fn unreadable_bytes_after_the_last_entry_are_reported_once() {
 
 /// The real binary waits for five real seconds before it prints the message.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_binary_reports_unreadable_bytes_unless_it_is_quiet() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let wal = shortened_copy(&unpacked(&TWO_SEGMENTS, dir.path()), &dir.path().join("raft-wal"));
     let tail = wal.join("00000000000000000201-0000000000000001.wal");

@@ -4,7 +4,6 @@ use std::fs;
 
 use crate::cli::guesses::with_node;
 use crate::support::case::Case;
-use crate::support::skip_if_quick;
 
 const BOLT: &str = "n1/raft/raft.db";
 const REDB: &str = "app/raft.redb";
@@ -35,10 +34,8 @@ fn run_move(case: &Case, printed: &str) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_emptied_log_is_damage_although_its_old_file_is_sound() {
-    if skip_if_quick() {
-        return;
-    }
     let case = compacted();
     for (node, log) in [("n1", BOLT), ("app", REDB)] {
         fs::write(case.dir.join(log), "").unwrap();
@@ -60,10 +57,8 @@ fn an_emptied_log_is_damage_although_its_old_file_is_sound() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn no_neighbour_hides_a_redb_file_without_its_head() {
-    if skip_if_quick() {
-        return;
-    }
     let case = compacted();
     wipe_page(&case, REDB, 0);
     let repair = format!("repair {REDB} --from redb --in-place");
@@ -90,10 +85,8 @@ fn no_neighbour_hides_a_redb_file_without_its_head() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_old_file_of_a_deleted_log_must_be_named() {
-    if skip_if_quick() {
-        return;
-    }
     let case = compacted();
     for (node, log, code) in [("n1", BOLT, 1), ("app", REDB, 3)] {
         case.remove(log);
@@ -126,10 +119,8 @@ fn the_old_file_is_moved_away_only_from_a_sound_node() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_refused_peers_json_has_its_steps() {
-    if skip_if_quick() {
-        return;
-    }
     let case = with_node();
     for text in ["", r#"["127.0.0.1:6868"]"#] {
         fs::write(case.dir.join("n1/raft/peers.json"), text).unwrap();

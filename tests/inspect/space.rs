@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::Scene;
 use crate::support::etcd_builder::{WalBuilder, write_snap};
-use crate::support::{findings, names_in, pairs, raftlog_commands, run_printed, skip_if_quick};
+use crate::support::{findings, names_in, pairs, raftlog_commands, run_printed};
 
 fn size_of(path: &Path) -> u64 {
     match path.is_dir() {
@@ -27,10 +27,8 @@ fn by_kind(report: &Value, list: &str) -> Value {
 const UNFINISHED_BYTES: u64 = 4 * (1_499_136 + 255);
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn unfinished_snapshots_are_counted_and_the_printed_command_removes_them() {
-    if skip_if_quick() {
-        return;
-    }
     let scene = Scene::of("consul-unfinished-snapshots");
     let report = scene.json(0, "inspect node");
     assert_eq!(report["result"]["directory"]["bytes"], size_of(&scene.dir.join("node")));

@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::{Value, json};
 
 use super::Scene;
-use crate::support::{archives, fixtures, problem_codes, run_printed, skip_if_quick};
+use crate::support::{archives, fixtures, problem_codes, run_printed};
 
 fn state_of(scene: &Scene, command: &str) -> Value {
     scene.json(0, &format!("inspect {command}"))["result"]["state"].take()
@@ -17,10 +17,8 @@ fn share(state: &Value, list: &str, name: &str) -> [Option<u64>; 2] {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_snapshot_of_consul_is_described_and_searched() {
-    if skip_if_quick() {
-        return;
-    }
     let scene = Scene::of("consul-small");
     let folder = "node/raft/snapshots/2-19-1798547715731";
     for path in ["saved.snap", folder, &format!("{folder}/state.bin"), "node/raft/snapshots"] {

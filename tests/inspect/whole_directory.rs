@@ -58,10 +58,8 @@ fn the_list_that_rewind_advises_begins_at_the_cut() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn statistics_name_the_key_that_has_filled_the_store() {
-    if support::skip_if_quick() {
-        return;
-    }
     let case = Case::of("etcd-space-exceeded");
     let printed = case.json("inspect member1 --stats");
     assert_fits(
@@ -107,10 +105,8 @@ fn a_snapshot_has_statistics_and_a_damaged_store_has_no_forecast() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_requests_of_every_server_are_summed_by_key() {
-    if support::skip_if_quick() {
-        return;
-    }
     for name in
         ["dkron-single", "nomad-bolt", "openbao-raft", "consul-key-and-snapshot", "node-file"]
     {
@@ -147,10 +143,8 @@ fn each_key_of_a_transaction_counts_with_its_own_value() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_key_that_gets_hot_late_is_found_among_more_keys_than_are_followed() {
-    if support::skip_if_quick() {
-        return;
-    }
     let request = |at: u32| match at >= 40_000 && at.is_multiple_of(100) {
         true => bytes(4, &put(b"/hot/key", 1)),
         false => bytes(4, &put(format!("/cold/{at}/key").as_bytes(), 20)),

@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::json;
 
 use crate::keys::Files;
-use crate::support::{run_printed, skip_if_quick};
+use crate::support::run_printed;
 
 #[test]
 fn an_unconditional_write_after_a_gap_is_certain() {
@@ -103,10 +103,8 @@ fn a_base_with_another_value_of_the_same_size_is_refused() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn equal_sizes_do_not_prove_an_encrypted_base() {
-    if skip_if_quick() {
-        return;
-    }
     let (files, command) = (Files::of("vault-mount"), "ls n1 --before 42 --base base.snap");
     files.out(command);
     // The last write before the snapshot gets another nonce.

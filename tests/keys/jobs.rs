@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::keys::Files;
-use crate::support::{run_printed, skip_if_quick};
+use crate::support::run_printed;
 
 fn names(jobs: &Value) -> Vec<&str> {
     jobs.as_array().unwrap().iter().map(|it| it["name"].as_str().unwrap()).collect()
@@ -26,10 +26,8 @@ fn jobs_are_selected_by_name_and_time_and_read_from_a_snapshot() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_converted_log_gives_the_same_jobs() {
-    if skip_if_quick() {
-        return;
-    }
     let files = Files::of("dkron-3node");
     let expected = files.json("export n1");
     assert_eq!(names(&expected).len(), 24);
@@ -59,10 +57,8 @@ fn deleting_the_executions_of_a_job_resets_its_counters() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_damaged_log_gives_the_same_jobs_to_every_command() {
-    if skip_if_quick() {
-        return;
-    }
     let files = Files::of("dkron-damage");
     for node in ["log-cut", "leaf-zero", "snap-all-flip", "log-deleted-snap"] {
         let exported: Value =

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
 use crate::keys::Files;
-use crate::support::{quick_or_ci, skip_if_quick};
+use crate::support::quick_or_ci;
 
 /// The digest of each value, its last change, its flags, and whether a lease or a session holds it.
 pub type Served = BTreeMap<Vec<u8>, Value>;
@@ -82,10 +82,8 @@ fn codes(name: &str) -> Vec<u64> {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn every_release_of_etcd_has_served_the_same_keys() {
-    if skip_if_quick() {
-        return;
-    }
     for name in ["etcd-3.4-plain", "etcd-3.5-secure", "etcd-3.6-secure", "etcd-3.7-ambiguous"] {
         let codes = codes(name);
         assert!(codes.iter().all(|code| *code == 0), "{name}: {codes:?}");
@@ -99,10 +97,8 @@ fn consul_has_served_the_same_keys() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn keys_that_depend_on_the_release_are_marked() {
-    if skip_if_quick() {
-        return;
-    }
     for name in ["etcd-3.4-ambiguous", "consul-ambiguous"] {
         let codes = codes(name);
         assert!(
@@ -113,10 +109,8 @@ fn keys_that_depend_on_the_release_are_marked() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_log_that_begins_late_is_read_from_a_snapshot_or_from_history() {
-    if skip_if_quick() {
-        return;
-    }
     for name in ["etcd-3.6-late", "consul-late"] {
         let codes = codes(name);
         assert!(codes[0] == 0 && codes.iter().all(|it| [0, 3].contains(it)), "{name}: {codes:?}");
@@ -124,10 +118,8 @@ fn a_log_that_begins_late_is_read_from_a_snapshot_or_from_history() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_history_of_a_key_has_every_entry_that_has_ended_its_session_or_lease() {
-    if skip_if_quick() {
-        return;
-    }
     for name in ["consul-secure", "consul-ambiguous", "etcd-3.4-plain"] {
         let files = Files::of(name);
         let (all, mut ends) = (served(&files), BTreeMap::<&str, Vec<_>>::new());

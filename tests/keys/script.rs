@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::keys::recorded::{Served, bytes, digest, served};
 use crate::keys::{ETCD_SUCCEEDS, Files, install_client};
-use crate::support::{run_printed, skip_if_quick};
+use crate::support::run_printed;
 
 /// Records each transaction. It answers with the file `answer` once, and fails if `REFUSED` is in the request.
 const CURL: &str = r#"
@@ -143,10 +143,8 @@ fn the_script_for_etcd_puts_each_key_if_it_is_missing_and_names_the_leased_ones(
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_script_that_was_cut_short_fails_and_writes_no_part_of_a_value() {
-    if skip_if_quick() {
-        return;
-    }
     let files = Files::of("deleted-keys");
     for source in ["consul --before 74", "etcd --before 36"] {
         let script = files.out(&format!("export {source} --prefix app/ --output script"));

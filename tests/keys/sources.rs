@@ -6,17 +6,15 @@ use serde_json::{Value, json};
 
 use crate::keys::Files;
 use crate::support::schema::assert_fits;
-use crate::support::{run_printed, skip_if_quick, succeed};
+use crate::support::{run_printed, succeed};
 
 fn fits(command: &str, printed: &Value) {
     assert_fits(&serde_json::from_str(&succeed(&["schema", command])).unwrap(), printed);
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_deleted_value_is_read_from_before_its_deletion() {
-    if skip_if_quick() {
-        return;
-    }
     let files = Files::of("consul-small");
     let values =
         [17, 18].map(|before| files.run(0, &format!("get node app/payments/k1 --before {before}")));
@@ -118,10 +116,8 @@ fn a_base_of_another_server_or_cluster_is_refused() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn every_form_has_every_key_and_no_control_character() {
-    if skip_if_quick() {
-        return;
-    }
     let files = Files::of("etcd-3.4-plain");
     let odd = |(_, keys): &(u64, super::recorded::Served)| {
         keys.keys().filter(|it| it.iter().any(|it| !(32..127).contains(it))).count()

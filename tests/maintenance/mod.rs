@@ -3,7 +3,7 @@
 use std::fs;
 
 use crate::support::scripts::Shell;
-use crate::support::{archives, ci_or_deep, fixtures, skip_if_quick};
+use crate::support::{archives, ci_or_deep, fixtures};
 
 const PROCEDURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/maintenance/procedure.sh");
 const WITH_LOGS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/maintenance/with-logs.sh");
@@ -31,29 +31,23 @@ fn run(archive: &str, script: &str) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn nodes_with_their_state_machine_in_any_place() {
-    if skip_if_quick() {
-        return;
-    }
     run("redb/cases/maintenance.tar.gz", "each *; on_other_disk shared; linked two-files sm.redb");
     run("embedding/1-shared-file.tar.gz", "each n1; on_other_disk n1; CONFIRM=yes each n1");
     run("embedding/4-log-and-sm.tar.gz", "maintain n?; CONFIRM=yes maintain n?");
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn layouts_of_public_programs() {
-    if skip_if_quick() {
-        return;
-    }
     run("redb/cases/redb-layouts.tar.gz", "each *.redb");
     run("redb/cases/redb-search.tar.gz", "each *.redb");
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn home_made_logs() {
-    if skip_if_quick() {
-        return;
-    }
     run("redb/cases/redb-home-made.tar.gz", "each *.redb");
     run("redb/cases/redb-broken-rules.tar.gz", "each {healthy,json-rows,entries-only}.redb");
     run("redb/cases/layout-of-another-node.tar.gz", "LAYOUT=raft.layout each raft.redb");
@@ -66,10 +60,8 @@ fn home_made_logs() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn clusters_of_real_programs() {
-    if skip_if_quick() {
-        return;
-    }
     let clusters =
         "for program in *; do maintain $program/*-[123].*; done; each platoon/purged.redb";
     run("redb/cases/redb-real-logs.tar.gz", clusters);
@@ -77,10 +69,8 @@ fn clusters_of_real_programs() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn named_encodings() {
-    if skip_if_quick() {
-        return;
-    }
     run("redb/redb-real.tar.gz", "each *-{full,purged}.redb");
     run(
         "redb/redb-schema.tar.gz",
@@ -97,10 +87,8 @@ fn named_encodings() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_layout_file_for_logs_that_need_none() {
-    if skip_if_quick() {
-        return;
-    }
     let logs = ci_or_deep("$(ls *.redb | sed -n 2p)", "*.redb");
     for name in ["layouts", "search", "home-made"] {
         run(&format!("redb/cases/redb-{name}.tar.gz"), &format!("CONFIRM=yes each {logs}"));

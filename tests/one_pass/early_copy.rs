@@ -8,13 +8,11 @@ use raftlog::model::{Code, EntryKind};
 
 use super::*;
 use crate::support::stores::{write_large_log, write_snapshot};
-use crate::support::{json, names_in, skip_if_quick, strace, text};
+use crate::support::{json, names_in, strace, text};
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_main_job_reads_its_source_once() {
-    if skip_if_quick() {
-        return;
-    }
     for format in [Format::Redb, Format::BoltDb] {
         let dir = tempfile::tempdir().unwrap();
         let source = dir.path().join("source");
@@ -30,10 +28,8 @@ fn the_main_job_reads_its_source_once() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_sound_source_is_written_once_and_has_the_plan_of_a_dry_run() {
-    if skip_if_quick() {
-        return;
-    }
     for (from, to) in FORMATS.into_iter().flat_map(|from| FORMATS.map(|to| (from, to))) {
         let dir = tempfile::tempdir().unwrap();
         let source = dir.path().join("source");
@@ -142,10 +138,8 @@ fn every_group_keeps_its_entries_between_empty_groups() {
 
 /// The check stops passing entries on when a log has more than 65,536 runs.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_copy_that_the_check_leaves_incomplete_is_not_used() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().unwrap();
     let source = dir.path().join("source");
     let mut entries = Vec::from_iter((1..=66_000).map(entry));
@@ -159,10 +153,8 @@ fn a_copy_that_the_check_leaves_incomplete_is_not_used() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_copy_is_shown_as_copying_and_can_be_cancelled_while_the_source_is_checked() {
-    if skip_if_quick() {
-        return;
-    }
     struct CancelCopy(Vec<Phase>);
     impl Observer for CancelCopy {
         fn on(&mut self, event: &Event) -> ControlFlow<()> {

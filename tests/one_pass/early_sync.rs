@@ -11,16 +11,14 @@ use raftlog::vfs::{Held, LockError, LockMode, OpenMode, Vfs, VfsFile};
 
 use super::*;
 use crate::support::stores::write_large_log;
-use crate::support::{names_in, result_of, skip_if_quick, strace, text};
+use crate::support::{names_in, result_of, strace, text};
 
 /// With the first size, the error is collected at the end, and with the second by the next sync.
 const SIZES_MIB: [u64; 2] = [18, 40];
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_failure_ends_a_migration_to_redb() {
-    if skip_if_quick() {
-        return;
-    }
     for entries in SIZES_MIB {
         let dir = tempfile::tempdir().unwrap();
         let source = dir.path().join("source");

@@ -6,7 +6,7 @@ use raftlog::model::EntryKind;
 use raftlog::store::target::remove_tree;
 
 use super::*;
-use crate::support::{names_in, skip_if_quick};
+use crate::support::names_in;
 
 /// The field that the comparison must name, and a change to it.
 type Wrong = (&'static str, fn(&mut Entry));
@@ -73,10 +73,8 @@ fn assert_found(source: &Path, to: Format, wrong: Plant, expected: &str) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_wrong_value_in_any_field_is_found_and_named() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().unwrap();
     let source = dir.path().join("raft.db");
     write_log(Format::BoltDb, &source, 1..=9);
@@ -105,10 +103,8 @@ fn a_wrong_index_is_found() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_wrong_entry_is_found_at_both_ends_of_each_batch() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().unwrap();
     let source = dir.path().join("raft.redb");
     write_log(Format::Redb, &source, 1..=8_200);

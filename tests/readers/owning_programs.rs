@@ -9,7 +9,7 @@ use sha2::{Digest, Sha256};
 
 use crate::support::raft_engine as engine;
 use crate::support::rocksdb::{self, JRAFT};
-use crate::support::{archives, inspect_entries, names_in, raftlog_in, skip_if_quick, text};
+use crate::support::{archives, inspect_entries, names_in, raftlog_in, text};
 
 fn unpacked(name: &str) -> tempfile::TempDir {
     let temp = tempfile::tempdir().unwrap();
@@ -35,10 +35,8 @@ fn dump(log: &Path) -> String {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn sound_stores_are_read_and_copied_as_their_owner_reads_them() {
-    if skip_if_quick() {
-        return;
-    }
     for name in [
         "range-deletion-hides-tail",
         "table-format-0",

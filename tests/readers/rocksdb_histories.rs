@@ -10,7 +10,7 @@ use data_encoding::HEXLOWER;
 use serde_json::Value;
 
 use crate::support::etcd::varint_of;
-use crate::support::{ci_or_deep, inspect_entries, raftlog, result_of, skip_if_quick, text};
+use crate::support::{ci_or_deep, inspect_entries, raftlog, result_of, text};
 
 fn run(command: &mut Command) {
     let (code, out, err) = result_of(&command.output().expect("a JDK"));
@@ -33,9 +33,6 @@ fn row(entry: &Value, is_openraft: bool) -> String {
 }
 
 fn agrees_with(release: &str) {
-    if skip_if_quick() {
-        return;
-    }
     let jars = PathBuf::from(std::env::var_os("RAFTLOG_ROCKSDB").unwrap_or_default());
     let jar = jars.join(format!("rocksdbjni-{release}-linux64.jar"));
     if !jar.is_file() {
@@ -76,16 +73,19 @@ fn agrees_with(release: &str) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_old_release() {
     agrees_with("5.18.4");
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_middle_release() {
     agrees_with("8.8.1");
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_newest_release() {
     agrees_with("11.8.1");
 }

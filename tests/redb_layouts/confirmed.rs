@@ -4,7 +4,7 @@ use redb::{Database, TableDefinition};
 use serde_json::Value;
 
 use crate::support::scripts::Shell;
-use crate::support::{archives, fixtures, skip_if_quick};
+use crate::support::{archives, fixtures};
 
 const CONVERT: &str = "raftlog migrate n --in-place --to fastlog --redb-layout layout";
 const RUNBOOK: &str = "mkdir -p backups; raftlog runbook redb-to-fastlog --nodes n=$PWD/n > runbook.sh; \
@@ -54,10 +54,8 @@ fn a_layout_applies_only_to_the_files_that_it_fits() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_scripts_convert_a_node_with_a_layout_and_two_files() {
-    if skip_if_quick() {
-        return;
-    }
     for script in [&format!("{RUNBOOK} plan freeze backup convert switch"), TO_FASTLOG] {
         let shell = node("two-files");
         shell.run(0, script);
@@ -66,10 +64,8 @@ fn the_scripts_convert_a_node_with_a_layout_and_two_files() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_scripts_rehearse_the_backup_of_a_running_node() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = node("two-files");
     let running = "exec 9<> n/raft.redb; flock 9";
     let plan = format!("{RUNBOOK} plan");

@@ -14,7 +14,7 @@ use super::rules::{
     FASTLOG, SOURCE, assert_not_damaged, convert, go_back, goes_on, logs_in_fastlog, read_fastlog,
 };
 use super::tables::{Cell, Contents, Type};
-use crate::support::{raftlog_in, skip_if_quick};
+use crate::support::raftlog_in;
 
 /// Table, key and value.
 type Record = (&'static str, &'static str, Vec<u8>);
@@ -74,10 +74,8 @@ fn assert_term_and_vote(dir: &Path) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_exact_name_wins_over_one_that_resembles_it() {
-    if skip_if_quick() {
-        return;
-    }
     let state = |decoy: &str, value: Value| {
         vec![meta_json("state", json!({decoy: value, "term": 9, "voted_for": 3}))]
     };
@@ -103,10 +101,8 @@ fn an_exact_name_wins_over_one_that_resembles_it() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn what_no_exact_name_proves_stops_the_conversion() {
-    if skip_if_quick() {
-        return;
-    }
     let unnamed = ("raft_meta", "state", [numbers(&[9]), vec![1], numbers(&[3])].concat());
     let newer = json!({"current_term": 9, "voted_for": 3}).to_string();
     let cases = [
@@ -142,10 +138,8 @@ fn the_only_row_beside_the_term_is_offered_as_the_vote() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_vote_is_found_among_the_many_keys_of_the_state_machine() {
-    if skip_if_quick() {
-        return;
-    }
     let vote = ("kv", "raft/voted_for", numbers(&[3]));
     let mut contents = contents(1..=40, entry, &[meta("current_term", &[9]), vote]);
     for key in 0..21_000 {
@@ -334,10 +328,8 @@ fn a_later_vote_under_another_key_stops_the_conversion() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_record_under_the_highest_key_is_no_entry() {
-    if skip_if_quick() {
-        return;
-    }
     for last in [40, 100] {
         let mut contents = contents(1..=last, entry, &[]);
         let state = json!({"term": 9, "voted_for": 3}).to_string();

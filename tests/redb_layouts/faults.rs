@@ -10,7 +10,7 @@ use super::check_each;
 use super::rules::goes_on;
 use crate::support::archives::unpack;
 use crate::support::redb_builder::{Rows, TextRows, write_redb};
-use crate::support::{problem_codes, raftlog_in, skip_if_quick};
+use crate::support::{problem_codes, raftlog_in};
 
 fn home_made() -> TempDir {
     let dir = tempfile::tempdir().unwrap();
@@ -35,10 +35,8 @@ const FAULTS: [(&str, &str); 5] = [
 ];
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn each_fault_is_an_error_with_and_without_a_layout_file() {
-    if skip_if_quick() {
-        return;
-    }
     let temp = home_made();
     let dir = temp.path();
     for flags in ["", "--redb-layout app.layout"] {
@@ -86,10 +84,8 @@ fn plant(path: &Path, style: &str, fault: &str, at: u64) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn faults_are_found_in_other_encodings_and_in_the_last_row() {
-    if skip_if_quick() {
-        return;
-    }
     check_each(["big", "little", "varint", "json"], |style| {
         let dir = tempfile::tempdir().unwrap();
         for (fault, code) in FAULTS {
@@ -200,10 +196,8 @@ fn a_commit_index_below_the_snapshot_of_raft_rs_is_a_warning() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_repair_reports_a_bad_row_as_lost() {
-    if skip_if_quick() {
-        return;
-    }
     for at in [1, 50, 100] {
         let dir = tempfile::tempdir().unwrap();
         plant(&dir.path().join("raft.redb"), "big", "bad-row", at);

@@ -10,10 +10,8 @@ use super::rules::{
 use super::samples::Sample;
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn no_intact_log_is_called_damaged() {
-    if crate::support::skip_if_quick() {
-        return;
-    }
     check_each(Sample::all(), |sample| {
         let (dir, source) = sample.unpack();
         assert_not_damaged(dir.path());
@@ -23,10 +21,8 @@ fn no_intact_log_is_called_damaged() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_hints_lead_every_log_there_and_back() {
-    if crate::support::skip_if_quick() {
-        return;
-    }
     let asked = check_each(Sample::all(), |sample| {
         let (dir, source) = sample.unpack();
         let trail = convert(dir.path(), "");
@@ -40,10 +36,8 @@ fn the_hints_lead_every_log_there_and_back() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_printed_layout_of_every_log_converts_it() {
-    if crate::support::skip_if_quick() {
-        return;
-    }
     check_each(Sample::all(), |sample| {
         let (dir, source) = sample.unpack();
         let layout = goes_on(dir.path(), &format!("inspect {SOURCE} --layout"));

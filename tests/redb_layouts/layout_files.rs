@@ -13,7 +13,7 @@ use super::rules::{FASTLOG, SOURCE, goes_on, logs_in_fastlog, named};
 use super::samples::Sample;
 use super::tables::Contents;
 use crate::support::archives::unpack;
-use crate::support::{raftlog_in, result_of, skip_if_quick};
+use crate::support::{raftlog_in, result_of};
 
 const LAYOUT: &str = include_str!("layouts/unixwal.toml");
 
@@ -26,10 +26,8 @@ fn migrate_with(dir: &Path, layout: &[u8]) -> (i32, String) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_layout_file_is_read_however_it_was_saved() {
-    if skip_if_quick() {
-        return;
-    }
     let sample = Sample::named("unixwal");
     let windows = format!("\u{feff}{}", LAYOUT.replace('\n', "\r\n"));
     let wide = |unit: fn(u16) -> [u8; 2]| windows.encode_utf16().flat_map(unit).collect();
@@ -95,10 +93,8 @@ fn a_huge_name_that_is_not_in_the_log_is_shortened() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_scripts_take_a_layout_there_and_back() {
-    if skip_if_quick() {
-        return;
-    }
     let (dir, source) = Sample::named("unixwal").unpack();
     let dir = dir.path();
     ["data", "backups"].iter().for_each(|name| fs::create_dir(dir.join(name)).unwrap());

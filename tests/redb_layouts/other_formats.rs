@@ -10,9 +10,7 @@ use super::own_store;
 use super::rules::{FASTLOG, SOURCE, convert, go_back, goes_on, named};
 use super::samples::Sample;
 use super::tables::Contents;
-use crate::support::{
-    fixtures, inspect_entries, inspect_states, quick_or_ci, raftlog_in, skip_if_quick,
-};
+use crate::support::{fixtures, inspect_entries, inspect_states, quick_or_ci, raftlog_in};
 
 const WITH_LAYOUT: &str = "--redb-layout raft.layout";
 
@@ -71,10 +69,8 @@ fn a_vote_on_fastlog_reaches_the_target() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn undecoded_rows_go_to_no_other_format() {
-    if skip_if_quick() {
-        return;
-    }
     let (dir, _) = Sample::named("coord-json").unpack();
     let dir = dir.path();
     fs::write(dir.join("raft.layout"), include_str!("layouts/coord-json.toml")).unwrap();
@@ -89,10 +85,8 @@ fn undecoded_rows_go_to_no_other_format() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn inspect_shows_as_much_with_a_layout_as_without() {
-    if skip_if_quick() {
-        return;
-    }
     for (program, view) in [("dkron", "--entries"), ("dkron", "-v"), ("openraft", "-v")] {
         let dir = with_printed_layout(program);
         let shown = |flags: &str| goes_on(dir.path(), format!("inspect {SOURCE} {flags}").trim());

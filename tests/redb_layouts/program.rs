@@ -12,7 +12,7 @@ use super::own_store;
 use super::rules::{FASTLOG, convert, go_back, named};
 use super::samples::Sample;
 use super::tables::{Cell, Contents, Type};
-use crate::support::{fixtures, raftlog_in, skip_if_quick};
+use crate::support::{fixtures, raftlog_in};
 
 /// Every log ends at this index, and the node has voted in term 9.
 const OLD_LAST: u64 = 340;
@@ -120,10 +120,8 @@ fn little_endian(numbers: &[u64], rest: &[u8]) -> Vec<u8> {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn rows_with_a_term_in_front_and_records_that_are_numbers() {
-    if skip_if_quick() {
-        return;
-    }
     for vote in [Some(2), None] {
         let mut node = Node::start("unixwal", "raft_log");
         node.grow(|_, term| Cell::Vec(little_endian(&[term], b"set job 1")));
@@ -159,10 +157,8 @@ fn a_log_that_was_compacted_past_its_snapshot_does_not_go_back() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn rows_and_a_vote_that_are_tuples() {
-    if skip_if_quick() {
-        return;
-    }
     // A longer name moves the member after it.
     for vote in [Some("node-twelve"), None] {
         let mut node = Node::start("daccord", "raft_log");
@@ -176,10 +172,8 @@ fn rows_and_a_vote_that_are_tuples() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn rows_in_json_and_one_record_for_everything_else() {
-    if skip_if_quick() {
-        return;
-    }
     for vote in [Some("node \"12\""), None] {
         let mut node = Node::start("coord-json", "raft_log");
         node.grow(|index, term| {

@@ -21,7 +21,7 @@ use super::rules::{
     convert, go_back, goes_on, logs_in_fastlog, named, read_fastlog,
 };
 use super::tables::Contents;
-use crate::support::{ci_or_deep, raftlog_in, skip_if_quick};
+use crate::support::{ci_or_deep, raftlog_in};
 
 /// The seeds that the environment chooses, or else the first `count`.
 pub fn seeds_or(count: u64) -> Range<u64> {
@@ -84,10 +84,8 @@ fn check_seeds<T>(check: impl Fn(&Written) -> T) -> Vec<T> {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn real_redb_reads_what_was_drawn() {
-    if skip_if_quick() {
-        return;
-    }
     check_seeds(|log| {
         assert_eq!(log.source.format, log.case.contents.format);
         log.case.contents.assert_same_tables(&log.source);
@@ -98,10 +96,8 @@ fn real_redb_reads_what_was_drawn() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn no_intact_log_is_called_damaged() {
-    if skip_if_quick() {
-        return;
-    }
     check_seeds(|log| {
         assert_not_damaged(log.dir.path());
         assert_inspect_invents_nothing(log.dir.path(), &log.case.truth);
@@ -110,10 +106,8 @@ fn no_intact_log_is_called_damaged() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_correct_layout_file_always_converts() {
-    if skip_if_quick() {
-        return;
-    }
     check_seeds(|log| {
         let dir = log.dir.path();
         fs::write(dir.join("true.layout"), &log.case.layout_file).unwrap();
@@ -180,10 +174,8 @@ fn repair_damaged(log: &Written) -> bool {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_repair_names_each_table_that_has_lost_rows() {
-    if skip_if_quick() {
-        return;
-    }
     let losses = check_seeds(repair_damaged);
     assert!(losses.len() == 1 || losses.contains(&true), "no seed has damaged a live page");
 }
@@ -249,10 +241,8 @@ fn follow_hints(log: &Written) -> Outcome {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn without_a_layout_file_raftlog_is_right_or_asks() {
-    if skip_if_quick() {
-        return;
-    }
     let outcomes = check_seeds(follow_hints);
     for outcome in [
         Outcome::ConvertedUnaided,

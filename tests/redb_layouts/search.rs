@@ -14,7 +14,7 @@ use super::rules::{
 use super::tables::{Cell, Contents, Type};
 use crate::support::archives::unpack_file;
 use crate::support::redb_builder::{openraft_json, openraft_vote};
-use crate::support::{raftlog_commands, raftlog_in, skip_if_quick};
+use crate::support::{raftlog_commands, raftlog_in};
 
 fn unpacked(archive: &str) -> TempDir {
     let (dir, root) = (tempfile::tempdir().unwrap(), Path::new(env!("CARGO_MANIFEST_DIR")));
@@ -110,10 +110,8 @@ fn fields(dir: &Path, path: &str, role: &str) -> Vec<String> {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_id_with_its_index_first_is_no_damage() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = case("index-first");
     let source = Contents::read(&dir.path().join(SOURCE), &[]);
     assert_repair_is_harmless(dir.path(), &source);
@@ -122,10 +120,8 @@ fn an_id_with_its_index_first_is_no_damage() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_entries_decide_the_order_of_a_commit_id_and_of_a_purge_mark() {
-    if skip_if_quick() {
-        return;
-    }
     let rows = |first| (first..=60).map(|it| (it, [numbers(&[3, 1, it]), vec![0; 4]].concat()));
     let vote = ("raft_meta", "vote", [numbers(&[3, 1]), vec![1]].concat());
     let file = |first, key, id: [u64; 3]| {
@@ -143,10 +139,8 @@ fn the_entries_decide_the_order_of_a_commit_id_and_of_a_purge_mark() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_table_of_records_is_no_group_of_the_log() {
-    if skip_if_quick() {
-        return;
-    }
     let state = converted(case("hyphens").path());
     assert_eq!(state.hard.term.map(|it| it.0), Some(7));
     assert_eq!(state.hard.vote.and_then(|it| it.candidate), Some(Candidate::Id(2)));
@@ -158,10 +152,8 @@ fn a_table_of_records_is_no_group_of_the_log() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_purpose_of_a_table_is_no_group_even_if_other_names_repeat_it() {
-    if skip_if_quick() {
-        return;
-    }
     let records = [json_vote("raft-meta"), ("sm-data", "a", vec![1]), ("sm-meta", "b", vec![2])];
     let dir = written(("raft-data", Type::Bytes), openraft_json(20), &records);
     assert_eq!(converted(dir.path()).hard.term.map(|it| it.0), Some(3));
@@ -173,10 +165,8 @@ fn the_purpose_of_a_table_is_no_group_even_if_other_names_repeat_it() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_mark_that_is_only_an_index_gets_its_term_from_another_record() {
-    if skip_if_quick() {
-        return;
-    }
     assert_eq!(mark(&converted(case("index-only-mark").path())), Some((100, 2)));
     let rows: Vec<_> = (21..=60).map(|it| (it, numbers(&[2 + it / 30, it]))).collect();
     let meta = |key, number| ("raft_meta", key, numbers(&[number]));
@@ -235,10 +225,8 @@ fn an_empty_table_for_the_purge_mark_may_come_back_with_the_state_machine() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_record_that_equals_the_last_id_follows_the_log() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = case("stale-tail");
     assert_eq!(fields(dir.path(), SOURCE, "last_index"), ["meta/tail: u64be, u64be, u64be"]);
     assert_eq!(fields(dir.path(), SOURCE, "last_term"), ["meta/tail: u64be"]);
@@ -256,10 +244,8 @@ fn a_record_that_equals_the_last_id_follows_the_log() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_null_purge_mark_is_in_the_recorded_layout_and_a_counter_is_no_snapshot() {
-    if skip_if_quick() {
-        return;
-    }
     let null = json!({ "epoch": 4, "last_purged": null }).to_string().into_bytes();
     let far_away = [json_vote("raft_meta"), ("bookkeeping", "node", null)];
     for (dir, field) in [
@@ -277,10 +263,8 @@ fn a_null_purge_mark_is_in_the_recorded_layout_and_a_counter_is_no_snapshot() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_codec_inside_the_programs_own_types_shows_the_vote_and_the_members() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = case("single-term-vote");
     for flags in [&[][..], &["--redb-codec", "openraft-bincode-term"]] {
         let group = sound_group(dir.path(), &[&[SOURCE], flags].concat());
@@ -309,10 +293,8 @@ fn what_raftlog_has_not_read_is_not_called_absent() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_logs_of_four_real_programs_are_read() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = unpacked("redb-real-logs");
     let mut cases = vec![("platoon/purged.redb".to_owned(), json!([4000, 5159, 1, "1", null]))];
     for node in 1..=3 {

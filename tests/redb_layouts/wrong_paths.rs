@@ -10,7 +10,7 @@ use super::check_each;
 use super::rules::{FASTLOG, SOURCE, convert, go_back, goes_on, logs_in_fastlog, read_fastlog};
 use super::samples::{Sample, directory_with};
 use super::tables::Contents;
-use crate::support::{raftlog_in, skip_if_quick};
+use crate::support::raftlog_in;
 
 fn assert_there_and_back(name: &str, flags: &str) {
     let sample = Sample::named(name);
@@ -21,10 +21,8 @@ fn assert_there_and_back(name: &str, flags: &str) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn naming_table_and_codec_does_not_leave_the_vote_behind() {
-    if skip_if_quick() {
-        return;
-    }
     let flags = "--redb-logs-table raft_log --redb-codec json-object --other-tables-to rest.redb";
     assert_there_and_back("coord-json", flags);
 }
@@ -35,10 +33,8 @@ fn a_table_of_numbers_with_the_vote_does_not_go_to_the_state_machine() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_vote_in_a_table_of_its_own_can_be_named_and_comes_back() {
-    if skip_if_quick() {
-        return;
-    }
     let flag = "--redb-conf-table raft_vote";
     goes_on(directory_with("rift").path(), &format!("verify {SOURCE} {flag}"));
     assert_there_and_back("rift", &format!("{flag} --accept R107 --other-tables-to rest.redb"));
@@ -111,10 +107,8 @@ fn a_change_of_the_file_format_keeps_the_state_machine() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_repair_keeps_the_intact_state_machine() {
-    if skip_if_quick() {
-        return;
-    }
     for (name, exit) in [("100-bytes-more", 3), ("all-roots", 4)] {
         let dir = directory_with(name);
         let (code, out, err) = raftlog_in(dir.path(), &["repair", SOURCE, "--out", "new.redb"]);
@@ -129,10 +123,8 @@ fn a_repair_keeps_the_intact_state_machine() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_repair_names_a_damaged_state_machine_as_lost_and_advises_no_start() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = directory_with("100-bytes-more");
     let source = dir.path().join(SOURCE);
     goes_on(dir.path(), &format!("repair {SOURCE} --out whole.redb"));

@@ -134,10 +134,8 @@ fn groups(path: &Path, flags: &[&str]) -> Vec<(Value, Value, Value)> {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_group_without_readable_entries_is_still_shown_as_a_group() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let unreadable: Rows = (1..9).map(|index| (index, vec![0xc1, 7, 7])).collect();
     for (first, second) in [("0", "1"), ("eu", "us")] {
@@ -172,10 +170,8 @@ fn a_group_without_readable_entries_is_still_shown_as_a_group() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn one_wrong_bit_in_any_page_is_corrected() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     for (archive, name) in [
         ("redb-real", "real-tatara-full"),
@@ -261,10 +257,8 @@ struct Case<'c> {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn each_group_gets_the_term_from_its_own_state_table_even_if_logs_are_empty() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let rows = hashicorp_rows(dir.path(), 9);
     let terms: &[(&str, u64)] = &[("cf-1", 17), ("cf-201", 119), ("cf-30000000", 153)];

@@ -12,7 +12,7 @@ use crate::support::etcd::varint_of;
 use crate::support::redb_builder::{
     Rows, TextRows, openraft_json, openraft_postcard, openraft_vote, write_redb,
 };
-use crate::support::{skip_if_quick, text};
+use crate::support::text;
 
 /// Exit code, stdout and stderr of the real binary.
 fn run(arguments: &[&str]) -> (i32, String, String) {
@@ -59,10 +59,8 @@ fn foreign_tables() -> [(&'static str, Rows); 4] {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn unrelated_data_that_looks_like_entries_is_not_read_as_a_log() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     for (name, rows) in foreign_tables() {
         let path = dir.path().join(format!("{name}.redb"));
@@ -124,10 +122,8 @@ fn postcard_entries_need_a_vote_or_a_raft_specific_table_name_to_be_found() {
 type Case = (&'static [&'static str], &'static [(&'static str, u64)], &'static str);
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn tables_whose_names_differ_in_one_part_are_groups() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let cases: [Case; 4] = [
         (&["log-eu", "log-us"], &[("eu", 11), ("us", 12)], "vote-{}"),
@@ -223,10 +219,8 @@ fn a_damaged_row_of_a_short_log_is_reported_as_damage() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_log_with_few_entries_is_found_by_a_matching_vote() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("young.redb");
     let vote = |bytes: &[u8]| -> [(&'static str, TextRows); 1] {

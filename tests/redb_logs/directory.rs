@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::support;
 use crate::support::codes::LEFTOVER;
 use crate::support::redb_builder::{file_format, openraft_json, write_redb, write_redb_format_2};
-use crate::support::{skip_if_quick, text};
+use crate::support::text;
 
 /// Runs the real binary, which must exit with one of these codes. Returns stdout and stderr.
 fn run(codes: &[i32], arguments: &[&str]) -> (String, String) {
@@ -74,10 +74,8 @@ fn contents(dir: &Path) -> BTreeMap<String, Rows> {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_migrated_directory_has_the_same_files_and_rows() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let raft = nodedb(dir.path());
     let before = contents(&raft);
@@ -130,10 +128,8 @@ fn a_refused_migration_leaves_no_target_directory() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn backup_copies_and_unrelated_files_are_reported_and_left_out() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let raft = nodedb(dir.path());
     let seven = raft.join("group-7.redb");
@@ -199,10 +195,8 @@ fn a_second_log_in_the_directory_must_be_excluded_with_a_pattern() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_empty_file_or_database_is_a_group_without_entries() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let raft = nodedb(dir.path());
     std::fs::write(raft.join("group-2.redb"), "").expect("file");
@@ -255,10 +249,8 @@ fn change(path: &Path, edit: impl FnOnce(&mut Vec<u8>)) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_directory_is_repaired_file_by_file_and_losses_are_reported() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let raft = nodedb(dir.path());
     let sound = contents(&raft);
@@ -318,10 +310,8 @@ fn an_unreadable_group_does_not_hide_the_entries_of_other_groups() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn repair_names_the_group_that_lost_its_first_entry() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let raft = nodedb(dir.path());
     let seven = raft.join("group-7.redb");
@@ -415,10 +405,8 @@ fn the_pattern_in_a_hint_works() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_symlinked_group_file_is_followed_and_a_broken_link_is_reported() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let raft = nodedb(dir.path());
     let elsewhere = dir.path().join("elsewhere.redb");

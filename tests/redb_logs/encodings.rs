@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use crate::support::archives::unpack;
 use crate::support::etcd::varint_of;
 use crate::support::redb_builder::{Rows, openraft_json, openraft_vote, write_redb};
-use crate::support::{expect_exit, migrate, run_json, skip_if_quick, stdout_of, succeed, text};
+use crate::support::{expect_exit, migrate, run_json, stdout_of, succeed, text};
 
 /// What raftlog says about a log that two encodings fit.
 const UNDECIDED: &str = "too short to distinguish";
@@ -60,10 +60,8 @@ fn evidence(path: &Path) -> String {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_log_in_bincode_2_is_read_converted_and_repaired_whole() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     unpack("5-bincode2", dir.path());
     let log = dir.path().join("bincode2-300.redb");
@@ -83,10 +81,8 @@ fn a_log_in_bincode_2_is_read_converted_and_repaired_whole() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn bincode_2_is_found_whatever_the_tables_are_called() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     for tables in TABLES {
         for indexes in [1..=128, 1..=300, 100..=200, 65_530..=65_540] {
@@ -166,10 +162,8 @@ fn young_and_old_groups_in_bincode_2_are_one_store() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_unknown_encoding_is_never_called_damage() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let big_endian: Number = |number| number.to_be_bytes().to_vec();
     let cbor = |index: u64| (index, [b"\xa2\x66log_id\x18", &[index as u8][..]].concat());
@@ -226,10 +220,8 @@ fn an_unknown_encoding_is_never_called_damage() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn single_rows_that_do_not_decode_stay_damage() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     for broken in [&[199][..], &[0, 199], &[30, 31], &[100]] {
         let mut rows = commands(varint_of, &[1], 101..=300);

@@ -156,10 +156,8 @@ const SOUND_ARCHIVES: [&str; 6] =
     ["redb-basic", "redb-empty", "redb-groups", "redb-logical", "redb-twins", "redb-unclean"];
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn raftlog_reads_every_field_that_a_dump_lists() {
-    if support::skip_if_quick() {
-        return;
-    }
     let mut files = 0;
     for archive in SOUND_ARCHIVES {
         for name in support::redb_names(archive) {
@@ -180,10 +178,8 @@ fn raftlog_reads_every_field_that_a_dump_lists() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn every_readable_value_is_written_back_byte_for_byte() {
-    if support::skip_if_quick() {
-        return;
-    }
     let mut count = 0;
     for archive in SOUND_ARCHIVES {
         for name in support::redb_names(archive) {
@@ -242,10 +238,8 @@ fn stored_values(store: &dyn Store) -> BTreeMap<(GroupId, u64), Vec<u8>> {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_copy_in_either_file_format_has_the_same_values_byte_for_byte() {
-    if support::skip_if_quick() {
-        return;
-    }
     let step = support::ci_or_deep(4, 1);
     for archive in SOUND_ARCHIVES {
         for name in support::redb_names(archive).into_iter().step_by(step) {
@@ -350,10 +344,8 @@ rows_by!(rows_by_redb, redb, ReadableDatabase, ReadableTable);
 rows_by!(rows_by_redb2, redb2, ReadableTable);
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_redb_crates_and_raftlog_read_the_same_rows() {
-    if support::skip_if_quick() {
-        return;
-    }
     let mut files = 0;
     for archive in SOUND_ARCHIVES {
         for name in support::redb_names(archive) {

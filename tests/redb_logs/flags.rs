@@ -6,7 +6,7 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use crate::support;
-use crate::support::{run_json, skip_if_quick, text};
+use crate::support::{run_json, text};
 
 /// Each group's name, entry count and HardState.
 fn groups(path: &Path, flags: &[&str]) -> Vec<Value> {
@@ -19,10 +19,8 @@ fn groups(path: &Path, flags: &[&str]) -> Vec<Value> {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_encoding_alone_finds_the_log_and_its_vote() {
-    if skip_if_quick() {
-        return;
-    }
     for (archive, name, codec) in [
         ("redb-real", "real-tatara-full", "openraft-json"),
         ("redb-real", "real-zlayer-full", "openraft-postcard"),
@@ -60,10 +58,8 @@ fn groups_selected_by_a_name_pattern_keep_their_votes() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_wrong_encoding_is_not_reported_as_damage() {
-    if skip_if_quick() {
-        return;
-    }
     let path = support::redb("redb-real", "real-tatara-full");
     for flags in [
         &["--redb-logs-table", "raft_log", "--redb-codec", "openraft-postcard"][..],

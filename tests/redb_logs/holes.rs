@@ -8,7 +8,7 @@ use serde_json::json;
 
 use super::migrate_after_dry_run;
 use crate::support::redb_builder::{Rows, openraft_json, openraft_vote, write_redb};
-use crate::support::{run_json, skip_if_quick, text};
+use crate::support::{run_json, text};
 
 /// Writes an openraft log that starts at `first`, lacks the indexes in `without`, and has the purge
 /// mark `purged`.
@@ -28,10 +28,8 @@ fn write_log(dir: &Path, first: u64, without: &[u64], purged: Option<u64>) -> Pa
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_dry_run_agrees_with_a_real_run_if_the_purge_mark_does_not_fit_the_log() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let into = dir.path().join("into");
     // The log begins at 11, so only a purge mark of 10 is consistent.

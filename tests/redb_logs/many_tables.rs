@@ -23,10 +23,8 @@ fn group_count(path: &Path) -> usize {
 /// A table of postcard-encoded entries is recognised as a log only if a vote is found too. That
 /// vote may be in any other table.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_votes_of_many_logs_are_found_quickly() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("votes.redb");
     let names: Vec<[String; 2]> =
@@ -40,10 +38,8 @@ fn the_votes_of_many_logs_are_found_quickly() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_votes_of_many_groups_in_one_table_are_read_quickly() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("ballots.redb");
     let database = redb::Database::create(&path).expect("create");
@@ -69,10 +65,8 @@ fn the_votes_of_many_groups_in_one_table_are_read_quickly() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn thousands_of_tables_that_may_be_groups_are_compared_quickly() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("tables.redb");
     let names: Vec<[String; 2]> =

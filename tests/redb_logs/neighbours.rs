@@ -7,7 +7,7 @@ use raftlog::store::redb::placeholder;
 
 use crate::support::archives::unpack;
 use crate::support::redb_builder::write_redb;
-use crate::support::{json, migrate, names_in, printed_by, skip_if_quick, succeed, text};
+use crate::support::{json, migrate, names_in, printed_by, succeed, text};
 
 /// Checks that every command takes `data` for a sound node whose log has this format.
 fn assert_sound(data: &Path, format: &str) {
@@ -26,10 +26,8 @@ fn assert_sound(data: &Path, format: &str) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_database_beside_the_log_is_no_finding() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     unpack("4-log-and-sm", dir.path());
     let nodes = ["n1", "n2", "n3"].map(|node| dir.path().join(node));
@@ -63,10 +61,8 @@ fn imported(dir: &Path) -> [PathBuf; 3] {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn after_an_import_the_log_is_the_fastlog() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let [data, log, fastlog] = imported(dir.path());
     for written in [Path::new("raft.fastlog"), &fastlog, Path::new("data/raft.fastlog")] {

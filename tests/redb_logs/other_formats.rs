@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::migrate_after_dry_run;
 use crate::support;
 use crate::support::codes::{FALLING_TERM, UNKNOWN_MEMBERS};
-use crate::support::{run_json, skip_if_quick, text};
+use crate::support::{run_json, text};
 
 #[test]
 fn an_openraft_log_with_index_0_is_refused_for_hashicorp_stores() {
@@ -60,10 +60,8 @@ fn a_term_in_json_is_converted_for_other_stores() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn openraft_memberships_are_not_reported_as_damage_in_hashicorp_stores() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     for name in ["json-openraft-std", "json-object"] {
         let path = support::redb("redb-schema", name);

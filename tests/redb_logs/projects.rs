@@ -23,10 +23,8 @@ fn evidence(path: &Path, flags: &[&str]) -> String {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_file_has_the_name_of_a_project_only_if_it_shows_its_peculiarity() {
-    if crate::support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let committed = |before: &[u8]| ("committed", [before, &log_id(8)].concat());
     let generic = "encoded in openraft-bincode ";

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::support;
 use crate::support::redb_builder::{file_format, openraft_json, write_redb, write_redb_format_2};
-use crate::support::{skip_if_quick, text};
+use crate::support::text;
 
 /// Runs the real binary, which must succeed. Returns stdout and stderr.
 fn run(arguments: &[&str]) -> (String, String) {
@@ -58,10 +58,8 @@ fn a_log_is_written_back_in_its_original_file_format() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn dropping_the_redb_file_format_does_not_count_as_a_loss() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     for name in ["v2-synth", "format-v2"] {
         let path = support::redb("redb-basic", name);
@@ -141,10 +139,8 @@ fn a_log_in_an_unknown_encoding_is_written_back_without_flags() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_copy_in_fastlog_is_verified_by_the_rules_of_its_original_schema() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     for (archive, name) in [
         ("redb-schema", "json-object"),

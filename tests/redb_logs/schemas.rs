@@ -236,10 +236,8 @@ fn verify_finds_no_errors_in_logs_of_other_projects() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn verify_finds_the_memberships_that_inspect_shows() {
-    if support::skip_if_quick() {
-        return;
-    }
     for (archive, name) in [
         ("redb-real", "real-tatara-full"),
         ("redb-real", "real-zlayer-full"),
@@ -319,10 +317,8 @@ fn two_logs_in_one_file_are_refused_until_one_is_named() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn every_command_accepts_the_flags_that_name_the_log() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let path = |name: &str| dir.path().join(name).to_str().expect("path").to_owned();
     let (one, other) = (path("two.redb"), path("twin.redb"));
@@ -419,10 +415,8 @@ fn contents(opened: &Opened) -> BTreeMap<GroupId, (LogState, Rows)> {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn every_log_is_written_back_in_its_own_schema_with_identical_values() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let all = FILES.into_iter().chain([("redb-real", "real-sorock-unclean", "sorock")]);
     for (archive, name, schema) in all {

@@ -224,10 +224,8 @@ fn there_and_back(dir: &TempDir, source: &Path, read: Read, go_on: fn(&Path)) ->
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn tables_of_any_type_survive_in_the_file_of_redb_2() {
-    if support::skip_if_quick() {
-        return;
-    }
     for is_format_3 in [false, true] {
         let dir = tempfile::tempdir().unwrap();
         let source = place(&dir, "source");
@@ -239,10 +237,8 @@ fn tables_of_any_type_survive_in_the_file_of_redb_2() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn tables_of_any_type_survive_in_the_file_of_redb_5_even_if_redb_2_created_it() {
-    if support::skip_if_quick() {
-        return;
-    }
     for is_upgraded in [false, true] {
         let dir = tempfile::tempdir().unwrap();
         let source = place(&dir, "source");
@@ -256,10 +252,8 @@ fn tables_of_any_type_survive_in_the_file_of_redb_5_even_if_redb_2_created_it() 
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_file_that_was_not_closed_is_split_and_keeps_its_savepoint() {
-    if support::skip_if_quick() {
-        return;
-    }
     macro_rules! case {
         ($module:ident, $redb:ident) => {{
             let dir = tempfile::tempdir().unwrap();
@@ -283,10 +277,8 @@ fn a_file_that_was_not_closed_is_split_and_keeps_its_savepoint() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_state_machine_of_a_real_node_leaves_and_comes_back() {
-    if support::skip_if_quick() {
-        return;
-    }
     use redb2::{ReadableTable, TableHandle};
     let (dir, source) = field_case();
     let rows = |path: &Path| {
@@ -339,10 +331,8 @@ fn without_notes(log: &Path, to: PathBuf) -> PathBuf {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_way_back_that_claims_applied_entries_without_their_state_is_refused() {
-    if support::skip_if_quick() {
-        return;
-    }
     let (dir, source) = field_case();
     let (log, back) = (place(&dir, "log"), place(&dir, "back"));
     migrate_and_check(&source, &log, &["--to", "fastlog", "--allow-loss", "other-tables"]);
@@ -381,10 +371,8 @@ fn write_node(path: &Path, purged: u64, (key, applied): (&'static str, Vec<u8>),
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn only_a_claim_whose_tables_are_gone_stops_the_way_back() {
-    if support::skip_if_quick() {
-        return;
-    }
     let cases = [
         ("last_applied", log_id(9), false, 0),
         ("last_applied", b"null".to_vec(), true, 0),
@@ -403,10 +391,8 @@ fn only_a_claim_whose_tables_are_gone_stops_the_way_back() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn keys_of_the_file_win_unless_the_log_cannot_continue_its_state() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().unwrap();
     let [source, stale, current, log, back] =
         ["source", "stale", "current", "log", "back"].map(|name| place(&dir, name));
@@ -451,10 +437,8 @@ fn each_group_keeps_its_keys_and_a_table_with_the_name_of_a_log_stays() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_log_of_every_project_is_split_and_joined() {
-    if support::skip_if_quick() {
-        return;
-    }
     let mut count = 0;
     for archive in ["redb-real", "redb-schema", "redb-empty"] {
         for name in support::redb_names(archive) {
@@ -472,10 +456,8 @@ fn the_log_of_every_project_is_split_and_joined() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_file_that_is_in_use_damaged_or_missing_is_not_joined() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().unwrap();
     let (source, back) = (place(&dir, "source"), place(&dir, "back"));
     on_redb_5::start(&redb::Database::create(&source).unwrap());
@@ -547,10 +529,8 @@ fn a_refused_split_writes_neither_target() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_split_stops_at_any_step_and_frees_the_space_of_the_log() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().unwrap();
     let (source, state) = (place(&dir, "source"), place(&dir, "state"));
     let long = |(index, entry): (u64, Vec<u8>)| {

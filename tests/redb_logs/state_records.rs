@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use crate::support;
 use crate::support::codes::IMPOSSIBLE_VALUE;
 use crate::support::redb_builder::{Rows, openraft_vote, write_redb_format_2};
-use crate::support::{run_json, skip_if_quick, text};
+use crate::support::{run_json, text};
 
 /// The `result` in the JSON that a command prints.
 fn result(arguments: &[&str]) -> Value {
@@ -177,10 +177,8 @@ macro_rules! write_broker {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn group_and_string_tuple_keys_are_read_from_both_redb_versions() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let (older, newer) = (dir.path().join("older.redb"), dir.path().join("newer.redb"));
     write_broker!(redb2, &older);

@@ -8,8 +8,7 @@ use crate::support::redb_builder::{
     Rows, TextRows, openraft_json, openraft_postcard, openraft_vote, write_redb,
 };
 use crate::support::{
-    findings, migrate, migrate_with_warnings, printed_by, problem_codes, run_json, skip_if_quick,
-    succeed, text,
+    findings, migrate, migrate_with_warnings, printed_by, problem_codes, run_json, succeed, text,
 };
 
 const TABLES: [[&str; 2]; 3] =
@@ -41,10 +40,8 @@ fn assert_no_damage(said: &str) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_record_in_an_unknown_encoding_is_no_damage() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let standard_postcard: Rows = (1..=20).map(|index| (index.into(), vec![3, index, 0])).collect();
     let json_vote = |node: &str| {
@@ -88,10 +85,8 @@ fn a_record_in_an_unknown_encoding_is_no_damage() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn entries_in_a_named_encoding_keep_their_terms_beside_unknown_records() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let records = vec![("vote", bincode(&[3, 1], &[1])), ("last_purged", bincode(&[3, 1, 5], &[]))];
     let named = ["--redb-codec", "openraft-json"];
@@ -141,10 +136,8 @@ fn a_membership_with_other_node_ids_is_no_error() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_vote_under_an_unknown_key_is_read_or_named() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     for tables in TABLES {
         for key in ["raft_vote", "my-choice"] {

@@ -12,7 +12,7 @@ use crate::support::codes::{DAMAGED_DATABASE, SERVER_REFUSES};
 use crate::support::{
     advice, apply_command, archives, dumps, etcd, printed_by, quick_or_ci, raft_engine,
     raft_fastlog, raftlog, raftlog_commands, redb, redb_names, result_of, run_json, run_printed,
-    skip_if_quick, text,
+    text,
 };
 
 /// Unpacks a data directory, and truncates the file `log` in it to `len_bytes`. Returns the
@@ -83,10 +83,8 @@ fn the_only_voter_goes_on_without_its_vote() {
 /// The source path may be `.` or `..`, or end with the slash that shell completion adds to a
 /// directory name.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_suggested_repair_works_for_any_spelling_of_the_node() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let dir = fs::canonicalize(dir.path()).expect("directory");
     archives::unpack("dkron-damage", &dir);
@@ -208,10 +206,8 @@ fn a_damaged_log_never_looks_empty() {
 
 /// A BoltDB file has two meta records, which describe its two newest commits.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn repair_is_suggested_for_a_damaged_meta() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     archives::unpack("dkron-single", dir.path());
     let node = dir.path().join("dkron-single");

@@ -133,10 +133,8 @@ fn a_sound_file_is_copied_completely() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_damaged_page_loses_only_its_entries_and_they_are_reported() {
-    if support::skip_if_quick() {
-        return;
-    }
     for number in [0, 1, 2, 7] {
         let bundled = &DUMPED[number];
         let dir = tempfile::tempdir().expect("directory");

@@ -44,10 +44,8 @@ fn range(first: u64, last: u64) -> Value {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn every_sector_of_the_example_costs_at_most_a_page_and_repair_accounts_for_the_rest() {
-    if crate::support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("a directory");
     let (log, out) = (converted_example(dir.path()), dir.path().join("out"));
     let sound = fs::read(log.join(SEGMENT)).expect("read");

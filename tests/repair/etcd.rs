@@ -13,15 +13,11 @@ use crate::support::etcd_records::{
     ENTRY, HEAD, SNAPSHOT_MARKER, STATE, damage, entry, first_segment, state,
     write_log_with_snapshot,
 };
-use crate::support::{
-    advice, findings, inspect_entries, json, result_of, skip_if_quick, stdout_of, text,
-};
+use crate::support::{advice, findings, inspect_entries, json, result_of, stdout_of, text};
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn repair_copies_the_sound_prefix_and_reports_what_it_dropped() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let out = |name: &str| dir.path().join(name);
     let repair = |code: i32, from: &Path, name: &str| {
@@ -176,10 +172,8 @@ fn repair_reports_that_dropping_an_incomplete_write_brings_back_an_overwritten_e
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn repair_of_a_log_that_ends_before_the_applied_index_is_partial() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let root = dir.path().join("data");
     unpack(BASIC, &root);

@@ -14,7 +14,7 @@ use raftlog::vfs::Fs;
 use raftlog::vfs::os::{OsClock, OsFs};
 use serde_json::{Value, json};
 
-use crate::support::{copy_tree, raftlog, result_of, run_json, skip_if_quick, succeed, text};
+use crate::support::{copy_tree, raftlog, result_of, run_json, succeed, text};
 
 /// The offset of the first frame in a segment.
 const FIRST_FRAME_OFFSET: usize = 8192;
@@ -99,10 +99,8 @@ fn repair_and_read(
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_single_wrong_byte_in_a_fastlog_is_corrected() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let path = write_log(dir.path());
     let all = ["large", "small"].map(|group| entries(&path, group));
@@ -126,10 +124,8 @@ fn a_single_wrong_byte_in_a_fastlog_is_corrected() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_lost_frame_loses_only_its_own_entries_and_those_after_them() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let path = write_log(dir.path());
     let all = ["large", "small"].map(|group| entries(&path, group));
@@ -148,10 +144,8 @@ fn a_lost_frame_loses_only_its_own_entries_and_those_after_them() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_fastlog_with_a_truncated_segment_is_not_reported_as_complete() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let path = write_log(dir.path());
     let segment = path.join("00000001.seg");
@@ -205,10 +199,8 @@ fn older_segments_are_kept_if_the_newest_is_empty_or_missing() {
 /// `anchor.fastlog` and the segments come from different logs. raftlog cannot tell which files
 /// belong here, so the operator has to decide.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_foreign_anchor_file_is_reported_and_can_be_moved_away() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("a directory");
     let (log, other) = (write_log(dir.path()), dir.path().join("other"));
     fs::create_dir(&other).expect("a directory");

@@ -5,7 +5,7 @@ use std::ops::Range;
 use serde_json::{Value, json};
 
 use crate::support::case::Case;
-use crate::support::{raft_engine, skip_if_quick};
+use crate::support::raft_engine;
 
 impl Case {
     /// The result of a partial repair with this remedy.
@@ -23,10 +23,8 @@ fn hole(first: u64, last: u64) -> Value {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_shared_table_without_its_root_is_named_as_lost() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::at("redb/redb-schema");
     case.zero("schema-tuple.redb", 40_960, 4096);
     case.says("repair schema-tuple.redb --out new", 1, &["--redb-logs-table entries"]);
@@ -80,10 +78,8 @@ fn a_log_without_its_beginning_is_repaired_in_its_data_directory() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn no_leader_sends_the_first_entries() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("nomad-wal");
     case.zero("server/raft/wal/00000000000000000001-0000000000000000.wal", 32, 4064);
     assert_eq!(case.partial(".", "rejoin")["rejoin"], true);
@@ -133,10 +129,8 @@ fn entries_below_a_snapshot_are_named() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_files_beside_the_segments_of_dqlite_count() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::at("dqlite/killed");
     case.zero("killed/n2/metadata1", 0, 32);
     assert_eq!(case.partial("killed/n2", "move-away")["state"], "commit-before");
@@ -155,10 +149,8 @@ fn a_missing_file_of_dqlite_counts_only_if_it_can_have_held_the_vote() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_last_batch_with_a_lost_sector_has_no_known_end() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::at("raft-wal/wal-prefix");
     case.zero("wal-prefix/00000000000000000001-0000000000000000.wal", 49_152, 512);
     // The lost batch may have promoted the second member.

@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::{Value, json};
 
 use crate::support::case::Case;
-use crate::support::{problem_codes, skip_if_quick};
+use crate::support::problem_codes;
 
 const LOG: &str = "server/raft/raft.db";
 const META: &str = "server/raft/snapshots/2-120-1798375089136/meta.json";
@@ -14,10 +14,8 @@ const ELEMENTS: usize = 8192 + 16;
 const FREELIST: usize = 53_248;
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_wrong_byte_in_the_log_is_judged_as_bbolt_reads_it() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("value-nomad");
     let last_length = ELEMENTS + 2 * 16 + 12;
     // The byte, the bits to flip, the answer, and whether the server starts.
@@ -51,10 +49,8 @@ fn damage_that_bbolt_overlooks_does_not_stop_a_start() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_meta_json_that_does_not_decode_is_corrected_or_its_state_is_kept() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("value-nomad");
     let read = || fs::read_to_string(case.dir.join(META)).unwrap();
     let good = read();
@@ -72,10 +68,8 @@ fn a_meta_json_that_does_not_decode_is_corrected_or_its_state_is_kept() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn one_wrong_byte_in_the_state_of_a_snapshot_is_corrected() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("value-nomad");
     let state = META.replace("meta.json", "state.bin");
     let files = || [state.as_str(), META, LOG].map(|it| fs::read(case.dir.join(it)).unwrap());
@@ -102,10 +96,8 @@ fn one_wrong_byte_in_the_state_of_a_snapshot_is_corrected() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn one_wrong_character_in_the_checksum_of_a_snapshot_is_corrected() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("value-nomad");
     let read = || fs::read_to_string(case.dir.join(META)).unwrap().parse::<Value>().unwrap();
     let good = read();

@@ -15,7 +15,7 @@ use crate::support::go::{interop, output_of};
 use crate::support::raft_wal::{
     Bundled, Content, TWO_SEGMENTS, bundled_by_name, inspected, shortened_copy, unpacked,
 };
-use crate::support::{quick_or_ci, raftlog, result_of, skip_if_quick, text};
+use crate::support::{quick_or_ci, raftlog, result_of, text};
 
 /// A copy of a bundled log that a test damages.
 struct CopiedLog {
@@ -137,10 +137,8 @@ fn a_torn_tail_is_cut_from_the_copy_and_reported() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_entries_before_damage_in_the_middle_are_saved() {
-    if skip_if_quick() {
-        return;
-    }
     let damaged = CopiedLog::of(&TWO_SEGMENTS);
     damaged.change_segment(0, |bytes| {
         let middle = bytes.len() / 2;
@@ -189,10 +187,8 @@ fn a_missing_segment_costs_only_its_own_entries() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn without_the_segment_list_the_entries_are_recovered_but_not_the_vote() {
-    if skip_if_quick() {
-        return;
-    }
     let damaged = CopiedLog::of(&TWO_SEGMENTS);
     let meta = damaged.path.join("wal-meta.db");
     let mut bytes = fs::read(&meta).expect("metadata");

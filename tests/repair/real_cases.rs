@@ -13,8 +13,7 @@ use super::MOVE_ASIDE;
 use crate::support::codes::{DAMAGE, GAP_AFTER_SNAPSHOT};
 use crate::support::stores::{write_bolt_entries, write_snapshot};
 use crate::support::{
-    advice, archives, bolt, etcd, fixtures, raft_wal, raftlog, result_of, run_json, skip_if_quick,
-    succeed, text,
+    advice, archives, bolt, etcd, fixtures, raft_wal, raftlog, result_of, run_json, succeed, text,
 };
 
 /// A damaged store, unpacked into a temporary directory.
@@ -82,10 +81,8 @@ fn first_last_and_count(result: &Value) -> (u64, u64, u64) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn one_wrong_byte_is_corrected() {
-    if skip_if_quick() {
-        return;
-    }
     // Each row: archive, store path within it, entry count.
     for (archive, name, expected) in [
         ("raftwal-sealtime", "1-raftwal-sealtime", 60),
@@ -184,10 +181,8 @@ fn repair_finds_the_entries_after_a_lost_raft_wal_sector() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_log_that_ends_before_its_snapshot_is_not_sound() {
-    if skip_if_quick() {
-        return;
-    }
     let case = with_damage_before_end_of_snapshot();
     let log = case.path().join("server/raft/wal");
     // Once the log is moved away from its snapshots, `repair` keeps only the entries before the
@@ -221,10 +216,8 @@ fn a_hole_that_the_snapshot_covers_does_not_stop_the_server() {
 /// The report lists only the first 1,000 holes, and the snapshot covers all of those. `repair` must
 /// still notice the later holes, and tell the node to rejoin its cluster.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_hole_after_the_snapshot_is_found_even_if_the_report_cannot_list_it() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let [node, out] = ["node", "new"].map(|name| dir.path().join(name));
     write_snapshot(&node.join("raft"), (1, 4_100), &["n1"]);
@@ -370,10 +363,8 @@ fn repair_as_text(source: &Path, out: &Path) -> (i32, String) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_etcd_member_that_lost_the_end_of_its_log_is_restored_from_its_key_value_store() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let [root, out] = [etcd::SNAP, "new"].map(|name| dir.path().join(name));
     etcd::unpack(etcd::SNAP, dir.path());

@@ -13,9 +13,9 @@ use raftlog::vfs::os::{OsClock, OsFs};
 use serde_json::Value;
 
 use crate::support;
+use crate::support::advice;
 use crate::support::codes::{FALLING_TERM, IMPOSSIBLE_VALUE, TERM_MISMATCH, WRONG_HARD_STATE};
 use crate::support::text;
-use crate::support::{advice, skip_if_quick};
 
 /// The readable entries of a file, by group and index.
 fn entries(path: &Path) -> BTreeMap<(GroupId, u64), Entry> {
@@ -46,10 +46,8 @@ fn repaired(
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn repair_of_a_sound_file_keeps_every_entry_in_each_schema() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     for (archive, name) in [
         ("redb-basic", "synth"),
@@ -108,10 +106,8 @@ fn hole_len(hole: &Value) -> u64 {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_hole_after_the_snapshot_is_not_reported_as_covered_by_it() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let path = support::redb("redb-real", "real-nodedb-purged");
     let fs: Arc<dyn Fs> = Arc::new(OsFs);
@@ -144,10 +140,8 @@ fn without_pages(dir: &Path, archive: &str, name: &str, pages: &[usize]) -> Path
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn if_groups_share_a_damaged_page_each_reports_its_own_lost_entries() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let sound = entries(&support::redb("redb-schema", "schema-tuple"));
     let path = without_pages(dir.path(), "redb-schema", "schema-tuple", &[24_576]);
@@ -173,10 +167,8 @@ fn if_groups_share_a_damaged_page_each_reports_its_own_lost_entries() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn sound_tables_that_do_not_belong_to_the_log_are_kept() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let path = without_pages(dir.path(), "redb-schema", "schema-tuple", &[24_576]);
     let out = dir.path().join("out.redb");
@@ -224,10 +216,8 @@ fn a_log_without_its_root_page_is_reported_as_damaged() {
 
 /// The purge mark is the last index that the server deleted from the beginning of the log.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn purged_entries_do_not_come_back_if_the_purge_mark_is_lost() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     // Each case names a file and the offsets of the pages to zero.
     for (name, pages) in [
@@ -249,10 +239,8 @@ fn purged_entries_do_not_come_back_if_the_purge_mark_is_lost() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_page_written_over_another_does_not_duplicate_entries() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     for (name, from, to) in [
         ("real-nodedb-purged", 598_016, 573_440),
@@ -298,10 +286,8 @@ fn with_record(dir: &Path, name: &str, key: &str, value: &str) -> PathBuf {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn repair_does_not_call_a_log_complete_if_verify_finds_errors() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let id = |term: u64, index: u64| {
         format!(r#"{{"leader_id":{{"term":{term},"node_id":1}},"index":{index}}}"#)
@@ -349,10 +335,8 @@ fn if_the_newest_commit_is_zeroed_the_report_says_that_it_is_lost() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn damage_in_the_header_alone_is_reported_and_loses_no_entry() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let slots = dir.path().join("slots.redb");
     let mut bytes = std::fs::read(support::redb("redb-damaged", "dmg-slot")).expect("file");

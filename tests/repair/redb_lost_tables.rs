@@ -125,10 +125,8 @@ fn logs_are_recovered_if_the_only_table_list_page_is_lost() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn without_a_table_list_the_only_log_of_a_closed_file_keeps_its_name_and_vote() {
-    if support::skip_if_quick() {
-        return;
-    }
     let names =
         ["real-tatara-full", "real-mocra-purged", "real-rivven-purged", "real-nodedb-purged"];
     for name in names {
@@ -146,10 +144,8 @@ fn without_a_table_list_the_only_log_of_a_closed_file_keeps_its_name_and_vote() 
 
 /// Without its root page, a log's other pages are unreachable, and each looks like a tree root.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_single_log_that_lost_its_root_page_is_still_recovered_as_one_log() {
-    if support::skip_if_quick() {
-        return;
-    }
     for name in ["real-tatara-full", "real-mocra-purged", "real-zlayer-full", "real-rivven-purged"]
     {
         let from = support::redb("redb-real", name);
@@ -240,10 +236,8 @@ fn a_truncated_file_is_recovered_as_one_log_with_holes() {
 /// If both commit slots in the header are damaged, `repair` tries every table list in the file, and
 /// there may be many stale ones.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn many_stale_table_lists_are_read_quickly() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("a directory");
     let (path, out) = (dir.path().join("lists.redb"), dir.path().join("out.redb"));
     write_redb(&path, &[("raft_log", entries(0, 1..=50))], &[]);
@@ -327,10 +321,8 @@ fn write_groups(path: &Path) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn no_log_is_lost_whichever_page_of_a_long_table_list_is_damaged() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("many.redb");
     write_groups(&path);
@@ -365,10 +357,8 @@ fn append_to_groups(path: &Path) -> redb::Database {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn logs_are_recovered_even_if_every_table_name_is_lost() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("none.redb");
     write_groups(&path);
@@ -385,10 +375,8 @@ fn logs_are_recovered_even_if_every_table_name_is_lost() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn names_are_found_in_stale_table_lists() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("old.redb");
     write_groups(&path);
@@ -400,10 +388,8 @@ fn names_are_found_in_stale_table_lists() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_older_state_of_a_log_is_not_recovered_as_another_log() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let (open, path) = (dir.path().join("open.redb"), dir.path().join("copy.redb"));
     write_groups(&open);
@@ -437,10 +423,8 @@ fn an_older_state_of_a_log_is_not_recovered_as_another_log() {
 /// Without a sound commit, `repair` reads every table version that a stale table list points to. It
 /// must find the newest vote even if there are many versions of a log with a large entry.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_newest_vote_is_found_after_many_old_versions_of_a_large_log() {
-    if support::skip_if_quick() {
-        return;
-    }
     const ENTRY_BYTES: usize = 1 << 20;
     let dir = tempfile::tempdir().expect("a directory");
     let [old, new] = [3, 9].map(|term| {

@@ -268,10 +268,8 @@ fn scan(paths: Vec<PathBuf>, changes: usize) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn losses_after_a_wrong_byte_in_boltdb_are_reported() {
-    if support::skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().expect("directory");
     let all = bolt::DUMPED.iter().chain(&bolt::UNDUMPED);
     scan(all.map(|bundled| bolt::file(bundled, dir.path())).collect(), ci_or_deep(6, 3_000));
@@ -305,10 +303,8 @@ fn losses_after_a_wrong_byte_in_etcd_are_reported() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn losses_after_a_wrong_byte_in_redb_are_reported() {
-    if support::skip_if_quick() {
-        return;
-    }
     let archives = ["redb-basic", "redb-groups", "redb-real", "redb-schema", "redb-twins"];
     let names = archives.map(|archive| {
         support::redb_names(archive).into_iter().map(move |name| support::redb(archive, &name))

@@ -17,7 +17,6 @@ use raftlog_raft_rs::LogStore;
 use serde_json::json;
 
 use crate::support::case::Case;
-use crate::support::skip_if_quick;
 
 const NODES: &str = "repair/single-nodes";
 
@@ -109,10 +108,8 @@ fn a_missing_anchor_loses_nothing() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_redb_log_without_its_first_page_is_found_in_its_directory() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::at(NODES);
     case.zero("redb/log.redb", 0, 4096);
     let report = case.json("verify redb");

@@ -6,7 +6,6 @@ use crate::rewind::undecodable_entries::Node;
 use crate::support::case::Case;
 use crate::support::etcd::frames;
 use crate::support::scripts::Shell;
-use crate::support::skip_if_quick;
 
 const SEGMENT: &str = "data/member/wal/0000000000000000-0000000000000000.wal";
 
@@ -131,10 +130,8 @@ fn a_log_of_etcd_that_ends_on_a_sector_boundary_is_not_called_whole() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_log_that_a_zeroed_sector_may_have_changed_is_installed_only_with_consent() {
-    if skip_if_quick() {
-        return;
-    }
     let node = Node::of("consul");
     let change_newest_meta_page = || {
         node.case.edit(node.log, |bytes| {

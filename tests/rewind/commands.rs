@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::rewind::single_nodes::commands;
 use crate::support::case::Case;
-use crate::support::{inspect_entries, raftlog_in, skip_if_quick};
+use crate::support::{inspect_entries, raftlog_in};
 
 fn files(path: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     match std::fs::read_dir(path) {
@@ -35,10 +35,8 @@ impl Case {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_copy_ends_before_the_entry_and_has_no_later_snapshot() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("consul-key-and-snapshot");
     let (source, whole) = (files(&case.dir.join("consul")), case.log("consul"));
     let result = &case.json("rewind consul --before 238 --out copy")["result"];
@@ -54,10 +52,8 @@ fn the_copy_ends_before_the_entry_and_has_no_later_snapshot() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_rewound_dkron_has_the_jobs_of_that_moment_at_every_index() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("dkron-jobs");
     for index in [88, 112, 113, 141, 142, 144] {
         case.says(
@@ -101,10 +97,8 @@ fn one_of_three_voters_is_alone_afterwards() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_base_supplies_the_state_and_the_entries_that_the_node_has_dropped() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("consul-key-and-snapshot");
     case.says("rewind consul --before 243 --out earlier", 0, &[]);
     case.says("rewind consul --before 245 --out trimmed", 3, &[]);
@@ -127,10 +121,8 @@ fn a_base_supplies_the_state_and_the_entries_that_the_node_has_dropped() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_skip_changes_one_entry_and_must_be_done_everywhere() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("nomad-entry-panics");
     case.says("rewind nomad --skip 16 --out new", 0, &["JobRegister", "every stopped node"]);
     let (old, new) = (case.log("nomad"), case.log("new"));
@@ -157,10 +149,8 @@ fn a_skip_changes_one_entry_and_must_be_done_everywhere() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_node_whose_snapshot_may_hold_a_skipped_command_is_named() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("etcd-10b-one-value-differs-3.6");
     case.says("backup n3 old.tar.gz", 0, &[]);
     case.says("rewind n3 --skip 90 --base old.tar.gz --out skipped", 0, &[]);
@@ -168,10 +158,8 @@ fn a_node_whose_snapshot_may_hold_a_skipped_command_is_named() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn members_get_new_addresses_and_ids() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("vault-moved");
     case.says("recover vault --address v9=10.0.0.1:8201 --write", 0, &[]);
     let peers = |case: &Case, path| {
@@ -211,10 +199,8 @@ fn export_saves_what_it_can_and_names_rewind_for_other_servers() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn searches_and_comparisons_see_the_state() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("dkron-jobs");
     case.says(
         "inspect deleted-job --entries --key ajob-004",
@@ -293,10 +279,8 @@ fn entries_name_their_requests_but_no_secret() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_search_finds_in_a_fastlog_what_it_finds_in_the_source() {
-    if skip_if_quick() {
-        return;
-    }
     let dir = tempfile::tempdir().unwrap();
     let source = crate::support::fixtures().join("dkron/raft.redb");
     let target = crate::support::migrate(&source, dir.path().join("log"), "fastlog", &[]);

@@ -6,13 +6,10 @@ use raftlog::store::servers::undo::Skipped;
 use serde_json::{Value, json};
 
 use crate::support::case::Case;
-use crate::support::skip_if_quick;
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_skip_without_proof_names_the_entry_in_the_way_and_a_cut_that_works() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("skips");
     for (node, index, in_the_way) in [
         ("c-replace", 8, 9),

@@ -4,7 +4,6 @@ use serde_json::{Value, json};
 
 use crate::rewind::single_nodes::commands;
 use crate::support::case::Case;
-use crate::support::skip_if_quick;
 
 impl Case {
     fn indexes(&self, command: &str) -> Vec<u64> {
@@ -200,10 +199,8 @@ fn keys_of_the_v2_api_are_never_dropped_in_silence() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_list_that_is_left_out_when_empty_is_not_required_by_the_schema() {
-    if skip_if_quick() {
-        return;
-    }
     for (fixture, command, rest) in [
         ("etcd-v2", "rewind", "n1 --before 68 --base base.snap --dry-run"),
         ("etcd-store-ahead", "recover", "n1"),
@@ -268,10 +265,8 @@ fn the_step_that_lists_what_is_left_out_works() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn recover_takes_only_addresses_that_can_be_dialled() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("dkron-jobs");
     let all = "recover busy-cluster/n1 busy-cluster/n2 busy-cluster/n3";
     for wrong in
@@ -293,10 +288,8 @@ fn recover_takes_only_addresses_that_can_be_dialled() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_beginning_of_a_deletion_is_pointed_out() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("kubernetes-namespace");
     let cuts =
         [114, 115, 140, 157, 158].map(|cut| case.better_cut(&format!("member1 --before {cut}")));
@@ -320,10 +313,8 @@ fn the_beginning_of_a_deletion_is_pointed_out() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_only_member_is_told_its_ways_out() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("etcd-history");
     case.refuses("member1 --before 527", "at revision 518");
     case.refuses("member1 --before 522", "at revision 517");
@@ -341,10 +332,8 @@ fn an_only_member_is_told_its_ways_out() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_skip_that_leaves_a_key_with_its_session_or_lease_is_refused() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("consul-sessions");
     case.refuses("n1 --skip 67", "entry 68, entry 69");
     case.refuses("n1 --skip 63", "entry 64");
@@ -364,10 +353,8 @@ fn run_step(case: &Case, report: &Value, word: &str, mock: &str) -> (i32, String
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_steps_of_etcd_fail_with_the_cluster_and_name_leased_keys() {
-    if skip_if_quick() {
-        return;
-    }
     let run = |case: &Case, report: &Value, (variable, value): (&str, &str), answer| {
         let step = commands(report).into_iter().find(|it| it.contains(variable)).unwrap();
         run_with_etcd(case, &format!("{variable}={value}; {step}"), answer)

@@ -6,7 +6,6 @@ use std::process::{Command, Output};
 use serde_json::{Value, json};
 
 use crate::support::case::Case;
-use crate::support::skip_if_quick;
 
 pub(crate) fn commands(report: &Value) -> Vec<&str> {
     report["next"].as_array().unwrap().iter().filter_map(|it| it["command"].as_str()).collect()
@@ -47,10 +46,8 @@ fn an_older_backup_fills_a_hole() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn without_a_backup_all_before_the_hole_is_kept_and_so_is_the_gossip_key() {
-    if skip_if_quick() {
-        return;
-    }
     const KEYS: &str = r#"["AAAAAAAAAAAAAAAAAAAAAA=="]"#;
     let case = Case::of("only-voters");
     for node in ["nomad", "nomad-bare"] {
@@ -63,10 +60,8 @@ fn without_a_backup_all_before_the_hole_is_kept_and_so_is_the_gossip_key() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_lost_store_beside_a_damaged_log_is_rebuilt() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("only-voters");
     case.says("repair etcd --out text -v", 4, &["leaves out the entries after 10"]);
     let report = case.json("repair etcd --out new");
@@ -76,10 +71,8 @@ fn a_lost_store_beside_a_damaged_log_is_rebuilt() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_damaged_or_missing_state_file_is_rebuilt() {
-    if skip_if_quick() {
-        return;
-    }
     let [damaged, missing] = ["vault-mount"; 2].map(Case::of);
     damaged.zero("n1/vault.db", 0, 8192);
     missing.remove("n1/vault.db");
@@ -148,10 +141,8 @@ fn edit_at(case: &Case, file: &str, key: &[u8], change: impl Fn(&mut [u8])) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_repaired_log_gets_the_term_of_its_entries() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("vault-mount");
     case.zero("n1/raft/raft.db", 0, 8192);
     let result = repair_and_swap(&case, "n1");
@@ -164,10 +155,8 @@ fn a_repaired_log_gets_the_term_of_its_entries() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_missing_or_low_term_forbids_a_start_until_it_is_raised() {
-    if skip_if_quick() {
-        return;
-    }
     let [missing, low] = ["vault-mount"; 2].map(Case::of);
     // The name of the bucket is followed by its header, and by a page that counts its keys.
     edit_at(&missing, "n1/raft/raft.db", b"conf\0\0\0\0", |bucket| bucket[4 + 16 + 10] = 0);
@@ -202,10 +191,8 @@ fn a_start_on_the_snapshot_alone_gets_an_empty_log() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_own_store_bridges_a_hole() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("etcd-only-member-intact-tail");
     let report = case.json("repair n1 --out new");
     assert_eq!(case.rebuild("n1", commands(&report)[0], ""), 650);

@@ -7,7 +7,6 @@ use std::os::unix::fs::MetadataExt;
 use serde_json::{Value, json};
 
 use crate::support::case::Case;
-use crate::support::skip_if_quick;
 
 pub(crate) struct Node {
     pub case: Case,
@@ -95,10 +94,8 @@ impl Node {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_broken_request_is_taken_from_a_backup_or_covered_by_a_saved_snapshot() {
-    if skip_if_quick() {
-        return;
-    }
     for server in ["consul", "nomad"] {
         let node = Node::of(server);
         node.break_request("b003");
@@ -174,10 +171,8 @@ fn the_broken_entry_itself_can_be_skipped() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn vault_does_not_replay_a_broken_request_that_its_state_file_covered() {
-    if skip_if_quick() {
-        return;
-    }
     let node = Node::of("vault");
     let [early, late] = ["/b003", "/c002"].map(|key| {
         let (index, at) = node.find(key.as_bytes());
@@ -216,10 +211,8 @@ fn the_copy_of_a_backup_gets_the_recorded_owner() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_repair_in_place_takes_the_entry_from_its_base_and_loses_nothing() {
-    if skip_if_quick() {
-        return;
-    }
     let damage: [(&[u8], usize); 4] =
         [(b"\xa4b003", 0), (b"DirEnt", 0), (b"\xa4Data", 5), (b"\xa5Index", 6)];
     for (text, offset) in damage {

@@ -67,7 +67,7 @@ impl Cluster {
 
 /// Whether the playbook tests can run. If not, prints the reason on stderr.
 fn can_run_playbooks() -> bool {
-    if support::skip_if_quick() {
+    if support::skip_part_if_quick() {
         return false;
     }
     let has_ansible = Command::new("ansible-playbook").arg("--version").output().is_ok();
@@ -81,6 +81,7 @@ fn can_run_playbooks() -> bool {
 const START: &str = "touch \"$DATA/up\"";
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_playbook_converts_the_logs_of_three_hosts_and_rolls_back() {
     if !can_run_playbooks() {
         return;
@@ -109,11 +110,8 @@ fn a_playbook_converts_the_logs_of_three_hosts_and_rolls_back() {
 }
 
 #[test]
+#[cfg_attr(below_deep, ignore = "needs RAFTLOG_TESTS=deep")]
 fn a_playbook_stops_all_hosts_if_one_created_an_empty_log() {
-    if level() < Level::Deep {
-        skipped_tests::skip("needs RAFTLOG_TESTS=deep");
-        return;
-    }
     if !can_run_playbooks() {
         return;
     }

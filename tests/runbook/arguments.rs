@@ -4,7 +4,7 @@
 use std::fs;
 
 use super::{Cluster, Create, NODES};
-use crate::support::{self, raftlog, result_of, run_json, skip_if_quick, succeed, text};
+use crate::support::{self, raftlog, result_of, run_json, succeed, text};
 
 type Variables<'v> = &'v [(&'v str, &'v str)];
 
@@ -29,10 +29,8 @@ fn refused(
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn wrong_arguments_stop_no_server() {
-    if skip_if_quick() {
-        return;
-    }
     let cluster = Cluster::redb();
     let refused = |steps: &[&str], variables: Variables<'_>, code| {
         refused(&cluster, "redb-to-fastlog", steps, variables, code)
@@ -67,10 +65,8 @@ fn wrong_arguments_stop_no_server() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_log_is_not_put_where_its_server_does_not_look() {
-    if skip_if_quick() {
-        return;
-    }
     let cluster = Cluster::consul();
     refused(&cluster, "redb-to-fastlog", &["freeze"], &[], 10);
     let err = refused(&cluster, "consul-wal", &[], &[("NEW_LOG", "raft/wall")], 2);
@@ -101,10 +97,8 @@ fn a_script_answers_help_without_any_setting() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_backup_step_names_its_archives() {
-    if skip_if_quick() {
-        return;
-    }
     let cluster = Cluster::redb();
     let (_, err) = cluster.succeed("redb-to-fastlog", &["backup", "backup"]);
     let backups = cluster.temp.path().join("backups");
@@ -127,10 +121,8 @@ fn a_new_directory_for_backups_is_synced() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn switch_refuses_a_log_that_changed_since_it_was_converted() {
-    if skip_if_quick() {
-        return;
-    }
     let cluster = Cluster::dkron();
     let before = cluster.files();
     cluster.succeed("dkron-fastlog", &["convert"]);
@@ -147,10 +139,8 @@ fn switch_refuses_a_log_that_changed_since_it_was_converted() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_old_log_of_a_switch_is_no_warning() {
-    if skip_if_quick() {
-        return;
-    }
     let procedures: [(Create, &str); 3] = [
         (Cluster::redb, "redb-to-fastlog"),
         (Cluster::consul, "consul-wal"),

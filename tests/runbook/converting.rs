@@ -11,10 +11,8 @@ use crate::support::codes::GHOST;
 use crate::support::{ci_or_deep, expect_exit, succeed, text};
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn three_nodes_are_converted_and_a_second_run_changes_nothing() {
-    if support::skip_if_quick() {
-        return;
-    }
     let cluster = Cluster::dkron();
     let (_, err) = cluster.succeed("dkron-fastlog", &[]);
     assert!(err.ends_with(&format!("done: {}\n", STEPS.join(" "))), "{err}");
@@ -51,10 +49,8 @@ fn device(path: &Path) -> u64 {
 /// The `clean` step moves the old logs to `BACKUPS`. If that is on another disk, a plain `mv` would
 /// copy the file and delete the original without a sync.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_old_log_is_synced_on_another_disk_before_it_is_removed() {
-    if support::skip_if_quick() {
-        return;
-    }
     let cluster = Cluster::dkron();
     let temp = cluster.temp.path();
     let disk = match tempfile::tempdir_in("/dev/shm") {
@@ -80,10 +76,8 @@ fn an_old_log_is_synced_on_another_disk_before_it_is_removed() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_round_trip_loses_only_append_times() {
-    if support::skip_if_quick() {
-        return;
-    }
     let cluster = Cluster::dkron();
     cluster.succeed("dkron-fastlog", &[]);
     cluster.append_to_fastlogs(475);
@@ -101,10 +95,8 @@ fn a_round_trip_loses_only_append_times() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_rollback_after_every_step_restores_the_old_logs() {
-    if support::skip_if_quick() {
-        return;
-    }
     let cluster = Cluster::dkron();
     for count in (1..=STEPS.len()).step_by(ci_or_deep(3, 1)) {
         cluster.succeed("dkron-fastlog", &STEPS[..count]);
@@ -117,10 +109,8 @@ fn a_rollback_after_every_step_restores_the_old_logs() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_rollback_keeps_what_was_written_to_the_new_logs() {
-    if support::skip_if_quick() {
-        return;
-    }
     let cluster = Cluster::dkron();
     cluster.succeed("dkron-fastlog", &["convert", "switch"]);
     cluster.append_to_fastlogs(475);
@@ -132,10 +122,8 @@ fn a_rollback_keeps_what_was_written_to_the_new_logs() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_rollback_converts_back_if_the_old_log_was_damaged_since() {
-    if support::skip_if_quick() {
-        return;
-    }
     let cluster = Cluster::dkron();
     cluster.succeed("dkron-fastlog", &["convert", "switch"]);
     let mut old = fs::read(cluster.kept("n1")).expect("old log");
@@ -146,10 +134,8 @@ fn a_rollback_converts_back_if_the_old_log_was_damaged_since() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn resurrected_entries_that_would_stop_a_server_are_dropped_when_converting_back() {
-    if support::skip_if_quick() {
-        return;
-    }
     let cluster = Cluster::dkron();
     cluster.succeed("dkron-fastlog", &[]);
     cluster.replace_fastlog_tails(470, 474);
@@ -178,10 +164,8 @@ fn resurrected_entries_that_would_stop_a_server_are_dropped_when_converting_back
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_log_with_a_hole_that_a_snapshot_covers_is_converted() {
-    if support::skip_if_quick() {
-        return;
-    }
     // Entries 1 to 20 and 24 to 30, as raft-fastlog writes them (see
     // [`Cluster::append_to_fastlogs`]). The snapshot ends at 23.
     let mut log = Vec::new();
@@ -213,10 +197,8 @@ fn a_log_with_a_hole_that_a_snapshot_covers_is_converted() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn redb_logs_are_converted_and_rolled_back() {
-    if support::skip_if_quick() {
-        return;
-    }
     let cluster = Cluster::redb();
     cluster.succeed("redb-to-fastlog", &[]);
     cluster.assert_logs("fastlog", 474);

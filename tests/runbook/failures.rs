@@ -57,28 +57,22 @@ fn assert_recovers_from_failures(
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_script_recovers_if_a_command_fails() {
-    if support::skip_if_quick() {
-        return;
-    }
     // Command 21 converts the log of n1, and command 28 switches n2.
     assert_recovers_from_failures(Cluster::dkron, "dkron-fastlog", "raft-fastlog", 21, 7);
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_conversion_from_a_file_to_a_directory_recovers_from_failures() {
-    if support::skip_if_quick() {
-        return;
-    }
     // Command 21 converts the log of n1, and command 28 switches n2.
     assert_recovers_from_failures(Cluster::redb, "redb-to-fastlog", "fastlog", 21, 7);
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_conversion_to_raft_wal_recovers_from_failures() {
-    if support::skip_if_quick() {
-        return;
-    }
     for (create, server) in ON_RAFT_WAL.into_iter().skip(ci_or_deep(2, 0)) {
         // Command 21 converts the log of n1, and command 29 switches n3.
         assert_recovers_from_failures(create, &format!("{server}-wal"), "raft-wal", 21, 8);
@@ -87,10 +81,8 @@ fn a_conversion_to_raft_wal_recovers_from_failures() {
 
 /// Kills raftlog at each rename of the switch and of the rollback.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_script_recovers_if_raftlog_is_killed_during_a_change() {
-    if support::skip_if_quick() {
-        return;
-    }
     let procedures: [(Create, &str, &str); 3] = [
         (Cluster::consul, "consul-wal", "raft-wal"),
         (Cluster::redb, "redb-to-fastlog", "fastlog"),
@@ -123,10 +115,8 @@ fn a_script_recovers_if_raftlog_is_killed_during_a_change() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_failed_rollback_can_be_repeated() {
-    if support::skip_if_quick() {
-        return;
-    }
     // A failure of any of these commands aborts the rollback.
     for at in [1, 5, 7, 10, 9, 12, 11, 15].into_iter().step_by(ci_or_deep(3, 1)) {
         let cluster = Cluster::dkron();
@@ -140,10 +130,8 @@ fn a_failed_rollback_can_be_repeated() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_script_ends_if_a_server_does_not_stop_or_start_or_is_not_healthy() {
-    if support::skip_if_quick() {
-        return;
-    }
     for (variable, command, step) in [
         ("STOP", "test \"$NODE\" != n2", "freeze"),
         ("START", "touch \"$DATA/up\" && test \"$NODE\" != n2", "start"),
@@ -159,10 +147,8 @@ fn the_script_ends_if_a_server_does_not_stop_or_start_or_is_not_healthy() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_on_failure_variable_can_make_the_script_roll_back_after_a_failure() {
-    if support::skip_if_quick() {
-        return;
-    }
     let cluster = Cluster::dkron();
     let variables = [("START", "test \"$NODE\" != n3"), ("START_OLD", "touch \"$DATA/up\"")];
     let variables = [&variables[..], &[("ON_FAILURE", "rollback")]].concat();
@@ -173,10 +159,8 @@ fn the_on_failure_variable_can_make_the_script_roll_back_after_a_failure() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_interrupted_script_reports_running_servers_and_how_to_resume() {
-    if support::skip_if_quick() {
-        return;
-    }
     let cluster = Cluster::dkron();
     // The server of n3 has its log open.
     let log = fs::File::options().read(true).write(true).open(cluster.log("n3")).expect("log");
@@ -213,10 +197,8 @@ fn an_interrupted_script_reports_running_servers_and_how_to_resume() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_hanging_start_command_is_killed_and_reported() {
-    if support::skip_if_quick() {
-        return;
-    }
     let cluster = Cluster::dkron();
     let (code, _, err) = cluster.run("dkron-fastlog", &[], &[("START", "exec tail -f /dev/null")]);
     assert_eq!(code, 1, "{err}");

@@ -7,7 +7,6 @@ use std::process::Command;
 
 use super::{Cluster, Create, NODES};
 use crate::support::lock::ServerLock;
-use crate::support::skip_if_quick;
 
 #[test]
 fn without_an_api_a_server_is_healthy_if_it_locks_its_log() {
@@ -30,10 +29,8 @@ fn without_an_api_a_server_is_healthy_if_it_locks_its_log() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_server_that_has_its_log_open_is_noticed_even_if_it_holds_no_lock() {
-    if skip_if_quick() {
-        return;
-    }
     let cluster = Cluster::dkron();
     cluster.succeed("dkron-fastlog", &["convert", "switch"]);
     let servers = NODES.map(|node| {
@@ -75,10 +72,8 @@ fn start_fake_api(answer: &'static str) -> String {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_server_is_healthy_if_its_api_names_a_leader_and_it_has_applied_its_log() {
-    if skip_if_quick() {
-        return;
-    }
     let nomad = |leader: &str, applied: u64| {
         format!(
             r#"{{"stats":{{"nomad":{{"leader_addr":"{leader}"}},"raft":{{"applied_index":"{applied}"}}}}}}"#
@@ -114,10 +109,8 @@ fn a_server_is_healthy_if_its_api_names_a_leader_and_it_has_applied_its_log() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_script_says_what_to_do_if_dkron_lists_no_jobs() {
-    if skip_if_quick() {
-        return;
-    }
     let cluster = Cluster::dkron();
     let address = start_fake_api("[]");
     let run = |step: &str, address: &str, health: &str| {
@@ -143,10 +136,8 @@ fn the_script_says_what_to_do_if_dkron_lists_no_jobs() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn plan_checks_settings_and_running_servers() {
-    if skip_if_quick() {
-        return;
-    }
     let cluster = Cluster::dkron();
     let plan = |variables: &[(&str, &str)]| cluster.run("dkron-fastlog", &["plan"], variables);
     let (code, _, err) = plan(&[("START_OLD", "true")]);

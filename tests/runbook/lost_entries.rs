@@ -13,10 +13,8 @@ use crate::support::{ci_or_deep, expect_exit, migrate, migrate_with_warnings, re
 
 /// An old log is protected even if one of its groups has no commands, but only no-ops.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn switch_refuses_an_empty_log_even_if_the_old_one_has_no_commands() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     let path = |name: &str| temp.path().join(name);
     let noop =
@@ -53,10 +51,8 @@ fn switch_refuses_an_empty_log_even_if_the_old_one_has_no_commands() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_rollback_does_not_replace_a_log_with_one_that_lost_its_entries() {
-    if support::skip_if_quick() {
-        return;
-    }
     let cluster = Cluster::nomad();
     cluster.succeed("nomad-wal", &[]);
     let wal = cluster.data("n2").join(cluster.log_dir).join("wal");
@@ -80,10 +76,8 @@ fn a_rollback_does_not_replace_a_log_with_one_that_lost_its_entries() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_rollback_does_not_replace_a_log_with_a_shorter_one() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     let write_log = |name: &str, last: u64, term: u64| {
         let path = temp.path().join(name);
@@ -122,10 +116,8 @@ fn create_second_log(cluster: &Cluster, node: &str, empty: &std::path::Path) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_empty_log_created_by_a_misconfigured_server_is_noticed_and_never_used() {
-    if support::skip_if_quick() {
-        return;
-    }
     let servers = ON_RAFT_WAL.into_iter().zip(SETTINGS);
     for ((create, server), (_, line)) in servers.skip(ci_or_deep(2, 0)) {
         let name = format!("{server}-wal");
@@ -173,10 +165,8 @@ fn an_empty_log_created_by_a_misconfigured_server_is_noticed_and_never_used() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_rollback_to_raft_wal_notices_an_empty_log() {
-    if support::skip_if_quick() {
-        return;
-    }
     let cluster = Cluster::nomad();
     let last = cluster.log_ends()[0].1;
     cluster.succeed("nomad-wal", &[]);
@@ -194,10 +184,8 @@ fn a_rollback_to_raft_wal_notices_an_empty_log() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_rollback_keeps_the_log_with_all_commands_or_asks_which_log_to_keep() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     let write_log = |name: &str, entries: &[(u64, u64)]| {
         let path = temp.path().join(name);
@@ -250,10 +238,8 @@ fn cluster_that_restarted_empty() -> Cluster {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn writes_to_new_empty_logs_are_only_discarded_if_keep_is_set() {
-    if support::skip_if_quick() {
-        return;
-    }
     let cluster = cluster_that_restarted_empty();
     let before = cluster.files();
     let run = |cluster: &Cluster, steps: &[&str], keep: &str| {
@@ -297,10 +283,8 @@ fn writes_to_new_empty_logs_are_only_discarded_if_keep_is_set() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_empty_log_is_not_mistaken_for_the_log_before_the_conversion() {
-    if support::skip_if_quick() {
-        return;
-    }
     let cluster = Cluster::nomad();
     cluster.succeed("nomad-wal", &[]);
     let wal = cluster.data("n1").join(cluster.log_dir).join("wal");

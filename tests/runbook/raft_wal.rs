@@ -11,10 +11,8 @@ use crate::support::lock::ServerLock;
 use crate::support::{ci_or_deep, migrate, raftlog, result_of, succeed, text};
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn logs_are_converted_to_raft_wal_and_rolled_back() {
-    if support::skip_if_quick() {
-        return;
-    }
     for (create, server) in ON_RAFT_WAL.into_iter().skip(ci_or_deep(2, 0)) {
         let name = format!("{server}-wal");
         let cluster = create();
@@ -49,10 +47,8 @@ fn logs_are_converted_to_raft_wal_and_rolled_back() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn logs_are_converted_from_raft_wal_with_append_times_that_the_server_can_read() {
-    if support::skip_if_quick() {
-        return;
-    }
     let servers: [(Create, &str, &str); 3] = [
         (Cluster::consul, "consul", "raft"),
         (Cluster::nomad, "nomad", "server/raft"),
@@ -85,10 +81,8 @@ fn logs_are_converted_from_raft_wal_with_append_times_that_the_server_can_read()
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_compacted_vault_log_is_converted_and_rolled_back() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     let path = temp.path().join("raft.db");
     // The first 39 entries exist only in Vault's database, which has applied entry 64.
@@ -104,10 +98,8 @@ fn a_compacted_vault_log_is_converted_and_rolled_back() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_hole_that_a_snapshot_covers_does_not_stop_a_conversion_to_raft_wal() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     let path = temp.path().join("raft.db");
     let entries = (1..=20u64).chain(24..=30).map(|index| (index, 2));
@@ -135,10 +127,8 @@ fn a_hole_that_a_snapshot_covers_does_not_stop_a_conversion_to_raft_wal() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn switch_resumes_if_it_was_interrupted_between_its_two_renames() {
-    if support::skip_if_quick() {
-        return;
-    }
     // Leaves n2 as the script of release 0.3.0 did after its first rename, then runs the remaining steps.
     let interrupt = |cluster: &Cluster, name: &str, [log, kept]: [&str; 2]| {
         cluster.succeed(name, &["convert"]);
@@ -165,10 +155,8 @@ fn switch_resumes_if_it_was_interrupted_between_its_two_renames() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn switch_asks_which_log_to_keep_if_a_server_was_started_between_its_two_renames() {
-    if support::skip_if_quick() {
-        return;
-    }
     let remaining = ["switch", "start", "health"];
     for (steps, keep) in [
         (&remaining[..], "raft.db.boltdb"),
@@ -221,10 +209,8 @@ fn switch_asks_which_log_to_keep_if_a_server_was_started_between_its_two_renames
 /// The `switch` of release 0.3.0 renames the old log and then the new one. A server started in between may exit before
 /// it writes to the log that it created.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_empty_file_or_directory_created_between_the_two_renames_is_moved_away() {
-    if support::skip_if_quick() {
-        return;
-    }
     let to_fastlog = (Cluster::redb as Create, "redb-to-fastlog", "raft.db.redb", "fastlog");
     let to_wal = (Cluster::consul as Create, "consul-wal", "raft.db.boltdb", "raft-wal");
     for ((create, name, kept, format), steps) in [
@@ -269,10 +255,8 @@ fn openbao_logs_are_not_converted_to_raft_wal() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn plan_says_that_openbao_cannot_open_its_raft_wal() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("directory");
     unpack("openbao-raft", temp.path());
     let log = fs::read(temp.path().join("openbao-raft/raft/raft.db")).expect("log");

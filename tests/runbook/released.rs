@@ -13,10 +13,8 @@ const PROCEDURES: [(Create, &str, &str); 3] = [
 ];
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_released_runbook_runs_through_and_back() {
-    if support::skip_if_quick() {
-        return;
-    }
     for (create, name, format) in PROCEDURES.into_iter().take(ci_or_deep(1, 3)) {
         let cluster = create();
         cluster.succeed_as_released(name, &[]);
@@ -27,10 +25,8 @@ fn a_released_runbook_runs_through_and_back() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn nodes_that_a_released_runbook_has_switched_are_rolled_back_and_cleaned() {
-    if support::skip_if_quick() {
-        return;
-    }
     for (create, name, format) in PROCEDURES {
         let cluster = create();
         for steps in [&["convert"][..], &["convert", "switch"]] {

@@ -8,10 +8,8 @@ use super::{Cluster, SETTINGS};
 use crate::support::{raftlog, result_of};
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn scripts_are_plain_sh_and_the_markdown_page_has_the_same_code() {
-    if crate::support::skip_if_quick() {
-        return;
-    }
     let has_shellcheck = Command::new("shellcheck").arg("--version").output().is_ok();
     if !has_shellcheck {
         eprintln!("shellcheck is not installed, so the scripts are not linted");

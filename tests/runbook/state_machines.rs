@@ -157,10 +157,8 @@ fn new_log_in<'v>(variables: Variables<'v>, default: &'v str) -> &'v str {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_runbook_runs_through_and_rolls_back_with_what_was_written() {
-    if support::skip_if_quick() {
-        return;
-    }
     let settings: [Variables<'_>; 5] = [
         &[LOG, NEW_LOG, STATE],
         &[LOG],
@@ -183,10 +181,8 @@ fn the_runbook_runs_through_and_rolls_back_with_what_was_written() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_runbook_puts_the_fastlog_where_migrate_does_and_rolls_back_both_places() {
-    if support::skip_if_quick() {
-        return;
-    }
     let nodes = Nodes::new(&[LOG]);
     let data = |node| nodes.cluster.data(node);
     // Runbooks up to release 0.4.0 put the FastLog at the path of the log.
@@ -204,10 +200,8 @@ fn the_runbook_puts_the_fastlog_where_migrate_does_and_rolls_back_both_places() 
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn nodes_that_an_earlier_runbook_converted_are_rolled_back_by_the_runbook_and_by_the_script() {
-    if support::skip_if_quick() {
-        return;
-    }
     for variables in [&[LOG][..], &[LOG, STATE]] {
         for (is_0_3_0, by_runbook) in [(true, true), (true, false), (false, true), (false, false)] {
             let nodes = Nodes::new(variables);
@@ -241,10 +235,8 @@ fn a_conversion_that_was_never_installed_does_not_replace_the_log() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_missing_setting_stops_the_runbook_before_it_changes_anything() {
-    if support::skip_if_quick() {
-        return;
-    }
     let all = &[LOG, NEW_LOG, STATE];
     let nodes = Nodes::new(all);
     let before = nodes.cluster.files();
@@ -268,10 +260,8 @@ fn a_missing_setting_stops_the_runbook_before_it_changes_anything() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_runbook_rolls_back_nodes_that_it_did_not_switch() {
-    if support::skip_if_quick() {
-        return;
-    }
     let schema = ("SCHEMA", "zlayer");
     for variables in [&[LOG, NEW_LOG, schema][..], &[LOG, NEW_LOG, schema, STATE]] {
         let nodes = Nodes::new(variables);
@@ -313,27 +303,21 @@ fn fail_in(step: &str, earlier: &[&str], variables: Variables<'_>) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_runbook_rolls_back_after_a_failure_in_switch() {
-    if support::skip_if_quick() {
-        return;
-    }
     fail_in("switch", &["convert"], &[LOG]);
     fail_in("switch", &["convert"], &[LOG, NEW_LOG, STATE]);
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_failed_rollback_can_be_run_again() {
-    if support::skip_if_quick() {
-        return;
-    }
     fail_in("back", &["convert", "switch"], &[LOG, NEW_LOG, STATE]);
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_scripts_of_the_page_run_through_and_back() {
-    if support::skip_if_quick() {
-        return;
-    }
     for variables in [&[LOG][..], &[LOG, NEW_LOG], &[LOG, STATE]] {
         let nodes = Nodes::new(variables);
         let refuses_without_state = |number| {
@@ -358,10 +342,8 @@ fn the_scripts_of_the_page_run_through_and_back() {
 
 /// Installed copies of the scripts and of the runbook keep working, and the new ones take over from them.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_scripts_of_release_0_3_0_run_through_and_back() {
-    if support::skip_if_quick() {
-        return;
-    }
     for (is_released_forth, is_released_back) in [(true, true), (true, false), (false, true)] {
         for variables in [&[LOG, NEW_LOG, STATE][..], &[LOG]].into_iter().take(ci_or_deep(1, 2)) {
             for is_runbook in [false, true] {
@@ -422,10 +404,8 @@ fn the_scripts_of_the_page_check_their_settings_before_they_stop_the_program() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_scripts_of_the_page_go_on_after_warnings_and_reach_a_log_on_another_disk() {
-    if support::skip_if_quick() {
-        return;
-    }
     for variables in [[LOG, NEW_LOG], [LOG, ("NEW_LOG", "../other-disk.fastlog")]] {
         let nodes = Nodes::new(&variables);
         let data = nodes.cluster.data("n1");
@@ -445,10 +425,8 @@ fn the_scripts_of_the_page_go_on_after_warnings_and_reach_a_log_on_another_disk(
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_page_takes_back_a_node_that_imported_its_log_or_never_had_one() {
-    if support::skip_if_quick() {
-        return;
-    }
     for prepare in [Nodes::import, Nodes::join_on_fastlog] {
         for variables in [&[LOG, NEW_LOG, ("SCHEMA", "zlayer")][..], &[LOG, NEW_LOG, STATE]] {
             let nodes = Nodes::new(variables);

@@ -12,7 +12,7 @@ use std::sync::OnceLock;
 
 use serde_json::Value;
 
-use super::{result_of, skip_if_quick, text};
+use super::{result_of, skip_part_if_quick, text};
 
 /// A Go program, which is built when the first test asks for it.
 struct Program {
@@ -55,7 +55,7 @@ impl Program {
     }
 
     fn path(&self) -> Option<&Path> {
-        if skip_if_quick() {
+        if skip_part_if_quick() {
             return None;
         }
         let built = self.built.get_or_init(|| build(self.source, self.tag));

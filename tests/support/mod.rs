@@ -66,9 +66,13 @@ pub enum Level {
     Deep,
 }
 
-/// The level selected by `RAFTLOG_TESTS`: `quick` (the default), `ci` or `deep`.
+/// The level selected by `RAFTLOG_TESTS`: `quick` (the default), `ci` or `deep`. Asking Cargo for the
+/// ignored tests selects at least `ci`.
 pub fn level() -> Level {
+    let runs_ignored =
+        std::env::args().any(|flag| flag == "--ignored" || flag == "--include-ignored");
     match std::env::var("RAFTLOG_TESTS").as_deref() {
+        Err(_) | Ok("quick") if runs_ignored => Level::Ci,
         Err(_) | Ok("quick") => Level::Quick,
         Ok("ci") => Level::Ci,
         Ok("deep") => Level::Deep,
@@ -76,11 +80,11 @@ pub fn level() -> Level {
     }
 }
 
-/// Whether to skip a slow test, because the level is `quick`. If so, records that for the count.
-pub fn skip_if_quick() -> bool {
+/// Whether to skip a part of a test, because the level is `quick`. If so, records that for the count.
+pub fn skip_part_if_quick() -> bool {
     let skip = level() == Level::Quick;
     if skip {
-        skipped_tests::skip("needs RAFTLOG_TESTS=ci or deep");
+        skipped_tests::skip("a part needs RAFTLOG_TESTS=ci");
     }
     skip
 }

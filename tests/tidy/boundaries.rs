@@ -205,10 +205,8 @@ fn packages(package: &str, more: &[&str]) -> BTreeSet<String> {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_adapter_brings_at_most_35_packages_and_only_two_formats() {
-    if crate::support::skip_if_quick() {
-        return;
-    }
     for (adapter, library) in [("raftlog-openraft", "openraft"), ("raftlog-raft-rs", "raft")] {
         let all = packages(adapter, &[]);
         let own =
@@ -227,10 +225,8 @@ fn an_adapter_brings_at_most_35_packages_and_only_two_formats() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn only_the_lean_features_leave_out_redb() {
-    if crate::support::skip_if_quick() {
-        return;
-    }
     for (adapter, features, expected) in [
         ("raftlog-openraft", "lean-v0_9,lean-v0_10", 0),
         ("raftlog-openraft", "v0_9", 2),

@@ -3,7 +3,7 @@
 use std::fs;
 
 use crate::support::scripts::Shell;
-use crate::support::{self, rocksdb, skip_if_quick};
+use crate::support::{self, rocksdb};
 
 /// With `c`, a node of Nomad whose log begins after its snapshot.
 fn with_compacted_node() -> Shell {
@@ -33,10 +33,8 @@ fn another_link_is_not_followed_and_every_command_says_so() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_log_without_the_state_that_it_needs_is_not_sound() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = with_compacted_node();
     let jraft = rocksdb::unpack(rocksdb::JRAFT, shell.0.path());
     for fixture in ["openbao-raft", "1-shared-file"] {
@@ -86,10 +84,8 @@ fn a_quiet_backup_names_what_it_leaves_out() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_steps_for_several_snapshots_can_be_pasted() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = Shell::new();
     shell.run(
         0,

@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::{Value, json};
 
 use crate::support::case::Case;
-use crate::support::{problem_codes, skip_if_quick};
+use crate::support::problem_codes;
 
 const CONSUL: &str = "raft/raft.db";
 const NOMAD: &str = "server/raft/raft.db";
@@ -46,10 +46,8 @@ fn assert_found(case: &Case, entry: (&str, u64), changes: &[(&[u8], usize, u8, &
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_changed_request_of_consul_is_found() {
-    if skip_if_quick() {
-        return;
-    }
     assert_found(
         &Case::of("keyring-consul"),
         (CONSUL, 20),
@@ -86,10 +84,8 @@ fn a_changed_session_of_consul_is_found() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_changed_acl_of_consul_is_found() {
-    if skip_if_quick() {
-        return;
-    }
     // Later entries are large, and would slow each check down.
     let case = Case::of("consul-sessions");
     case.says("rewind n1 --before 8 --out short", 0, &[]);

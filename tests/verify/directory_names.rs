@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::{Value, json};
 
 use crate::support::case::Case;
-use crate::support::{findings, names_in, quick_or_ci, raftlog_in, skip_if_quick};
+use crate::support::{findings, names_in, quick_or_ci, raftlog_in};
 
 /// Each fixture, and the data directory in it.
 const NODES: [(&str, &str); 18] = [
@@ -72,10 +72,8 @@ fn assert_same_under_every_name(case: &Case, node: &str) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn renaming_a_data_directory_changes_no_answer() {
-    if skip_if_quick() {
-        return;
-    }
     // This test takes minutes and is one of the last, so the other processors would be idle.
     std::thread::scope(|scope| {
         for (fixture, node) in NODES {
@@ -85,10 +83,8 @@ fn renaming_a_data_directory_changes_no_answer() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn files_that_other_servers_have_do_not_make_the_name_count() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("vault-moved");
     fs::write(case.dir.join("vault/node-id"), "n1").unwrap();
     for folder in ["vault/snapshots", "vault/snap"] {

@@ -1,13 +1,10 @@
 //! Dkron, on directories that the real server was started on.
 
 use crate::support::case::Case;
-use crate::support::skip_if_quick;
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_answer_is_what_dkron_does() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("dkron-damage");
     let expected = [
         (

@@ -7,7 +7,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use serde_json::{Value, json};
 
 use crate::support::case::Case;
-use crate::support::{problem_codes, skip_if_quick};
+use crate::support::problem_codes;
 
 /// The node `name`, with room beside it for what a remedy moves away.
 fn beside(name: &str) -> Case {
@@ -137,10 +137,8 @@ fn an_unusable_snapshot_beyond_the_log_is_evidence_of_a_loss() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn what_a_repair_makes_whole_is_not_sent_to_a_backup() {
-    if skip_if_quick() {
-        return;
-    }
     for (node, verdict) in [
         ("rsync-wal", "no unknown repair nothing"),
         ("rsync-wal-empty", "no no repair nothing"),
@@ -156,10 +154,8 @@ fn what_a_repair_makes_whole_is_not_sent_to_a_backup() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_copy_with_a_hole_starts_on_its_state_file() {
-    if skip_if_quick() {
-        return;
-    }
     let case = beside("rsync-bolt");
     let remedy = case.start("rsync-bolt")["remedy"].take();
     assert_eq!(json!([remedy["name"], remedy["lost"][0]["first"]]), json!(["rebuild", 380]));
@@ -197,10 +193,8 @@ fn a_list_of_segments_needs_its_freelist_too() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_file_that_stops_the_server_is_moved_away() {
-    if skip_if_quick() {
-        return;
-    }
     const KEYS: &str = r#"["AAAAAAAAAAAAAAAAAAAAAB=="]"#;
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs();
     let seen = json!({"last_seen_unix": now}).to_string();
@@ -290,10 +284,8 @@ fn rqlite_knows_one_type_of_checksum() {
 const META: &str = "value-nomad/server/raft/snapshots/2-120-1798375089136/meta.json";
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_changed_meta_json_is_corrected() {
-    if skip_if_quick() {
-        return;
-    }
     let case = beside("value-nomad");
     let read = || fs::read_to_string(case.dir.join(META)).unwrap();
     let good = read();
@@ -332,10 +324,8 @@ fn meta_json_is_decoded_as_in_go() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn vault_needs_its_bucket_of_values_and_its_members() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("vault-writes");
     spoil(&case, "good/vault.db", b"data");
     error(&case, "good", "R109");
@@ -348,10 +338,8 @@ fn vault_needs_its_bucket_of_values_and_its_members() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn damage_to_applied_entries_stops_vault_only_if_it_takes_the_end_of_the_log() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("vault-writes");
     spoil(&case, "good/raft/raft.db", b"\xa5Index\x14");
     error(&case, "good", "R122");
@@ -373,10 +361,8 @@ fn damage_to_applied_entries_stops_vault_only_if_it_takes_the_end_of_the_log() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_only_member_without_its_id_is_never_elected() {
-    if skip_if_quick() {
-        return;
-    }
     for (name, file, without_file) in
         [("value-nomad", "server/node-id", "no"), ("vault-wal", "node-id", "unknown")]
     {
@@ -392,10 +378,8 @@ fn an_only_member_without_its_id_is_never_elected() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_vault_without_its_log_must_still_open_its_other_files() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("vault-writes");
     if case.dir.metadata().unwrap().uid() != 0 {
         return skipped_tests::skip("only root can change the owner of a file");
@@ -413,10 +397,8 @@ fn a_vault_without_its_log_must_still_open_its_other_files() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_log_or_a_snapshot_of_another_cluster_is_named() {
-    if skip_if_quick() {
-        return;
-    }
     let (case, other) = (Case::of("only-voters"), Case::of("keyring-consul"));
     let take = |file: &str| fs::copy(other.dir.join(file), case.dir.join("consul").join(file));
     let name = "2-16-1798448239464";
@@ -509,10 +491,8 @@ fn snapshots_are_not_moved_away_if_the_log_may_lack_entries() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn other_faults_beside_a_foreign_snapshot_keep_their_remedies() {
-    if skip_if_quick() {
-        return;
-    }
     let case = with_foreign_snapshot();
     write(&case, "consul/serf/local.keyring", "[]");
     assert_eq!(case.verdict("consul"), "no no keep-one nothing");

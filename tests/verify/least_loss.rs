@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use crate::rewind::single_nodes::commands;
 use crate::support::case::Case;
-use crate::support::{problem_codes, skip_if_quick};
+use crate::support::problem_codes;
 
 fn commands_of(remedy: &Value) -> Vec<&str> {
     remedy["steps"].as_array().unwrap().iter().filter_map(|it| it["command"].as_str()).collect()
@@ -16,10 +16,8 @@ fn cost(report: &Value) -> Value {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_remedy_has_only_the_commands_that_keep_most() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("only-voters");
     let report = case.json("repair nomad --out new");
     assert_eq!(cost(&report), json!(["rebuild", 38]));
@@ -42,10 +40,8 @@ fn the_remedy_has_only_the_commands_that_keep_most() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_way_without_a_backup_leaves_a_rebuilt_node_alone() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("only-voters");
     let report = case.json("repair etcd --out new");
     case.rebuild("etcd", commands_of(&report["remedy"])[0], "etcd.snap");
@@ -83,10 +79,8 @@ fn a_repair_that_saves_nothing_has_its_steps_in_json() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_copy_of_a_running_vault_gets_the_same_way_from_repair_and_verify() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("rsync-bolt");
     let report = case.json("repair . --out ../new");
     assert_eq!(report["remedy"], case.start(".")["remedy"]);
@@ -137,10 +131,8 @@ fn verify_sees_a_cut_file_with_term_and_vote() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_other_nodes_of_dqlite_keep_their_logs_if_reconfigure_fails() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::at("dqlite/quorum-lost");
     let nodes = "quorum-lost/n1 quorum-lost/n2 quorum-lost/n3";
     let report =

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 
 use crate::support::case::Case;
-use crate::support::{dumps, names_in, quick_or_ci, raftlog_in, skip_if_quick};
+use crate::support::{dumps, names_in, quick_or_ci, raftlog_in};
 
 fn list(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
@@ -114,10 +114,8 @@ fn each_of_several_nodes_keeps_its_precaution_and_its_steps() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_error_about_a_redb_table_names_the_table_and_the_encoding() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("redb-home-made");
     for (flags, wanted) in [
         ("bincode.redb --redb-codec raft-log", "the encoding raft-log (hashicorp/raft's Log"),

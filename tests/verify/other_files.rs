@@ -44,10 +44,8 @@ fn the_voters_in_a_swarm_snapshot_may_be_outdated() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn swarm_needs_the_files_beside_its_log() {
-    if crate::support::skip_if_quick() {
-        return;
-    }
     let case = Case::of("swarm-files-beside");
     assert!(is_sound_manager(&case, "whole/swarm"));
     case.says(

@@ -3,13 +3,11 @@
 use std::os::unix::fs::{MetadataExt, chown};
 
 use crate::support::case::Case;
-use crate::support::{findings, paste_change, run_printed, skip_if_quick};
+use crate::support::{findings, paste_change, run_printed};
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn files_that_all_belong_to_root_are_noted_with_a_chown() {
-    if skip_if_quick() {
-        return;
-    }
     for (fixture, node, file) in [
         ("boltdb/dkron-single", "dkron-single", "raft/raft.db"),
         ("boltdb/cases/vault-moved", "vault-moved/vault", "raft/snapshots"),

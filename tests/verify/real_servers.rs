@@ -5,7 +5,6 @@ use std::fs;
 use serde_json::{Value, json};
 
 use crate::support::case::Case;
-use crate::support::skip_if_quick;
 
 #[test]
 fn young_vault_nodes_with_their_own_first_entries_are_one_cluster() {
@@ -30,10 +29,8 @@ fn a_sound_directory_starts_but_a_quick_check_does_not_know() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_only_voter_of_a_vault_starts_on_its_state() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("vault-only-voter-log-deleted");
     case.says("verify n1", 1, &["start this node as it is"]);
     let report = case.json("verify n1");
@@ -57,10 +54,8 @@ fn the_only_voter_of_a_vault_starts_on_its_state() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_vault_without_its_state_must_join_again() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("vault-db-deleted-sound");
     case.says("verify n2", 1, &["vault.db is missing", "rejoin", "Vault will not start"]);
     case.says("repair n2 --out repaired", 1, &["vault.db is missing", "rejoin"]);
@@ -103,10 +98,8 @@ fn an_only_voter_goes_on_under_a_new_id() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_node_that_lost_its_vote_is_not_started() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("repair-vote-lost-says-start");
     case.says("repair n2 --out r", 4, &["do not start the node", "rejoin"]);
     assert_eq!(case.json("repair n2 --out r2")["remedy"]["name"], "rejoin");

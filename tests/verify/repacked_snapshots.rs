@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::support::case::Case;
-use crate::support::{names_in, problem_codes, skip_if_quick};
+use crate::support::{names_in, problem_codes};
 
 /// The files of `SERVER.snap` are in the directory `in`, and `$all` has their names.
 fn packed(server: &str, script: &str) -> Case {
@@ -38,10 +38,8 @@ fn assert_is_repacked(case: &Case, original: &str) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_printed_command_repacks_what_a_server_refuses() {
-    if skip_if_quick() {
-        return;
-    }
     let scripts = [
         "tar -b1 -czf ../x.snap ./*",
         "tar -b1 -czf ../x.snap .",
@@ -78,10 +76,8 @@ fn a_packed_snapshot_folder_gets_its_checksums() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn only_vault_accepts_padding() {
-    if skip_if_quick() {
-        return;
-    }
     for script in [
         "tar -czf ../x.snap $all",
         "(tar -b1 -cf - $all | gzip; head -c 512 /dev/zero) > ../x.snap",

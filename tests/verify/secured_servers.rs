@@ -3,7 +3,7 @@
 use std::fs;
 
 use crate::support::case::Case;
-use crate::support::{problem_codes, skip_if_quick};
+use crate::support::problem_codes;
 
 /// Flips a bit in the byte at `offset` from every copy of `text`.
 fn flip(case: &Case, file: &str, text: &str, offset: usize, bit: u8) {
@@ -26,10 +26,8 @@ fn mend(case: &Case, node: &str) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn etcd_needs_its_own_certificates_whole_or_missing() {
-    if skip_if_quick() {
-        return;
-    }
     for (file, kept_bytes, other) in
         [("peer/key.pem", 0, "client"), ("client/cert.pem", 300, "peer")]
     {
@@ -52,10 +50,8 @@ fn the_key_of_another_certificate_is_noticed() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_changed_private_key_is_noticed() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("etcd-peer-key");
     assert_eq!(problem_codes(&case.json("verify member1")), ["R121"]);
     assert_eq!(case.verdict("member1"), "no no move-away nothing");
@@ -75,10 +71,8 @@ fn only_the_copy_of_the_public_key_in_a_private_key_may_change() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn damaged_users_are_rebuilt_from_the_log() {
-    if skip_if_quick() {
-        return;
-    }
     for (node, text, offset, bit) in [
         ("only", "authUsers", 8, 2),
         ("only", "authEnabled", 10, 2),

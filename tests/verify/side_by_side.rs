@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::support::case::Case;
 use crate::support::stores::write_bolt_log;
-use crate::support::{fixtures, problem_codes, raftlog_commands, redb, run_printed, skip_if_quick};
+use crate::support::{fixtures, problem_codes, raftlog_commands, redb, run_printed};
 
 /// A directory `d` with the redb log `old`, and its conversion `new` in FastLog.
 fn converted(old: &str, new: &str) -> Case {
@@ -45,10 +45,8 @@ fn damage(case: &Case, file: &str) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn both_logs_are_checked_whatever_their_names() {
-    if skip_if_quick() {
-        return;
-    }
     for (old, new) in [("log.redb", "segments"), ("raft.redb", "raft.redb.fastlog")] {
         let case = converted(old, new);
         assert_eq!(verdicts(&case, "d"), expected(0, [(old, true), (new, true)]));
@@ -70,10 +68,8 @@ fn both_logs_are_checked_whatever_their_names() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_log_of_which_only_the_name_is_left_is_reported() {
-    if skip_if_quick() {
-        return;
-    }
     let segments = ["new/00000001.seg", "new/anchor.fastlog"];
     for (wiped, files) in [("log.redb", &["log.redb"][..]), ("new", &segments)] {
         for size in [0, 8192] {
@@ -164,10 +160,8 @@ fn a_check_before_a_start_does_not_choose_a_log_by_its_name() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_restore_needs_consent_to_lose_entries_of_either_log() {
-    if skip_if_quick() {
-        return;
-    }
     for (old, new) in [("log.redb", "segments"), ("raft.redb", "raft.redb.fastlog")] {
         let temp = tempfile::tempdir().unwrap();
         let case = Case { dir: temp.path().to_owned(), _temp: temp };
@@ -189,10 +183,8 @@ fn a_restore_needs_consent_to_lose_entries_of_either_log() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_backup_checks_both_logs_whatever_their_names() {
-    if skip_if_quick() {
-        return;
-    }
     for (old, new) in [("log.redb", "segments"), ("raft.redb", "raft.redb.fastlog")] {
         let case = converted(old, new);
         case.says("backup d intact.tar", 0, &["2 Raft logs"]);
@@ -208,10 +200,8 @@ fn a_backup_checks_both_logs_whatever_their_names() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn both_logs_are_checked_in_the_folder_that_the_runbook_expects() {
-    if skip_if_quick() {
-        return;
-    }
     for new in ["raft/new", "raft/raft.db.fastlog"] {
         let temp = tempfile::tempdir().unwrap();
         let case = Case { dir: temp.path().to_owned(), _temp: temp };

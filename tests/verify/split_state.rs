@@ -1,9 +1,9 @@
 //! The file that a conversion to FastLog has given to the state machine.
 
 use crate::support::archives::unpack;
+use crate::support::fixtures;
 use crate::support::lock::ServerLock;
 use crate::support::scripts::Shell;
-use crate::support::{fixtures, skip_if_quick};
 
 /// A node `v` with a purged log in `v/raft`, whose state machine was moved to `state`.
 fn split_to(state: &str) -> Shell {
@@ -15,10 +15,8 @@ fn split_to(state: &str) -> Shell {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_old_files_are_kept_while_the_state_machine_is_damaged_or_missing() {
-    if skip_if_quick() {
-        return;
-    }
     for state in ["v/raft/state.redb", "v/state.redb", "v/sm/kv", "disk/state.redb"] {
         let shell = split_to(state);
         shell.run(0, &format!("raftlog verify v && cp {state} intact"));
@@ -34,20 +32,16 @@ fn the_old_files_are_kept_while_the_state_machine_is_damaged_or_missing() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_emptied_state_machine_is_not_taken_for_a_lost_log() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = split_to("v/raft/state.redb");
     shell.run(0, "truncate -s 0 v/raft/state.redb");
     shell.says(1, "raftlog verify v", "the state machine is unusable");
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_damaged_page_is_found_without_the_journal_and_in_a_backup() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = split_to("v/state.redb");
     shell.run(0, "raftlog discard v && sed -i s/last_applied/last_Applied/g v/state.redb");
     shell.says(1, "raftlog verify v --before-start", "R118");
@@ -61,10 +55,8 @@ fn a_damaged_page_is_found_without_the_journal_and_in_a_backup() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_backup_says_that_it_lacks_the_state_machine() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = split_to("v/state.redb");
     shell.run(0, "raftlog backup v whole.tar && raftlog verify whole.tar");
     for source in ["v --exclude state.redb", "v/raft", "v/raft --live"] {
@@ -76,10 +68,8 @@ fn a_backup_says_that_it_lacks_the_state_machine() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_renamed_state_machine_is_recognised_by_its_tables() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = split_to("v/state.redb");
     shell.run(0, "mv v/state.redb v/kv.db && raftlog verify v && raftlog backup v b.tar");
     // An old copy of the shared file has these tables too.
@@ -91,10 +81,8 @@ fn a_renamed_state_machine_is_recognised_by_its_tables() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_copy_does_not_pass_for_the_state_machine_of_a_running_application() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = split_to("v/state.redb");
     let _application = ServerLock::on(shell.path("v/raft/log.redb.fastlog/anchor.fastlog"));
     shell.run(11, "raftlog verify v");
@@ -104,10 +92,8 @@ fn a_copy_does_not_pass_for_the_state_machine_of_a_running_application() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn each_log_in_a_backup_needs_its_own_state_machine() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = split_to("v/raft/state.redb");
     shell
         .run(0, "raftlog discard v && mv v/raft v/g1 && cp -a v/g1 v/g2 && raftlog backup v b.tar");
@@ -127,10 +113,8 @@ fn another_file_with_the_name_of_the_state_machine_is_no_fault() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_copy_of_a_node_neither_checks_nor_takes_the_state_machine_of_the_original() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = Shell::new();
     unpack("1-shared-file", shell.0.path());
     shell.run(0, "mkdir -p v/log v/sm && cp n1/log.redb v/log");
@@ -145,10 +129,8 @@ fn the_copy_of_a_node_neither_checks_nor_takes_the_state_machine_of_the_original
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_damaged_state_machine_is_noticed_while_the_application_runs() {
-    if skip_if_quick() {
-        return;
-    }
     for state in ["v/state.redb", "disk/state.redb"] {
         let shell = split_to(state);
         shell.run(0, &format!("sed s/last_applied/last_Applied/g {state} > damaged"));
@@ -162,10 +144,8 @@ fn a_damaged_state_machine_is_noticed_while_the_application_runs() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_rollback_of_a_copy_inside_the_node_leaves_its_state_machine() {
-    if skip_if_quick() {
-        return;
-    }
     for copy in ["v/raft/trial.fastlog", "v/trial.fastlog", "v/sm/log.redb.fastlog"] {
         let shell = split_to("v/raft/state.redb");
         shell.run(0, &format!("cp -a v/raft before && cp -a v/raft/log.redb.fastlog {copy}"));
@@ -178,10 +158,8 @@ fn the_rollback_of_a_copy_inside_the_node_leaves_its_state_machine() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_copy_does_not_retire_a_state_machine_on_another_disk_after_the_original_has_moved() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = split_to("disk/state.redb");
     shell.run(0, "raftlog discard v && cp -a v c && mv v moved");
     shell.run(0, "raftlog migrate c --to redb --in-place --other-tables-from disk/state.redb");
@@ -199,10 +177,8 @@ fn with_link(log: &str, paths: &str) -> Shell {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_fastlog_or_a_state_machine_behind_a_link_is_backed_up_and_restored() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = with_link("v/log.redb", "v/link/fl --other-tables-to v/state.redb");
     shell.run(0, "raftlog backup v b.tar && raftlog restore b.tar new && raftlog verify new");
 
@@ -212,10 +188,8 @@ fn a_fastlog_or_a_state_machine_behind_a_link_is_backed_up_and_restored() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_rollback_frees_the_path_of_a_fastlog_on_another_disk() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = with_link("v/log.redb", "disk/fl --other-tables-to v/state.redb");
     shell.run(0, "rm v/link && cp -a v c");
     shell.run(12, "raftlog migrate c --to redb --in-place --other-tables-from c/state.redb");
@@ -225,10 +199,8 @@ fn a_rollback_frees_the_path_of_a_fastlog_on_another_disk() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_copy_does_not_change_the_original_through_a_link() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = Shell::new();
     unpack("1-shared-file", shell.0.path());
     shell.run(0, "mkdir v disk && ln -s $PWD/disk v/raft && cp n1/log.redb disk");
@@ -264,10 +236,8 @@ fn another_kind_of_database_does_not_block_the_start_that_records_it() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_restore_of_a_copy_does_not_replace_the_state_machine_of_the_original() {
-    if skip_if_quick() {
-        return;
-    }
     let shell = with_link("v/log.redb", "--other-tables-to v/link/state.redb");
     shell.run(0, "raftlog backup v b.tar && cp -a v c && echo later >> disk/state.redb");
     shell.says(12, "raftlog restore b.tar c --in-place --allow-loss", "cp -aL");

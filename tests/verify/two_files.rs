@@ -2,7 +2,6 @@
 
 use crate::support::archives::unpack;
 use crate::support::scripts::Shell;
-use crate::support::skip_if_quick;
 
 fn node(log: &str, stable: &str) -> Shell {
     let shell = Shell::new();
@@ -13,10 +12,8 @@ fn node(log: &str, stable: &str) -> Shell {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_files_are_one_log_under_any_names() {
-    if skip_if_quick() {
-        return;
-    }
     for (log, stable) in
         [("raft-log.db", "raft-stable.db"), ("b", "a"), ("raft/raft.db", "raft/s.db")]
     {

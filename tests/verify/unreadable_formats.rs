@@ -3,7 +3,7 @@
 use std::fs;
 
 use crate::support::case::Case;
-use crate::support::{findings, raftlog_commands, run_printed, skip_if_quick};
+use crate::support::{findings, raftlog_commands, run_printed};
 
 /// Checks that `node` does not start, and that the printed command corrects that.
 #[track_caller]
@@ -18,10 +18,8 @@ fn follow_remedy(case: &Case, node: &str, remedy: &str) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_printed_command_converts_the_log_back() {
-    if skip_if_quick() {
-        return;
-    }
     for (node, log, format, name) in [
         ("dkron-single", "raft/raft.db", "fastlog", "raft.db"),
         ("dkron-single", "raft/raft.db", "redb", "raft.db"),

@@ -3,7 +3,7 @@
 use std::os::unix::fs::FileExt;
 
 use crate::support::case::Case;
-use crate::support::{problem_codes, skip_if_quick, used_len};
+use crate::support::{problem_codes, used_len};
 
 /// Changes the bytes from each copy of `text` on.
 fn change(case: &Case, file: &str, text: &[u8], how: impl Fn(&mut [u8])) {
@@ -25,10 +25,8 @@ fn outcome(case: &Case, node: &str) -> String {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn what_is_stored_in_the_clear_must_be_possible() {
-    if skip_if_quick() {
-        return;
-    }
     // Its log no longer has these writes, and its key was rotated once.
     let case = Case::of("value-vault-policy");
     case.edit("vault.db", |bytes| bytes.truncate(1 << 20));
@@ -128,10 +126,8 @@ fn zeros_show_which_copy_of_a_value_is_damaged() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_damaged_id_is_replaced_and_not_copied() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("vault-writes");
     let id = std::fs::read_to_string(case.dir.join("good/node-id")).unwrap();
     // With the same change in the log, only the form of the id shows which one is true.

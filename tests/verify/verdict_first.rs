@@ -5,7 +5,7 @@ use std::process::Command;
 
 use crate::support::case::Case;
 use crate::support::lock::ServerLock;
-use crate::support::{copy_tree, paste_change, raftlog_commands, skip_if_quick};
+use crate::support::{copy_tree, paste_change, raftlog_commands};
 
 /// The rows that a command takes in a terminal of 80 columns. `None` if there is no terminal to try.
 fn rows(case: &Case, command: &str) -> Option<Vec<String>> {
@@ -20,10 +20,8 @@ fn rows(case: &Case, command: &str) -> Option<Vec<String>> {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_healthy_node_takes_two_rows_and_a_healthy_cluster_twelve() {
-    if skip_if_quick() {
-        return;
-    }
     for (name, command, rows_max) in [
         ("etcd-secured", "verify n1", 2),
         ("etcd-secured", "verify only", 2),
@@ -109,10 +107,8 @@ fn several_nodes_get_a_total_and_each_its_own_steps_with_the_worst_first() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_diverged_node_is_named_first_and_gets_one_remedy() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("etcd-10b-one-value-differs-3.6");
     let printed = case.says("compare n1 n2 n3", 1, &[]);
     let lines: Vec<&str> = printed.lines().collect();
@@ -131,10 +127,8 @@ fn a_diverged_node_is_named_first_and_gets_one_remedy() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_verdict_of_compare_depends_on_the_cluster() {
-    if skip_if_quick() {
-        return;
-    }
     for (name, nodes, code, word) in [
         ("dkron-3node", "n1 n2 n3", 0, "ok"),
         ("dkron-3node", "n1", 3, "NO QUORUM"),

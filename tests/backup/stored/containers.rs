@@ -9,7 +9,7 @@ use zip::CompressionMethod::{self, Deflated, Stored};
 use zip::write::SimpleFileOptions;
 
 use super::{Case, node, shell};
-use crate::support::{findings, names_in, problem_codes, quick_or_ci, skip_if_quick};
+use crate::support::{findings, names_in, problem_codes, quick_or_ci};
 
 fn zipped(method: CompressionMethod, files: &[(&str, &[u8])]) -> Vec<u8> {
     let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
@@ -89,10 +89,8 @@ fn the_containers_of_other_programs_are_read() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn damage_that_the_hash_hides_is_found_in_every_container_and_in_a_pipe() {
-    if skip_if_quick() {
-        return;
-    }
     let (case, mut snapshot) = etcd();
     snapshot.truncate(snapshot.len() - 32);
     // A page of keys that was lost before the snapshot was saved.
@@ -110,10 +108,8 @@ fn damage_that_the_hash_hides_is_found_in_every_container_and_in_a_pipe() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_cut_or_damaged_container_is_an_error() {
-    if skip_if_quick() {
-        return;
-    }
     let (case, snapshot) = etcd();
     for mut container in containers(&snapshot) {
         let middle = container.len() / 2;
@@ -129,10 +125,8 @@ fn a_cut_or_damaged_container_is_an_error() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_database_that_cannot_be_opened_gets_no_step_inside_its_container() {
-    if skip_if_quick() {
-        return;
-    }
     let (case, snapshot) = etcd();
     let node = Case::of("etcd-store-damaged");
     let wiped = [&[0; 9_000][..], &snapshot[9_000..]].concat();
@@ -171,10 +165,8 @@ fn serves_as_base(fixture: &str, snapshot: &str, rewind: &str) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_kept_snapshot_of_etcd_serves_as_a_base() {
-    if skip_if_quick() {
-        return;
-    }
     serves_as_base("etcd-store-damaged", "night.db", "member1 --before 777");
 }
 

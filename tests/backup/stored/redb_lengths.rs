@@ -7,7 +7,6 @@ use std::path::Path;
 use serde_json::Value;
 
 use super::{Case, shell};
-use crate::support::skip_if_quick;
 
 /// The rows of the state machine, as the redb of this `format` reads them from a copy.
 fn rows(path: &Path, format: u8) -> Option<u64> {
@@ -62,10 +61,8 @@ fn a_file_of_format_2_gets_its_length_back() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_length_is_an_error_if_and_only_if_redb_refuses_it() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("redb-lengths");
     let path = case.dir.join("copy.redb");
     let resized = |mut bytes: Vec<u8>, change: isize| {

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use super::{pages, plain_section};
 use crate::support::scripts::Shell;
-use crate::support::{fixtures, result_of, skip_if_quick, succeed};
+use crate::support::{fixtures, result_of, succeed};
 
 /// Commands whose examples take several seconds each, even in the short form that the script runs.
 const SLOW_COMMANDS: [&str; 2] = ["bench", "simulate"];
@@ -44,10 +44,8 @@ fn run_examples(command: &str) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn every_example_runs() {
-    if skip_if_quick() {
-        return;
-    }
     run_examples("");
     for command in commands().iter().filter(|name| !SLOW_COMMANDS.contains(&name.as_str())) {
         run_examples(command);
@@ -55,10 +53,9 @@ fn every_example_runs() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn every_example_of_a_slow_command_runs() {
-    if !skip_if_quick() {
-        SLOW_COMMANDS.into_iter().for_each(run_examples);
-    }
+    SLOW_COMMANDS.into_iter().for_each(run_examples);
 }
 
 #[test]

@@ -14,7 +14,6 @@ use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 
 use super::bash::{choices_of, shown_spellings};
 use crate::support;
-use crate::support::skip_if_quick;
 
 const PACKAGE: &str = "/usr/share/bash-completion/bash_completion";
 
@@ -183,10 +182,8 @@ fn bash_completes_the_same_with_the_package_bash_completion() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn bash_offers_the_flags_values_and_paths_of_every_command() {
-    if skip_if_quick() {
-        return;
-    }
     let with_package = false;
     let Some(mut bash) = Bash::start(with_package) else { return };
     let mut program = raftlog::cli::command();

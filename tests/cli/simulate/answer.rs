@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::{json, run};
 use crate::support::case::Case;
 use crate::support::scripts::Shell;
-use crate::support::{archives, raftlog_in, skip_if_quick, text};
+use crate::support::{archives, raftlog_in, text};
 
 /// So few crashes that they show no loss.
 const TINY: &str = "--steps 2 --states 1 --points 1 --no-faults --jobs none";
@@ -31,10 +31,8 @@ fn unpacked(name: &str) -> (tempfile::TempDir, String) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_rows_do_not_depend_on_the_crashes_that_were_tried() {
-    if skip_if_quick() {
-        return;
-    }
     let fastlog = answer("");
     assert_eq!(column(&fastlog, "durability"), [1, 0, -1].repeat(3));
     assert_eq!(column(&fastlog, "may_vote_twice"), [false, false, true].repeat(3));
@@ -48,10 +46,8 @@ fn the_rows_do_not_depend_on_the_crashes_that_were_tried() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_rows_do_not_depend_on_the_seed_or_the_steps() {
-    if skip_if_quick() {
-        return;
-    }
     let rows = |flags: &str| {
         let [first, others @ ..] = ["--steps 2", "--steps 60", "--steps 60 --seed 1"].map(|work| {
             let few = "--disk hdd --states 1 --points 1 --no-faults --jobs none";
@@ -79,10 +75,8 @@ fn the_short_help_has_the_flags_of_the_usual_questions() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_busiest_second_is_held_against_every_level() {
-    if skip_if_quick() {
-        return;
-    }
     let (temp, node) = unpacked("dkron-single");
     let page = temp.path().join("page.html");
     let on_hdd = answer(&format!("{node} --engine fastlog --disk hdd --report {}", text(&page)));
@@ -102,10 +96,8 @@ fn the_busiest_second_is_held_against_every_level() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_log_without_append_times_says_so() {
-    if skip_if_quick() {
-        return;
-    }
     let (_temp, node) = unpacked("node-file");
     let answer = answer(&node);
     assert!(column(&answer, "times_busiest_second").iter().all(Value::is_null));
@@ -113,10 +105,8 @@ fn a_log_without_append_times_says_so() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_dkron_operator_is_led_to_the_engine_that_dkron_can_use() {
-    if skip_if_quick() {
-        return;
-    }
     let (_temp, node) = unpacked("dkron-single");
     let on_fastlog = format!("{node} --engine fastlog");
     for (flags, levels) in
@@ -135,10 +125,8 @@ fn a_dkron_operator_is_led_to_the_engine_that_dkron_can_use() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_dkron_directory_gets_one_table_for_the_engine_that_dkron_can_use() {
-    if skip_if_quick() {
-        return;
-    }
     let (_temp, node) = unpacked("dkron-single");
     let (code, out, err) = run(&format!("simulate {node} --progress never"));
     let lines: Vec<&str> = out.lines().collect();
@@ -151,10 +139,8 @@ fn a_dkron_directory_gets_one_table_for_the_engine_that_dkron_can_use() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_defects_of_raft_fastlog_fail_only_a_run_that_asks_for_a_test() {
-    if skip_if_quick() {
-        return;
-    }
     let (_temp, node) = unpacked("dkron-single");
     let small = format!("simulate {node} --points 6 --states 4 --durability 1 --no-faults");
     for (flags, engine, code) in [
@@ -180,10 +166,8 @@ fn a_log_in_raft_fastlog_leads_to_its_conversion() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_server_that_can_use_neither_engine_is_told_that_the_table_does_not_apply() {
-    if skip_if_quick() {
-        return;
-    }
     for (fixture, node, server) in [
         ("boltdb/nomad-bolt", "nomad-bolt", "Nomad"),
         ("etcd/etcd34-basic", "etcd34-basic", "etcd"),
@@ -225,10 +209,8 @@ fn every_way_to_raft_fastlog_names_its_risk() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_measured_disk_gives_every_level_a_real_figure() {
-    if skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("a directory");
     let dir = temp.path().canonicalize().expect("a path");
     for (engine, callers) in [("fastlog", 8), ("raft-fastlog", 1)] {
@@ -250,10 +232,8 @@ fn a_measured_disk_gives_every_level_a_real_figure() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_table_alone_takes_a_short_run_and_says_so() {
-    if skip_if_quick() {
-        return;
-    }
     let (code, out, _) = run("simulate --durability 1 --strategy disk-first");
     let crashes =
         out.split(" simulated").next().and_then(|it| it.rsplit(' ').next()?.parse::<u64>().ok());
@@ -261,10 +241,8 @@ fn the_table_alone_takes_a_short_run_and_says_so() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_directory_is_measured_and_held_against_the_disk_of_the_log() {
-    if skip_if_quick() {
-        return;
-    }
     let (temp, node) = unpacked("dkron-single");
     let Ok(elsewhere) = tempfile::tempdir_in("/dev/shm") else {
         return skipped_tests::skip("there is no /dev/shm here");

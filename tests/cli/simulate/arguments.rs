@@ -3,13 +3,11 @@
 
 use super::{MINIMAL, ONE_MODE, SMALL, json, run};
 use crate::support;
-use crate::support::{ci_or_deep, skip_if_quick};
+use crate::support::ci_or_deep;
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_real_store_shapes_the_workload_and_is_only_read() {
-    if skip_if_quick() {
-        return;
-    }
     let store = support::redb("redb-twins", "twin-golib-bolt2-novote");
     let path = store.to_str().expect("UTF-8");
     let before = std::fs::read(&store).expect("a fixture");

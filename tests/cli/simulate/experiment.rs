@@ -37,10 +37,8 @@ fn sample_log() -> String {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn every_loss_lies_within_the_guarantee_of_its_mode() {
-    if support::skip_if_quick() {
-        return;
-    }
     for flags in ["", "--seed 1 --disk hdd --rate 200", "--seed 2 --rate 9 --flush batch:3,400"] {
         let result = json(&format!("simulate {TINY} {flags}"), 0)["result"].take();
         let levels = result["answer"]["levels"].as_array().expect("rows");
@@ -67,10 +65,8 @@ fn every_loss_lies_within_the_guarantee_of_its_mode() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_modes_differ_and_the_table_shows_the_figures_of_json() {
-    if support::skip_if_quick() {
-        return;
-    }
     let found = experiment(&sample_log());
     assert_eq!(found["load"]["entries_per_s"], 47);
     assert_eq!(found["load"]["own_entries"], 613);
@@ -102,10 +98,8 @@ fn the_seed_determines_the_moment_of_the_crash() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn batch_means_the_default_policy_and_has_rows_where_it_changes_the_guarantee() {
-    if support::skip_if_quick() {
-        return;
-    }
     let batches = |flags: &str| -> Vec<Value> {
         let result = json(&format!("simulate {TINY} --durability 1 {flags}"), 0)["result"].take();
         let levels = result["answer"]["levels"].as_array().expect("rows").iter();
@@ -117,10 +111,8 @@ fn batch_means_the_default_policy_and_has_rows_where_it_changes_the_guarantee() 
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_printed_commands_keep_the_logs_and_show_what_they_lost() {
-    if support::skip_if_quick() {
-        return;
-    }
     for log in ["d --engine fastlog --strategy disk-first", "d"] {
         let shell = Shell::new();
         let digests = "find d -type f | sort | xargs cksum";
@@ -174,10 +166,8 @@ fn what_is_generated_or_left_out_is_reported() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_longest_run_needs_less_than_128_mib() {
-    if support::skip_if_quick() {
-        return;
-    }
     let shell = Shell::new();
     shell.write_log(&vec![[7; 120].as_slice(); 70_000]);
     for engine in ["fastlog", "raft-fastlog"] {
@@ -205,10 +195,8 @@ fn the_levels_differ_in_a_shortened_run_too() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_copy_of_the_log_of_dkron_is_simulated_on_its_own_engine() {
-    if support::skip_if_quick() {
-        return;
-    }
     let case = support::case::Case::of("dkron-single");
     assert!(case.shell("mkdir copy && cp raft/raft.db copy").status.success());
     case.says("simulate copy/raft.db", 0, &["raft-fastlog"]);

@@ -10,10 +10,8 @@ use super::{MINIMAL, SMALL, flags_for_test_level, json, run};
 use crate::support;
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn each_level_has_a_row_and_one_sentence_recommends_a_level() {
-    if support::skip_if_quick() {
-        return;
-    }
     let small = format!("{SMALL} --no-faults --jobs none");
     let log = support::fixtures().join("dkron/raft.redb");
     let (code, stdout, stderr) = run(&format!("{small} {}", log.display()));
@@ -58,10 +56,8 @@ fn each_level_has_a_row_and_one_sentence_recommends_a_level() {
 
 /// A hazard is a loss that is dangerous even though the mode allows it.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn hazards_are_reported_and_fail_only_with_strict() {
-    if support::skip_if_quick() {
-        return;
-    }
     let level_minus_1 =
         "simulate --durability -1 --steps 40 --images 4 --points 24 --no-faults --jobs none";
     let value = json(level_minus_1, 0);
@@ -80,10 +76,8 @@ fn hazards_are_reported_and_fail_only_with_strict() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn profiles_are_reported_separately_and_every_check_is_explained() {
-    if support::skip_if_quick() {
-        return;
-    }
     let value = json(
         &format!("{SMALL} --durability 1 --profile kill,drop,xfs {}", flags_for_test_level()),
         0,
@@ -101,10 +95,8 @@ fn profiles_are_reported_separately_and_every_check_is_explained() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn assumptions_are_reported_and_steps_can_be_left_out() {
-    if support::skip_if_quick() {
-        return;
-    }
     let small =
         format!("{SMALL} --no-faults --jobs none {}", support::ci_or_deep("--durability 1", ""));
     let value = json(&format!("{small} --no-psow"), 0);
@@ -118,10 +110,8 @@ fn assumptions_are_reported_and_steps_can_be_left_out() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn verbose_adds_evidence_and_duration() {
-    if support::skip_if_quick() {
-        return;
-    }
     let store = support::fixtures().join("dkron/raft.redb");
     let flags = "--points 4 --images 4 --no-faults --jobs none --verbose";
     let (code, _, stderr) = run(&format!("simulate {} {flags}", support::text(&store)));
@@ -130,10 +120,8 @@ fn verbose_adds_evidence_and_duration() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_report_is_a_self_contained_page_and_never_overwrites_a_file() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("a directory");
     let path = temp.path().join("crash.html");
     let small = format!("{SMALL} --no-faults --jobs none --report {}", path.display());
@@ -158,10 +146,8 @@ fn a_report_is_a_self_contained_page_and_never_overwrites_a_file() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_report_orders_the_modes_by_guarantee_and_first_draws_their_losses() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("a directory");
     let charts = ["--seed 1", "--seed 51 --durability -1,0,1"].map(|flags| {
         let path = temp.path().join(flags.len().to_string());
@@ -204,10 +190,8 @@ fn a_report_that_cannot_be_written_is_refused_before_anything_is_tried() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_closed_output_pipe_ends_the_simulation_silently() {
-    if support::skip_if_quick() {
-        return;
-    }
     let mut child = Command::new(env!("CARGO_BIN_EXE_raftlog"))
         .args("simulate --steps 60 --details --color=never".split_whitespace())
         .stdout(Stdio::piped())
@@ -232,6 +216,7 @@ fn a_closed_output_pipe_does_not_hide_a_broken_guarantee() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_tables_of_the_report_fit_a_window_of_1200_pixels() {
     /// Puts the number of tables, and the elements that are wider than their box, into the title.
     const MEASURE: &str = "<script>
@@ -243,9 +228,6 @@ fn the_tables_of_the_report_fit_a_window_of_1200_pixels() {
             cut: cut.map(box => box.innerText.slice(0, 60)),
         });
         </script>";
-    if support::skip_if_quick() {
-        return;
-    }
     if Command::new("chromium").arg("--version").output().is_err() {
         return skipped_tests::skip("Chromium is not installed");
     }

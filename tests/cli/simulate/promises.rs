@@ -26,10 +26,8 @@ fn every_mode_is_tested_and_keeps_its_promise() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn level_1_disk_first_loses_nothing_and_level_minus_1_loses_something() {
-    if support::skip_if_quick() {
-        return;
-    }
     let few = "--images 4 --points 60 --durability 1,-1 --strategy disk-first";
     let tries = ci_or_deep(few, "--images 16");
     let small = format!("simulate --steps 40 {tries} --flush immediate --no-faults --jobs none");
@@ -70,10 +68,8 @@ fn device_faults_never_lose_data_silently() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn device_faults_are_tried_in_every_chosen_mode() {
-    if support::skip_if_quick() {
-        return;
-    }
     let count_sync_faults = |images: u64, mode: &str| {
         let small = format!("simulate --points 1 --images {images} --jobs none");
         let value = json(&format!("{small} --flush immediate {mode}"), 0);
@@ -94,10 +90,8 @@ fn device_faults_are_tried_in_every_chosen_mode() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn operations_flushed_to_make_room_survive_even_if_the_next_one_fails() {
-    if support::skip_if_quick() {
-        return;
-    }
     // With this seed, disk call 42 fails while an operation waits for room in the queue. The two
     // operations that precede the waiting operation are durable.
     let mode = "--durability 1 --strategy disk-first --flush immediate";
@@ -106,10 +100,8 @@ fn operations_flushed_to_make_room_survive_even_if_the_next_one_fails() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn jobs_leave_a_complete_target_or_none_after_any_power_cut() {
-    if support::skip_if_quick() {
-        return;
-    }
     let value = json(&format!("{SMALL} --durability 1 --no-faults"), 0);
     let jobs = value["result"]["jobs"].as_array().expect("jobs");
     let names: Vec<&str> = jobs.iter().map(|row| row["job"].as_str().expect("a name")).collect();
@@ -130,10 +122,8 @@ fn jobs_leave_a_complete_target_or_none_after_any_power_cut() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_cluster_loses_entries_that_no_majority_has() {
-    if support::skip_if_quick() {
-        return;
-    }
     let few = "--images 4 --points 60 --durability 1,-1 --strategy disk-first";
     let tries = ci_or_deep(few, "--images 16");
     let small = format!("simulate --steps 40 {tries} --flush immediate --no-faults --jobs none");
@@ -160,10 +150,8 @@ fn a_cluster_loses_entries_that_no_majority_has() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn killed_processes_lose_nothing_that_is_promised_to_survive_a_kill() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("a directory");
     let dir = temp.path().join("log");
     let dir = dir.to_str().expect("UTF-8");
@@ -201,10 +189,8 @@ fn a_child_that_fails_before_its_first_message_is_not_counted_as_killed() {
 /// A caller that arrives during a sync must find room in the queue. Otherwise it would wait
 /// forever, because nothing flushes the queue in the meantime.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn callers_do_not_wait_forever_with_the_smallest_queues() {
-    if support::skip_if_quick() {
-        return;
-    }
     let (code, stdout, stderr) =
         run(&format!("{MINIMAL} --durability 1 --flush batch:1,1,batch:2,5 --details"));
     assert_eq!(code, 0, "{stdout}{stderr}");
@@ -215,10 +201,8 @@ fn callers_do_not_wait_forever_with_the_smallest_queues() {
 /// state. If a reader sees such a state, it may have seen the first occurrence. So the simulator
 /// must not conclude that the reader also saw the later operations.
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_state_that_occurs_twice_is_not_mistaken_for_its_later_occurrence() {
-    if support::skip_if_quick() {
-        return;
-    }
     let store = support::redb("redb-real", "real-nodedb-purged");
     let store = store.to_str().expect("UTF-8");
     let mode = "--durability 1 --strategy disk-first --flush immediate --points 4 --images 4";

@@ -19,10 +19,8 @@ fn codes_of(value: &Value, level: &str, severity: &str) -> Vec<String> {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn raft_fastlog_breaks_its_promises_after_power_cuts() {
-    if support::skip_if_quick() {
-        return;
-    }
     let tries = ci_or_deep("--images 4", "");
     let value = json(&format!("simulate --engine raft-fastlog --profile ext4-ordered {tries}"), 1);
     let result = &value["result"];
@@ -63,10 +61,8 @@ fn raft_fastlog_breaks_its_promises_after_power_cuts() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn after_a_kill_raft_fastlog_only_brings_deleted_entries_back() {
-    if support::skip_if_quick() {
-        return;
-    }
     let (levels, tries) =
         ci_or_deep((&["1"][..], "--durability 1 --points 60"), (&["1", "0", "-1"][..], ""));
     let value = json(&format!("simulate --engine raft-fastlog --profile kill {tries}"), 1);
@@ -81,10 +77,8 @@ fn after_a_kill_raft_fastlog_only_brings_deleted_entries_back() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn nodes_whose_log_does_not_load_count_as_a_loss() {
-    if support::skip_if_quick() {
-        return;
-    }
     let (code, stdout, _) =
         run("simulate --engine raft-fastlog --points 10 --images 4 --cluster 3");
     assert_eq!(code, 1);
@@ -94,10 +88,8 @@ fn nodes_whose_log_does_not_load_count_as_a_loss() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn verify_confirms_the_findings_in_the_files_that_a_replay_keeps() {
-    if support::skip_if_quick() {
-        return;
-    }
     let engine = "--engine raft-fastlog --profile ext4-ordered --durability 0";
     let value = json(&format!("simulate {engine} {}", ci_or_deep("--images 8", "")), 1);
     let temp = tempfile::tempdir().expect("a directory");

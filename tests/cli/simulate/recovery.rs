@@ -4,7 +4,6 @@ use serde_json::Value;
 
 use super::{MINIMAL, json, run};
 use crate::support;
-use crate::support::skip_if_quick;
 
 const FIGURES: [&str; 3] = ["acknowledged", "recovered", "lost"];
 
@@ -13,10 +12,8 @@ fn figures(crash: &Value) -> [u64; 3] {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_figures_of_the_worst_crashes_add_up() {
-    if skip_if_quick() {
-        return;
-    }
     let result = json(MINIMAL, 0)["result"].take();
     let crashes = result["worst_crashes"].as_array().expect("crashes");
     let modes = result["modes"].as_array().expect("modes");
@@ -58,10 +55,8 @@ fn a_log_that_does_not_load_has_lost_all_entries() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_tables_fit_80_columns() {
-    if skip_if_quick() {
-        return;
-    }
     let log = support::fixtures().join("dkron/raft.redb");
     for flags in [
         "--flush batch:100,20 --disk 1,1",

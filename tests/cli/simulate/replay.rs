@@ -12,10 +12,8 @@ use crate::support;
 use crate::support::quick_or_ci;
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_seed_determines_the_result() {
-    if support::skip_if_quick() {
-        return;
-    }
     let small = "simulate --steps 24 --images 4 --points 4 \
                  --durability 1,-1 --flush immediate --jobs backup";
     let once = without_times(json(small, 0));
@@ -73,10 +71,8 @@ fn a_case_with_a_device_fault_can_be_replayed_and_kept_as_files() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_crash_during_a_job_can_be_replayed_and_kept_as_files() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("a directory");
     // At the last crash point all calls have finished, so the target is complete in every image.
     let value =
@@ -194,10 +190,8 @@ fn verify_agrees_with_the_simulator_about_the_files_kept_after_a_crash() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn measured_disk_latencies_reproduce_the_result_when_passed_as_numbers() {
-    if support::skip_if_quick() {
-        return;
-    }
     let temp = tempfile::tempdir().expect("a directory");
     let dir = temp.path().to_str().expect("UTF-8");
     let small = format!("{SMALL} --no-faults --jobs none");

@@ -4,13 +4,11 @@ use serde_json::json;
 
 use super::{PAGE, application, follow, last_index, later_writes, next_commands, rescue, truncate};
 use crate::support::case::Case;
-use crate::support::{self, skip_if_quick, text};
+use crate::support::{self, text};
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_snapshot_of_a_lagging_node_replaces_two_damaged_ones() {
-    if skip_if_quick() {
-        return;
-    }
     let case = rescue("consul-snapshots");
     let before = case.json("compare n1 n2 n3");
     case.shell("for f in n[23]/raft/snapshots/4-226-*/state.bin; do dd if=/dev/zero of=$f bs=4096 seek=1 count=1 conv=notrunc; done");
@@ -26,10 +24,8 @@ fn the_snapshot_of_a_lagging_node_replaces_two_damaged_ones() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn two_truncated_logs_keep_their_intact_entries() {
-    if skip_if_quick() {
-        return;
-    }
     let case = rescue("consul-cluster");
     truncate(&case, "n2/raft/raft.db", 200_704);
     truncate(&case, "n3/raft/raft.db", 495_616);
@@ -49,10 +45,8 @@ fn two_truncated_logs_keep_their_intact_entries() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn every_state_file_is_rebuilt_from_a_backup_or_from_the_log() {
-    if skip_if_quick() {
-        return;
-    }
     for given in ["n1 n2 n3 b.tar.gz", "n1 n2 n3"] {
         let case = rescue("vault-cluster");
         case.says("backup earlier/n1 b.tar.gz", 0, &[]);
@@ -66,10 +60,8 @@ fn every_state_file_is_rebuilt_from_a_backup_or_from_the_log() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_node_that_must_wait_for_a_leader_is_no_part_of_the_majority() {
-    if skip_if_quick() {
-        return;
-    }
     let case = rescue("consul-cluster");
     case.zero("n3/raft/raft.db", 118 * PAGE, PAGE);
     case.says("repair n3 --in-place --base n1 --allow-loss entries", 0, &[]);
@@ -81,30 +73,24 @@ fn a_node_that_must_wait_for_a_leader_is_no_part_of_the_majority() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_backup_is_restored_if_no_log_is_left() {
-    if skip_if_quick() {
-        return;
-    }
     let case = rescue("consul-cluster");
     case.shell("raftlog backup n2 b.tar.gz; rm n?/raft/raft.db");
     assert_eq!(follow(&case, "n1 n2 n3 b.tar.gz")["last_index"], 296);
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_mistyped_node_is_not_given_up() {
-    if skip_if_quick() {
-        return;
-    }
     let case = rescue("consul-cluster");
     truncate(&case, "n3/raft/raft.db", 495_616);
     case.says("recover n1 m2 n3 --write --allow-loss", 12, &[]);
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_application_on_openraft_starts_with_a_bare_majority() {
-    if skip_if_quick() {
-        return;
-    }
     for is_fastlog in [false, true] {
         let case = Case::at("repair/two-clusters");
         if is_fastlog {
@@ -136,10 +122,8 @@ fn a_restored_copy_is_warned_of_its_old_cluster() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_verdict_names_the_node_with_the_warning() {
-    if skip_if_quick() {
-        return;
-    }
     let case = rescue("consul-cluster");
     case.shell("raftlog migrate n3 --in-place --to raft-wal");
     case.zero("n3/raft/wal/wal-meta.db", 0, PAGE);
@@ -147,10 +131,8 @@ fn the_verdict_names_the_node_with_the_warning() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn etcd_is_recovered_from_a_store_that_is_ahead_of_its_log() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("etcd-old-copy");
     let member = |case: &Case| case.json("compare n3")["result"]["nodes"][0]["member"].take();
     let own_id = member(&case);
@@ -161,10 +143,8 @@ fn etcd_is_recovered_from_a_store_that_is_ahead_of_its_log() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_newest_store_is_chosen_even_without_its_log() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("etcd-old-copy");
     case.shell("rm -r n[23]/member/wal");
     case.says("compare n1 n2 n3", 4, &["raftlog verify n3"]);
@@ -174,10 +154,8 @@ fn the_newest_store_is_chosen_even_without_its_log() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_damaged_node_does_not_decide_how_another_one_is_read() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::at("repair/raft-rs-lost-votes");
     let plan = &follow(&case, "n1 n2 n3")["plan"];
     assert_eq!(plan["keep"], "n2");
@@ -200,10 +178,8 @@ fn an_empty_directory_is_given_up_only_with_consent() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_damaged_node_of_another_cluster_is_not_kept() {
-    if skip_if_quick() {
-        return;
-    }
     let case = rescue("consul-cluster");
     case.shell("rm -r n3 n2/raft/raft.db; mv ../consul-snapshots/n3 .");
     case.zero("n3/raft/raft.db", 0, 2 * PAGE);
@@ -211,10 +187,8 @@ fn a_damaged_node_of_another_cluster_is_not_kept() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_backup_of_a_given_node_is_no_further_voter() {
-    if skip_if_quick() {
-        return;
-    }
     let case = rescue("consul-cluster");
     case.shell("raftlog backup n1 b.tar.gz");
     truncate(&case, "n1/raft/raft.db", 200_704);
@@ -222,10 +196,8 @@ fn the_backup_of_a_given_node_is_no_further_voter() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_summary_of_a_damaged_node_shows_what_is_lost() {
-    if skip_if_quick() {
-        return;
-    }
     let case = rescue("consul-cluster");
     case.zero("n3/raft/raft.db", 118 * PAGE, PAGE);
     case.shell("raftlog summary n3 > n3.summary; rm n2/raft/raft.db");
@@ -233,10 +205,8 @@ fn the_summary_of_a_damaged_node_shows_what_is_lost() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_snapshot_without_its_log_shows_what_is_lost() {
-    if skip_if_quick() {
-        return;
-    }
     let case = rescue("consul-snapshots");
     case.shell("rm -r n[23]/raft/raft.db n1/raft/snapshots/4-226-*");
     truncate(&case, "n1/raft/raft.db", 100);
@@ -251,20 +221,16 @@ fn the_backup_of_another_member_proves_no_loss() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn vault_is_recovered_from_a_state_file_without_its_log() {
-    if skip_if_quick() {
-        return;
-    }
     let case = rescue("vault-cluster");
     case.shell("rm -rf n?/raft/raft.db n?/raft/wal");
     assert_eq!(follow(&case, "n1 n2 n3")["last_index"], 310);
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn only_the_writes_after_a_common_hole_are_repeated() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::at("repair/consul-common-hole");
     let report = case.json("recover n1 n2 n3 --write --allow-loss entries");
     let kept = report["result"]["keep"].as_str().unwrap();
@@ -277,10 +243,8 @@ fn only_the_writes_after_a_common_hole_are_repeated() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn damaged_nodes_of_two_clusters_are_not_recovered_together() {
-    if skip_if_quick() {
-        return;
-    }
     let case = rescue("consul-cluster");
     case.shell("rm -r n3; mv ../consul-snapshots/n3 .");
     for node in ["n1", "n2", "n3"] {
@@ -292,10 +256,8 @@ fn damaged_nodes_of_two_clusters_are_not_recovered_together() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_copy_with_new_file_times_keeps_its_place_in_the_plan() {
-    if skip_if_quick() {
-        return;
-    }
     let case = rescue("consul-cluster");
     case.zero("n3/raft/raft.db", 118 * PAGE, PAGE);
     case.says("repair n3 --in-place --base n1 --allow-loss entries", 0, &[]);
@@ -326,10 +288,8 @@ fn damaged_nodes_on_other_machines_are_asked_for() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_backup_of_another_cluster_does_not_replace_a_recovery() {
-    if skip_if_quick() {
-        return;
-    }
     let case = rescue("vault-cluster");
     case.shell("mkdir other; cp -a ../vault other/n1; raftlog backup other/n1 f.tar.gz");
     for node in ["n1", "n2", "n3"] {
@@ -340,10 +300,8 @@ fn the_backup_of_another_cluster_does_not_replace_a_recovery() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_copy_of_a_damaged_node_is_no_further_voter() {
-    if skip_if_quick() {
-        return;
-    }
     let case = rescue("consul-cluster");
     truncate(&case, "n3/raft/raft.db", 495_616);
     case.shell("cp -a n3 n3.bak");
@@ -351,10 +309,8 @@ fn a_copy_of_a_damaged_node_is_no_further_voter() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn damaged_nodes_are_recovered_before_they_get_new_addresses() {
-    if skip_if_quick() {
-        return;
-    }
     let case = rescue("consul-cluster");
     truncate(&case, "n2/raft/raft.db", 200_704);
     truncate(&case, "n3/raft/raft.db", 495_616);
@@ -363,18 +319,14 @@ fn damaged_nodes_are_recovered_before_they_get_new_addresses() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_recovery_joins_logs_whose_intact_parts_only_touch() {
-    if skip_if_quick() {
-        return;
-    }
     assert_eq!(application("adjacent").json("recover n1 n2 n3")["result"]["last_index"], 72);
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_cluster_that_nothing_can_rebuild_is_asked_for_a_backup() {
-    if skip_if_quick() {
-        return;
-    }
     let report = application("no-beginning").json("compare n1 n2 n3");
     assert_eq!(next_commands(&report), ["raftlog compare n1 n2 n3 BACKUP"]);
 }
@@ -395,10 +347,8 @@ fn an_empty_node_is_told_to_rejoin_under_a_new_id() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_conditional_write_after_a_hole_does_not_hide_the_write_before_it() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::at("repair/consul-refused-write");
     case.shell("mv consul-refused-write/n? .");
     case.says("recover n1 n2 n3 --write --allow-loss entries", 3, &["RESTORE_UNCERTAIN"]);

@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::{PAGE, follow, last_index, next_commands, rescue, truncate};
 use crate::support::case::Case;
-use crate::support::{ci_or_deep, skip_if_quick, used_len};
+use crate::support::{ci_or_deep, used_len};
 
 const NODES: [&str; 3] = ["n1", "n2", "n3"];
 const LAST_WRITE: u64 = 296;
@@ -81,10 +81,8 @@ fn leader(result: &Value) -> &str {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn all_commands_print_parts_of_one_plan() {
-    if skip_if_quick() {
-        return;
-    }
     for case in seeds().map(damaged_cluster) {
         let compared = case.json("compare n1 n2 n3");
         let recovered = case.json("recover n3 n2 n1");
@@ -105,10 +103,8 @@ fn all_commands_print_parts_of_one_plan() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_leader_has_every_provable_write_and_any_other_loss_is_announced() {
-    if skip_if_quick() {
-        return;
-    }
     for case in seeds().map(damaged_cluster) {
         let provable = last_provable(&case);
         let result = follow(&case, "n1 n2 n3");
@@ -132,10 +128,8 @@ fn the_leader_has_every_provable_write_and_any_other_loss_is_announced() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_further_damaged_base_never_makes_the_result_worse() {
-    if skip_if_quick() {
-        return;
-    }
     for seed in seeds() {
         let kept = ["n1 n2 n3", "n1 n2 n3 b.tar.gz"].map(|given| {
             let case = damaged_cluster(seed);

@@ -2,13 +2,11 @@
 
 use super::{PAGE, last_index, later_writes, next_commands, rescue, run, truncate};
 use crate::support::case::Case;
-use crate::support::{problem_codes, skip_if_quick};
+use crate::support::problem_codes;
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_later_backup_shows_an_older_copy_of_the_log() {
-    if skip_if_quick() {
-        return;
-    }
     let case = rescue("");
     case.says("backup consul b.tar.gz", 0, &[]);
     case.says("verify consul --base b.tar.gz --base consul-earlier", 0, &[]);
@@ -47,10 +45,8 @@ fn verify_and_repair_both_report_a_base_that_contradicts_the_log() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_printed_command_repeats_only_the_writes_after_a_hole() {
-    if skip_if_quick() {
-        return;
-    }
     let case = rescue("");
     case.zero("consul/raft/raft.db", 47 * PAGE, PAGE);
     let repair = "repair consul --in-place --allow-loss entries";
@@ -76,10 +72,8 @@ fn a_node_that_was_rewound_on_purpose_is_not_damaged() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn etcd_without_its_store_is_rebuilt_up_to_the_hole() {
-    if skip_if_quick() {
-        return;
-    }
     let case = rescue("");
     truncate(&case, "etcd/member/snap/db", 282_624);
     case.zero("etcd/member/wal/0000000000000000-0000000000000000.wal", 35 * PAGE, PAGE);
@@ -90,10 +84,8 @@ fn etcd_without_its_store_is_rebuilt_up_to_the_hole() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn vault_is_rebuilt_from_its_log_alone() {
-    if skip_if_quick() {
-        return;
-    }
     for has_garbage in [false, true] {
         let case = rescue("");
         let keys = case.shell("raftlog ls vault/vault.db").stdout;
@@ -108,10 +100,8 @@ fn vault_is_rebuilt_from_its_log_alone() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_damaged_base_does_not_stop_a_rebuild() {
-    if skip_if_quick() {
-        return;
-    }
     let case = rescue("");
     case.shell("raftlog backup vault b.tar.gz; cp -a vault v2");
     case.zero("vault/vault.db", 125 * PAGE, PAGE);
@@ -128,10 +118,8 @@ fn a_base_that_is_too_old_is_not_called_unneeded() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_missing_log_is_offered_the_restore_of_its_base() {
-    if skip_if_quick() {
-        return;
-    }
     let case = rescue("");
     case.shell("raftlog backup consul b.tar.gz; rm consul/raft/raft.db");
     let report = case.json("verify consul --base b.tar.gz");

@@ -12,7 +12,7 @@ use raftlog_raft_rs::LogStore;
 
 use crate::support::case::Case;
 use crate::support::redb_builder::write_redb;
-use crate::support::{paste_change, problem_codes, raftlog_in, run_printed, skip_if_quick};
+use crate::support::{paste_change, problem_codes, raftlog_in, run_printed};
 
 fn nodes() -> Case {
     Case::at("embedding/library-rules")
@@ -47,10 +47,8 @@ fn entry(index: u64) -> Entry {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_log_of_openraft_without_its_purge_mark_needs_a_new_id() {
-    if skip_if_quick() {
-        return;
-    }
     let case = nodes();
     let (_, layout, _) = raftlog_in(&case.dir, &["inspect", "--layout", "rejoin/redb-stuck"]);
     fs::write(case.dir.join("layout.toml"), layout).unwrap();
@@ -80,10 +78,8 @@ fn the_name_of_a_table_does_not_let_a_node_keep_its_id() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_damaged_snapshot_beside_intact_records_is_a_loss() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::at("repair/raft-rs-zeroed-pages");
     case.says("verify snapshot", 1, &["new id"]);
     case.says("repair snapshot --in-place", 12, &["new id"]);
@@ -106,10 +102,8 @@ fn storage_of(case: &Case, node: &str) -> MemStorage {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_commit_index_of_an_empty_log_is_raised_in_any_layout() {
-    if skip_if_quick() {
-        return;
-    }
     for flags in ["", " --redb-layout commit/layout.toml"] {
         let case = nodes();
         assert!(!has_problem(&case, &format!("commit/healthy{flags}"), "R125"));
@@ -122,10 +116,8 @@ fn the_commit_index_of_an_empty_log_is_raised_in_any_layout() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_commit_index_is_raised_in_a_named_encoding_only_if_it_lies_before_the_log() {
-    if skip_if_quick() {
-        return;
-    }
     for entries in [41..41, 41..61, 21..61] {
         let case = nodes();
         let rows = entries.clone().map(|index| (index, entry(index).write_to_bytes().unwrap()));
@@ -185,10 +177,8 @@ fn a_hard_state_of_an_earlier_term_may_have_lost_a_vote() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_commit_index_outside_a_fastlog_keeps_raft_rs_from_starting() {
-    if skip_if_quick() {
-        return;
-    }
     for (entries, commit) in [(41..41, 30), (41..61, 30), (41..61, 70)] {
         let case = nodes();
         fs::create_dir(case.dir.join("node")).unwrap();

@@ -10,7 +10,7 @@ use raftlog_raft_rs::{Error, Switch};
 use super::application::{Application, FIRST, Library, SECOND, mode_of};
 use super::stores::CLUSTER_ID;
 use super::{on_fastlog, open_redb, power_cuts};
-use crate::support::{json, problem_codes, skip_if_quick, text};
+use crate::support::{json, problem_codes, text};
 
 fn cluster_id(node: &Application) -> Option<Vec<u8>> {
     node.store(&node.old).unwrap().get(CLUSTER_ID)
@@ -110,10 +110,8 @@ fn a_removed_group_does_not_come_back() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_lost_state_machine_is_reported_and_stops_the_node() {
-    if skip_if_quick() {
-        return;
-    }
     for is_imported in [true, false] {
         let (dir, away) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
         let mut node = Application::new(Library::RaftRs, open_redb, dir.path().join("raft.db"));

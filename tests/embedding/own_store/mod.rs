@@ -17,7 +17,7 @@ use raftlog_openraft::{Error, Switch};
 use raftlog_vfs::Fs;
 use redb::{ReadableDatabase, TableDefinition};
 
-use crate::support::{copy_tree, json, names_in, printed_by, skip_if_quick, text};
+use crate::support::{copy_tree, json, names_in, printed_by, text};
 use application::{
     Application, FIRST, LIBRARIES, Library, Open, Round, SECOND, assert_exact_rollbacks, block_on,
     mode_of,
@@ -69,18 +69,14 @@ fn on_fastlog(library: Library, open: Open, old: PathBuf) -> Application {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_application_on_openraft_gets_every_row_back() {
-    if skip_if_quick() {
-        return;
-    }
     assert_exact_rollbacks(Library::Openraft, open_redb);
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_application_on_raft_rs_gets_every_row_back() {
-    if skip_if_quick() {
-        return;
-    }
     assert_exact_rollbacks(Library::RaftRs, open_redb);
 }
 
@@ -216,10 +212,8 @@ fn an_export_without_the_imported_store_says_what_is_missing() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn inspect_and_discard_report_the_imported_store_and_keep_it() {
-    if skip_if_quick() {
-        return;
-    }
     for (library, open) in LIBRARIES.into_iter().zip([open_redb as Open, power_cuts::open]) {
         let dir = tempfile::tempdir().unwrap();
         let data = dir.path().canonicalize().unwrap().join("data");

@@ -12,7 +12,6 @@ use raftlog_vfs::{Fs, OpenMode, Vfs};
 
 use super::application::{Application, FIRST, LIBRARIES, SECOND};
 use super::stores::{ALL_KEYS, Database, OwnStore, Row, TABLES};
-use crate::support::skip_if_quick;
 
 /// Has a file for each table.
 struct TableFiles {
@@ -49,10 +48,8 @@ impl Database for TableFiles {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_power_cut_at_any_call_leaves_one_usable_log() {
-    if skip_if_quick() {
-        return;
-    }
     for (library, is_shared) in LIBRARIES.into_iter().flat_map(|it| [(it, false), (it, true)]) {
         let (fs, old) = (SimFs::new(Profile::StrictPosix), Path::new("/old"));
         let on = |fs: &SimFs| {

@@ -15,7 +15,7 @@ fn main() {
     if std::env::var_os("RAFTLOG_TESTS").is_none() {
         println!("\nall tests, with those of each crate: RAFTLOG_TESTS=ci cargo test --workspace");
     }
-    println!("\ntests skipped, in whole or in part: {}", tests.len());
+    println!("\npassed tests that skipped something: {}", tests.len());
     for (reason, tests) in &by_reason {
         println!("{:>5}  {reason}", tests.len());
     }

@@ -21,7 +21,7 @@ use super::generator::{Files, History, Start, Step};
 use super::property::seeds_or;
 use super::rules::{FASTLOG, SOURCE, goes_on};
 use super::tables::Contents;
-use crate::support::{ci_or_deep, copy_tree, quick_or_ci, raftlog_in, skip_if_quick};
+use crate::support::{ci_or_deep, copy_tree, quick_or_ci, raftlog_in};
 
 const LAYOUT: &str = "raft.layout";
 const STATE: &str = "state.redb";
@@ -171,18 +171,14 @@ fn check_seeds<P: Program>() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_raft_of_its_own_rolls_back_exactly_or_is_refused() {
-    if skip_if_quick() {
-        return;
-    }
     check_seeds::<engine::OwnRaft>();
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_program_on_openraft_rolls_back_exactly_or_is_refused() {
-    if skip_if_quick() {
-        return;
-    }
     check_seeds::<adapters::OnOpenraft>();
 }
 

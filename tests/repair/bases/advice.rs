@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::history::{Member, payload};
 use super::{empty_case, read_groups, writers, zero_block_of};
-use crate::support::{fixtures, raftlog_commands, run_printed, skip_if_quick};
+use crate::support::{fixtures, raftlog_commands, run_printed};
 
 #[test]
 fn no_command_restores_a_backup_that_may_be_foreign_or_is_damaged() {
@@ -28,10 +28,8 @@ fn no_command_restores_a_backup_that_may_be_foreign_or_is_damaged() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn verify_offers_the_log_that_a_conversion_has_kept() {
-    if skip_if_quick() {
-        return;
-    }
     let case = empty_case();
     std::fs::create_dir(case.dir.join("x")).unwrap();
     for copy in ["x/raft.redb", "original.redb"] {
@@ -89,10 +87,8 @@ fn a_group_that_has_lost_its_name_is_not_missing_on_the_other_nodes() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn compare_finds_one_changed_entry_among_many_groups() {
-    if skip_if_quick() {
-        return;
-    }
     let case = empty_case();
     let mut members = Vec::from_iter((1..=300).map(|it| Member::new(1, it).commits(1, 1..=it % 5)));
     let write = |members: &[Member], name: &str| {

@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::read;
 use crate::support::case::Case;
-use crate::support::{copy_tree, fixtures, raftlog_commands, run_printed, skip_if_quick};
+use crate::support::{copy_tree, fixtures, raftlog_commands, run_printed};
 
 const PAGE: usize = 4096;
 const SEGMENT: &str = "log.fastlog/00000001.seg";
@@ -19,10 +19,8 @@ fn damaged_copy(case: &Case, whole: &str, file: &str, page: usize) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_complete_backup_keeps_every_write_whichever_page_is_lost() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::at("repair/single-nodes");
     for (whole, file, pages) in [("fastlog", SEGMENT, 15), ("redb", "log.redb", 26)] {
         case.says(&format!("backup {whole} {whole}.tar.zst"), 0, &[]);
@@ -43,10 +41,8 @@ fn a_complete_backup_keeps_every_write_whichever_page_is_lost() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_earlier_backup_repairs_a_fastlog_without_consent() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::at("repair/single-nodes");
     crate::support::archives::unpack_file(
         &fixtures().join("repair/earlier-nodes.tar.gz"),
@@ -68,10 +64,8 @@ fn an_earlier_backup_repairs_a_fastlog_without_consent() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_truncated_file_gets_all_that_its_backup_has() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::at("repair/rescued-nodes");
     case.says("backup consul-earlier b.tar.gz", 0, &[]);
     case.edit("consul/raft/raft.db", |bytes| bytes.truncate(24_576));
@@ -82,10 +76,8 @@ fn a_truncated_file_gets_all_that_its_backup_has() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_converted_log_takes_its_entries_from_a_backup_or_from_the_kept_file() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("dkron-3node");
     std::fs::create_dir(case.dir.join("x")).unwrap();
     for copy in ["x/raft.redb", "original.redb"] {
@@ -129,10 +121,8 @@ fn follow_compare(fixture: &str, damage: [(&str, usize); 3]) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn compare_prints_the_repairs_of_three_damaged_nodes() {
-    if skip_if_quick() {
-        return;
-    }
     follow_compare(
         "boltdb/dkron-3node",
         [
@@ -188,10 +178,8 @@ fn a_deleted_log_is_not_replaced_by_an_empty_one_if_a_copy_has_more() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn only_two_other_members_outvote_a_changed_value() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::of("consul-grown");
     let whole = read(&case.dir.join("n2")).0;
     let payload = &whole[&30].1;
@@ -210,10 +198,8 @@ fn only_two_other_members_outvote_a_changed_value() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_log_that_is_read_by_a_layout_is_a_base_too() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::at("repair/single-nodes");
     let (_, layout, _) = run_printed(&case.dir, "raftlog inspect redb --layout");
     std::fs::write(case.dir.join("layout"), layout).unwrap();

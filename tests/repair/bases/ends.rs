@@ -6,13 +6,11 @@ use raftlog::store::Format;
 use super::history::{Member, Write, payload};
 use super::{empty_case, read, read_groups, writers, zero_block_of};
 use crate::support::case::Case;
-use crate::support::{raftlog_commands, run_printed, skip_if_quick};
+use crate::support::{raftlog_commands, run_printed};
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_base_has_the_entries_that_look_torn_after_a_kill() {
-    if skip_if_quick() {
-        return;
-    }
     let member = Member::new(1, 1).commits(1, 1..=38).receives(1, 39..=40);
     for lost in [&[40][..], &[10, 40]] {
         let case = empty_case();
@@ -29,10 +27,8 @@ fn a_base_has_the_entries_that_look_torn_after_a_kill() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn three_nodes_that_have_each_lost_the_end_of_another_group_repair_one_another() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::at("repair/three-groups");
     let whole = ["n1", "n2", "n3"].map(|node| read_groups(&case.dir.join(node)));
     for (node, group) in [("n1", "g1"), ("n2", "g2"), ("n3", "g3")] {
@@ -54,10 +50,8 @@ fn three_nodes_that_have_each_lost_the_end_of_another_group_repair_one_another()
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn two_of_four_other_voters_do_not_prove_the_end_of_a_group() {
-    if skip_if_quick() {
-        return;
-    }
     let case = Case::at("repair/three-groups");
     zero_block_of(&case.dir.join("of-five/n1"), b"A/-g1/15/2;00000000", 4096);
     let repair = "repair of-five/n1 --in-place --allow-loss --base of-five/n2 --base of-five/n3";
@@ -143,10 +137,8 @@ fn peers_that_disagree_about_the_last_entry_do_not_prove_the_end() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn three_fastlogs_that_have_each_lost_their_last_record_repair_one_another() {
-    if skip_if_quick() {
-        return;
-    }
     let case = empty_case();
     let members =
         [1, 2, 3].map(|cluster| Member::new(1, cluster).commits(1, 1..=18).receives(1, 19..=20));
@@ -176,10 +168,8 @@ fn follow_compare(case: &Case) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn zeros_from_the_last_leaf_into_the_branch_above_it_leave_the_end_open() {
-    if skip_if_quick() {
-        return;
-    }
     // The last leaf of this file is page 60, and page 61 is the branch above all leaves.
     for first_sector in [481, 483, 487] {
         let case = Case::of("dkron-single");
@@ -195,10 +185,8 @@ fn zeros_from_the_last_leaf_into_the_branch_above_it_leave_the_end_open() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_page_whose_count_is_too_low_loses_no_entry() {
-    if skip_if_quick() {
-        return;
-    }
     // The count is at offset 10 of the last leaf, and of the branch above all leaves.
     for (page, count, starts) in [(60, 1, "no"), (61, 43, "unknown")] {
         let case = Case::of("dkron-single");

@@ -8,13 +8,11 @@ use raftlog::store::Format;
 
 use super::files;
 use crate::support::stores::write_large_log;
-use crate::support::{ci_or_deep, peak_kib, skip_if_quick, succeed, text};
+use crate::support::{ci_or_deep, peak_kib, succeed, text};
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_large_log_is_repaired_within_64_mib() {
-    if skip_if_quick() {
-        return;
-    }
     let (entries, payload_bytes) = ci_or_deep((2_500, 30_000), (1_000_000, 1_000));
     let dir = tempfile::tempdir().unwrap();
     let [node, base, out] = ["node", "base", "out"].map(|it| dir.path().join(it));

@@ -13,7 +13,7 @@ use serde_json::Value;
 use super::history::{LOOK_ALIKE, Member, three_members};
 use super::{Entries, files, read, repair, writers, zero_block_of};
 use crate::support::codes::TORN_TAIL;
-use crate::support::{ci_or_deep, skip_if_quick, used_len};
+use crate::support::{ci_or_deep, used_len};
 
 struct Cluster {
     dir: tempfile::TempDir,
@@ -136,10 +136,8 @@ fn for_each_cluster(case: impl Fn(&Cluster, &mut Rng) -> Result<(), String>) {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn replicas_that_are_damaged_in_different_places_lose_no_entry() {
-    if skip_if_quick() {
-        return;
-    }
     for_each_cluster(|cluster, random| {
         // A block has at most 25 entries. So these spare both ends of a log, and no entry is lost thrice.
         let mut places = [random.u64(28..50), random.u64(50..105), random.u64(105..122)];
@@ -188,10 +186,8 @@ fn damage_anywhere_and_repair(cluster: &Cluster, random: &mut Rng) -> Result<(),
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn nothing_wrong_is_taken_wherever_the_damage_is() {
-    if skip_if_quick() {
-        return;
-    }
     for_each_cluster(damage_anywhere_and_repair);
 }
 
