@@ -19,7 +19,7 @@ const ARCHITECTURE: [(&str, Layers); 4] = [
             &["codec"],
             &["api"],
             &["io"],
-            &["target"],
+            &["new_store"],
             &["salvage"],
             &["containers"],
             &["formats"],

@@ -98,7 +98,7 @@ fn no_library_puts_advice_into_a_finding() {
     // Steps, refusals of a command, and the text in a placeholder are no findings.
     let has_no_findings = |path: &str| {
         path.contains("/runbook/")
-            || ["procedures.rs", "dqlite/mod.rs", "compare/recover.rs", "target/placeholder.rs"]
+            || ["procedures.rs", "dqlite/mod.rs", "compare/recover.rs", "new_store/placeholder.rs"]
                 .iter()
                 .any(|end| path.ends_with(end))
     };

@@ -305,12 +305,6 @@ impl LogView {
         self.tables.is_complete
     }
 
-    /// Whether the log has a record that a reader of format 1 refuses.
-    #[doc(hidden)]
-    pub fn needs_format_2(&self) -> bool {
-        self.format() >= 2
-    }
-
     /// The lowest format version that a reader of this log must know.
     #[doc(hidden)]
     pub fn format(&self) -> u32 {

@@ -7,8 +7,8 @@ use crate::api::{Checked, Examined, Format, StoreError};
 use crate::codec::ValueCodec;
 use crate::formats::redb::schemas::Schema;
 use crate::formats::redb::{FileLayout, RedbSalvage, RedbStore};
+use crate::new_store::Target;
 use crate::salvage::Salvaged;
-use crate::target::Target;
 use raftlog_model::{Code, Dialect, EntryKind, Fault, LogId, LogIndex, SharedBytes, Term};
 
 pub(crate) mod codec {
@@ -36,7 +36,7 @@ pub(crate) mod salvage {
 
 pub(crate) mod target {
     #[doc(hidden)]
-    pub use crate::target::missing_owner as left_to_give;
+    pub use crate::new_store::missing_owner as left_to_give;
 }
 
 impl From<Examined> for Checked {

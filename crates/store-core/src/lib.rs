@@ -29,5 +29,11 @@ mod compat;
 pub mod containers;
 pub mod formats;
 pub mod io;
+mod new_store;
 pub mod salvage;
-pub mod target;
+
+/// Creates new stores atomically.
+// The folder has another name, because many tools leave out every folder that is named `target`.
+pub mod target {
+    pub use crate::new_store::*;
+}

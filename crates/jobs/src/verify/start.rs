@@ -116,13 +116,6 @@ struct Doubt {
 }
 
 impl Start {
-    /// [`Start::not_checked`] without what holds for every server, or is the reason already.
-    #[doc(hidden)]
-    pub fn own_not_checked(&self) -> &[&'static str] {
-        let own = self.not_checked.strip_suffix(&NEVER_CHECKED).unwrap_or(&self.not_checked);
-        own.get(usize::from(self.is_first_the_reason)..).unwrap_or_default()
-    }
-
     /// Whether the answer is unknown only because of something that raftlog never checks.
     #[doc(hidden)]
     pub fn is_only_unchecked(&self) -> bool {

@@ -29,7 +29,7 @@ pub use crc::{Crc64, crc32c_resumed};
 pub use cursor::Cursor;
 pub use error::BytesError;
 pub use le::{u16_at, u32_at, u64_at, u128_at};
-pub use protobuf::{Field, Fields, InvalidMessage, fields};
+pub use protobuf::{Field, Fields, InvalidMessage, fields, put_bytes, put_number};
 pub use varint::{Overlong, VARINT_LEN_MAX, put_varint, split_varint, varint_len_bytes};
 pub use zeros::{first_nonzero, last_nonzero, set_len};
 

@@ -1,6 +1,21 @@
-//! Splits a protobuf message into its fields, without a schema.
+//! Splits a protobuf message into its fields, and writes fields, without a schema.
 
-use crate::bytes::varint::{Decoded, decode};
+use crate::bytes::varint::{Decoded, decode, put_varint};
+
+/// Appends a varint field.
+#[doc(hidden)]
+pub fn put_number(out: &mut Vec<u8>, field: u64, number: u64) {
+    put_varint(out, field << 3);
+    put_varint(out, number);
+}
+
+/// Appends a length-delimited field: bytes or a nested message.
+#[doc(hidden)]
+pub fn put_bytes(out: &mut Vec<u8>, field: u64, bytes: &[u8]) {
+    put_varint(out, field << 3 | 2);
+    put_varint(out, bytes.len() as u64);
+    out.extend_from_slice(bytes);
+}
 
 /// The value of a protobuf field, by wire type. The field's type in the schema is unknown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,7 +6,7 @@ use crate::app_files::{AppFiles, StateStore, namesake};
 use crate::formats::embedded::StoreKind;
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::Whereabouts;
-use crate::target::placeholder::Placeholder;
+use crate::new_store::placeholder::Placeholder;
 use raftlog_vfs::{Fs, parent_of};
 
 impl AppFiles {

@@ -21,7 +21,7 @@ use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::{RedbFile, Whereabouts, has_other_tables};
 use crate::io::paths::{absolute, is_same_place, resolved};
 use crate::io::shell::with_suffix;
-use crate::target::placeholder::Placeholder;
+use crate::new_store::placeholder::Placeholder;
 use raftlog_model::LogState;
 use raftlog_vfs::{Fs, parent_of};
 

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use crate::formats::embedded::NodeRecord;
 use crate::io::paths::{absolute, follow, is_same_place, leads_up, relative};
-use crate::target::placeholder::Placeholder;
+use crate::new_store::placeholder::Placeholder;
 use raftlog_vfs::{Fs, parent_of};
 
 /// How the FastLog and its placeholder have moved. They may be on two disks, and move separately.

@@ -14,7 +14,7 @@ use crate::formats::redb::other_tables::{
 };
 use crate::io::files::{bytes_at, has_bytes_at};
 use crate::io::paths::is_same_place;
-use crate::target::placeholder::MAGIC;
+use crate::new_store::placeholder::MAGIC;
 use raftlog_model::{GroupId, LogIndex, LogState};
 use raftlog_vfs::{FileKind, Fs};
 

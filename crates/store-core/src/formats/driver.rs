@@ -11,8 +11,8 @@ use crate::api::{
 use crate::containers::btree::Catch;
 use crate::formats::content::Content;
 use crate::io::lock::{lock_if_there, lock_shared};
+use crate::new_store::{LogSink, Target};
 use crate::salvage::Salvage;
-use crate::target::{LogSink, Target};
 use raftlog_model::rules::PurgeMark;
 use raftlog_model::{Finding, GroupId, LogIndex, LogState, Memberships, SharedBytes};
 use raftlog_vfs::{Clock, Fs, Held};

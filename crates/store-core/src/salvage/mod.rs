@@ -20,7 +20,7 @@ use std::path::PathBuf;
 use std::sync::LazyLock;
 
 use crate::api::{Entries, Format, Located, RedbOrigin, StoreError, StoreFile};
-use crate::target::{Sealed, Target};
+use crate::new_store::{Sealed, Target};
 use raftlog_model::remedy::Remedy;
 use raftlog_model::{
     Code, Durability, EntryFields, Fault, GroupId, IndexRange, LogIndex, LogState, Place, Server,
@@ -231,7 +231,7 @@ pub trait Salvage {
     }
     /// Creates the result with the intact data that is not the log. `None` if there is no such data.
     #[doc(hidden)]
-    fn sink(&self, _: &Target) -> Result<Option<Box<dyn crate::target::LogSink>>, StoreError> {
+    fn sink(&self, _: &Target) -> Result<Option<Box<dyn crate::new_store::LogSink>>, StoreError> {
         Ok(None)
     }
     /// How that data differs in the `written` result, in one line.

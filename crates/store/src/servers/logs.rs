@@ -223,13 +223,6 @@ impl Membership {
         self.voter_sets().into_iter().flatten().collect::<BTreeSet<_>>().len()
     }
 
-    /// Whether it has several members, with or without a vote, or one that is not `own_id`.
-    #[doc(hidden)]
-    pub fn has_others_than(&self, own_id: Option<&str>) -> bool {
-        self.servers.len() > 1
-            || self.servers.iter().any(|server| own_id.is_some_and(|id| server.id != id))
-    }
-
     /// The ids of the voters. There are two sets during joint consensus, and a majority of each
     /// must agree.
     pub fn voter_sets(&self) -> Vec<BTreeSet<&str>> {

@@ -9,8 +9,8 @@ use crate::formats::fastlog::recognise::evidence_in;
 use crate::formats::fastlog::{
     ANCHOR_FILE, FastLogSalvage, FastLogSink, FastLogStore, PROFILE, is_part,
 };
+use crate::new_store::{LogSink, Target};
 use crate::salvage::Salvage;
-use crate::target::{LogSink, Target};
 use raftlog_fastlog::format::{Anchor, FRAMES_OFFSET, SegmentNo};
 use raftlog_fastlog::policy::{Flush, Strategy};
 use raftlog_model::rules::PurgeMark;

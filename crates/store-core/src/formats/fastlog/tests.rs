@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::*;
 use crate::api::{LogSource, OpeningStep, RecordChecksum, RecordScan, RecordStatus, Store};
-use crate::target::{LogSink, Target};
+use crate::new_store::{LogSink, Target};
 use raftlog_fastlog::FastLog;
 use raftlog_fastlog::Options;
 use raftlog_model::{

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::api::{EntryBatch, Profile, StoreError, io_error};
 use crate::formats::fastlog::{PROFILE, store_error};
-use crate::target::{LogSink, PartialTarget, Sealed, Target};
+use crate::new_store::{LogSink, PartialTarget, Sealed, Target};
 use raftlog_fastlog::{BulkWriter, Error, Options};
 use raftlog_model::{AsEntryRef, Durability, Entry, EntryRef, GroupId, LogState};
 use raftlog_vfs::{Fs, Vfs};

@@ -21,8 +21,8 @@ use crate::formats::redb::{
     RedbDirectory, RedbDirectorySalvage, RedbDirectorySink, RedbSink, RedbStore, UnrelatedFiles,
     name_pattern_of, origin, recognise, refuse_group, schemas, unread,
 };
+use crate::new_store::{LogSink, Target, placeholder};
 use crate::salvage::Salvage;
-use crate::target::{LogSink, Target, placeholder};
 use raftlog_model::rules::PurgeMark;
 use raftlog_model::{Dialect, Fault, GroupId, LogState, Memberships, SharedBytes};
 use raftlog_vfs::{Clock, Fs, Held};

@@ -46,7 +46,7 @@
 //! This follows `src/tree_store/page_store/header.rs` and `btree_base.rs` of cberner/redb. redb
 //! itself does not verify page checksums on read; raftlog always does.
 
-pub(crate) use crate::target::placeholder::MAGIC;
+pub(crate) use crate::new_store::placeholder::MAGIC;
 use raftlog_model::bytes::{u32_at, u64_at, u128_at};
 
 use std::fmt;

@@ -43,7 +43,7 @@ mod words;
 mod write;
 
 pub use crate::api::{Names, RedbFormat, RedbOrigin, RedbSchema};
-pub use crate::target::placeholder;
+pub use crate::new_store::placeholder;
 pub use directory::{RedbDirectory, UnrelatedFiles, group_of, name_pattern_of};
 #[doc(hidden)]
 pub use driver::{RedbDriver, open_file};

@@ -60,8 +60,8 @@ use crate::formats::redb::schema::{GroupLog, GroupTables};
 use crate::formats::redb::tables::{LOG_PAGE_NAME, Table};
 use crate::formats::redb::write::RedbSink;
 use crate::formats::redb::{origin, stable};
+use crate::new_store::{LogSink, Sealed, Target};
 use crate::salvage::{Remnant, Salvage, Salvaged, StateOrigin, merged};
-use crate::target::{LogSink, Sealed, Target};
 use raftlog_model::{Code, Fault, GroupId, IndexRange, LogIndex, LogState, Order, Place};
 use raftlog_vfs::{Fs, Held};
 

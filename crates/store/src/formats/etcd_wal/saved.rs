@@ -9,8 +9,7 @@ use crate::api::StoreError;
 use crate::formats::etcd_wal::db::{Database, open_file};
 use crate::formats::etcd_wal::past::{is_put, may_put};
 use crate::formats::etcd_wal::values::Change;
-use crate::formats::etcd_wal::write::{put_bytes, put_number};
-use raftlog_model::bytes::crc32c_resumed;
+use raftlog_model::bytes::{crc32c_resumed, put_bytes, put_number};
 use raftlog_model::{Entry, EntryKind, Fault, LogId, Server, SharedBytes, SnapshotNote, Suffrage};
 use raftlog_vfs::Fs;
 

@@ -6,24 +6,13 @@ use crate::api::{StoreError, io_error};
 use crate::formats::etcd_wal::format::{
     CHECKSUM, ENTRY, METADATA, Metadata, SEGMENT_BYTES, SEGMENT_SUFFIX, SNAPSHOT, STATE,
 };
-use raftlog_model::bytes::{Field, crc32c_resumed, fields, put_varint};
+use raftlog_model::bytes::{Field, crc32c_resumed, fields, put_bytes, put_number};
 use raftlog_model::{Entry, EntryKind, LogIndex, SnapshotNote, Term};
 use raftlog_vfs::{Fs, OpenMode, VfsFile};
 
 pub use crate::formats::etcd_wal::format::State;
 
 const BUFFER_BYTES: usize = 1 << 20;
-
-pub(super) fn put_number(out: &mut Vec<u8>, field: u64, number: u64) {
-    put_varint(out, field << 3);
-    put_varint(out, number);
-}
-
-pub(super) fn put_bytes(out: &mut Vec<u8>, field: u64, bytes: &[u8]) {
-    put_varint(out, field << 3 | 2);
-    put_varint(out, bytes.len() as u64);
-    out.extend_from_slice(bytes);
-}
 
 /// A message whose fields are these numbers, from field 1 on.
 fn numbers(values: &[u64]) -> Vec<u8> {

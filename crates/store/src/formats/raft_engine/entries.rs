@@ -16,10 +16,9 @@ use crate::formats::raft_engine::batches::{Batch, Batches, LogFile};
 use crate::formats::raft_engine::format::{HEAD_BYTES, Item, encoded_entry_bytes};
 use crate::formats::raft_engine::replay::{Region, Replay};
 use crate::formats::raft_engine::slots::{Content, Slot};
-use crate::formats::raft_engine::states::put_bytes;
 use crate::io::sparse_index::until_disk_error;
 use crate::io::window::Window;
-use raftlog_model::bytes::{Field, fields, put_varint};
+use raftlog_model::bytes::{Field, fields, put_bytes, put_varint};
 use raftlog_model::{
     Code, Entry, EntryExtra, EntryHead, Fault, FaultKind, GroupId, HeadRun, IndexRange, LogIndex,
     Place, SharedBytes, Term,

@@ -17,9 +17,9 @@
 //! if the group is unnamed. Field 2 is the last compacted entry, field 3 the snapshot, and field 4
 //! the term at the commit index.
 
+use raftlog_model::bytes::{Field, fields, put_bytes, put_number};
 use std::collections::BTreeMap;
 
-use raftlog_model::bytes::{Field, fields, put_varint};
 use raftlog_model::{
     Candidate, HardState, LogId, LogIndex, LogState, Server, SharedBytes, SnapshotNote,
     StableValue, Suffrage, Term, Vote,
@@ -35,19 +35,6 @@ const APPLY_STATE: u8 = 4;
 const REGION_STATE: u8 = 3;
 /// The key of the StoreIdent, in group 0.
 pub const STORE_IDENT: &[u8] = &[1];
-
-/// Appends a protobuf varint field.
-pub fn put_number(out: &mut Vec<u8>, field: u64, number: u64) {
-    put_varint(out, field << 3);
-    put_varint(out, number);
-}
-
-/// Appends a length-delimited protobuf field: bytes or a nested message.
-pub fn put_bytes(out: &mut Vec<u8>, field: u64, bytes: &[u8]) {
-    put_varint(out, field << 3 | 2);
-    put_varint(out, bytes.len() as u64);
-    out.extend_from_slice(bytes);
-}
 
 /// The numeric values of fields 1 to `N` of a message; `None` if the message is invalid.
 fn numbers<const N: usize>(message: &[u8]) -> Option<[Option<u64>; N]> {

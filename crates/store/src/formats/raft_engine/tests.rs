@@ -8,11 +8,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::format::{BatchHeader, MAGIC};
-use super::states::{put_bytes, put_number};
 use super::*;
 use crate::api::{LogSource, Store, StoreError, unwatched};
 use crate::salvage::Salvage;
-use raftlog_model::bytes::{crc32, put_varint};
+use raftlog_model::bytes::{crc32, put_bytes, put_number, put_varint};
 use raftlog_model::{Code, GroupId, IndexRange, LogIndex, Severity};
 use raftlog_vfs::Fs;
 use raftlog_vfs::os::OsFs;

@@ -13,10 +13,10 @@ use crate::formats::raft_engine::format::{
     BLOCK_BYTES_MAX, BatchHeader, CRC_BYTES, FileName, HEAD_BYTES, MAGIC, Queue,
 };
 use crate::formats::raft_engine::states::{
-    ExtraState, LOCAL_STATE, LocalState, RAFTLOG_STATE, put_bytes, put_number, state_of,
+    ExtraState, LOCAL_STATE, LocalState, RAFTLOG_STATE, state_of,
 };
 use crate::target::{LogSink, PartialTarget, Sealed, Target};
-use raftlog_model::bytes::{crc32, put_varint};
+use raftlog_model::bytes::{crc32, put_bytes, put_number, put_varint};
 use raftlog_model::{Entry, EntryKind, GroupId, IoError, LogIndex, LogState, SharedBytes};
 use raftlog_vfs::{OpenMode, VfsFile};
 

@@ -13,8 +13,8 @@ use crate::formats::redb::salvage::Remains;
 use crate::formats::redb::schemas;
 use crate::formats::redb::tables::LOG_PAGE_NAME;
 use crate::formats::redb::write::RedbSink;
+use crate::new_store::{LogSink, Sealed, Target};
 use crate::salvage::{Salvage, Salvaged, StateOrigin};
-use crate::target::{LogSink, Sealed, Target};
 use raftlog_model::{Fault, GroupId, IndexRange, LogIndex, LogState, Place};
 use raftlog_vfs::{Fs, Held};
 

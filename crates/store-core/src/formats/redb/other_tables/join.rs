@@ -25,7 +25,7 @@ use crate::formats::redb::search::assign;
 use crate::formats::redb::stable;
 use crate::formats::redb::tables::Table;
 use crate::formats::redb::write::TargetSchema;
-use crate::target::{LogSink, Sealed, Target};
+use crate::new_store::{LogSink, Sealed, Target};
 use raftlog_model::{Code, GroupId, LogState, StableMap};
 use raftlog_vfs::{Clock, Fs};
 

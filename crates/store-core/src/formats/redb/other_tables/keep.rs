@@ -9,7 +9,7 @@ use crate::formats::redb::other_tables::{IntactTables, LogView, Progress, RedbFi
 use crate::formats::redb::schemas::{self, Schema};
 use crate::formats::redb::tables::Table;
 use crate::formats::redb::write::RedbSink;
-use crate::target::{LogSink, Sealed, Target};
+use crate::new_store::{LogSink, Sealed, Target};
 use raftlog_vfs::Fs;
 
 /// A leaf stores where the key and the value of each row end.

@@ -8,7 +8,7 @@ use crate::formats::redb::other_tables::{Progress, RedbFile};
 use crate::formats::redb::schemas::Schema;
 use crate::formats::redb::tables::Table;
 use crate::formats::redb::write::RedbSink;
-use crate::target::Target;
+use crate::new_store::Target;
 use raftlog_vfs::Fs;
 
 /// Tables that must reach a target unchanged, each with its digest.

@@ -6,7 +6,7 @@ use crate::formats::redb::RedbSink;
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::keys::{origin_of, other_keys};
 use crate::formats::redb::words::{Topic, Words};
-use crate::target::{LogSink, Target};
+use crate::new_store::{LogSink, Target};
 use raftlog_model::{GroupId, LogState};
 
 /// Groups without entries or a vote, which have only those keys.

@@ -21,7 +21,7 @@ use crate::formats::redb::schemas::{self, Schema};
 use crate::formats::redb::search::search_named;
 use crate::formats::redb::tables::Table;
 use crate::formats::redb::types::TableTypes;
-use crate::target::{Sealed, Target};
+use crate::new_store::{Sealed, Target};
 use raftlog_model::LogState;
 use raftlog_vfs::Fs;
 

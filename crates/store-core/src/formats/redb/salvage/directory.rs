@@ -18,8 +18,8 @@ use crate::formats::redb::read::{FileLayout, RedbStore};
 use crate::formats::redb::salvage::RedbSalvage;
 use crate::formats::redb::schemas::Schema;
 use crate::formats::redb::write::RedbDirectorySink;
+use crate::new_store::{LogSink, Sealed, Target};
 use crate::salvage::{Remnant, Salvage, Salvaged, StateOrigin};
-use crate::target::{LogSink, Sealed, Target};
 use raftlog_model::{Code, Fault, GroupId, LogState, Place};
 use raftlog_vfs::{Fs, Held};
 

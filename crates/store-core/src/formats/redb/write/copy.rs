@@ -14,7 +14,7 @@ use crate::formats::redb::schemas::Schema;
 use crate::formats::redb::tables::Table;
 use crate::formats::redb::write::writer::{Writer, create_database};
 use crate::formats::redb::write::{RedbSink, TargetTable};
-use crate::target::{PartialTarget, Sealed, Target};
+use crate::new_store::{PartialTarget, Sealed, Target};
 
 /// Bytes that are copied at once.
 const COPY_BYTES: u64 = 1 << 20;

@@ -7,7 +7,7 @@ use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::schemas::{self, Schema};
 use crate::formats::redb::write::RedbSink;
 use crate::formats::redb::write::target_schema::TargetSchema;
-use crate::target::{LogSink, PartialTarget, Sealed, Target};
+use crate::new_store::{LogSink, PartialTarget, Sealed, Target};
 use raftlog_model::{Entry, GroupId, LogState};
 
 /// Writes the tables that a group's file has besides its log.

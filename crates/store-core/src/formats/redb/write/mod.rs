@@ -32,7 +32,7 @@ use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::schemas::Schema;
 use crate::formats::redb::write::backend::SharedFile;
 use crate::formats::redb::write::writer::{Writer, create_database};
-use crate::target::{LogSink, PartialTarget, Sealed, Target};
+use crate::new_store::{LogSink, PartialTarget, Sealed, Target};
 use raftlog_fastlog::EarlySync;
 use raftlog_model::{
     AsEntryRef, Code, Entry, EntryRef, Fault, GroupId, IoError, LogIndex, LogState,

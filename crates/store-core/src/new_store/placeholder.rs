@@ -21,7 +21,7 @@ use crate::io::paths::{
     absolute, follow, in_resolved_dir, is_same_place, leads_up, relative, resolved,
 };
 use crate::io::shell::with_suffix;
-use crate::target::{PartialTarget, Target, remove_tree};
+use crate::new_store::{PartialTarget, Target, remove_tree};
 use raftlog_vfs::{FileKind, Fs, parent_of};
 
 /// The first bytes of every redb file.

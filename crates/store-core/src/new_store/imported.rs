@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::io::shell::with_suffix;
-use crate::target::placeholder::Placeholder;
+use crate::new_store::placeholder::Placeholder;
 use raftlog_vfs::{Fs, parent_of};
 
 /// Follows the name of the old store.

@@ -1,7 +1,7 @@
 //! The trait through which every format is written.
 
 use crate::api::{EntryBatch, Profile, StoreError};
-use crate::target::Sealed;
+use crate::new_store::Sealed;
 use raftlog_model::{Entry, GroupId, LogState};
 
 /// Writes a log into a new target, under a temporary name. [`Sealed::publish`] gives the
