@@ -51,8 +51,9 @@ pub fn repeating(later_writes: &LaterWrites) -> Vec<Step> {
     let mut steps = Vec::new();
     if uncertain > 0 {
         steps.push(Step::say(format!(
-            "the next command lists {} as missing, because a write to them was conditional or may be damaged. \
-             RESTORE_UNCERTAIN=yes writes them too, even if that write had failed",
+            "the next command lists {} as missing, because their last request had a condition or may be damaged. \
+             With RESTORE_UNCERTAIN=yes, it assumes that the lost entries did not change these keys, and repeats the \
+             requests that then succeed",
             words::count(uncertain, "key", "keys")
         )));
     }

@@ -131,7 +131,7 @@ fn left_out(restored: &Restored, form: Form, names_all: bool) -> String {
         all.any(|(_, why)| matches!(why, LeftOut::Uncertain(it) if it.cause == cause))
     }));
     if restored.uncertain > 0 && form != Form::Json {
-        text.push_str("hint: with RESTORE_UNCERTAIN=yes, the script also writes uncertain keys that have no lease or session\n");
+        text.push_str("hint: with RESTORE_UNCERTAIN=yes, the script also writes uncertain keys that have no lease or session, unless their last request is a delete or has an undecided condition\n");
     }
     text
 }

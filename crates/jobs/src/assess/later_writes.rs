@@ -24,7 +24,7 @@ pub enum LaterWrites {
         script: PathBuf,
         /// The keys that the script writes or deletes.
         certain: u64,
-        /// The keys that it writes only on request, because a write may have failed.
+        /// The keys that it lists, because their last request may have failed.
         uncertain: u64,
     },
     /// They could not be saved, for this reason. The old files still have them.
@@ -61,7 +61,8 @@ impl Request {
             written = self.write_script(source, &[], kept, lease, &script, observer);
         }
         let saved = match written {
-            Ok(Restored { written: 0, uncertain: 0, .. }) | Err(keys::Error::OtherServer) => None,
+            Ok(Restored { written: 0, uncertain: 0, held: 0, unfit: 0, .. })
+            | Err(keys::Error::OtherServer) => None,
             Ok(Restored { written, uncertain, .. }) => {
                 lease.share_attachment(&script);
                 return Ok(Some(LaterWrites::Saved { script, certain: written, uncertain }));

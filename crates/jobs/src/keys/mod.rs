@@ -7,6 +7,7 @@ mod jobs;
 mod later_writes;
 mod restore;
 mod salvage;
+mod shell;
 mod source;
 mod start;
 

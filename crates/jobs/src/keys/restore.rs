@@ -3,78 +3,16 @@
 use std::ops::ControlFlow;
 
 use crate::event::Observer;
+use crate::keys::shell::{FUNCTIONS, GUARD, PROGRESS};
 use crate::keys::{Doubt, Error, Selection, State};
 use crate::store::quoted;
-use crate::store::servers::keys::{Arguments, Item, Restore, TRANSACTION_BYTES_MAX};
+use crate::store::servers::keys::{Arguments, Item, Restore, TRANSACTION_BYTES_MAX, Undecided};
 
 /// So many of the keys that are left out are named in the result. A script names all.
 const NAMED_MAX: usize = 1_000;
 
 /// Consul 1.7 accepts so many operations in a transaction, and etcd twice as many.
 const TRANSACTION_KEYS_MAX: usize = 64;
-
-const FUNCTIONS: &str = r#"written=0 existing=0 skipped=0 missing=0 failed=0 failed_in_a_row=0
-
-# report written|deleted|exists|skipped|missing|failed NAME [REASON]
-report() {
-    printf '%-8s %s\n' "$1" "$2${3:+: $3}"
-    case $1 in
-    written | deleted) written=$((written + 1)) failed_in_a_row=0 ;;
-    exists) existing=$((existing + 1)) failed_in_a_row=0 ;;
-    skipped) skipped=$((skipped + 1)) ;;
-    missing) missing=$((missing + 1)) ;;
-    *) failed=$((failed + 1)) failed_in_a_row=$((failed_in_a_row + 1)) ;;
-    esac
-    [ $failed_in_a_row -lt 10 ] || finish 'stopped after 10 failures in a row: fix their cause, and run this script again'
-}
-
-# write KEY VALUE...: after a failure, it leaves out the keys that exist, or else tries each key alone.
-write() {
-    present= at=0 count=$(($# / 2))
-    if [ $mode = skip ] || [ $mode,$wanted = check,overwrite ] || transact "$@"; then
-        while [ $# -gt 0 ]; do
-            case $mode in
-            check) report missing "$1" "$unless" ;;
-            skip) report skipped "$1" ;;
-            *) report written "$1" ;;
-            esac
-            shift 2
-        done
-    elif [ -n "$present" ]; then
-        while [ $((at += 1)) -le $count ]; do
-            case " $present " in *" $at "*) report exists "$1" ;; *) set -- "$@" "$1" "$2" ;; esac
-            shift 2
-        done
-        [ $# = 0 ] || write "$@"
-    elif [ $count = 1 ]; then
-        report failed "$1"
-    else
-        while [ $# -gt 0 ]; do write "$1" "$2"; shift 2; done
-    fi
-}
-
-# finish [FAILURE]
-finish() {
-    trap - EXIT
-    echo "$written written, $existing already there, $skipped skipped, $failed failed, $missing still missing"
-    [ $# = 0 ] || echo "$1" >&2
-    exit $((failed + missing + $# > 0))
-}
-
-# The functions that select how the next keys are written.
-certain() { mode=$wanted; }
-uncertain() {
-    unless='uncertain; RESTORE_UNCERTAIN=yes accepts that'
-    case ${RESTORE_UNCERTAIN-} in yes) mode=$wanted ;; *) mode=check ;; esac
-}
-perhaps_held() {
-    unless='it may have had a lease or session; RESTORE_HELD=yes writes it without one, RESTORE_HELD=no skips it'
-    case ${RESTORE_HELD-} in yes) mode=$wanted ;; no) mode=skip ;; *) mode=check ;; esac
-}
-"#;
-
-/// Without this, a script that a full disk has cut short would look like a success.
-const GUARD: &str = "trap 'echo \"this script stopped before it was complete\" >&2; exit 1' EXIT\n";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Form {
@@ -207,7 +145,7 @@ impl Restoration<'_> {
         } else if restored.written == 0 && restored.left_out.is_empty() && !wants_all {
             "\n{ finish 'no key was selected'; }\n"
         } else if !state.replayed.keys.is_complete(selection.span())? {
-            "\n{ uncertain; [ $mode != check ] || finish \"the list of keys is $unless\"; finish; }\n"
+            "\n{ uncertain; [ $mode = $wanted ] || finish \"the list of keys is $unless\"; finish; }\n"
         } else {
             "\nfinish\n"
         };
@@ -224,7 +162,8 @@ impl Restoration<'_> {
         write: &mut dyn FnMut(&str) -> ControlFlow<()>,
     ) -> Result<(), Error> {
         let mut batches =
-            ["certain", "uncertain", "perhaps_held"].map(|kind| Batch { kind, ..Batch::default() });
+            ["certain", "uncertain", "perhaps_held", "perhaps_rejected", "perhaps_deleted"]
+                .map(|kind| Batch { kind, ..Batch::default() });
         state.each(observer, &mut |key, record| {
             if !self.includes(key) {
                 return Ok(ControlFlow::Continue(()));
@@ -253,22 +192,27 @@ impl Restoration<'_> {
 
     /// `purpose` is the first sentence of a script.
     pub(super) fn beginning_with(&self, purpose: &str) -> String {
-        let (mode, effect) = match self.form {
+        let (modes, effect) = match self.form {
             Form::Json => return "[".to_owned(),
             Form::Script => (
-                "create",
+                "wanted=create withheld=check",
                 "It creates only the keys that are missing, so it keeps later writes and can be \
                  run again",
             ),
-            Form::OverwritingScript => {
-                ("overwrite", "IT OVERWRITES THE CURRENT VALUES of these keys")
-            }
+            Form::OverwritingScript => (
+                "wanted=overwrite withheld=list",
+                "IT OVERWRITES THE CURRENT VALUES of these keys, but only in its first run",
+            ),
         };
-        let Restore { about_client, functions, .. } = self.restore;
+        let Restore { about_client, functions, address_variable, .. } = self.restore;
+        let mut progress = String::new();
+        if self.form == Form::OverwritingScript {
+            progress = format!("server=${{{address_variable}-}}\n{PROGRESS}\n");
+        }
         format!(
             "#!/bin/sh\n# {purpose}.\n# {effect}.\n{about_client}\
              # It skips uncertain keys unless RESTORE_UNCERTAIN is yes, and exits with 1 if a key is still missing.\n\n\
-             {GUARD}wanted={mode}\n{FUNCTIONS}\n{functions}\n"
+             {GUARD}{modes}\n{FUNCTIONS}\n{functions}\n{progress}"
         )
     }
 
@@ -285,7 +229,7 @@ impl Restoration<'_> {
         &self,
         item: &Item<'_>,
         state: &State<'_>,
-        [certain, uncertain, perhaps_held]: &mut [Batch; 3],
+        [certain, uncertain, perhaps_held, perhaps_rejected, perhaps_deleted]: &mut [Batch; 5],
     ) -> (String, Option<LeftOut>) {
         let Item { key, record, value } = *item;
         let report = |outcome, why: LeftOut| {
@@ -295,10 +239,11 @@ impl Restoration<'_> {
             )
         };
         let is_held = state.ends_with_holder(record);
-        let (doubt, doubtful) = if is_held {
-            ((self.restore.holder_doubt)(record), perhaps_held)
-        } else {
-            (record.doubt, uncertain)
+        let (doubt, doubtful) = match record.undecided {
+            Some(Undecided::Delete) => (record.doubt, perhaps_deleted),
+            _ if is_held => ((self.restore.holder_doubt)(record), perhaps_held),
+            Some(Undecided::Write) => (record.doubt, perhaps_rejected),
+            None => (record.doubt, uncertain),
         };
         if is_held && doubt.is_none() {
             // Whoever knows the id of a session can use it, so it is not printed.

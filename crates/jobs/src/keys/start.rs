@@ -30,7 +30,8 @@ pub(super) fn replay_best(
         return Err(Refusal::BeyondLog { index: cut, last: end }.into());
     }
     let (last, selection) = (previous(cut).min(end), &request.selection);
-    let replay = Replay { reader, scratch, selection, chain, last, uncommitted: None };
+    let replay =
+        Replay { reader, scratch, selection, chain, last, uncommitted: None, is_continued: false };
     let mut replayed = if let Moment::Revision(revision) = request.moment {
         at_revision(replay, revision, observer)?
     } else if reader.replays {

@@ -30,8 +30,15 @@ pub(crate) fn check_bases(
         (server.operation.keys.ok_or(Error::OtherServer)?, &Selection::Prefix(Vec::new()));
     for state in chain.unproven.clone() {
         let Some(files) = &state.files else { continue };
-        let replay =
-            Replay { reader, scratch, selection, chain, last: state.index, uncommitted: None };
+        let replay = Replay {
+            reader,
+            scratch,
+            selection,
+            chain,
+            last: state.index,
+            uncommitted: None,
+            is_continued: false,
+        };
         let contradiction = if (reader.is_own_state)(&files.state_file(scratch, observer)?) {
             // The snapshots of some servers may contain later writes.
             let is_exact = server.operation.undo.is_some_and(|it| !it.has_loose_snapshots);

@@ -67,6 +67,8 @@ pub(crate) struct Replay<'r> {
     pub last: LogIndex,
     /// The first entry that may never have been committed.
     pub uncommitted: Option<LogIndex>,
+    /// Whether [`Replay::continue_after_gap`] follows.
+    pub is_continued: bool,
 }
 
 pub(crate) struct Replayed {
@@ -117,7 +119,8 @@ impl<'r> Replay<'r> {
 
     pub fn run(&self, origin: &Origin, observer: &mut dyn Observer) -> Result<Replayed, Error> {
         let range = after(origin.index, self.last);
-        let mut keys = Keys::new(self.scratch, self.selection.clone(), self.has_command(range));
+        let is_replayed = self.is_continued || self.has_command(range);
+        let mut keys = Keys::new(self.scratch, self.selection.clone(), is_replayed);
         let mut values = Values::new(self.chain.node.server().and_then(|it| it.entries.decoder));
         let offsets = origin.file.as_ref().map(|it| values.add_state(it)).transpose()?;
         let machine =
@@ -138,37 +141,21 @@ impl<'r> Replay<'r> {
         Ok(replayed)
     }
 
-    /// Applies the entries from `first` on to unknown keys. `machine` is from before the gap that they follow,
-    /// and keeps its rules.
-    pub fn run_after_gap(
+    /// Applies the entries of `run`, which follow lost entries. The machine keeps its rules, and the caller
+    /// decides what the gap means for the keys.
+    pub fn continue_after_gap(
         &self,
-        first: LogIndex,
-        mut machine: Box<dyn Machine>,
+        run: IndexRange,
+        replayed: &mut Replayed,
         observer: &mut dyn Observer,
-    ) -> Result<Replayed, Error> {
-        let is_replayed = true;
-        let mut keys = Keys::new(self.scratch, self.selection.clone(), is_replayed);
-        keys.end_loading()?;
-        keys.doubt_all(format!("the keys before entry {first} are not known"));
-        keys.ignore_further_gaps();
-        let origin = Origin { index: previous(first), ..Origin::default() };
-        origin.with_start(self.chain, |start| machine.resume_with_same_rules(start))?;
-        let known_gap = keys.last_gap();
-        let values =
-            Values::new(self.chain.node.server().and_then(|server| server.entries.decoder));
-        let mut replayed = Replayed {
-            keys,
-            values,
-            machine,
-            later: None,
-            index: self.last,
-            is_state_damaged: false,
-        };
-        if let Some(range) = IndexRange::new(first, self.last) {
-            self.apply(range, known_gap, &mut replayed, observer)?;
-        }
-        replayed.machine.finish(&mut replayed.keys)?;
-        Ok(replayed)
+    ) -> Result<(), Error> {
+        let origin = Origin { index: previous(run.first()), ..Origin::default() };
+        origin.with_start(self.chain, |start| replayed.machine.resume_with_same_rules(start))?;
+        // A further gap must not make the machine forget these rules either.
+        let every_gap = u64::MAX;
+        self.apply(run, every_gap, replayed, observer)?;
+        replayed.index = run.last();
+        Ok(replayed.machine.finish(&mut replayed.keys)?)
     }
 
     fn has_command(&self, range: Option<IndexRange>) -> bool {

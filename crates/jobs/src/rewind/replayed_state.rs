@@ -35,7 +35,15 @@ impl ReplayedState {
         };
         let reader = server.operation.keys.ok_or(Error::OtherServer)?;
         let selection = &Selection::Prefix(Vec::new());
-        let replay = Replay { reader, scratch, selection, chain, last, uncommitted: None };
+        let replay = Replay {
+            reader,
+            scratch,
+            selection,
+            chain,
+            last,
+            uncommitted: None,
+            is_continued: false,
+        };
         let replayed = replay.run(&Origin::default(), observer)?;
         if replayed.keys.has_doubts() {
             return Err(Refusal::NoState { index: next(last), earliest: None }.into());

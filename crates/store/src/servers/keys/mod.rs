@@ -5,6 +5,7 @@
 //! [`Record`] only says where.
 
 mod batch;
+mod changes;
 mod doubt;
 mod gaps;
 mod record;
@@ -19,10 +20,11 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use crate::api::StoreError;
+pub use changes::Changes;
 pub use doubt::{Cause, Doubt, Truth};
 use raftlog_model::{Entry, LogIndex};
 use raftlog_vfs::Fs;
-pub use record::{Record, Value};
+pub use record::{Record, Undecided, Value};
 pub use run::Scratch;
 pub use set::{Keys, Selection, Span};
 
@@ -230,7 +232,10 @@ pub struct Restore {
     pub functions: &'static str,
     /// The arguments of `transact` for a key, or why it cannot write the key.
     pub arguments: fn(&Item<'_>) -> Result<Arguments, &'static str>,
-    /// Defines the shell function `erase KEYS`, which may use those of `functions`.
+    /// The environment variable from which the client takes the server's address.
+    pub address_variable: &'static str,
+    /// Defines the shell functions `erase KEYS` and `version KEYS`, which may use those of `functions`. The
+    /// second is for a single key, and prints a word that changes with each write or deletion of it.
     pub erase_function: &'static str,
     /// The argument of `erase` for these keys, or why it cannot delete them.
     pub erase_argument: fn(Span<'_>) -> Result<String, &'static str>,

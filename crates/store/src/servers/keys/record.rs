@@ -23,6 +23,15 @@ impl Default for Value {
     }
 }
 
+/// A request that the server may have rejected. The files do not support the value of its key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Undecided {
+    /// A write with a condition. The record has its value.
+    Write = 1,
+    /// A deletion, or the end of the key's holder. The record has the value from before it.
+    Delete = 2,
+}
+
 /// A key that exists, or may exist.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Record {
@@ -45,6 +54,8 @@ pub struct Record {
     pub doubt: Option<Doubt>,
     /// Set if its value and flags are certain, but what it has inherited from earlier writes is not.
     pub past_doubt: Option<Doubt>,
+    /// Set, together with `doubt`, if the last request for the key is undecided.
+    pub undecided: Option<Undecided>,
 }
 
 // The bits of the first byte. Most records have none of these parts.
@@ -60,6 +71,20 @@ impl Record {
     /// Whether the key of `record` exists.
     pub fn exists(record: Option<&Record>) -> Truth {
         record.map_or(Truth::No, |it| Truth::unless(it.doubt, true))
+    }
+
+    /// The record after a deletion that may have failed. An earlier doubt stays, unless it is only a gap.
+    pub fn perhaps_deleted(self, doubt: Doubt) -> Record {
+        let earlier = self.doubt.filter(|earlier| *earlier != Doubt::GAP);
+        Record { doubt: earlier.or(Some(doubt)), undecided: Some(Undecided::Delete), ..self }
+    }
+
+    /// The record of a write that the server accepts only if `condition` holds.
+    pub fn on_condition(self, condition: Truth) -> Record {
+        match condition {
+            Truth::Yes => self,
+            Truth::No | Truth::Maybe(_) => Record { undecided: Some(Undecided::Write), ..self },
+        }
     }
 
     /// Any doubt about it.
@@ -97,6 +122,7 @@ impl Record {
         if has_rare_parts {
             put_varint(out, self.slack);
             put_varint(out, self.flags);
+            put_varint(out, self.undecided.map_or(0, |request| request as u64));
             put_sized(out, self.holder.as_bytes());
             for doubt in [self.doubt, self.past_doubt] {
                 put_varint(out, doubt.map_or(0, |it| it.cause as u64 + 1));
@@ -122,6 +148,10 @@ impl Record {
         record.count = parts.number()?;
         if form & HAS_RARE_PARTS != 0 {
             (record.slack, record.flags) = (parts.number()?, parts.number()?);
+            let code = parts.number()?;
+            record.undecided = [Undecided::Write, Undecided::Delete]
+                .into_iter()
+                .find(|request| *request as u64 == code);
             record.holder = String::from_utf8_lossy(parts.sized()?).into_owned();
             (record.doubt, record.past_doubt) = (parts.doubt()?, parts.doubt()?);
         }

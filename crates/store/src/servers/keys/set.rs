@@ -6,7 +6,7 @@ use crate::api::StoreError;
 use crate::servers::keys::gaps::Gaps;
 use crate::servers::keys::record::put_sized;
 use crate::servers::keys::table::Table;
-use crate::servers::keys::{Doubt, Record, Scratch, Truth};
+use crate::servers::keys::{Changes, Doubt, Record, Scratch, Truth, Undecided};
 use raftlog_model::bytes::put_varint;
 
 /// The memory for the keys. A replay may need two such sets at once.
@@ -80,10 +80,7 @@ pub struct Keys {
     encoded: Vec<u8>,
     has_selected_doubt: bool,
     gaps: Gaps,
-    /// See [`Keys::ignore_further_gaps`].
-    ignores_gaps: bool,
-    /// See [`Keys::take_last_certain`].
-    last_certain: Option<Box<Keys>>,
+    changes: Option<Box<Changes>>,
     doubts: Vec<String>,
     notes: Vec<String>,
 }
@@ -101,8 +98,7 @@ impl Keys {
             encoded,
             has_selected_doubt,
             gaps: Gaps::default(),
-            ignores_gaps: false,
-            last_certain: None,
+            changes: None,
             doubts,
             notes,
         }
@@ -179,46 +175,40 @@ impl Keys {
         self.gaps.has_room()
     }
 
-    /// From now on, a key keeps its last known write, even if an unknown event may have undone it. The
-    /// reasons for such events are still collected.
-    pub fn ignore_further_gaps(&mut self) {
-        self.ignores_gaps = true;
-        self.last_certain = Some(Box::new(self.side_set()));
+    /// From now on, each write and deletion is also recorded apart, and [`Keys::doubts`] begins anew.
+    pub fn record_changes(&mut self) {
+        self.doubts.clear();
+        self.changes = Some(Box::new(Changes::beside(self)));
     }
 
-    /// The last certain write of each key that is uncertain, since [`Keys::ignore_further_gaps`].
-    pub fn take_last_certain(&mut self) -> Option<Keys> {
-        self.last_certain.take().map(|keys| *keys)
+    /// What has happened since [`Keys::record_changes`].
+    pub fn take_changes(&mut self) -> Changes {
+        self.changes.take().map_or_else(|| Changes::beside(self), |changes| *changes)
     }
 
-    fn note_last_certain(&mut self, key: &[u8], new: Option<&Record>) -> Result<(), StoreError> {
-        if self.last_certain.is_none() {
-            return Ok(());
-        }
-        let old = self.stored(key)?;
-        let is_uncertain =
-            |record: Option<&Record>| record.is_some_and(|record| record.doubt.is_some());
-        match (&mut self.last_certain, is_uncertain(old.as_ref()), is_uncertain(new)) {
-            (Some(certain), false, true) => certain.set(key, old.as_ref()),
-            (Some(certain), true, false) => certain.set(key, None),
-            _ => Ok(()),
-        }
+    /// Takes note of a request for a key whose value is unknown, and which therefore gets no record.
+    pub fn note_unknown(&mut self, key: &[u8], request: Undecided) -> Result<(), StoreError> {
+        let Some(changes) = &mut self.changes else { return Ok(()) };
+        changes.note_record(
+            key,
+            &Record { doubt: Some(Doubt::GAP), undecided: Some(request), ..Record::default() },
+        )
+    }
+
+    /// As [`Keys::doubt_all`], for a gap that the caller reports.
+    pub fn add_gap(&mut self) {
+        self.gaps.add();
     }
 
     /// Takes note that a holder may have ended which took its keys during a gap.
     pub fn end_unknown_holder(&mut self) {
-        if self.ignores_gaps {
-            return;
-        }
         self.gaps.now += 1;
         self.gaps.last_unknown_holder = self.gaps.now;
     }
 
     /// Records a gap, and its reason: each key is uncertain until its next unconditional write.
     pub fn doubt_all(&mut self, why: impl ToString) {
-        if !self.ignores_gaps {
-            self.gaps.add();
-        }
+        self.add_gap();
         let why = why.to_string();
         if self.doubts.len() < DOUBTS_MAX && !self.doubts.contains(&why) {
             self.doubts.push(why);
@@ -275,9 +265,11 @@ impl Keys {
         })
     }
 
-    fn set(&mut self, key: &[u8], record: Option<&Record>) -> Result<(), StoreError> {
-        self.note_last_certain(key, record)?;
+    pub(super) fn set(&mut self, key: &[u8], record: Option<&Record>) -> Result<(), StoreError> {
         if let Some(record) = record {
+            if let Some(changes) = &mut self.changes {
+                changes.note_record(key, record)?;
+            }
             self.has_selected_doubt |=
                 record.doubt.is_some() && self.selection.span().contains(key);
             if let Some(held) = self.held.as_mut().filter(|_| !record.holder.is_empty()) {
@@ -323,13 +315,20 @@ impl Keys {
             })?;
             for (key, record) in part {
                 deleted = deleted.or(happens.and(Record::exists(Some(&record))));
-                let earlier = record.doubt.filter(|it| *it != Doubt::GAP);
-                let doubted = |doubt| Record { doubt: earlier.or(Some(doubt)), ..record };
-                self.set(&key, happens.doubt().map(doubted).as_ref())?;
+                let remaining = happens.doubt().map(|doubt| record.perhaps_deleted(doubt));
+                self.set(&key, remaining.as_ref())?;
             }
         }
         if happens == Truth::Yes {
             self.gaps.note_deleted(span);
+            if let Some(changes) = &mut self.changes {
+                changes.note_deleted(span)?;
+            }
+        } else if happens != Truth::No
+            && let Span::One(key) = span
+            && !self.is_complete(span)?
+        {
+            self.note_unknown(key, Undecided::Delete)?;
         }
         Ok(deleted)
     }

@@ -36,7 +36,7 @@ fn after_end(ended: &Ended, record: Record, command: &Command<'_>) -> Option<Rec
             Some(Record { holder: String::new(), changed, entry, ..record })
         }
         (Truth::Maybe(doubt), true) => {
-            Some(Record { doubt: record.doubt.or(Some(doubt)), ..record })
+            Some(record.perhaps_deleted(doubt))
         }
         (Truth::Maybe(doubt), false) => Some(Record { past_doubt: Some(doubt), ..record }),
     }
@@ -156,12 +156,12 @@ impl<'d> Draft<'d> {
         })
     }
 
-    /// Writes the effects, if the request `happens`.
-    pub fn finish(self, happens: Truth) -> Result<(), StoreError> {
+    /// Writes the effects, if the request `happens`. `succeeds` is the part of that which its conditions decide.
+    pub fn finish(self, happens: Truth, succeeds: Truth) -> Result<(), StoreError> {
         let Draft { keys, command, effects, .. } = self;
         for effect in effects.into_iter().filter(|_| happens != Truth::No) {
             match effect {
-                Effect::Write(key, record) => keys.write(&key, record, happens)?,
+                Effect::Write(key, record) => keys.write(&key, record.on_condition(succeeds), happens)?,
                 Effect::Delete(key) => _ = keys.delete(Span::One(&key), happens)?,
                 Effect::DeleteTree(prefix) => _ = keys.delete(Span::Prefix(&prefix), happens)?,
                 Effect::End(ended) if ended.id == UNKNOWN_SESSION => keys.end_unknown_holder(),

@@ -124,7 +124,7 @@ impl Machine for Catalog {
             is_applied => is_applied.and(succeeds),
         };
         edit.finish(happens);
-        draft.finish(happens)
+        draft.finish(happens, succeeds)
     }
 }
 

@@ -15,10 +15,20 @@ pub(super) static RESTORE: Restore = Restore {
 ",
     functions: FUNCTIONS,
     arguments,
+    address_variable: "CONSUL_HTTP_ADDR",
     erase_function: r#"# erase KEYS: an operation of a transaction, in JSON.
 erase() {
     answer=$(printf '[{"KV":%s}]' "$1" | request PUT /v1/txn)
     case $answer in *' 200') ;; *) printf '%.500s\n' "$answer" >&2; false ;; esac
+}
+
+version() {
+    answer=$(printf '[{"KV":{"Verb":"get",%s}]' "${1#*,}" | request PUT /v1/txn)
+    case $answer in
+    *' 200') printf %s "$answer" | tr -d ' \n' | grep -Eo '"ModifyIndex":[0-9]+' ;;
+    *"doesn't exist"*' 409') echo absent ;;
+    *) printf '%.500s\n' "$answer" >&2; false ;;
+    esac
 }
 "#,
     erase_argument,

@@ -10,7 +10,7 @@ use crate::servers::etcd::keys::permissions::{ALWAYS_CHECKS, CHECKS_ALL_PARTS, C
 use crate::servers::etcd::keys::{holder_of, resume_rules};
 use crate::servers::etcd::request::{self, AuthChange, Part, Put, Request, Sender, Step};
 use crate::servers::keys::{
-    Cause, Command, Doubt, Keys, Machine, Record, Revisions, Span, Start, Truth,
+    Cause, Command, Doubt, Keys, Machine, Record, Revisions, Span, Start, Truth, Undecided,
 };
 
 /// No store reaches this revision, and sums with it stay positive as signed numbers.
@@ -99,7 +99,10 @@ impl Machine for Etcd {
 
     /// The users, roles and alarms stay. Leases come and go too often for that.
     fn resume_with_same_rules(&mut self, _: &Start<'_>) -> Result<(), StoreError> {
+        // Lost entries can only have raised the revision.
+        let lowest = self.revision;
         self.forget_revisions();
+        self.revision = lowest;
         self.leases.doubt_all(Doubt::GAP);
         Ok(())
     }
@@ -206,12 +209,13 @@ impl Etcd {
             let is_universal = *depth > 1 || !matches!(step, Step::Range(..));
             verdict.add(self.can_run(*step, command, keys)?.or(!*is_reached), is_universal);
         }
-        let happens = happens.and(verdict.outcome(self.release >= Some(CHECKS_ALL_PARTS), command));
+        let can_run = verdict.outcome(self.release >= Some(CHECKS_ALL_PARTS), command);
         let mut has_changed = Truth::No;
         for Reached { step, is_reached, .. } in steps {
-            let happens = happens.and(is_reached);
+            let condition = can_run.and(is_reached);
+let happens = happens.and(condition);
             has_changed = has_changed.or(match step {
-                Step::Put(put) => self.put(put, happens, command, keys)?,
+                Step::Put(put) => self.put(put, happens, condition, command, keys)?,
                 Step::Delete { keys: range, .. } => keys.delete(span_of(range), happens)?,
                 _ => Truth::No,
             });
@@ -284,11 +288,13 @@ impl Etcd {
         &self,
         put: Put<'_>,
         happens: Truth,
+        condition: Truth,
         command: &Command<'_>,
         keys: &mut Keys,
     ) -> Result<Truth, StoreError> {
         // The value that such a put keeps was written during a gap.
         if put.value.is_none() && !keys.is_complete(Span::One(put.key))? {
+            keys.note_unknown(put.key, Undecided::Write)?;
             return Ok(happens);
         }
         let changed = self.revision.saturating_add(1);
@@ -310,7 +316,7 @@ impl Etcd {
                 (new.value, new.size_bytes) = (old.value, old.size_bytes);
             }
         }
-        keys.write(put.key, new, happens)?;
+        keys.write(put.key, new.on_condition(condition), happens)?;
         Ok(happens)
     }
 }

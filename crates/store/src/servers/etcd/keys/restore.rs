@@ -31,9 +31,15 @@ transact() {
     arguments: |Item { key, value, .. }| {
         Ok(Arguments { words: format!("{} {}", word(key), word(value)), is_alone: false })
     },
+    address_variable: "ETCDCTL_ENDPOINTS",
     erase_function: r#"# erase KEYS: the arguments of the command del.
 erase() {
     printf '\ndel %s\n\n\n' "$1" | etcdctl txn > /dev/null
+}
+
+version() {
+    answer=$(printf '\nget --keys-only %s\n\n\n' "$1" | ETCDCTL_WRITE_OUT=fields etcdctl txn) || return
+    printf '%s\n' "$answer" | grep '^"ModRevision" :' || echo absent
 }
 "#,
     erase_argument: |span| {
