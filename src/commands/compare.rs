@@ -231,10 +231,9 @@ pub fn steps_without_leader(session: &Session, options: Options<'_>) -> Option<V
         | Plan::Revert { .. }
         | Plan::Choose(_)
         | Plan::Gather(_)
+        | Plan::FromStore { .. }
         | Plan::NeedsBackup => true,
-        Plan::Start { .. } | Plan::Restore { .. } | Plan::KeepOnly(_) | Plan::FromStore { .. } => {
-            false
-        }
+        Plan::Start { .. } | Plan::Restore { .. } | Plan::KeepOnly(_) => false,
     };
     replaces_own_steps.then(|| arguments.steps_of(&plan, compared.comparison.as_ref()))
 }

@@ -51,9 +51,12 @@ impl ClusterPlan {
             Plan::NeedsBackup => ClusterPlan { has_open_end: true, ..named("restore") },
             Plan::Choose(_) => named("choose"),
             Plan::Gather(_) => named("gather"),
-            Plan::FromStore { node, .. } => {
-                ClusterPlan { keep: Some(text(node)), has_open_end: true, ..named("recover") }
-            }
+            Plan::FromStore { store, lost } => ClusterPlan {
+                keep: Some(text(&store.node)),
+                lost: Vec::from_iter(*lost),
+                has_open_end: true,
+                ..named("recover")
+            },
             Plan::Prepared { node, .. } => {
                 ClusterPlan { keep: Some(text(node)), ..named("prepared") }
             }
@@ -172,13 +175,17 @@ pub fn steps(
                 again,
             ]
         }
-        Plan::FromStore { node, last } => {
+        Plan::FromStore { store, lost } => {
+            let known =
+                lost.map(|lost| format!(", including {}", lost.words())).unwrap_or_default();
             let say = format!(
-                "these nodes cannot elect a leader. The store of {} has the most writes, up to entry {last}, so any \
-                 new cluster must be made from that store. Follow the steps for members without a leader in",
-                words::path(node)
+                "these nodes cannot elect a leader. The store of {} is intact and has the most writes, up to entry {}. \
+                 A new cluster from that store loses any later entry{known}",
+                words::path(&store.node),
+                store.last
             );
-            vec![Step::both(say, location::command("verify", node, ""))]
+            let steps = store.steps.iter().map(|step| Step::say(step).escaped());
+            [Step::say(say)].into_iter().chain(steps).collect()
         }
         Plan::NeedsBackup => vec![
             Step::say(

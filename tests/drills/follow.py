@@ -16,7 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from drills import keep
-from follow_cluster import LIBRARIES, ClusterPlan, ClusterRun, draw_cluster
+from follow_cluster import LIBRARIES, ClusterPlan, ClusterRun, draw_cluster, lost_logs
 from follow_node import CONVERSIONS, Plan, Run, draw
 from follow_operator import Violation
 from follow_scene import ClusterScene
@@ -71,7 +71,7 @@ def play(plans: list[Plan | ClusterPlan], root: Path, port: int, options: argpar
 def main() -> bool:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--runs", type=int, default=100, help="the runs 1, 2, ..., which begin with `verify` of one node")
-    parser.add_argument("--clusters", type=int, default=150, help="the runs c1, c2, ..., which damage up to three nodes")
+    parser.add_argument("--clusters", type=int, default=150, help="the runs c1, c2, ..., which damage up to three nodes. Unless it is 0, the runs a1 to a32 follow, in which all logs are lost")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--jobs", type=int, default=8)
     parser.add_argument("--only", default="", help="only those of the runs that match, such as '^17 ' or 'consul 1.*torn'")
@@ -82,6 +82,8 @@ def main() -> bool:
     plans: list[Plan | ClusterPlan] = [*SOLE_PLANS]
     plans += [draw(number, options.seed) for number in range(1, options.runs + 1)]
     plans += [draw_cluster(number, options.seed) for number in range(1, options.clusters + 1)]
+    if options.clusters:
+        plans += lost_logs()
     plans = [plan for plan in plans if re.search(options.only, str(plan))]
     scenes: dict[tuple[Shape, type], list[Plan | ClusterPlan]] = defaultdict(list)
     # The slowest servers come first.

@@ -1,5 +1,6 @@
 """The rescue of a cluster in which one, two or all nodes are damaged."""
 
+import itertools
 import random
 import re
 import shutil
@@ -25,7 +26,7 @@ PATIENCE = 30
 
 @dataclass(frozen=True)
 class ClusterPlan:
-    number: int
+    name: str
     shape: Shape
     # A moment of the scene, or `running` if only the damaged node stops.
     situation: str
@@ -34,7 +35,7 @@ class ClusterPlan:
 
     def __str__(self) -> str:
         faults = ", ".join(f"n{node} {fault}" for node, fault in self.faults.items())
-        return f"c{self.number} {self.shape}: {self.situation}, {faults}, {'with' if self.has_backup else 'no'} backup"
+        return f"{self.name} {self.shape}: {self.situation}, {faults}, {'with' if self.has_backup else 'no'} backup"
 
 
 def draw_cluster(number: int, seed: int) -> ClusterPlan:
@@ -50,7 +51,17 @@ def draw_cluster(number: int, seed: int) -> ClusterPlan:
         # A common cause does the same to each node.
         faults = faults[:1] * count
     nodes = sorted(chance.sample([1, 2, 3], count))
-    return ClusterPlan(number, shape, situation, dict(zip(nodes, faults, strict=True)), chance.random() < 0.5)
+    return ClusterPlan(f"c{number}", shape, situation, dict(zip(nodes, faults, strict=True)), chance.random() < 0.5)
+
+
+def lost_logs() -> list[ClusterPlan]:
+    """Every node loses its log in the same way, so only the snapshots, the stores and an older backup are left."""
+    servers = ["consul", "etcd-3.4", "nomad", "vault"]
+    faults = ["missing-log", "empty-log", "blank-log", "first-pages"]
+    plans = []
+    for number, (server, fault, has_backup) in enumerate(itertools.product(servers, faults, [False, True]), 1):
+        plans.append(ClusterPlan(f"a{number}", Shape(server, 3, is_trimmed=True), "lagging", dict.fromkeys([1, 2, 3], fault), has_backup))
+    return plans
 
 
 class ClusterRun:

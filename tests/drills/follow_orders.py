@@ -19,8 +19,8 @@ START_LATER = re.compile(r"start .* only after")
 START_ALONE = re.compile(r"\balone\b|--force-new-cluster|snapshot restore")
 EMPTY = re.compile(r"move aside the data directories of (.*)")
 FOR_NODE = re.compile(r"^then, for n(\d)\S*:$", re.MULTILINE)
-WITHOUT_LEADER = re.compile(r"steps for members without a leader in: (raftlog .*)")
-FROM_STORE = re.compile(r"have no leader, `.*?(etcd[uc]tl snapshot restore) n(\d)/(.*?)`")
+FROM_STORE = re.compile(r"create a new cluster with `.*?(etcd[uc]tl snapshot restore) n(\d)/(.*?)`")
+STORE_END = re.compile(r"up to entry (\d+)\. A new cluster from that store loses any later entry")
 # The steps after this sentence are for an operator whose first choice has failed.
 FALLBACK = "Only if the steps above do not succeed"
 
@@ -204,18 +204,17 @@ class ClusterFollower(Follower):
     def read_plan(self, report: dict) -> None:
         common, *parts = FOR_NODE.split(words_of(report))
         self.read_start_order(common)
-        for step in first_choice(report):
-            if pointer := WITHOUT_LEADER.search(": ".join(filter(None, [step["say"], step["command"]]))):
-                self.read_new_cluster(self.run(pointer[1]))
+        self.read_new_cluster(common)
         for node, words in zip(map(int, parts[::2]), parts[1::2], strict=True):
             self.orders.advised.add(node)
             if REJOIN.search(words):
                 self.orders.rejoining[node] = words
 
-    def read_new_cluster(self, report: dict) -> None:
+    def read_new_cluster(self, words: str) -> None:
         """The operator adds the flags for the new member to the printed command of etcd."""
-        if found := FROM_STORE.search(words_of(report)):
-            self.keep_alone(int(found[2]), f"{found[1]} {found[3]} --data-dir NEW")
+        if found := FROM_STORE.search(words):
+            self.keep_alone(int(found[2]), f"{found[1]} {found[3]}")
+            self.lost.append((int(STORE_END.search(words)[1]) + 1, math.inf))
 
     def read_advice(self, node: int, report: dict) -> None:
         orders = self.orders

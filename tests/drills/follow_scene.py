@@ -9,7 +9,7 @@ from pathlib import Path
 from follow_faults import files_in, newest_log_file, spoil, state_files, zero_write
 from scene import Scene, Shape
 from tools import copy, raftlog, used
-from troubles import PAGE
+from troubles import PAGE, overwrite
 
 LAG = 20
 
@@ -102,6 +102,12 @@ class Damage:
             self.states.add(node)
         if fault == "missing-log":
             return spoil(scene, "deleted", log, self.chance, node)
+        if fault in ("empty-log", "blank-log", "first-pages"):
+            for file in files_in(log):
+                overwrite(file, 0, bytes(2 * PAGE if fault == "first-pages" else len(used(file))))
+                if fault == "empty-log":
+                    file.write_bytes(b"")
+            return fault
         if fault == "cut":
             return spoil(scene, "cut", newest_log_file(scene, node), self.chance, node)
         if fault == "zeroed":

@@ -43,6 +43,7 @@ pub use imported::ImportedStore;
 
 pub use installation::{Fingerprint, Installation, replace_with_placeholder};
 pub use lease::Lease;
+pub(crate) use node::place_of_log;
 pub use node::{Log, Node};
 pub(crate) use preview::Preview;
 

@@ -374,7 +374,7 @@ fn is_damaged_node(fs: &dyn Fs, path: &Path, error: &OpenError) -> bool {
 }
 
 /// Where the log of a node that was not recognised is, or should be.
-fn place_of_log(fs: &dyn Fs, path: &Path, error: &OpenError) -> Option<Recognised> {
+pub(crate) fn place_of_log(fs: &dyn Fs, path: &Path, error: &OpenError) -> Option<Recognised> {
     if let Some(found) = error.description() {
         return Some(found.clone());
     }

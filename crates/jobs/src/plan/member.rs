@@ -4,7 +4,7 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
 use crate::assess::{self, Assessment, Kind, LaterWrites};
-use crate::change::Node;
+use crate::change::{Node, place_of_log};
 use crate::compare::nodes::{Comparison, NodeView, WhyNotKind};
 use crate::event::Observer;
 use crate::gate;
@@ -155,8 +155,8 @@ impl Planner<'_> {
         if assessment.report.is_stopped() {
             return Err(StoreError::Stopped);
         }
-        let lost_log = assessment.report.open_error().and_then(|error| error.finding()?.file());
-        let remains = lost_log.map(|log| Recognised::around_in(self.fs.as_ref(), path, log));
+        let damage = assessment.report.open_error().filter(|error| error.finding().is_some());
+        let remains = damage.and_then(|error| place_of_log(self.fs.as_ref(), path, error));
         let mut member = Member {
             path: path.to_owned(),
             request,

@@ -15,13 +15,14 @@ use crate::compare::nodes::{
     Compared, Comparison, ConflictKind, LeftOutKind, NodeView, Standing, WhyNot, WhyNotKind,
 };
 use crate::event::Observer;
-use crate::model::{Finding, LogIndex, Order, Rule, Severity, Term};
+use crate::model::{Finding, IndexRange, LogIndex, Order, Rule, Severity, Term};
 use crate::store::StoreError;
 use crate::vfs::{Clock, Fs};
 use member::Condition;
 
 pub use member::Member;
 pub use recovery::Recovery;
+pub use survivor::IntactStore;
 
 /// The files that the operator has given. No server is running on them.
 pub struct Planner<'p> {
@@ -64,10 +65,10 @@ pub enum Plan {
     },
     /// Recover the cluster from these nodes as they are, and give up the others.
     KeepOnly(Vec<PathBuf>),
-    /// A node without a log has the newest store. Only the server's own tools make a cluster of it.
+    /// The newest store has no usable log. The `lost` entries after it are known to have existed.
     FromStore {
-        node: PathBuf,
-        last: LogIndex,
+        store: IntactStore,
+        lost: Option<IndexRange>,
     },
     /// The damaged nodes do not share one history, for this reason. The operator must choose among them.
     Choose(String),

@@ -93,25 +93,15 @@ impl Planner<'_> {
         let survivors = self.survivors(&cluster.members, &salvaged, observer)?;
         let best = survivors.into_iter().min_by_key(|survivor| Reverse(self.rank(survivor)));
         let end = best.as_ref().map(|best| best.end);
+        if let Some(plan) = self.recover_from_store(cluster, &related, end, observer) {
+            return Ok(Some(plan));
+        }
         if let Some(comparison) = cluster.comparison
             && comparison.is_recovered_by_steps
             && comparison.survivor(None, &[]).is_ok_and(|(_, intact)| end_of(intact) >= end)
             && cluster.paths(Condition::Waiting).is_empty()
         {
             return Ok(None);
-        }
-        let stores = cluster
-            .members
-            .iter()
-            .filter_map(|member| Some((self.last_in_lone_store(member, observer)?, member)));
-        if let Some((last, member)) = stores.max_by_key(|(last, _)| *last)
-            && Some(last) > end.map(|(_, index)| index)
-            && views(cluster.comparison)
-                .iter()
-                .filter(|view| can_vote(view))
-                .all(|view| view.last_index < Some(last))
-        {
-            return Ok(Some(Plan::FromStore { node: member.path.clone(), last }));
         }
         let has_steps = cluster.comparison.is_some_and(|found| found.is_recovered_by_steps);
         let ahead = cluster.remote.iter().filter(|view| end_of(view) > end);
@@ -134,6 +124,38 @@ impl Planner<'_> {
         let was_tried = can_salvage_all(&cluster.members);
         let are_all_given = cluster.members.len() >= cluster.voters;
         Ok((was_tried && are_all_given && cluster.ready().is_empty()).then_some(Plan::NeedsBackup))
+    }
+
+    /// The plan if an intact store reaches beyond `end`, and beyond every node that can start.
+    fn recover_from_store(
+        &self,
+        cluster: &Cluster<'_>,
+        related: &[&NodeView],
+        end: Option<(Term, LogIndex)>,
+        observer: &mut dyn Observer,
+    ) -> Option<Plan> {
+        let damaged = cluster.members.iter().filter(|member| member.starts_later());
+        let stores = damaged.filter_map(|member| self.intact_store(member, observer));
+        let store = stores.max_by_key(|store| store.last)?;
+        let intact = views(cluster.comparison).iter().filter(|view| can_vote(view));
+        let other_ends = intact.filter_map(end_of).chain(end);
+        if other_ends.map(|(_, index)| index).max() >= Some(store.last) {
+            return None;
+        }
+        // A store records no term, but all that it has applied was committed.
+        let mut newer = related.to_vec();
+        newer.retain(|view| view.last_index >= Some(store.last));
+        if let Some(restore) = self.restore_beyond(cluster, &newer, end, observer) {
+            return Some(restore);
+        }
+        let last_known =
+            cluster.members.iter().filter_map(|member| member.last_known(Term(0))).max();
+        let lost = store
+            .last
+            .next()
+            .zip(last_known)
+            .and_then(|(first, last)| IndexRange::new(first, last));
+        Some(Plan::FromStore { store, lost })
     }
 
     /// The most recent log wins, as in an election. The rest only saves the operator work.

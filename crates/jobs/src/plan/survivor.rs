@@ -1,6 +1,6 @@
 //! Finds out how much each node keeps if the cluster is recovered from it. Logs are salvaged in memory.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::assess::{self, Trial};
@@ -28,6 +28,15 @@ pub(super) struct Survivor<'m> {
     /// The term and the index of the last entry that it keeps.
     pub end: (Term, LogIndex),
     pub way: Way,
+}
+
+/// A store from which only the server's own tools make a cluster.
+pub struct IntactStore {
+    pub node: PathBuf,
+    /// The last entry that it has applied.
+    pub last: LogIndex,
+    /// In sentences.
+    pub steps: Vec<String>,
 }
 
 pub(super) enum Way {
@@ -86,13 +95,11 @@ fn end_of(report: &Report) -> Option<(Term, LogIndex)> {
 impl Member {
     pub(super) fn description(&self) -> Option<&Recognised> {
         let of_trial = self.assessment.trial.as_ref().map(|trial| &trial.description);
-        // A state file has every applied write, even without a log.
-        let with_state_file = self.remains.as_ref().filter(|found| {
-            found.server().is_some_and(|server| {
-                server.files.state_file.is_some() && server.store(found.format).is_some()
-            })
+        // Its snapshots or its state file may be the newest of the cluster, even without a log.
+        let without_log = self.remains.as_ref().filter(|found| {
+            found.server().is_some_and(|server| server.store(found.format).is_some())
         });
-        self.assessment.report.description().or(of_trial).or(with_state_file)
+        self.assessment.report.description().or(of_trial).or(without_log)
     }
 
     /// Whether its application has no procedure that replaces the members.
@@ -183,24 +190,27 @@ impl Planner<'_> {
         shown.substitute(&found.store, &result).ok()
     }
 
-    /// The last entry in the intact store of a node whose log, and with it the node's id, is gone.
-    pub(super) fn last_in_lone_store(
+    /// The intact store of a node. It needs no log, and so serves if the log cannot supply the node's id.
+    pub(super) fn intact_store(
         &self,
         member: &Member,
         observer: &mut dyn Observer,
-    ) -> Option<LogIndex> {
-        member.assessment.report.open_error()?;
-        let servers = all()
-            .filter(|server| server.operation.undo.is_some_and(|undo| undo.own_layout.is_some()));
-        let places =
-            servers.filter_map(|server| server.operation.keys).flat_map(|keys| keys.state_paths);
-        let store = places
-            .map(|place| member.path.join(place))
-            .find(|path| self.fs.metadata(path).is_ok())?;
+    ) -> Option<IntactStore> {
         let check = &self.request.check;
         let opening =
             Opening { options: &check.open, scratch: &check.scratch, database_level: Level::Full };
-        Some(Input::open(self.fs, self.clock, &store, opening, observer).ok()?.last())
+        for server in all() {
+            let Some(steps_for) = server.operation.cluster_from_store else { continue };
+            for place in server.operation.keys.into_iter().flat_map(|keys| keys.state_paths) {
+                let store = member.path.join(place);
+                if let Some(steps) = steps_for(self.fs.as_ref(), &store) {
+                    let last =
+                        Input::open(self.fs, self.clock, &store, opening, observer).ok()?.last();
+                    return Some(IntactStore { node: member.path.clone(), last, steps });
+                }
+            }
+        }
+        None
     }
 
     fn rebuilt<'m>(

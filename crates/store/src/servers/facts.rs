@@ -215,6 +215,8 @@ pub struct OperationFacts {
     pub new_address: Option<&'static str>,
     /// What replaces that way for a node that another program manages.
     pub new_address_of_node: Option<fn(&Recognised) -> Option<String>>,
+    /// How its own tools make a cluster of a store without its log.
+    pub cluster_from_store: Option<StepsForStore>,
     /// The command that shows what fills the file `state.bin` of a snapshot.
     pub state_viewer: Option<&'static str>,
     /// What a node needs after its start, as a sentence.
@@ -419,6 +421,7 @@ impl Facts {
             keys: None,
             new_address: None,
             new_address_of_node: None,
+            cluster_from_store: None,
             state_viewer: None,
             after_start: None,
             after_going_back: None,
@@ -584,3 +587,6 @@ impl Spot {
         })
     }
 }
+
+/// Returns sentences, or `None` unless the file is an intact store of this server.
+type StepsForStore = fn(&dyn Fs, &Path) -> Option<Vec<String>>;

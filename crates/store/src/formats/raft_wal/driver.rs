@@ -53,7 +53,10 @@ impl Driver for RaftWalDriver {
         }
         let metadata = names.iter().find(|path| path.ends_with(META_FILE));
         let metadata = metadata.map(|path| content(fs, path)).transpose()?;
-        if ![&metadata, &segment].into_iter().flatten().any(is_part) {
+        // Without its first pages, the metadata looks like any damaged BoltDB file.
+        let has_lost_headers =
+            segment.is_some() && matches!(metadata, Some(Content::Store(Format::BoltDb, _)));
+        if !has_lost_headers && ![&metadata, &segment].into_iter().flatten().any(is_part) {
             return Ok(None);
         }
         let evidence = match metadata {

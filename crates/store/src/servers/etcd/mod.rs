@@ -100,6 +100,7 @@ static FACTS: Facts = Facts {
              Without a quorum, start one member with --force-new-cluster, update it in the same \
              way, and add the other members again. For k3s and RKE2, use their --cluster-reset instead",
         ),
+        cluster_from_store: Some(procedures::new_cluster),
         new_address_of_node: Some(k3s::new_address),
         without_voter: Some(
             "it is a learner, and etcd panics with \"removed all voters\" if a learner starts \
@@ -245,11 +246,10 @@ impl Questions for Etcd {
                  responds, restart it without that flag"
             ),
         };
-        let join = "for each other node: run etcdctl member add, move its data directory aside, \
-            and start it with --initial-cluster-state existing";
         // A leader may have acknowledged what it discards.
-        Some(RecoverySteps { drops_uncommitted: true, ..RecoverySteps::new(start, join) })
+        Some(RecoverySteps { drops_uncommitted: true, ..RecoverySteps::new(start, procedures::JOIN) })
     }
+
 }
 
 fn effect(case: Case<'_>) -> Effect {

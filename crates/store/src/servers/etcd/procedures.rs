@@ -18,6 +18,9 @@ pub(super) const MOVE_AWAY: &str = "move-away";
 const ADD_MEMBER: &str = "remove this member and add it again with an empty directory";
 const STORE_IS_AHEAD: &str = "etcd's key-value store has applied more entries, and etcd would drop new \
                               writes until the log catches up";
+const WITHOUT_BUMP: &str = "before 3.5.10, leave out --bump-revision and --mark-compacted";
+pub(super) const JOIN: &str = "for each other node: run etcdctl member add, move its data directory aside, \
+    and start it with --initial-cluster-state existing";
 const FROM_STORE: &str = "The store records more entries than the log has, and this is a \
     single-node cluster: create a new member from the store";
 
@@ -96,7 +99,7 @@ pub(crate) fn only_member(
     let bump = bump_flags(release);
     let begin = format!("{restore} {} --skip-hash-check{bump} --data-dir ", quoted_path(store));
     let if_older = match release {
-        Some(Release(3, 5, _)) => "before 3.5.10, leave out --bump-revision and --mark-compacted",
+        Some(Release(3, 5, _)) => WITHOUT_BUMP,
         _ => "",
     };
     let urls = match quoted(peer.as_ref()) {
@@ -143,6 +146,24 @@ pub(super) fn without_log(LoneStore { store, release, .. }: &LoneStore) -> Proce
         bump_flags(*release)
     );
     procedure.say(&otherwise).say(NOT_IN_STORE).say(AFTER_GOING_BACK)
+}
+
+/// The steps that make a new cluster of the key-value store at `path`. `None` unless it is intact.
+pub(super) fn new_cluster(fs: &dyn Fs, path: &Path) -> Option<Vec<String>> {
+    fs.metadata(path).ok()?;
+    let LoneStore { store, release, .. } = lone_store(fs, parent_of(parent_of(path))).ok()??;
+    let mut create = format!(
+        "create a new cluster with `{} {} --skip-hash-check{} --data-dir NEW`. Add the member's --name and \
+         --initial-advertise-peer-urls, and an --initial-cluster with only that member",
+        store.restore?,
+        quoted_path(&store.database),
+        bump_flags(release)
+    );
+    if matches!(release, Some(Release(3, 5, _))) {
+        create += &format!("; {WITHOUT_BUMP}");
+    }
+    let start = "start etcd on NEW, alone, and keep the old data directories until you have checked its keys";
+    Some([&create, NOT_IN_STORE, start, JOIN, AFTER_GOING_BACK].map(str::to_owned).into())
 }
 
 /// Moves the key-value store or newer snapshots away, so that etcd builds its state from the log.
