@@ -7,7 +7,6 @@ use serde_json::Value;
 
 use crate::support::case::Case;
 use crate::support::schema::assert_fits;
-use crate::support::scripts::Shell;
 use crate::support::{raftlog, redb, result_of, text};
 
 fn run(store: &str, command: &str, flags: &str) -> (i32, String, String) {
@@ -110,11 +109,11 @@ fn damage_is_reported_first_even_outside_the_selected_entries() {
 
 #[test]
 fn a_backup_and_a_running_server_can_be_dumped() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     let stopped = shell.run(0, "raftlog backup -q d b.tgz && raftlog dump d -q");
     assert_eq!(shell.run(0, "raftlog dump b.tgz -q"), stopped);
     let locked = "flock d/raft/raft.db raftlog dump d -q";
-    shell.says(11, locked, "hint: raftlog dump d -q --live\n");
+    shell.prints(11, locked, "hint: raftlog dump d -q --live\n");
     assert_eq!(shell.run(0, &format!("{locked} --live")), stopped);
 }
 
@@ -135,7 +134,7 @@ fn the_dump_ends_quietly_when_its_reader_leaves() {
 
 #[test]
 fn a_followed_log_begins_with_its_hard_state() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     shell.run(0, "raftlog migrate d f --to fastlog");
     let printed = shell.run(0, "raftlog dump f --follow --limit 2");
     assert!(printed.starts_with("HardState  term 2") && printed.lines().count() == 4, "{printed}");

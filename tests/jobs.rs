@@ -10,17 +10,17 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use raftlog::backup::{self, BackupOptions, Compression, Destination, RestoreOptions, Verdict};
-use raftlog::event::{Observer, Unobserved};
+use raftlog::backup::{self, BackupOptions, Compression, Destination, RestoreOptions};
+use raftlog::event::Unobserved;
 use raftlog::migrate::{self, OtherTables, RealTargets};
-use raftlog::model::{Entry, Findings, GroupId, IndexRange, LogState};
+use raftlog::model::{Entry, GroupId, IndexRange, LogState};
 use raftlog::repair;
 use raftlog::simulate::{JobPaths, copy_file_tree, cut_power_at_every_moment, moments_of_job};
 use raftlog::store::open::{open, open_damaged};
-use raftlog::store::redb::Names;
 use raftlog::store::target::Target;
 use raftlog::store::{
-    Damaged, Format, Level, OpenOptions, Opened, RedbFormat, RedbSchema, StoreError, unwatched,
+    Damaged, Format, OpenOptions, OpenStore, RedbFormat, RedbSchema, StoreError, unwatched,
+    with_strict_reads,
 };
 use raftlog::vfs::sim::{
     CallNo, Choice, Disk, Fault, FaultPlan, ImageNo, ImageSampling, Profile, ReadNo, Refusal,
@@ -383,63 +383,51 @@ fn with_groups_in_names() -> OpenOptions {
 
 /// Migrates the log. Formats other than redb ignore `redb_format`.
 fn migrate_to(fs: &SimFs, to: Format, redb_format: RedbFormat) -> Result<(), Failed> {
-    let mut options = migrate::Options::to(to);
-    options.sink.redb_format = Some(redb_format);
-    migrate(fs, &options)
+    let mut request = migrate::Request::to(to);
+    request.redb_format = Some(redb_format);
+    migrate(fs, &request)
 }
 
 /// Migrates the log to a format that may not hold all of it.
 fn migrate_with_losses(fs: &SimFs, to: Format) -> Result<(), Failed> {
-    let allow_loss = migrate::LossName::ALL.to_vec();
-    migrate(fs, &migrate::Options { allow_loss, ..migrate::Options::to(to) })
+    let mut request = migrate::Request::to(to);
+    request.allow_loss = migrate::LossName::ALL.to_vec();
+    migrate(fs, &request)
 }
 
 fn migrate_directory(fs: &SimFs) -> Result<(), Failed> {
-    let mut options = migrate::Options::to(Format::Redb);
-    options.sink.redb_files = Some(Names::of_pattern("group-{}.redb"));
-    migrate(fs, &options)
+    migrate(fs, &migrate::Request::to(Format::Redb))
 }
 
 fn split(fs: &SimFs) -> Result<(), Failed> {
-    migrate_shared(fs, &migrate::Options::to(Format::FastLog), |fs| {
+    migrate_shared(fs, &migrate::Request::to(Format::FastLog), |fs| {
         Ok(Some(OtherTables::To(Target::check(Arc::clone(fs), Path::new(STATE), REPLACE_PARTIAL)?)))
     })
 }
 
 fn join(fs: &SimFs) -> Result<(), Failed> {
-    let mut options = migrate::Options::to(Format::Redb);
-    options.sink.redb_schema = Some("tatara".to_owned());
-    migrate_shared(fs, &options, |_| {
+    let mut request = migrate::Request::to(Format::Redb);
+    request.to_redb_schema = Some("tatara".to_owned());
+    migrate_shared(fs, &request, |_| {
         Ok(Some(OtherTables::From(Path::new(SOURCE_STATE), Duration::ZERO)))
     })
 }
 
-fn migrate(fs: &SimFs, options: &migrate::Options) -> Result<(), Failed> {
-    migrate_shared(fs, options, |_| Ok(None))
+fn migrate(fs: &SimFs, request: &migrate::Request) -> Result<(), Failed> {
+    migrate_shared(fs, request, |_| Ok(None))
 }
 
 type SecondFile = fn(&Arc<dyn Fs>) -> Result<Option<OtherTables<'static>>, StoreError>;
 
-fn migrate_shared(fs: &SimFs, options: &migrate::Options, file: SecondFile) -> Result<(), Failed> {
+fn migrate_shared(fs: &SimFs, request: &migrate::Request, file: SecondFile) -> Result<(), Failed> {
     let (fs, clock, path) = (shared_fs(fs), SimClock::default(), Path::new(LOG));
     let run = || {
-        let opened = open(&fs, &clock, path, &with_groups_in_names())?;
+        let fs = with_strict_reads(&fs);
+        let opened = OpenStore::open(&fs, &clock, path, &with_groups_in_names(), &mut unwatched)
+            .map_err(StoreError::from)?;
         let target = Target::check(Arc::clone(&fs), Path::new(TARGET), REPLACE_PARTIAL)?;
-        let source = migrate::Source { store: opened.store.as_ref(), path, snapshots: None };
         let targets = RealTargets { fs: &fs, clock: &clock };
-        let observer = &mut Unobserved;
-        match file(&fs)? {
-            None => migrate::run(source, target, options, &targets, &clock, observer),
-            Some(file) => migrate::run_with_other_tables(
-                source,
-                (target, file),
-                options,
-                &targets,
-                &clock,
-                observer,
-            ),
-        }
-        .map(drop)
+        request.run_on((&opened).into(), target, file(&fs)?, &targets, &mut Unobserved).map(drop)
     };
     run().map_err(|error: migrate::Error| Failed {
         is_io: matches!(error, migrate::Error::Store(StoreError::Io(_))),
@@ -478,14 +466,14 @@ fn back_up(fs: &SimFs, path: &str, archive: &str) -> Result<(), Failed> {
         created_unix_s: 1,
         replace_partial: REPLACE_PARTIAL,
     };
-    let mut find_nothing = |_: &Opened, _: &mut dyn Observer| {
-        ControlFlow::Continue(Verdict::of(Level::Full, &Findings::default()))
-    };
     let (fs, clock, path) = (shared_fs(fs), SimClock::default(), Path::new(path));
     let to = Destination::File(archive.into());
-    let result =
-        backup::backup(&fs, &clock, path, to, &options, &mut find_nothing, &mut Unobserved);
-    result.map(drop).map_err(failed_backup)
+    let result = backup::Request::new(options).run(&fs, &clock, path, to, &mut Unobserved);
+    result.map(drop).map_err(|stop| match stop {
+        backup::Stop::Backup(error) => failed_backup(error),
+        backup::Stop::Source(error) => failed_backup(StoreError::from(error).into()),
+        other => Failed { is_io: false, message: other.to_string() },
+    })
 }
 
 fn restore(fs: &SimFs) -> Result<(), Failed> {

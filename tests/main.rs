@@ -28,7 +28,7 @@ mod keys;
 mod locks;
 mod maintenance;
 mod memory;
-mod one_pass;
+mod migrate;
 mod ownership;
 mod raft_engine;
 mod raft_fastlog;

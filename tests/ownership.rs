@@ -10,7 +10,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use crate::support;
-use crate::support::scripts::Shell;
+use crate::support::case::Case;
 use crate::support::{result_of, strace};
 
 const RAFTLOG: &str = env!("CARGO_BIN_EXE_raftlog");
@@ -178,7 +178,7 @@ fn a_change_syncs_the_files_and_directories_that_it_gives_to_the_server() {
     if !is_root() {
         return;
     }
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     let (uid, gid) = SERVER;
     shell.run(
         0,
@@ -186,7 +186,7 @@ fn a_change_syncs_the_files_and_directories_that_it_gives_to_the_server() {
     );
     shell.run(0, "cd n/server/raft && chmod 600 raft.db && chmod 700 snapshots");
     assert_modes_are_synced(
-        shell.0.path(),
+        &shell.dir,
         &["repair", "n", "--in-place"],
         [("/raft/raft.db", "0600"), ("/raft/snapshots", "0700")],
     );
@@ -197,13 +197,9 @@ fn a_rewind_syncs_the_files_and_directories_that_it_gives_to_the_server() {
     if !is_root() {
         return;
     }
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     let (uid, gid) = SERVER;
     shell.run(0, &format!("chown -R {uid}:{gid} d"));
     let arguments = ["rewind", "d", "--before", "141", "--out", "new"];
-    assert_modes_are_synced(
-        shell.0.path(),
-        &arguments,
-        [("/raft/raft.db", "0600"), ("/raft", "0700")],
-    );
+    assert_modes_are_synced(&shell.dir, &arguments, [("/raft/raft.db", "0600"), ("/raft", "0700")]);
 }

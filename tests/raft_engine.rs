@@ -18,13 +18,15 @@ use raftlog::vfs::os::OsFs;
 use rustix::fs::{FlockOperation, flock};
 use serde_json::{Value, json};
 
+use crate::support::case::Case;
 use crate::support::codes::{DAMAGE, STATE_MACHINE_DIFFERS, UNKNOWN_TYPE};
 use crate::support::etcd::contents;
 use crate::support::etcd_builder::{bytes, numbers};
 use crate::support::raft_engine::{DUMPED, batches, dumped, inspected, unpacked};
+use crate::support::stores::write_large_log;
 use crate::support::{
-    advice, ci_or_deep, fixtures, migrate, peak_kib, printed_by, raftlog, result_of, rocksdb,
-    run_json, text,
+    advice, ci_or_deep, fixtures, inspect_entries, migrate, peak_kib, printed_by, raftlog,
+    result_of, rocksdb, run_json, text,
 };
 
 /// The length of a log file's header.
@@ -56,6 +58,25 @@ fn regions_survive_a_conversion_to_fastlog_and_back() {
         assert_eq!(inspected(&back), dumped(name), "{name}");
         printed_by(0, &["diff", text(&path), text(&back)]);
     }
+}
+
+#[test]
+fn a_group_that_needs_several_batches_is_converted() {
+    let case = Case::empty();
+    write_large_log(Format::FastLog, &case.path("log"), 300, 1000);
+    case.raftlog(
+        0,
+        "migrate log engine --to raft-engine --allow-loss appended-at,vote-candidate,entry-kind",
+    );
+    let payloads = |log: &str| -> Vec<Value> {
+        let entries = inspect_entries(&case.path(log), &["--payload", "hex"], &[0]);
+        entries
+            .iter()
+            .map(|entry| json!([entry["index"], entry["data_hex"].as_str().unwrap()]))
+            .collect()
+    };
+    assert_eq!(payloads("engine").len(), 300);
+    assert_eq!(payloads("engine"), payloads("log"));
 }
 
 #[test]

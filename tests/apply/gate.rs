@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use super::{Machine, RESCUED, commands};
+use crate::support::case::Case;
 use crate::support::fixtures;
-use crate::support::scripts::Shell;
 
 /// The values of `--allow-loss` that a refusal asks for.
 fn asked_for(report: &Value) -> &str {
@@ -63,8 +63,8 @@ fn a_restore_that_contains_the_whole_node_needs_no_consent() {
     let machine = Machine::with_archive(RESCUED);
     for node in ["etcd", "consul"] {
         machine.run(0, &format!("raftlog backup {node} {node}.tar.gz"));
-        let done =
-            machine.json(0, &format!("raftlog restore {node}.tar.gz {node}-earlier --in-place"));
+        let done = machine
+            .run_json(0, &format!("raftlog restore {node}.tar.gz {node}-earlier --in-place"));
         assert_eq!(done["change"]["loses"], json!([]));
         assert_eq!(machine.last_index(&format!("{node}-earlier")), machine.last_index(node));
     }
@@ -169,9 +169,9 @@ fn discard_needs_consent_for_a_log_that_the_current_one_does_not_continue() {
     machine.outcome("raftlog rewind consul --before 50 --in-place --allow-loss");
     machine.run(0, "rm -r consul/raft && mv shorter/raft consul");
     for node in ["two-logs", "consul"] {
-        let verified = machine.json(0, &format!("raftlog verify {node}"));
+        let verified = machine.run_json(0, &format!("raftlog verify {node}"));
         assert_eq!(commands(&verified), [""; 0]);
-        let refused = machine.json(12, &format!("raftlog discard {node}"));
+        let refused = machine.run_json(12, &format!("raftlog discard {node}"));
         let old = machine.path(node).join(".raftlog/1/old/raft/raft.db");
         assert!(old.exists());
         machine.run(0, &format!("raftlog discard {node} --allow-loss {}", asked_for(&refused)));
@@ -253,12 +253,12 @@ fn a_revert_does_not_give_up_an_intact_log_for_old_files_that_were_damaged_since
         // The server has opened the new log, but has written no entry.
         format!("sed -i s/tick-02/Xick-02/g {old} && truncate -s +4096 v/*.fastlog/*.seg"),
     ] {
-        let shell = Shell::new();
+        let shell = Case::with_two_servers();
         shell.run(0, &format!("mkdir v && cp {} v", log.display()));
         shell.run(0, &format!("raftlog migrate v --to fastlog --in-place && {damage}"));
         let is_intact = format!("raftlog diff {} v", log.display());
         shell.run(12, "raftlog revert v --dry-run");
-        shell.says(12, "raftlog revert v", "with the old files it has errors");
+        shell.prints(12, "raftlog revert v", "with the old files it has errors");
         shell.run(0, &is_intact);
 
         // With consent, the new log is kept.

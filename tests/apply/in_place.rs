@@ -8,10 +8,10 @@ use crate::support::{names_in, run_printed};
 #[test]
 fn the_whole_rescue_is_two_commands_and_needs_no_other_program() {
     let machine = Machine::with_damaged_dkron();
-    let verified = machine.json(1, "raftlog verify node");
+    let verified = machine.run_json(1, "raftlog verify node");
     assert_eq!(commands(&verified)[0], "raftlog repair node --in-place");
     machine.changes_nothing(0, "raftlog repair node --in-place --dry-run", "node");
-    let repaired = machine.json(0, "PATH=/nonexistent raftlog repair node --in-place");
+    let repaired = machine.run_json(0, "PATH=/nonexistent raftlog repair node --in-place");
     assert_eq!(
         (&repaired["result"]["entries"], &repaired["change"]["loses"]),
         (&json!(59), &json!([]))
@@ -32,7 +32,7 @@ fn a_loss_needs_consent_and_a_backup_avoids_it() {
     assert!(!machine.path("consul/.raftlog").exists());
     let [with_backup, lossy] = commands(&refused)[..] else { panic!("{refused}") };
     assert_eq!(
-        machine.json(0, &lossy.replace(" --json", ""))["change"]["loses"],
+        machine.run_json(0, &lossy.replace(" --json", ""))["change"]["loses"],
         json!(["entries"])
     );
     assert!(machine.last_index("consul").as_u64() < Some(66));
@@ -68,10 +68,10 @@ fn every_damaged_node_is_made_better_or_left_alone_and_can_be_reverted() {
         machine
             .run(0, &format!("if test -d {fixture}; then mv {fixture}/* . && rmdir {fixture}; fi"));
         let mut repaired = 0;
-        for node in names_in(machine.0.path()).iter().filter(|it| machine.path(it).is_dir()) {
+        for node in names_in(&machine.dir).iter().filter(|it| machine.path(it).is_dir()) {
             let old = machine.contents(node);
             let command = format!("raftlog repair {node} --in-place --allow-loss --json");
-            let (code, out, err) = run_printed(machine.0.path(), &command);
+            let (code, out, err) = run_printed(&machine.dir, &command);
             assert!([0, 1, 3, 10, 12, 15].contains(&code), "{node}: {out}{err}");
             let report: serde_json::Value = serde_json::from_str(&out).unwrap();
             if report["change"]["effect"] == "applied" {
@@ -117,8 +117,7 @@ fn a_node_is_not_rebuilt_alone_if_damage_hides_that_the_others_became_voters() {
         machine.changes_nothing(12, &format!("raftlog {command} --allow-loss"), "promoted");
     }
     for cut in ["--before 51 --out one", "--before 97 --base promoted.tar.gz --out two"] {
-        let (_, out, err) =
-            run_printed(machine.0.path(), &format!("raftlog rewind promoted {cut}"));
+        let (_, out, err) = run_printed(&machine.dir, &format!("raftlog rewind promoted {cut}"));
         assert!(out.contains("done") && !err.contains("raftlog apply"), "{out}{err}");
     }
     machine.run(0, "raftlog repair promoted --in-place --base promoted.tar.gz --allow-loss");
@@ -163,7 +162,7 @@ fn a_repair_that_finishes_a_revert_says_that_the_node_is_damaged_again() {
 fn the_old_files_of_a_damaged_node_are_only_moved() {
     let machine = Machine::with_damaged_dkron();
     machine.run(0, "raftlog repair node --in-place && rm node/raft/raft.db");
-    let refused = machine.json(12, "raftlog discard node");
+    let refused = machine.run_json(12, "raftlog discard node");
     assert!(machine.path("node/.raftlog/1/old/raft/raft.db").exists());
     machine.run(0, &format!("{} && find old-logs -name raft.db | grep .", commands(&refused)[1]));
 }

@@ -9,14 +9,14 @@ fn run_with(
     command: &str,
     (calls, fault, nth): (&str, &str, u32),
 ) -> Option<i32> {
-    if run_printed(machine.0.path(), "strace -o /dev/null true").0 != 0 {
+    if run_printed(&machine.dir, "strace -o /dev/null true").0 != 0 {
         skipped_tests::skip("strace is not installed, or may not trace a process");
         return None;
     }
     let strace =
         format!("strace -f -o /dev/null -e trace={calls} -e inject={calls}:{fault}:when={nth}");
     let binary = format!("{strace} '{}'", env!("CARGO_BIN_EXE_raftlog"));
-    Some(run_printed(machine.0.path(), &(command.replacen("raftlog", &binary, 1) + "; exit $?")).0)
+    Some(run_printed(&machine.dir, &(command.replacen("raftlog", &binary, 1) + "; exit $?")).0)
 }
 
 #[test]
@@ -34,7 +34,7 @@ fn a_killed_change_is_reported_and_can_be_finished_or_reverted() {
         let Some(137) = run_with(&machine, &apply, ("/^rename", "signal=KILL", nth)) else {
             return assert!(nth == 2 || nth > 5, "only {nth} renames");
         };
-        let verified = machine.json(1, "raftlog verify node");
+        let verified = machine.run_json(1, "raftlog verify node");
         assert_eq!(problem_codes(&verified), ["R137"]);
         let (code, way, wanted) = match nth % 3 {
             0 => (0, "raftlog revert node", &old),

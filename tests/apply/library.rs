@@ -10,17 +10,17 @@ use raftlog::vfs::Fs;
 use raftlog::vfs::os::{OsClock, OsFs};
 
 use crate::support::archives::unpack;
-use crate::support::scripts::Shell;
+use crate::support::case::Case;
 
-fn run(shell: &Shell, conversion: &Conversion, node: &str) -> Result<Converted, Error> {
+fn run(shell: &Case, conversion: &Conversion, node: &str) -> Result<Converted, Error> {
     let fs: Arc<dyn Fs> = Arc::new(OsFs);
     conversion.run(&fs, &OsClock, &shell.path(node), &mut Unobserved)
 }
 
 #[test]
 fn one_call_converts_a_node_and_one_rolls_it_back_with_its_state_machine() {
-    let shell = Shell::new();
-    unpack("1-shared-file", shell.0.path());
+    let shell = Case::with_two_servers();
+    unpack("1-shared-file", &shell.dir);
     shell.run(0, "mkdir -p v/sm && cp n1/log.redb v && cp -a v before");
     let mut conversion = Conversion::to(Format::FastLog);
     let refused = run(&shell, &conversion, "v");

@@ -15,13 +15,15 @@ mod results;
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::ops::Deref;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
+use crate::support::case::Case;
 use crate::support::sparse::size_and_used_bytes;
-use crate::support::{apply_command, archives, fixtures, run_printed};
+use crate::support::{apply_command, result_of};
 
 const RESCUED: &str = "repair/rescued-nodes";
 
@@ -29,25 +31,29 @@ const RESCUED: &str = "repair/rescued-nodes";
 type Contents = BTreeMap<PathBuf, (u64, u64)>;
 
 /// A directory with unpacked fixtures, in which commands run.
-struct Machine(tempfile::TempDir);
+struct Machine(Case);
+
+impl Deref for Machine {
+    type Target = Case;
+
+    fn deref(&self) -> &Case {
+        &self.0
+    }
+}
 
 impl Machine {
     fn with(fixture: &str) -> Machine {
-        let dir = tempfile::tempdir().unwrap();
-        archives::unpack(fixture, dir.path());
-        Machine(dir)
+        Machine(Case::beside(fixture))
     }
 
     /// With the archive at this path below `fixtures`, without its ending.
     fn with_archive(name: &str) -> Machine {
-        let dir = tempfile::tempdir().unwrap();
-        archives::unpack_file(&fixtures().join(format!("{name}.tar.gz")), dir.path());
-        Machine(dir)
+        Machine(Case::at(name))
     }
 
     /// Runs a command with `--json`, whatever its exit code is.
     fn outcome(&self, command: &str) -> (i32, Value) {
-        let (code, out, err) = run_printed(self.0.path(), &format!("{command} --json"));
+        let (code, out, err) = result_of(&self.attempt(&format!("{command} --json")));
         (code, serde_json::from_str(&out).unwrap_or_else(|_| panic!("{command}: {out}{err}")))
     }
 
@@ -81,25 +87,6 @@ impl Machine {
         machine
     }
 
-    fn path(&self, name: &str) -> PathBuf {
-        self.0.path().join(name)
-    }
-
-    /// Runs a line of `sh` that must exit with `code`. Returns what it prints.
-    #[track_caller]
-    fn run(&self, code: i32, command: &str) -> String {
-        let (found, out, err) = run_printed(self.0.path(), command);
-        assert_eq!(found, code, "{command}: {out}{err}");
-        out + &err
-    }
-
-    #[track_caller]
-    fn json(&self, code: i32, command: &str) -> Value {
-        let (found, out, err) = run_printed(self.0.path(), &format!("{command} --json"));
-        assert_eq!(found, code, "{command}: {out}{err}");
-        serde_json::from_str(&out).unwrap()
-    }
-
     /// Runs a command with `--out`, and returns the `apply` command that it prints.
     #[track_caller]
     fn prepare(&self, code: i32, command: &str) -> String {
@@ -129,7 +116,7 @@ impl Machine {
     #[track_caller]
     fn changes_nothing(&self, code: i32, command: &str, dir: &str) -> Value {
         let before = self.contents(dir);
-        let report = self.json(code, command);
+        let report = self.run_json(code, command);
         assert_eq!(self.contents(dir), before, "{command}");
         report
     }
@@ -141,8 +128,7 @@ impl Machine {
     }
 
     fn last_index(&self, node: &str) -> Value {
-        let (_, out, _) = run_printed(self.0.path(), &format!("raftlog inspect {node} --json"));
-        serde_json::from_str::<Value>(&out).unwrap()["result"]["groups"][0]["last_index"].take()
+        self.json(&format!("inspect {node}"))["result"]["groups"][0]["last_index"].take()
     }
 }
 

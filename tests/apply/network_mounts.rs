@@ -7,7 +7,7 @@ use crate::support::run_printed;
 /// Runs `script` with the directory `back` mounted at `mnt` by the process `$server`.
 fn with_bindfs(machine: &Machine, script: &str) {
     let probe = "mkdir mnt && unshare -rm sh -c 'bindfs --no-allow-other back mnt && umount mnt'";
-    if run_printed(machine.0.path(), probe).0 != 0 {
+    if run_printed(&machine.dir, probe).0 != 0 {
         return skipped_tests::skip("bindfs is not installed, or this user may not mount it");
     }
     let binary = env!("CARGO_BIN_EXE_raftlog");

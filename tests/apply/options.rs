@@ -78,7 +78,7 @@ fn a_missing_log_is_replaced_with_an_empty_one_in_the_term_of_the_snapshot() {
 fn a_start_with_the_wrong_setting_is_reverted() {
     for is_printed in [true, false] {
         let machine = Machine::with_archive(RESCUED);
-        machine.json(1, "raftlog verify two-logs --before-start");
+        machine.run_json(1, "raftlog verify two-logs --before-start");
         assert_eq!(machine.assessment("two-logs")["options"][0]["kind"], "revert");
         machine.changes_nothing(12, "raftlog repair two-logs --in-place", ".");
         if is_printed {
@@ -106,7 +106,7 @@ fn a_converted_log_with_later_writes_is_kept_instead() {
 #[test]
 fn replacing_the_log_with_a_newer_copy_announces_its_loss() {
     let machine = Machine::with("dkron-damage");
-    archives::unpack("dkron-3node", machine.0.path());
+    archives::unpack("dkron-3node", &machine.dir);
     machine.run(0, "cp dkron-3node/n1/raft/raft.db healthy/raft/raft.db.bak");
     let assessment = machine.assessment("healthy");
     assert_eq!(assessment["start"]["remedy"]["loses"], "later-writes");

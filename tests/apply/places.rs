@@ -62,7 +62,7 @@ fn the_log_goes_into_the_wal_dir_and_comes_back_without_the_flag() {
 
 /// Runs `script` with mounts of its own. False if this user may not mount.
 fn with_mounts(machine: &Machine, script: &str) -> bool {
-    if crate::support::run_printed(machine.0.path(), "unshare -rm mount -t tmpfs none .").0 != 0 {
+    if crate::support::run_printed(&machine.dir, "unshare -rm mount -t tmpfs none .").0 != 0 {
         skipped_tests::skip("this user may not mount a file system");
         return false;
     }
@@ -124,7 +124,7 @@ fn old_files_are_not_kept_where_the_server_would_read_them() {
     let machine = Machine::with("dgraph-log-made-anew");
     machine.run(0, "mv dgraph*/alpha-1/w . && rm -r dgraph* && raftlog backup w w.tar.gz");
     machine.write_to("w/00001.wal");
-    let restored = machine.json(0, "raftlog restore w.tar.gz w --in-place --allow-loss");
+    let restored = machine.run_json(0, "raftlog restore w.tar.gz w --in-place --allow-loss");
     assert_eq!(restored["change"]["effect"], "applied");
     assert_eq!(machine.run(0, "find w -name '*.wal'"), "w/00001.wal\n");
     machine.run(0, "raftlog revert w");

@@ -141,8 +141,8 @@ fn check_archives(archives: impl Iterator<Item = String>, changes_min: usize) {
     let (mut changes, mut violations) = (0, Vec::new());
     for archive in archives {
         let machine = Machine::with_archive(&archive);
-        for node in nodes_in(machine.0.path()) {
-            let node = node.strip_prefix(machine.0.path()).unwrap().to_str().unwrap();
+        for node in nodes_in(&machine.dir) {
+            let node = node.strip_prefix(&machine.dir).unwrap().to_str().unwrap();
             match follow(&machine, node, "") {
                 Ok(count) => changes += count,
                 Err(why) => violations.push(format!("{archive}: {node}: {why}")),
@@ -182,7 +182,7 @@ fn damage(machine: &Machine, node: &str, random: &mut fastrand::Rng) -> String {
         _ => bytes.truncate(at),
     }
     if fault == "delete" { fs::remove_file(&file) } else { fs::write(&file, bytes) }.unwrap();
-    format!("{fault} {} at {at}", file.strip_prefix(machine.0.path()).unwrap().display())
+    format!("{fault} {} at {at}", file.strip_prefix(&machine.dir).unwrap().display())
 }
 
 #[test]

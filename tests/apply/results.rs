@@ -17,12 +17,12 @@ fn a_result_is_installed_from_any_directory_and_reverted_byte_for_byte() {
     assert_eq!(planned["change"]["effect"], "planned");
     assert_eq!(names_in(&machine.path("node")), ["raft"]);
 
-    assert_eq!(machine.json(0, &format!("cd / && {apply}"))["change"]["effect"], "applied");
+    assert_eq!(machine.run_json(0, &format!("cd / && {apply}"))["change"]["effect"], "applied");
     machine.run(0, &format!("cmp new {LOG} && raftlog verify node"));
     machine.changes_nothing(0, "raftlog revert node --dry-run", "node");
-    assert_eq!(machine.json(0, "raftlog revert node")["change"]["effect"], "reverted");
+    assert_eq!(machine.run_json(0, "raftlog revert node")["change"]["effect"], "reverted");
     assert_eq!(machine.contents("node"), old);
-    assert_eq!(machine.json(0, &apply)["change"]["effect"], "applied");
+    assert_eq!(machine.run_json(0, &apply)["change"]["effect"], "applied");
 }
 
 #[test]
@@ -117,7 +117,7 @@ fn old_files_are_no_problem_until_they_are_discarded() {
         assert_eq!(machine.run(0, "tar -tf a.tar | grep -c raft.db; rm a.tar").trim(), "1");
     }
     let size = machine.path("damaged").metadata().unwrap().len();
-    assert_eq!(machine.json(0, "raftlog inspect node")["result"]["changes"][0]["bytes"], size);
+    assert_eq!(machine.run_json(0, "raftlog inspect node")["result"]["changes"][0]["bytes"], size);
 
     machine.run(0, "raftlog discard node --dry-run && test -d node/.raftlog");
     let discarded = machine.changes_nothing(0, "raftlog discard node --to attic", "node");

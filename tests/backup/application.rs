@@ -4,16 +4,16 @@
 use serde_json::{Value, json};
 
 use crate::support::archives::unpack;
-use crate::support::scripts::Shell;
+use crate::support::case::Case;
 use crate::support::{names_in, quick_or_ci, raftlog_commands};
 
 const UNCHECKED: &str = "the application's state is not checked";
 /// Servers use all but the first for their own files.
 const NAMES: [&str; 8] = ["sm", "snapshots", "db", "p", "state_machine", "snap", "wal", "raft"];
 
-fn nodes(format: &str) -> Shell {
-    let shell = Shell::new();
-    unpack("application-state", shell.0.path());
+fn nodes(format: &str) -> Case {
+    let shell = Case::with_two_servers();
+    unpack("application-state", &shell.dir);
     if format == "fastlog" {
         for node in ["early", "late"] {
             shell.run(0, &format!("raftlog migrate {node} --to fastlog --in-place"));
@@ -23,7 +23,7 @@ fn nodes(format: &str) -> Shell {
     shell
 }
 
-fn write_state(shell: &Shell, path: &str, value: &str) {
+fn write_state(shell: &Case, path: &str, value: &str) {
     let state = redb::Database::create(shell.path(path)).unwrap();
     let transaction = state.begin_write().unwrap();
     let table = redb::TableDefinition::<&str, &str>::new("data");
@@ -31,7 +31,7 @@ fn write_state(shell: &Shell, path: &str, value: &str) {
     transaction.commit().unwrap();
 }
 
-fn verdict(shell: &Shell, path: &str) -> Value {
+fn verdict(shell: &Case, path: &str) -> Value {
     let printed = shell.run(0, &format!("raftlog verify {path} --json"));
     serde_json::from_str::<Value>(&printed).unwrap()["result"]["stores"][0].take()
 }
@@ -43,17 +43,17 @@ fn a_backup_names_the_files_that_it_leaves_out() {
         let shell = nodes(format);
         shell.run(0, "echo started > late/app.log");
         for source in [log, "late --exclude state.bin"] {
-            shell.says(0, &format!("rm -f b.tar && raftlog backup {source} b.tar"), "R107");
-            shell.says(0, "raftlog verify b.tar", "backup of the log only");
+            shell.prints(0, &format!("rm -f b.tar && raftlog backup {source} b.tar"), "R107");
+            shell.prints(0, "raftlog verify b.tar", "backup of the log only");
             let scope = &verdict(&shell, "b.tar")["backup"]["scope"];
             assert_eq!(scope["left_out"], json!(["state.bin"]), "{source}");
         }
-        shell.says(0, &format!("raftlog backup {log} quiet.tar --quiet"), "state.bin");
+        shell.prints(0, &format!("raftlog backup {log} quiet.tar --quiet"), "state.bin");
         shell.run(0, "raftlog backup late whole.tar --exclude app.log");
-        shell.says(0, "raftlog verify whole.tar", "complete backup");
-        shell.says(0, "raftlog verify whole.tar", UNCHECKED);
+        shell.prints(0, "raftlog verify whole.tar", "complete backup");
+        shell.prints(0, "raftlog verify whole.tar", UNCHECKED);
         shell.run(0, "echo 1 > late/id && raftlog backup late part.tar --exclude state.bin");
-        shell.says(0, "raftlog verify part.tar", "partial backup");
+        shell.prints(0, "raftlog verify part.tar", "partial backup");
     }
 }
 
@@ -62,7 +62,7 @@ fn a_verdict_says_that_the_state_is_not_checked() {
     let shell = nodes(quick_or_ci("redb", "fastlog"));
     shell.run(0, "rm late/state.bin");
     for node in ["late", "d-engine-snapshot-cut", "d-engine-state-damaged"] {
-        shell.says(0, &format!("raftlog verify {node}"), UNCHECKED);
+        shell.prints(0, &format!("raftlog verify {node}"), UNCHECKED);
     }
     assert_eq!(verdict(&shell, "late")["state_unchecked"], true);
     let of_server = verdict(&shell, "d");
@@ -130,9 +130,9 @@ fn a_node_that_has_not_run_keeps_its_new_files_without_a_warning() {
 fn the_node_of_a_fastlog_on_another_disk_can_be_backed_up_alone() {
     let shell = nodes("redb");
     shell.run(0, "mkdir disk && raftlog migrate late/log.redb disk/log --to fastlog --in-place");
-    shell.says(3, "raftlog backup late a.tar", "--alone");
+    shell.prints(3, "raftlog backup late a.tar", "--alone");
     shell.run(0, "raftlog backup late b.tar --alone && tar tf b.tar data/state.bin");
-    shell.says(0, "raftlog verify b.tar", "partial backup");
+    shell.prints(0, "raftlog verify b.tar", "partial backup");
 }
 
 #[test]
@@ -146,7 +146,7 @@ fn a_purged_log_that_is_restored_alone_leaves_the_state_in_place() {
     shell.run(0, "diff -r before late -x .raftlog");
 
     shell.run(0, "raftlog backup early/log.redb early.tar && touch -t 203701010000 late/state.bin");
-    shell.says(3, "raftlog restore early.tar late/log.redb --in-place --allow-loss", "state.bin");
+    shell.prints(3, "raftlog restore early.tar late/log.redb --in-place --allow-loss", "state.bin");
 }
 
 #[test]
@@ -164,7 +164,7 @@ fn a_restore_on_a_copy_does_not_delete_the_log_of_the_original() {
     shell.run(0, "mkdir ssd && cp late/log.redb ssd && mv late/log.redb before");
     shell.run(0, "ln -s $PWD/ssd/log.redb late && cp -a late trial && raftlog backup early b.tar");
     let restore = "raftlog restore b.tar trial --in-place --allow-loss all,other-files";
-    shell.says(0, restore, "symbolic link");
+    shell.prints(0, restore, "symbolic link");
     shell.run(0, "raftlog discard trial && rm -r trial && cmp before ssd/.raftlog/*/old/log.redb");
 }
 
@@ -175,7 +175,11 @@ fn a_restore_keeps_what_the_backup_could_not_include() {
     shell.run(0, "mkdir disk && ln -s $PWD/disk early/sm && cp -a early/sm late");
     shell.run(3, "raftlog backup early b.tar --exclude kv.db");
     shell.run(0, "echo 1 | tee late/kv.db late/kv.db-wal && touch -t 203701010000 disk/data");
-    shell.says(3, "raftlog restore b.tar late --in-place --allow-loss all,other-files", "late/sm");
+    shell.prints(
+        3,
+        "raftlog restore b.tar late --in-place --allow-loss all,other-files",
+        "late/sm",
+    );
     assert_eq!(names_in(&shell.path("late")), [".raftlog", "kv.db", "kv.db-wal", "log.redb", "sm"]);
 }
 
@@ -183,8 +187,8 @@ fn a_restore_keeps_what_the_backup_could_not_include() {
 fn a_configuration_file_does_not_make_the_backup_of_a_log_complete() {
     let shell = nodes("redb");
     shell.run(0, "mv late/state.bin . && echo 'id = 1' > late/config.toml");
-    shell.says(0, "raftlog backup late b.tar", "R107");
-    shell.says(0, "raftlog verify b.tar", "backup of the log only");
+    shell.prints(0, "raftlog backup late b.tar", "R107");
+    shell.prints(0, "raftlog verify b.tar", "backup of the log only");
 }
 
 #[test]
@@ -198,7 +202,7 @@ fn a_state_machine_behind_a_link_is_restored_with_its_log() {
     shell.run(0, "cp disk/sm.redb late-state");
 
     let refusal = shell.run(12, "raftlog restore b.tar late --in-place");
-    shell.says(0, raftlog_commands(&refusal).last().unwrap(), "disk/sm.redb");
+    shell.prints(0, raftlog_commands(&refusal).last().unwrap(), "disk/sm.redb");
     shell.run(0, "test -L late/sm.redb && cmp early-state disk/sm.redb && test -f disk/other");
     shell.run(0, "raftlog revert late && cmp late-state disk/sm.redb");
 }
@@ -209,7 +213,7 @@ fn the_original_gets_its_log_back_after_a_converted_copy_was_deleted() {
     shell.run(0, "mkdir ssd && cp late/log.redb ssd && mv late/log.redb before");
     shell.run(0, "ln -s $PWD/ssd/log.redb late && cp -a late trial");
     shell.run(0, "raftlog migrate trial --to fastlog --in-place && rm -r trial");
-    shell.says(1, "raftlog verify late", "copy that file over the placeholder");
+    shell.prints(1, "raftlog verify late", "copy that file over the placeholder");
     shell.run(0, "cp ssd/.raftlog/*/old/log.redb late/log.redb && cmp before ssd/log.redb");
     shell.run(0, "raftlog verify late --before-start");
 }

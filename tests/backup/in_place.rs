@@ -1,19 +1,24 @@
 //! Tests `restore --in-place` on the files of real servers.
 
 use std::fs;
+use std::ops::Deref;
 use std::os::unix::fs::{MetadataExt, symlink};
-use std::path::PathBuf;
 
 use serde_json::Value;
 
-use crate::support::{self, archives, result_of};
+use crate::support::case::Case;
 
 const REFUSED: i32 = 12;
 
 /// A directory with the node `data`, its earlier backup `old.tar.zst`, and that backup unpacked as `old`.
-struct Site {
-    _temp: tempfile::TempDir,
-    dir: PathBuf,
+struct Site(Case);
+
+impl Deref for Site {
+    type Target = Case;
+
+    fn deref(&self) -> &Case {
+        &self.0
+    }
 }
 
 impl Site {
@@ -24,21 +29,7 @@ impl Site {
     }
 
     fn unpacked(fixture: &str, below: &str) -> Site {
-        let temp = tempfile::tempdir().unwrap();
-        archives::unpack(fixture, temp.path());
-        let own = Some(temp.path().join(fixture)).filter(|it| it.exists());
-        Site { dir: own.unwrap_or(temp.path().to_owned()).join(below), _temp: temp }
-    }
-
-    /// Runs a script that must exit with `code`, and returns what it prints.
-    #[track_caller]
-    fn run(&self, code: i32, script: &str) -> String {
-        let script = format!("raftlog() {{ \"$0\" \"$@\"; }}; {script}");
-        let mut shell = support::shell("sh");
-        shell.args(["-ec", &script, env!("CARGO_BIN_EXE_raftlog")]).current_dir(&self.dir);
-        let (found, out, err) = result_of(&shell.output().unwrap());
-        assert_eq!(found, code, "{script}: {out}{err}");
-        out + &err
+        Site(Case::of(fixture).below(below))
     }
 
     /// The `change` object of a restore that succeeds.

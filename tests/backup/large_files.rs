@@ -12,10 +12,10 @@ use raftlog::event::{Event, Observer, Phase, Unobserved};
 use raftlog::vfs::Fs;
 use raftlog::vfs::os::{OsClock, OsFs};
 
-use crate::support::scripts::Shell;
+use crate::support::case::Case;
 
-fn with_large_file() -> Shell {
-    let shell = Shell::new();
+fn with_large_file() -> Case {
+    let shell = Case::with_two_servers();
     shell.run(0, "truncate -s 16M d/raft/large && echo end >> d/raft/large");
     shell
 }
@@ -48,7 +48,7 @@ impl<F: FnMut()> Observer for At<F> {
 }
 
 /// Changes five bytes of a file by the polynomial of CRC-32, so that this checksum stays the same.
-fn forge(shell: &Shell, name: &str, offset: u64) {
+fn forge(shell: &Case, name: &str, offset: u64) {
     let file = fs::File::options().read(true).write(true).open(shell.path(name)).unwrap();
     let (modified, mut bytes) = (file.metadata().unwrap().modified().unwrap(), [0; 5]);
     file.read_exact_at(&mut bytes, offset).unwrap();

@@ -9,9 +9,8 @@ use serde_json::Value;
 use crate::support::archives::unpack_file;
 use crate::support::case::Case;
 use crate::support::fixtures;
-use crate::support::scripts::Shell;
 
-pub(super) fn report(shell: &Shell, code: i32, arguments: &str) -> Value {
+pub(super) fn report(shell: &Case, code: i32, arguments: &str) -> Value {
     shell.run(code, &format!("raftlog {arguments} --json 2>/dev/null")).parse().unwrap()
 }
 
@@ -26,14 +25,14 @@ pub(super) fn named(report: &Value, severity: &str) -> Vec<String> {
     names
 }
 
-fn target(shell: &Shell, link: &str) -> String {
+fn target(shell: &Case, link: &str) -> String {
     fs::read_link(shell.path(link)).unwrap().display().to_string()
 }
 
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn sockets_and_pipes_are_named_in_a_note_wherever_they_are() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     shell.run(
         0,
         "mkdir -p n/alloc/a && mkfifo n/top.pipe n/server/raft/log.pipe n/alloc/a/task.pipe",
@@ -62,7 +61,7 @@ const LINKS: &str = r"cd d && mkdir -p logs/old && echo 1 > app-1.log && ln -s a
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn links_that_stay_inside_are_stored_as_they_are() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     shell.run(0, LINKS);
     for (flag, name) in [("", "stopped"), ("--live", "live")] {
         shell.run(0, &format!("raftlog backup {flag} d {name}.tgz"));
@@ -84,7 +83,7 @@ fn links_that_stay_inside_are_stored_as_they_are() {
 
 #[test]
 fn a_dangling_link_and_a_loop_are_stored_with_a_note() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     shell.run(0, "ln -s rotated d/dangling && ln -s loop d/loop");
     assert_eq!(named(&report(&shell, 0, "backup d b.tgz"), "info"), ["dangling", "loop"]);
     shell.run(0, "raftlog inspect b.tgz; raftlog restore b.tgz r && diff -r --no-dereference d r");
@@ -107,7 +106,7 @@ fn broken_links_among_the_files_of_a_log_stop_no_backup() {
     ] {
         let temp = tempfile::tempdir().unwrap();
         unpack_file(&fixtures().join(format!("{fixture}.tar.gz")), temp.path());
-        let case = Case { dir: temp.path().to_owned(), _temp: temp };
+        let case = Case::owning(temp);
         let before = case.json(&format!("verify {node}"));
         let file = before["source"]["files"][0]["path"].as_str().unwrap();
         let dir = case.dir.join(file).parent().unwrap().to_owned();
@@ -122,7 +121,7 @@ fn broken_links_among_the_files_of_a_log_stop_no_backup() {
 
 #[test]
 fn a_link_to_the_log_is_no_second_log_in_a_live_copy() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     shell.run(0, "ln -s raft/raft.db d/latest.db && ln -s raft.db d/raft/own.db");
     shell.run(0, "raftlog verify --strict --live d && raftlog backup --live d b.tgz");
     shell.run(0, "raftlog verify --strict b.tgz && raftlog restore b.tgz r");
@@ -131,9 +130,9 @@ fn a_link_to_the_log_is_no_second_log_in_a_live_copy() {
 }
 
 /// Runs `check` on the node `d`, with its log in each format, after `arrange` has run in that directory.
-fn with_linked_log(arrange: &str, check: impl Fn(&Shell)) {
+fn with_linked_log(arrange: &str, check: impl Fn(&Case)) {
     for format in ["boltdb", "redb", "fastlog"] {
-        let shell = Shell::new();
+        let shell = Case::with_two_servers();
         if format != "boltdb" {
             let log = fixtures().join("openraft/raft.redb");
             shell.run(0, &format!("raftlog migrate {} new --to {format}", log.display()));
@@ -180,7 +179,7 @@ fn a_log_file_behind_a_link_is_stored_once() {
             "raft.db",
         ),
     ] {
-        let shell = Shell::new();
+        let shell = Case::with_two_servers();
         shell.run(0, &format!("cd d && {arrange}"));
         for (flag, name) in [("", "stopped"), ("--live", "live")] {
             shell.run(0, &format!("raftlog verify --strict {flag} d"));
@@ -198,7 +197,7 @@ fn a_log_file_behind_a_link_is_stored_once() {
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_log_of_a_server_may_be_in_an_unrelated_folder() {
     for (name, noted) in [("raft", ["pipe", "raft"]), ("other", ["other", "pipe"])] {
-        let shell = Shell::new();
+        let shell = Case::with_two_servers();
         shell.run(0, &format!("cd n && mkdir disk && mv server/raft disk/{name}"));
         shell.run(0, &format!("ln -s ../disk/{name} n/server/raft && mkfifo n/server/raft/pipe"));
         for (flag, copy) in [("", "stopped"), ("--live", "live")] {
@@ -213,7 +212,7 @@ fn the_log_of_a_server_may_be_in_an_unrelated_folder() {
 
 #[test]
 fn a_linked_folder_above_the_log_is_a_part_of_the_source() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     shell.run(0, "mkdir disk && mv n/server disk && ln -s ../disk/server n/server");
     shell.run(0, "test -f n/server/node-id && mkdir disk/server/backups");
     assert_eq!(shell.run(0, "raftlog backup -q n b.tar"), "");
@@ -226,11 +225,8 @@ fn a_linked_folder_above_the_log_is_a_part_of_the_source() {
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_node_whose_disk_is_not_mounted_will_not_start_but_can_be_backed_up() {
-    let shell = Shell::new();
-    unpack_file(
-        &fixtures().join("boltdb/cases/vault-only-voter-log-deleted.tar.gz"),
-        shell.0.path(),
-    );
+    let shell = Case::with_two_servers();
+    unpack_file(&fixtures().join("boltdb/cases/vault-only-voter-log-deleted.tar.gz"), &shell.dir);
     shell.run(0, "mv n1 v && rm -r v/raft && ln -s ../unmounted/raft v/raft");
     let verified = report(&shell, 1, "verify --before-start v");
     assert_eq!(verified["result"]["stores"][0]["start"]["answer"], "no", "{verified}");
@@ -243,8 +239,8 @@ fn a_node_whose_disk_is_not_mounted_will_not_start_but_can_be_backed_up() {
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_restore_in_place_keeps_the_file_behind_a_later_link() {
-    let shell = Shell::new();
-    unpack_file(&fixtures().join("etcd/etcd34-snap.tar.gz"), shell.0.path());
+    let shell = Case::with_two_servers();
+    unpack_file(&fixtures().join("etcd/etcd34-snap.tar.gz"), &shell.dir);
     shell.run(0, "mv etcd34-snap e && raftlog backup e b.tar && cp e/member/snap/db whole");
     shell.run(0, "cd e/member/snap && mv db db.real && ln -s db.real db && touch later.tmp");
     shell.run(0, "raftlog restore b.tar e --in-place --allow-loss && cmp whole e/member/snap/db");
@@ -252,7 +248,7 @@ fn a_restore_in_place_keeps_the_file_behind_a_later_link() {
 
 #[test]
 fn a_restore_in_place_says_that_it_replaces_a_broken_link() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     shell.run(0, "raftlog backup d b.tar && ln -sf ../../unmounted/raft.db d/raft/raft.db");
     let restored = report(&shell, 0, "restore b.tar d --in-place --allow-loss");
     assert_eq!(named(&restored, "info"), ["raft.db"]);
@@ -263,8 +259,8 @@ fn a_restore_in_place_says_that_it_replaces_a_broken_link() {
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_linked_store_of_etcd_survives_a_restore_in_place_and_its_revert() {
     for target in ["db.real", "../../../disk/db"] {
-        let shell = Shell::new();
-        unpack_file(&fixtures().join("etcd/etcd34-snap.tar.gz"), shell.0.path());
+        let shell = Case::with_two_servers();
+        unpack_file(&fixtures().join("etcd/etcd34-snap.tar.gz"), &shell.dir);
         shell.run(0, "mv etcd34-snap e && mkdir disk");
         shell.run(0, &format!("cd e/member/snap && mv db {target} && ln -s {target} db"));
         shell.run(0, "raftlog backup e b.tar");
@@ -279,7 +275,7 @@ fn a_linked_store_of_etcd_survives_a_restore_in_place_and_its_revert() {
 
 #[test]
 fn the_old_files_behind_a_link_to_the_snapshots_are_no_snapshot() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     shell.run(0, "mkdir -p disk/lost+found && rm -rf d/raft/snapshots");
     shell.run(0, "ln -s ../../disk d/raft/snapshots && raftlog backup d b.tar");
     shell.run(
@@ -309,7 +305,7 @@ fn a_restore_in_place_names_the_broken_link_to_the_log() {
         with_linked_log(LINKS_INSIDE[0], |shell| {
             shell.run(0, "raftlog backup d b.tar && cp -aL d whole && rm -r d/real");
             let restore = "raftlog restore b.tar d --in-place --allow-loss";
-            shell.says(12, restore, "d/raft: this symbolic link");
+            shell.prints(12, restore, "d/raft: this symbolic link");
             shell.run(0, &format!("{remedy} && {restore}"));
             shell.run(0, "raftlog verify --strict d && diff -r -x .raftlog whole d");
         });
@@ -318,7 +314,7 @@ fn a_restore_in_place_names_the_broken_link_to_the_log() {
 
 #[test]
 fn a_broken_link_to_a_transient_file_is_no_warning() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     shell.run(0, "ln -s app-1.log d/app && ln -s rotated d/latest.log");
     shell.run(0, "ln -s app.log.1 d/raft/previous && ln -s app.log-20260101.gz d/raft/oldest");
     shell.run(0, "ln -s gone d/api.sock && ln -s gone d/agent.pid && raftlog backup d b.tgz");
@@ -328,22 +324,22 @@ fn a_broken_link_to_a_transient_file_is_no_warning() {
 
 #[test]
 fn a_broken_link_inside_the_node_is_a_warning_only_if_its_server_may_need_the_name() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     shell.run(0, "ln -s 12345 d/lock && ln -s nothing n/current");
     shell.run(0, "raftlog backup d d.tgz && raftlog verify --strict d d.tgz && raftlog verify n");
     for link in ["n/server/serf", "n/server/raft/other", "d/snapshots", "d/serf"] {
         let node = &link[..1];
         shell.run(0, &format!("rm -rf {link} && ln -s gone {link}"));
-        shell.says(3, &format!("raftlog verify {node}"), "a broken link");
+        shell.prints(3, &format!("raftlog verify {node}"), "a broken link");
         shell.run(0, &format!("rm {link}"));
     }
-    shell.says(3, "mkdir d/disk && ln -s disk/data d/data && raftlog verify d", "a broken link");
+    shell.prints(3, "mkdir d/disk && ln -s disk/data d/data && raftlog verify d", "a broken link");
 }
 
 #[test]
 fn a_server_does_not_start_with_a_broken_link_in_place_of_its_snapshots() {
-    let shell = Shell::new();
-    unpack_file(&fixtures().join("etcd/etcd34-snap.tar.gz"), shell.0.path());
+    let shell = Case::with_two_servers();
+    unpack_file(&fixtures().join("etcd/etcd34-snap.tar.gz"), &shell.dir);
     for (node, folder) in
         [("d", "raft/snapshots"), ("n", "server/raft/snapshots"), ("etcd34-snap", "member/snap")]
     {
@@ -354,15 +350,15 @@ fn a_server_does_not_start_with_a_broken_link_in_place_of_its_snapshots() {
         let verified = report(&shell, 1, &verify);
         assert_eq!(verified["result"]["stores"][0]["start"]["starts"], "no", "{verified}");
         assert_eq!(named(&verified, "error"), [folder.rsplit('/').next().unwrap()]);
-        shell.says(1, &format!("raftlog {verify}"), "mount it");
+        shell.prints(1, &format!("raftlog {verify}"), "mount it");
         shell.run(0, &format!("mv disk mounted && raftlog {verify} && rm -r mounted"));
     }
 }
 
 #[test]
 fn no_start_is_promised_if_the_store_of_etcd_is_a_broken_link() {
-    let shell = Shell::new();
-    crate::support::archives::unpack("one-entry", shell.0.path());
+    let shell = Case::with_two_servers();
+    crate::support::archives::unpack("one-entry", &shell.dir);
     // This log has every entry, so etcd would rebuild a store that is merely missing.
     shell.run(0, "mv one-entry/etcd/data e && ln -sf /unmounted/db e/member/snap/db");
     let verified = report(&shell, 3, "verify e");
@@ -371,7 +367,7 @@ fn no_start_is_promised_if_the_store_of_etcd_is_a_broken_link() {
 
 #[test]
 fn a_restore_in_place_keeps_an_absolute_link_that_has_not_changed() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     shell.run(0, "mkdir d/conf && ln -s \"$PWD/d/conf\" d/etc && raftlog backup d b.tar");
     let before = target(&shell, "d/etc");
     shell.run(0, "raftlog restore b.tar d --in-place");
@@ -380,7 +376,7 @@ fn a_restore_in_place_keeps_an_absolute_link_that_has_not_changed() {
 
 #[test]
 fn an_absolute_link_leads_into_the_restored_copy() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     shell.run(0, "mkdir d/logs && echo 1 > d/a && ln -s \"$PWD/d/a\" d/logs/absolute && ln -s ../d/a d/around");
     assert_eq!(named(&report(&shell, 0, "backup d b.tgz"), "info"), ["absolute", "around"]);
     shell.run(0, "raftlog restore b.tgz r");
@@ -389,7 +385,7 @@ fn an_absolute_link_leads_into_the_restored_copy() {
 
 #[test]
 fn a_link_that_leaves_is_reported_and_never_followed() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     // The name of a directory above the node does not make its links those of the server.
     shell.run(
         0,
@@ -412,7 +408,7 @@ fn a_link_that_leaves_is_reported_and_never_followed() {
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_restore_in_place_replaces_links_and_not_their_targets() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     shell.run(0, LINKS);
     shell.run(0, "raftlog backup d b.tgz && cp -a d whole && echo kept > outside && cd d &&
         rm -r logs self chain && echo file > chain && ln -sfn ../outside app.log && cp -a . ../before");
@@ -432,7 +428,7 @@ fn a_restore_in_place_replaces_links_and_not_their_targets() {
 
 #[test]
 fn a_restore_in_place_writes_through_no_link_beside_the_log() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     shell.run(0, "echo 1 > d/raft/raft.db.txt && raftlog backup d b.tgz && echo kept > outside");
     shell.run(0, "ln -sf ../../outside d/raft/raft.db.txt");
     assert_eq!(named(&report(&shell, 3, "restore b.tgz d --in-place"), "warning"), ["raft.db.txt"]);
@@ -442,7 +438,7 @@ fn a_restore_in_place_writes_through_no_link_beside_the_log() {
 
 #[test]
 fn a_link_to_an_excluded_file_is_reported() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     shell.run(0, "mkdir d/conf && echo 1 > d/conf/id && ln -s conf/id d/id");
     for command in ["backup d b.tgz --exclude conf", "backup --live d l.tgz --exclude conf"] {
         assert_eq!(named(&report(&shell, 3, command), "warning"), ["id"], "{command}");
@@ -451,8 +447,8 @@ fn a_link_to_an_excluded_file_is_reported() {
 
 #[test]
 fn a_restore_in_place_follows_a_link_among_the_files_of_the_log() {
-    let shell = Shell::new();
-    let node = crate::support::dumps::unpacked("dqlite", "recovered", shell.0.path()).join("n2");
+    let shell = Case::with_two_servers();
+    let node = crate::support::dumps::unpacked("dqlite", "recovered", &shell.dir).join("n2");
     fs::rename(node, shell.path("q")).unwrap();
     shell.run(0, "raftlog backup q b.tgz || [ $? = 3 ]");
     shell.run(
@@ -465,7 +461,7 @@ fn a_restore_in_place_follows_a_link_among_the_files_of_the_log() {
 
 #[test]
 fn discard_moves_the_links_that_a_restore_has_replaced() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     shell.run(0, "echo 1 > d/a && echo 2 > d/b && ln -s a d/current && raftlog backup d b.tgz");
     shell.run(0, "ln -sf b d/current && raftlog restore b.tgz d --in-place");
     shell.run(0, "mkdir old && raftlog discard d --move-to old");
@@ -475,13 +471,10 @@ fn discard_moves_the_links_that_a_restore_has_replaced() {
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_broken_link_among_the_snapshots_of_etcd_does_not_stop_a_backup() {
-    let shell = Shell::new();
-    crate::support::archives::unpack_file(
-        &fixtures().join("etcd/etcd34-snap.tar.gz"),
-        shell.0.path(),
-    );
+    let shell = Case::with_two_servers();
+    crate::support::archives::unpack_file(&fixtures().join("etcd/etcd34-snap.tar.gz"), &shell.dir);
     shell.run(0, "mv etcd34-snap e && ln -sf gone e/member/snap/*0065.snap");
-    shell.says(3, "raftlog verify e", "0065.snap");
-    shell.says(3, "raftlog backup e e.tar", "0065.snap");
+    shell.prints(3, "raftlog verify e", "0065.snap");
+    shell.prints(3, "raftlog backup e e.tar", "0065.snap");
     shell.run(0, "tar -tf e.tar | grep 012f.snap");
 }

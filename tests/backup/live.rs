@@ -10,12 +10,12 @@ use raftlog::fastlog::{Batch, FastLog, Options};
 use raftlog::model::{Entry, GroupId, LogIndex, Term};
 use redb::{Database, MultimapTableDefinition, TableDefinition};
 
-use crate::support::scripts::Shell;
+use crate::support::case::Case;
 use crate::support::{self, SetOnDrop, wait_until};
 
 /// Calls `write` with 1, 2, 3 and so on, and checks that each live backup of `store` is sound and
 /// has every entry that was written before it began.
-fn back_up_beside(shell: &Shell, store: &str, mut write: impl FnMut(u64) + Send) {
+fn back_up_beside(shell: &Case, store: &str, mut write: impl FnMut(u64) + Send) {
     let (is_over, written) = (AtomicBool::new(false), AtomicU64::new(0));
     std::thread::scope(|scope| {
         let _ends = SetOnDrop(&is_over);
@@ -27,7 +27,7 @@ fn back_up_beside(shell: &Shell, store: &str, mut write: impl FnMut(u64) + Send)
             }
         });
         wait_until("the log has entries", || written.load(SeqCst) > 20);
-        shell.says(11, &format!("raftlog verify {store}"), "--live");
+        shell.prints(11, &format!("raftlog verify {store}"), "--live");
         for round in 0..support::quick_or_ci(2, 10) {
             let before = written.load(SeqCst);
             // With this limit, only five files get descriptors of their own.
@@ -49,7 +49,7 @@ fn back_up_beside(shell: &Shell, store: &str, mut write: impl FnMut(u64) + Send)
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn redb_is_caught_while_it_reuses_its_pages() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     let database = Database::create(shell.path("log.redb")).unwrap();
     let rows = support::redb_builder::openraft_json(20_000);
     back_up_beside(&shell, "log.redb", |index| {
@@ -66,7 +66,7 @@ fn redb_is_caught_while_it_reuses_its_pages() {
 
 #[test]
 fn fastlog_is_caught_while_it_rotates() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     let options = Options { segment_bytes: Some(64 << 10), ..Options::default() };
     let log = FastLog::on_disk(shell.path("log"), &options).unwrap();
     let group = log.create_group(&GroupId::Unnamed).unwrap();
@@ -79,7 +79,7 @@ fn fastlog_is_caught_while_it_rotates() {
 
 #[test]
 fn half_a_record_of_raft_fastlog_is_no_damage() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     shell.write_log(&[]);
     let mut file = File::options().append(true).open(shell.path("f.db")).unwrap();
     let number = u64::to_le_bytes;
@@ -96,7 +96,7 @@ fn half_a_record_of_raft_fastlog_is_no_damage() {
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_lock_of_a_server_does_not_matter_but_damage_does() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     let log = File::options().write(true).open(shell.path("d/raft/raft.db")).unwrap();
     log.lock().unwrap();
     shell.run(0, "raftlog verify --live d && raftlog backup --live d b.tgz");
@@ -104,12 +104,12 @@ fn the_lock_of_a_server_does_not_matter_but_damage_does() {
     for page in 10..40 {
         log.write_all_at(&[0; 4096], page * 4096).unwrap();
     }
-    shell.says(1, "raftlog verify --live d", "DAMAGED");
+    shell.prints(1, "raftlog verify --live d", "DAMAGED");
 }
 
 #[test]
 fn more_files_than_may_be_open_are_caught() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     shell.run(0, "mkdir d/raft/many && cd d/raft/many && for n in {1..100}; do echo $n > $n; done");
     shell.run(0, "cd d/raft/many && touch -d yesterday [1-5]* && seq 9000 > 7");
     shell.run(
@@ -120,9 +120,13 @@ fn more_files_than_may_be_open_are_caught() {
 
 #[test]
 fn a_format_that_cannot_be_caught_is_refused() {
-    let shell = Shell::new();
-    let store = support::rocksdb::unpack(support::rocksdb::JRAFT, shell.0.path());
-    shell.says(15, &format!("raftlog verify --live {}", store.display()), "while its server runs");
+    let shell = Case::with_two_servers();
+    let store = support::rocksdb::unpack(support::rocksdb::JRAFT, &shell.dir);
+    shell.prints(
+        15,
+        &format!("raftlog verify --live {}", store.display()),
+        "while its server runs",
+    );
 }
 
 /// The state of a process, as `ps` shows it.
@@ -134,7 +138,7 @@ fn state_of(pid: u32) -> char {
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_paused_server_goes_on_if_raftlog_is_killed() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     // It has the log open, and appends to a large file of an unknown format without a break.
     let server = "exec 3>>d/raft/raft.db; head -c 50M /dev/zero > d/state; exec 4>>d/state
         while :; do echo >&4; done";

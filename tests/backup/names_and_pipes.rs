@@ -5,13 +5,13 @@ use std::io::Read;
 use std::os::unix::process::CommandExt;
 
 use crate::support::archives::inflated;
-use crate::support::scripts::Shell;
+use crate::support::case::Case;
 use crate::support::{copied_binary, names_in, result_of};
 
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn other_compressions_are_read_and_their_damage_is_found() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     shell.run(0, "raftlog backup -q d b.tgz");
     let tar = inflated(&shell.path("b.tgz"));
     type Encoder = fn(&[u8]) -> Box<dyn Read + '_>;
@@ -34,7 +34,7 @@ fn other_compressions_are_read_and_their_damage_is_found() {
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_name_gets_what_it_promises_or_a_refusal() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     for (name, rest) in [
         ("b.tar.gz.age", "&& age -r"),
         ("b.tar.GPG", "&& gpg"),
@@ -44,13 +44,13 @@ fn a_name_gets_what_it_promises_or_a_refusal() {
         ("10.0.0.12:/backups/b.tar.gz", "&& scp"),
         ("s3://bucket/b.tar.gz", "&& aws s3 cp b.tar.gz"),
     ] {
-        shell.says(12, &format!("raftlog backup d {name}"), rest);
+        shell.prints(12, &format!("raftlog backup d {name}"), rest);
     }
     for (name, why) in [("x.db.age", "encrypt"), ("u@host:x", "machine"), ("s3://b/x", "machine")] {
-        shell.says(12, &format!("raftlog migrate d {name} --to boltdb"), why);
-        shell.says(12, &format!("raftlog backup -q d - | raftlog restore - {name}"), why);
+        shell.prints(12, &format!("raftlog migrate d {name} --to boltdb"), why);
+        shell.prints(12, &format!("raftlog backup -q d - | raftlog restore - {name}"), why);
     }
-    assert_eq!(names_in(shell.0.path()), ["d", "n"]);
+    assert_eq!(names_in(&shell.dir), ["d", "n"]);
     shell.run(
         0,
         "raftlog backup d b-2026-12-26T03:00:00+01:00.tar.gz && raftlog backup d ./a:b.tgz",
@@ -62,23 +62,23 @@ fn a_name_gets_what_it_promises_or_a_refusal() {
 
 #[test]
 fn a_quiet_backup_into_a_pipe_prints_nothing() {
-    assert_eq!(Shell::new().run(0, "raftlog backup -q d - > b.tgz"), "");
+    assert_eq!(Case::with_two_servers().run(0, "raftlog backup -q d - > b.tgz"), "");
 }
 
 #[test]
 fn a_pipe_can_be_given_as_a_path() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     shell.run(0, "raftlog backup -q d b.tgz && raftlog verify <(cat b.tgz)");
     shell.run(0, "raftlog restore <(cat b.tgz) r && diff -r d r");
     shell.run(0, "mkfifo p; cat b.tgz > p & raftlog verify p");
-    shell.says(0, "raftlog inspect <(cat b.tgz) && cat b.tgz | raftlog diff - d", "613 entries");
-    shell.says(10, "raftlog inspect <(yes)", "must be an archive");
-    shell.says(12, "raftlog backup d p", "raftlog backup d - > p");
+    shell.prints(0, "raftlog inspect <(cat b.tgz) && cat b.tgz | raftlog diff - d", "613 entries");
+    shell.prints(10, "raftlog inspect <(yes)", "must be an archive");
+    shell.prints(12, "raftlog backup d p", "raftlog backup d - > p");
 }
 
 #[test]
 fn a_window_that_does_not_fit_into_memory_is_no_damage() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     shell.run(0, "raftlog backup -q d b.tgz");
     let tar = inflated(&shell.path("b.tgz"));
     // Each decoder allocates what its header asks for: 1 GiB.
@@ -91,14 +91,14 @@ fn a_window_that_does_not_fit_into_memory_is_no_damage() {
     for packed in [zstd, xz] {
         fs::write(shell.path("b"), packed).unwrap();
         shell.run(0, "raftlog verify b");
-        shell.says(14, "ulimit -v 700000; MALLOC_ARENA_MAX=1 raftlog verify b", "memory");
+        shell.prints(14, "ulimit -v 700000; MALLOC_ARENA_MAX=1 raftlog verify b", "memory");
     }
 }
 
 #[test]
 fn a_refusal_names_the_true_cause() {
-    let shell = Shell::new();
-    shell.says(
+    let shell = Case::with_two_servers();
+    shell.prints(
         0,
         "tar -czPf absolute.tgz \"$PWD/d\" && raftlog verify -v absolute.tgz",
         "absolute paths",
@@ -106,17 +106,16 @@ fn a_refusal_names_the_true_cause() {
     for (start, tool) in [(&b"age-encryption.org/v1\n"[..], "age"), (&[0x85, 1, 0x8c, 3], "gpg")] {
         fs::write(shell.path("secret"), [start, &[7; 999]].concat()).unwrap();
         for command in ["verify secret", "restore secret r"] {
-            shell.says(15, &format!("raftlog {command}"), &format!("encrypted with {tool}"));
+            shell.prints(15, &format!("raftlog {command}"), &format!("encrypted with {tool}"));
         }
     }
 
-    let mut backup = std::process::Command::new(copied_binary(shell.0.path()));
+    let mut backup = std::process::Command::new(copied_binary(&shell.dir));
     shell.run(0, "chmod -R a+rwX . && mkdir -m 0 n/server/closed");
     if rustix::process::geteuid().is_root() {
         backup.uid(65534).gid(65534);
     }
-    let output =
-        backup.args(["backup", "n", "b.tgz"]).current_dir(shell.0.path()).output().unwrap();
+    let output = backup.args(["backup", "n", "b.tgz"]).current_dir(&shell.dir).output().unwrap();
     let (code, _, err) = result_of(&output);
     assert!(code == 14 && err.contains("n/server/closed"), "{err}");
 }

@@ -2,13 +2,13 @@
 
 use serde_json::Value;
 
-use crate::support::scripts::Shell;
+use crate::support::case::Case;
 use crate::support::{archives, names_in};
 
 /// With the nodes `n1/dkron`, `n2/dkron` and `n3/dkron`, and the empty directory `all`.
-fn cluster() -> Shell {
-    let shell = Shell(tempfile::tempdir().unwrap());
-    archives::unpack("dkron-3node", shell.0.path());
+fn cluster() -> Case {
+    let shell = Case::empty().in_bash();
+    archives::unpack("dkron-3node", &shell.dir);
     shell.run(0, "mkdir all n1 n2 n3 && for n in n1 n2 n3; do mv dkron-3node/$n $n/dkron; done");
     shell
 }

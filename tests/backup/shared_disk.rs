@@ -2,19 +2,19 @@
 
 use super::links::{named, report};
 use crate::support::archives::{unpack, unpack_file};
-use crate::support::scripts::Shell;
+use crate::support::case::Case;
 use crate::support::{command_after, fixtures};
 
 /// The folders of other programs. Most have a name that some server uses for its state.
 const FOLDERS: &str = "app db snap meta p tablets 2026-01-01";
 
 /// Moves `path` to `disk`, and leaves a link.
-fn link_to_disk(shell: &Shell, path: &str) {
+fn link_to_disk(shell: &Case, path: &str) {
     shell.run(0, &format!("mv {path} disk && ln -s \"$PWD/disk\" {path}"));
 }
 
 /// Backs `node` up with the files of other programs in `folders` on the disk, which then change.
-fn back_up_and_let_others_write(shell: &Shell, node: &str, folders: &str) {
+fn back_up_and_let_others_write(shell: &Case, node: &str, folders: &str) {
     let each = |script: &str| format!("for it in {folders}; do (cd disk && {script}); done");
     shell.run(0, &each("mkdir $it && echo old | tee $it/orders $it/same $it/sent"));
     shell
@@ -23,16 +23,16 @@ fn back_up_and_let_others_write(shell: &Shell, node: &str, folders: &str) {
     shell.run(0, "cp -a disk expected");
 }
 
-fn with_etcd() -> Shell {
-    let shell = Shell::new();
-    unpack_file(&fixtures().join("etcd/cases/etcd-values.tar.gz"), shell.0.path());
+fn with_etcd() -> Case {
+    let shell = Case::with_two_servers();
+    unpack_file(&fixtures().join("etcd/cases/etcd-values.tar.gz"), &shell.dir);
     shell.run(0, "mv etcd-values/puts e");
     shell
 }
 
 /// With the node `u` of an unknown application, whose log is `u/raft/log`.
-fn with_unknown(format: &str) -> Shell {
-    let shell = Shell::new();
+fn with_unknown(format: &str) -> Case {
+    let shell = Case::with_two_servers();
     let log = crate::support::redb("redb-basic", "synth");
     shell.run(0, "mkdir -p u/raft");
     shell.run(0, &format!("raftlog migrate {} u/raft/log --to {format}", log.display()));
@@ -47,7 +47,7 @@ fn a_known_server_gets_its_own_files_back_and_other_programs_keep_theirs() {
         ("n", "n/server", "raft/raft.db"),
         ("n", "n/server/raft", "raft.db"),
     ] {
-        let shell = Shell::new();
+        let shell = Case::with_two_servers();
         link_to_disk(&shell, link);
         shell.run(0, &format!("echo old > {node}/own"));
         back_up_and_let_others_write(&shell, node, FOLDERS);
@@ -59,12 +59,12 @@ fn a_known_server_gets_its_own_files_back_and_other_programs_keep_theirs() {
     }
 }
 
-fn refused_for(shell: &Shell, restore: &str, names: &str) -> String {
+fn refused_for(shell: &Case, restore: &str, names: &str) -> String {
     is_refused_for(shell, &format!("restore {restore} --in-place"), names)
 }
 
 /// Runs a command that must be refused for exactly these `names`, in their order, and changes nothing.
-fn is_refused_for(shell: &Shell, command: &str, names: &str) -> String {
+fn is_refused_for(shell: &Case, command: &str, names: &str) -> String {
     let refusal = shell.run(12, &format!("raftlog {command} --allow-loss"));
     let (_, list) = refusal.split_once("(outside the node: ").expect(&refusal);
     let paths = list.split_once(')').unwrap().0.split(", ");
@@ -103,8 +103,8 @@ fn other_files_in_the_wal_dir_are_not_replaced_without_consent() {
 
 #[test]
 fn the_backup_of_another_member_is_refused_with_the_other_files_that_it_would_change() {
-    let shell = Shell::new();
-    unpack("dkron-3node", shell.0.path());
+    let shell = Case::with_two_servers();
+    unpack("dkron-3node", &shell.dir);
     shell.run(0, "mkdir -p d/raft/snapshots && raftlog backup dkron-3node/n1 b.tar");
     link_to_disk(&shell, "d/raft/snapshots");
     shell.run(0, "touch disk/payroll.csv && cp -a disk expected");
@@ -136,11 +136,11 @@ fn a_known_server_on_its_own_disk_gets_every_file_back() {
 
 #[test]
 fn a_shared_directory_is_not_set_aside_as_a_whole_without_consent() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     shell.run(0, "rm -rf n/server/raft/snapshots && raftlog backup n b.tar");
     shell.run(0, "mkdir -p disk/app && echo new > disk/app/orders");
     shell.run(0, "ln -s \"$PWD/disk\" n/server/raft/snapshots");
-    shell.says(12, "raftlog restore b.tar n --in-place --allow-loss", "disk/app");
+    shell.prints(12, "raftlog restore b.tar n --in-place --allow-loss", "disk/app");
     shell.run(0, "grep new disk/app/orders");
 }
 
@@ -190,7 +190,7 @@ fn a_link_with_the_name_of_a_fastlog_is_followed() {
 
 #[test]
 fn what_another_program_has_deleted_does_not_come_back() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     link_to_disk(&shell, "d/raft");
     shell.run(0, "mkdir disk/queue && touch disk/queue/job && raftlog backup d b.tar");
     shell.run(0, "rm -r disk/queue");
@@ -200,7 +200,7 @@ fn what_another_program_has_deleted_does_not_come_back() {
 
 #[test]
 fn a_link_with_a_name_of_another_servers_state_is_not_written_through() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     shell.run(0, "mkdir disk && echo old | tee disk/db disk/meta");
     shell.run(0, "ln -s ../disk/db d/db && ln -s ../../disk/meta d/raft/meta");
     shell.run(0, "raftlog backup d b.tar && echo new | tee disk/db disk/meta");
@@ -258,7 +258,7 @@ fn a_revert_asks_before_it_takes_other_files_from_a_disk_that_was_wiped() {
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_revert_asks_before_it_takes_other_files_from_among_the_snapshots() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     shell.run(0, "mkdir -p n/server/raft/snapshots");
     link_to_disk(&shell, "n/server/raft/snapshots");
     shell.run(0, "raftlog migrate n --to raft-wal --in-place --allow-loss");
@@ -288,8 +288,8 @@ fn other_files_among_those_of_raft_engine_and_rocksdb_need_their_own_consent() {
     for (archive, log) in
         [("raft-engine/rotated", "rotated"), ("rocksdb/openraft", "rocksdb-openraft")]
     {
-        let shell = Shell::new();
-        unpack_file(&fixtures().join(format!("{archive}.tar.gz")), shell.0.path());
+        let shell = Case::with_two_servers();
+        unpack_file(&fixtures().join(format!("{archive}.tar.gz")), &shell.dir);
         shell.run(0, &format!("mkdir u && mv {log} u/log"));
         link_to_disk(&shell, "u/log");
         shell.run(0, "echo old > disk/notes && raftlog backup u b.tar");
@@ -302,9 +302,9 @@ fn other_files_among_those_of_raft_engine_and_rocksdb_need_their_own_consent() {
     }
 }
 
-fn with_dqlite() -> Shell {
-    let shell = Shell::new();
-    unpack_file(&fixtures().join("dqlite/single.tar.gz"), shell.0.path());
+fn with_dqlite() -> Case {
+    let shell = Case::with_two_servers();
+    unpack_file(&fixtures().join("dqlite/single.tar.gz"), &shell.dir);
     shell.run(
         0,
         "mkdir q && mv single/n1 q/raft && rm q/raft/open-* && truncate -s -30 q/raft/*238",
@@ -322,7 +322,7 @@ fn every_command_asks_before_it_takes_other_files() {
         ("mkdir -p d/raft/snapshots", "d/raft/snapshots", "rewind d --before 20 --in-place"),
         (to_raft_wal, "n/server/raft/wal", "migrate n --to boltdb --in-place"),
     ] {
-        let (shell, node) = (Shell::new(), &link[..1]);
+        let (shell, node) = (Case::with_two_servers(), &link[..1]);
         shell.run(0, before);
         link_to_disk(&shell, link);
         shell.run(0, "mkdir disk/app && echo new > disk/app/orders && cp -a disk expected");
@@ -337,14 +337,14 @@ fn every_command_asks_before_it_takes_other_files() {
         // The node's own files need no such consent.
         shell.run(0, "rm -r disk/app");
         let again = format!("raftlog {command} --allow-loss; true");
-        shell.says(0, &again, "old files");
+        shell.prints(0, &again, "old files");
     }
 }
 
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_revert_behind_a_link_keeps_the_log_directory_that_it_removes() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     link_to_disk(&shell, "n/server/raft");
     shell.run(0, "raftlog migrate n --to raft-wal --in-place --allow-loss");
     shell.run(0, "truncate -s +4096 disk/wal/*.wal && cp -a disk expected");
@@ -393,8 +393,8 @@ fn the_files_of_an_application_on_dqlite_outlast_a_repair_and_its_revert() {
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_restore_of_dqlite_leaves_the_later_files_of_the_application() {
-    let shell = Shell::new();
-    unpack_file(&fixtures().join("dqlite/single.tar.gz"), shell.0.path());
+    let shell = Case::with_two_servers();
+    unpack_file(&fixtures().join("dqlite/single.tar.gz"), &shell.dir);
     shell.run(
         0,
         "mv single/n1 q && mkdir q/app && echo old > q/app/orders && raftlog backup q b.tar",
@@ -407,11 +407,11 @@ fn a_restore_of_dqlite_leaves_the_later_files_of_the_application() {
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_repair_of_lxd_keeps_its_copy_of_the_database_for_a_revert() {
-    let shell = Shell::new();
-    unpack_file(&fixtures().join("dqlite/cases/lxd-db-bin-is-newer.tar.gz"), shell.0.path());
+    let shell = Case::with_two_servers();
+    unpack_file(&fixtures().join("dqlite/cases/lxd-db-bin-is-newer.tar.gz"), &shell.dir);
     shell.run(0, "mv lxd-db-bin-is-newer/lxd l");
     shell.run(0, "truncate -s -30 l/database/global/*70 && cp -a l/database/global expected");
-    shell.says(0, "raftlog repair l --in-place --allow-loss; true", "old files");
+    shell.prints(0, "raftlog repair l --in-place --allow-loss; true", "old files");
     // As the server does when it runs.
     shell.run(0, "cd l/database/global && echo later > db.bin && rm db.bin-wal");
     shell.run(0, "raftlog revert l --allow-loss && diff -r -x .raftlog expected l/database/global");
@@ -419,11 +419,11 @@ fn a_repair_of_lxd_keeps_its_copy_of_the_database_for_a_revert() {
 
 #[test]
 fn the_whole_node_is_checked_before_its_wiped_disk_is_restored() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     link_to_disk(&shell, "n/server");
     shell.run(0, "raftlog backup n whole.tar && raftlog backup n/server/raft part.tar");
-    shell.says(12, "rm -r disk/* && raftlog restore part.tar n --in-place", "node-id");
-    shell.says(0, "raftlog restore whole.tar n --in-place", "Nomad will start");
+    shell.prints(12, "rm -r disk/* && raftlog restore part.tar n --in-place", "node-id");
+    shell.prints(0, "raftlog restore whole.tar n --in-place", "Nomad will start");
 }
 
 #[test]

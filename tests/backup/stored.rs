@@ -6,41 +6,29 @@ mod redb_lengths;
 use std::ffi::OsStr;
 use std::fs;
 use std::os::unix::ffi::OsStrExt;
-use std::process::Command;
 
 use serde_json::Value;
 
 use crate::support::case::Case;
-use crate::support::{names_in, problem_codes, raftlog_in, result_of};
-
-/// Runs a script in which `raftlog` is the real binary, and returns its standard output.
-#[track_caller]
-fn shell(case: &Case, code: i32, script: &str) -> String {
-    let script = format!("raftlog() {{ \"$0\" \"$@\"; }}; {script}");
-    let mut bash = Command::new("bash");
-    bash.args(["-ec", &script, env!("CARGO_BIN_EXE_raftlog")]).current_dir(&case.dir);
-    let (found, out, err) = result_of(&bash.output().unwrap());
-    assert_eq!(found, code, "{script}: {out}{err}");
-    out
-}
+use crate::support::{names_in, problem_codes, raftlog_in};
 
 /// A small node in the directory `n1`.
 fn node() -> Case {
-    let case = Case::of("badger-beside");
-    shell(&case, 0, "mkdir n1; mv data/raft.db n1");
+    let case = Case::of("badger-beside").in_bash();
+    case.stdout(0, "mkdir n1; mv data/raft.db n1");
     case
 }
 
 #[test]
 fn a_log_wins_over_a_database_that_is_only_recognised() {
-    let case = Case::of("badger-beside");
+    let case = Case::of("badger-beside").in_bash();
     for change in [
         "true",
         r"rm data/MANIFEST; printf '[Version]\n  pebble_version=0.1' > data/OPTIONS-000003",
         r"rm data/OPTIONS*; printf '0123456789abcdef\xde\xc0\xef\xbe' > data/data.mdb",
         "mkdir data/below; mv data/raft.db data/below",
     ] {
-        shell(&case, 0, change);
+        case.stdout(0, change);
         for command in ["verify data", "inspect ."] {
             let report = case.json(command);
             assert_eq!(report["exit_code"], 0, "{change}: {report}");
@@ -68,29 +56,29 @@ fn no_file_name_stops_a_backup_or_costs_its_bytes() {
         assert_eq!(report["exit_code"], 0, "{report}");
     }
     let listing = r"list() { find $1 -printf '%P %m %T@\0' | sort -z; }";
-    shell(&case, 0, &format!("diff -r n1 back; {listing}; cmp <(list n1) <(list back)"));
-    shell(&case, 0, "raftlog backup n1 - | raftlog restore - piped; diff -r n1 piped");
+    case.stdout(0, &format!("diff -r n1 back; {listing}; cmp <(list n1) <(list back)"));
+    case.stdout(0, "raftlog backup n1 - | raftlog restore - piped; diff -r n1 piped");
     // The odd name comes back beside the substitute that tar has unpacked.
-    shell(&case, 0, r"tar -xf b.tgz; echo 7 > data/$'out\r'; raftlog backup data again.tgz");
-    shell(&case, 0, "raftlog restore again.tgz again; diff -r data again");
-    shell(&case, 0, r"cp n1/raft.db $'\xff.db'; raftlog backup $'\xff.db' one.tgz");
-    shell(&case, 0, "tar -xf one.tgz; cmp data/_.db~* n1/raft.db; raftlog diff one.tgz n1");
-    shell(&case, 0, r"raftlog restore one.tgz one; cmp one/$'\xff.db' n1/raft.db");
+    case.stdout(0, r"tar -xf b.tgz; echo 7 > data/$'out\r'; raftlog backup data again.tgz");
+    case.stdout(0, "raftlog restore again.tgz again; diff -r data again");
+    case.stdout(0, r"cp n1/raft.db $'\xff.db'; raftlog backup $'\xff.db' one.tgz");
+    case.stdout(0, "tar -xf one.tgz; cmp data/_.db~* n1/raft.db; raftlog diff one.tgz n1");
+    case.stdout(0, r"raftlog restore one.tgz one; cmp one/$'\xff.db' n1/raft.db");
 }
 
 #[test]
 fn an_odd_name_without_raft_state_comes_back_too() {
-    let case = Case::of("nomad-entry-panics");
+    let case = Case::of("nomad-entry-panics").in_bash();
     // This mends the entry, so that the backup has no finding.
-    shell(&case, 0, "LC_ALL=C sed -i s/Jxb/Job/g nomad/server/raft/raft.db");
-    shell(&case, 0, r"mkdir -p nomad/alloc/$'\xff'; echo 1 > nomad/alloc/$'\xff/a\\b'");
-    shell(&case, 0, "raftlog backup nomad b.tar; raftlog restore b.tar back; diff -r nomad back");
+    case.stdout(0, "LC_ALL=C sed -i s/Jxb/Job/g nomad/server/raft/raft.db");
+    case.stdout(0, r"mkdir -p nomad/alloc/$'\xff'; echo 1 > nomad/alloc/$'\xff/a\\b'");
+    case.stdout(0, "raftlog backup nomad b.tar; raftlog restore b.tar back; diff -r nomad back");
 }
 
 #[test]
 fn the_backup_of_a_damaged_store_names_the_error_and_the_next_step() {
     let case = node();
-    shell(&case, 0, "truncate -s 8192 n1/raft.db");
+    case.stdout(0, "truncate -s 8192 n1/raft.db");
     let report = case.json("backup n1 a.tgz");
     assert_eq!(report["exit_code"], 3);
     assert_eq!(problem_codes(&report), ["R119"]);
@@ -101,7 +89,7 @@ fn the_backup_of_a_damaged_store_names_the_error_and_the_next_step() {
 #[test]
 fn a_name_that_ends_in_tar_gets_a_plain_tar() {
     let case = node();
-    shell(&case, 0, "raftlog backup n1 b.tar; raftlog restore b.tar back; diff -r n1 back");
+    case.stdout(0, "raftlog backup n1 b.tar; raftlog restore b.tar back; diff -r n1 back");
     assert!(fs::read(case.dir.join("b.tar")).unwrap().starts_with(b"MANIFEST.json"));
     // No note follows, because the name says what the file holds.
     let lines = |name: &str| case.says(&format!("backup n1 {name}"), 0, &[]).lines().count();
@@ -112,20 +100,20 @@ fn a_name_that_ends_in_tar_gets_a_plain_tar() {
 #[test]
 fn a_link_that_is_left_out_leads_to_the_backup_that_excludes_it() {
     let case = node();
-    shell(&case, 0, "ln -s /dev/null 'n1/a[1]'; echo kept > n1/a1");
+    case.stdout(0, "ln -s /dev/null 'n1/a[1]'; echo kept > n1/a1");
     case.says("backup -q n1 a.tgz", 3, &["raftlog backup -q n1 a-2.tgz --exclude "]);
     let report = case.json("backup n1 b.tgz");
     let step = report["next"].as_array().unwrap().last().unwrap();
-    shell(&case, 0, &format!("{}; tar -tf b-2.tgz data/a1", step["command"].as_str().unwrap()));
+    case.stdout(0, &format!("{}; tar -tf b-2.tgz data/a1", step["command"].as_str().unwrap()));
 }
 
 #[test]
 fn the_id_and_the_keys_are_never_offered_for_exclusion() {
-    let case = Case::of("keyring-nomad");
+    let case = Case::of("keyring-nomad").in_bash();
     let links = "keystore node-id serf.keyring";
-    shell(&case, 0, &format!("mkdir n1; mv server n1; cd n1/server; rm -rf {links}"));
-    shell(&case, 0, &format!("for it in {links}; do ln -s nowhere n1/server/$it; done"));
-    shell(&case, 0, "ln -s /nowhere n1/server/other");
+    case.stdout(0, &format!("mkdir n1; mv server n1; cd n1/server; rm -rf {links}"));
+    case.stdout(0, &format!("for it in {links}; do ln -s nowhere n1/server/$it; done"));
+    case.stdout(0, "ln -s /nowhere n1/server/other");
     let report = case.json("backup n1 b.tar");
     let step = report["next"].as_array().unwrap().last().unwrap();
     let flags: Vec<_> = step["command"].as_str().unwrap().split("--exclude ").skip(1).collect();
@@ -135,11 +123,11 @@ fn the_id_and_the_keys_are_never_offered_for_exclusion() {
 #[test]
 fn a_directory_as_the_target_gets_a_dated_name() {
     let case = node();
-    shell(&case, 0, "mkdir all; raftlog backup n1 all/; cd n1; raftlog backup . ../all");
+    case.stdout(0, "mkdir all; raftlog backup n1 all/; cd n1; raftlog backup . ../all");
     let names = names_in(&case.dir.join("all"));
     assert_eq!(names.len(), 2);
     assert!(names.iter().all(|it| it.starts_with("n1-20") && it.ends_with(".tar.gz")), "{names:?}");
-    shell(&case, 0, "raftlog verify all/*");
+    case.stdout(0, "raftlog verify all/*");
     case.says("backup n1 n1", 12, &[]);
 }
 
@@ -158,7 +146,7 @@ fn backup_takes_the_flags_of_other_commands() {
 #[test]
 fn results_go_to_standard_output_whatever_happens_to_another_path() {
     let case = node();
-    shell(&case, 0, "mkdir -p half/.raftlog.partial");
+    case.stdout(0, "mkdir -p half/.raftlog.partial");
     for (command, code) in [
         ("verify n1 missing", 10),
         ("verify  n1", 2),
@@ -175,7 +163,7 @@ fn results_go_to_standard_output_whatever_happens_to_another_path() {
 #[test]
 fn a_summary_may_have_its_keys_in_any_order() {
     let case = node();
-    let written = shell(&case, 0, "raftlog summary n1");
+    let written = case.stdout(0, "raftlog summary n1");
     let compared = |text: &str| {
         fs::write(case.dir.join("s"), text).unwrap();
         case.json("compare s n1")["result"].take()

@@ -1,12 +1,12 @@
 //! The output of `backup`, `restore` and `compact` mends a wrong turn in one step.
 
-use crate::support::scripts::Shell;
+use crate::support::case::Case;
 use crate::support::{self, problem_codes};
 
 /// With `dk`, a node of Dkron whose log begins after its snapshot.
-fn with_snapshots() -> Shell {
-    let shell = Shell::new();
-    support::archives::unpack("dkron-jobs", shell.0.path());
+fn with_snapshots() -> Case {
+    let shell = Case::with_two_servers();
+    support::archives::unpack("dkron-jobs", &shell.dir);
     shell.run(0, "mv deleted-job dk");
     shell
 }
@@ -22,7 +22,7 @@ fn command_in<'p>(printed: &'p str, start: &str) -> &'p str {
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_backup_that_leaves_out_raft_state_prints_the_whole_one() {
     let shell = with_snapshots();
-    support::archives::unpack("openbao-raft", shell.0.path());
+    support::archives::unpack("openbao-raft", &shell.dir);
     for (source, node, cause) in [
         ("dk/raft/raft.db", "dk", "raft/snapshots"),
         ("openbao-raft/raft", "openbao-raft", "vault.db"),
@@ -36,7 +36,7 @@ fn a_backup_that_leaves_out_raft_state_prints_the_whole_one() {
         let printed = shell.run(3, &format!("raftlog backup {source} part.tgz"));
         assert!(printed.contains(cause) && printed.contains("the store has no error"), "{printed}");
         assert_eq!(command_in(&printed, "raftlog backup"), whole);
-        shell.says(3, "raftlog restore part.tgz r", cause);
+        shell.prints(3, "raftlog restore part.tgz r", cause);
         shell.run(0, &format!("{whole} && rm -r part.tgz r {node}.tar.gz"));
     }
 }
@@ -58,8 +58,8 @@ fn an_old_snapshot_may_be_excluded() {
 fn restore_says_what_verify_cannot_see() {
     let shell = with_snapshots();
     shell.run(3, "raftlog backup dk/raft/raft.db f.tgz");
-    shell.says(1, "raftlog verify f.tgz", "raftlog restore f.tgz restored\n");
-    shell.says(3, "raftlog restore f.tgz r", "INCOMPLETE");
+    shell.prints(1, "raftlog verify f.tgz", "raftlog restore f.tgz restored\n");
+    shell.prints(3, "raftlog restore f.tgz r", "INCOMPLETE");
     let report = serde_json::from_str(&shell.run(3, "raftlog restore -q f.tgz s --json")).unwrap();
     assert_eq!(problem_codes(&report), ["R107", "R121"]);
 }
@@ -91,18 +91,18 @@ fn the_script_in_the_help_of_compact_runs_every_night() {
 
 #[test]
 fn no_hint_hides_a_failed_backup() {
-    let shell = Shell::new();
-    shell.says(12, "touch b.tar; raftlog backup d b.txz", "d b-2.tar && xz b-2.tar\n");
+    let shell = Case::with_two_servers();
+    shell.prints(12, "touch b.tar; raftlog backup d b.txz", "d b-2.tar && xz b-2.tar\n");
     let printed = shell.run(12, "raftlog backup gone s3://bucket/b.tgz");
     let upload = "aws() { touch uploaded; }";
     shell.run(10, &format!("{upload}; {}", command_in(&printed, "raftlog backup")));
     assert!(!shell.path("uploaded").exists());
-    shell.says(0, "raftlog backup --help", "set -o pipefail");
+    shell.prints(0, "raftlog backup --help", "set -o pipefail");
 }
 
 #[test]
 fn a_hint_that_changes_a_path_keeps_every_other_argument() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     shell.run(0, "mkdir all empty && raftlog backup d all/a.tgz && cp -a d e && mkfifo p");
     for (code, typed, meant) in [
         (12, "backup d s3://b/x.tgz @", "backup d x.tgz @ && aws s3 cp x.tgz s3://b/x.tgz"),
@@ -148,12 +148,16 @@ fn a_hint_that_changes_a_path_keeps_every_other_argument() {
 
 #[test]
 fn an_empty_argument_is_called_empty() {
-    Shell::new().says(2, "raftlog backup \"$UNSET\" all/", "hint: that argument is empty");
+    Case::with_two_servers().prints(
+        2,
+        "raftlog backup \"$UNSET\" all/",
+        "hint: that argument is empty",
+    );
 }
 
 #[test]
 fn the_retention_in_the_help_deletes_only_old_archives_after_a_good_backup() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     let help = shell.run(0, "mkdir kept && raftlog backup --help");
     let lines = help.lines().skip_while(|line| !line.ends_with("&&")).take(3);
     let script = lines.collect::<Vec<_>>().join("\n");
@@ -166,7 +170,7 @@ fn the_retention_in_the_help_deletes_only_old_archives_after_a_good_backup() {
     shell.run(10, &format!("touch -d '6 days ago' {recent}; mv dkron d; {script}"));
     // A damaged meta page is only a warning, although the newest commit may be lost.
     let damage = "dd if=/dev/zero of=dkron/raft/raft.db bs=4096 count=1 conv=notrunc";
-    shell.says(3, &format!("cp -r d dkron && {damage} && {script}"), "R123");
+    shell.prints(3, &format!("cp -r d dkron && {damage} && {script}"), "R123");
     shell.run(0, &format!("test -f {stale} && rm -r dkron && mv d dkron && {script}"));
     shell.run(0, &format!("test ! -e {stale} && ls {others} {recent}"));
     // The pattern fits the names that raftlog gives.
@@ -176,7 +180,7 @@ fn the_retention_in_the_help_deletes_only_old_archives_after_a_good_backup() {
 
 #[test]
 fn restore_chooses_no_archive_among_several_sources() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     let names = shell.run(0, "mkdir all && raftlog backup -q d all && raftlog backup -q n all");
     let printed = shell.run(10, "raftlog restore all r");
     assert!(printed.contains("2 sources"), "{printed}");
@@ -185,46 +189,46 @@ fn restore_chooses_no_archive_among_several_sources() {
 
 #[test]
 fn restore_says_when_its_result_is_one_level_too_deep() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     shell.run(0, "raftlog backup d/raft/raft.db file.tar && raftlog backup d all.tar && mkdir a b");
-    shell.says(0, "raftlog restore file.tar a/raft.db", "parent directory, `a`");
-    shell.says(0, "raftlog restore all.tar b/raft", "parent directory, `b`");
+    shell.prints(0, "raftlog restore file.tar a/raft.db", "parent directory, `a`");
+    shell.prints(0, "raftlog restore all.tar b/raft", "parent directory, `b`");
     // This data directory has the name of its own folder.
     shell.run(0, "mv d raft && raftlog backup raft same.tar");
-    shell.says(0, "raftlog restore same.tar a/raft", "next: raftlog inspect a/raft");
+    shell.prints(0, "raftlog restore same.tar a/raft", "next: raftlog inspect a/raft");
 }
 
 #[test]
 fn a_mistaken_argument_leads_to_the_right_one() {
-    let shell = Shell::new();
-    shell.says(12, "raftlog backup d /dev/stdout > out", "raftlog backup d -\n");
-    shell.says(2, "raftlog import jobs.json d", "raftlog restore --help");
-    shell.says(2, "raftlog backup d b.tar.zst --compression zstd", "NAME.tar.zst");
+    let shell = Case::with_two_servers();
+    shell.prints(12, "raftlog backup d /dev/stdout > out", "raftlog backup d -\n");
+    shell.prints(2, "raftlog import jobs.json d", "raftlog restore --help");
+    shell.prints(2, "raftlog backup d b.tar.zst --compression zstd", "NAME.tar.zst");
     shell.run(0, "mkdir all && raftlog backup d all/a.tgz && raftlog backup d all/b.tgz");
     shell.run(0, "touch -d yesterday all/b.tgz && echo text > all/notes");
-    shell.says(10, "raftlog restore all r", "raftlog restore all/a.tgz r\n");
+    shell.prints(10, "raftlog restore all r", "raftlog restore all/a.tgz r\n");
 }
 
 #[test]
 fn a_backup_names_the_warning_of_its_store() {
     let shell = with_snapshots();
-    shell.says(0, "cp dk/raft/raft.db dk/raft/raft.db.old && raftlog backup dk b.tgz", "R117");
-    shell.says(0, "raftlog backup dk c.tgz", "exits with 3");
+    shell.prints(0, "cp dk/raft/raft.db dk/raft/raft.db.old && raftlog backup dk b.tgz", "R117");
+    shell.prints(0, "raftlog backup dk c.tgz", "exits with 3");
     shell.run(3, "raftlog verify c.tgz");
-    shell.says(0, "raftlog explain 3", "`backup`");
+    shell.prints(0, "raftlog explain 3", "`backup`");
 }
 
 #[test]
 fn the_steps_for_a_backup_of_several_nodes_work() {
     let shell = with_snapshots();
     shell.run(0, "mkdir all && cp -a dk all/a && cp -a dk all/b");
-    shell.says(0, "raftlog backup all all.tgz", "2 Raft logs");
+    shell.prints(0, "raftlog backup all all.tgz", "2 Raft logs");
     let printed = shell.run(12, "raftlog inspect all.tgz");
     shell.run(0, command_in(&printed, "raftlog restore"));
     shell.run(0, "rm -r all/b/raft/snapshots/*");
     for command in ["raftlog backup all bad.tgz", "raftlog restore bad.tgz r"] {
         let printed = shell.run(3, command);
-        shell.says(1, command_in(&printed, "raftlog verify"), "R107");
+        shell.prints(1, command_in(&printed, "raftlog verify"), "R107");
     }
 }
 
@@ -236,18 +240,18 @@ fn hinted_commands(printed: &str) -> Vec<&str> {
 
 #[test]
 fn verify_names_the_archives_that_it_passes_over() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     shell.run(0, "mkdir all && raftlog backup d b.tgz && head -c 900 b.tgz > all/cut.tar.gz");
     shell.run(0, "cp -a d all/restored");
     let printed = shell.run(0, "raftlog verify -q all 2>&1 > out && test ! -s out");
-    shell.says(1, command_in(&printed, "raftlog verify"), "all/cut.tar.gz");
+    shell.prints(1, command_in(&printed, "raftlog verify"), "all/cut.tar.gz");
     shell.run(0, "mv all/restored/raft/raft.db all/raft.db.old && rm -r all/restored");
-    shell.says(0, "raftlog verify -q all || true", "raftlog verify all/cut.tar.gz\n");
+    shell.prints(0, "raftlog verify -q all || true", "raftlog verify all/cut.tar.gz\n");
 }
 
 #[test]
 fn restore_names_a_newer_archive_that_it_passes_over() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     shell.run(0, "mkdir all && raftlog backup d all/a.tgz && touch -d yesterday all/a.tgz");
     let printed = shell.run(10, "head -c 20 all/a.tgz > all/b.tgz; raftlog restore all r");
     assert!(printed.contains("all/b.tgz is newer"), "{printed}");
@@ -256,7 +260,7 @@ fn restore_names_a_newer_archive_that_it_passes_over() {
 
 #[test]
 fn each_of_several_nodes_gets_its_command() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     shell.run(0, "mkdir all old && cp -a d all/a && cp -a d all/b");
     for (typed, code, meant) in [
         ("verify all -q", 12, "raftlog verify all/a all/b -q"),
@@ -269,12 +273,12 @@ fn each_of_several_nodes_gets_its_command() {
         assert_eq!(hinted_commands(&printed).join(" && "), meant);
         shell.run(0, meant);
     }
-    shell.says(2, "raftlog backup d all/a all/b", "one source at a time");
+    shell.prints(2, "raftlog backup d all/a all/b", "one source at a time");
 }
 
 #[test]
 fn nightly_backups_get_a_directory_and_no_hint_deletes_them() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     let printed = shell.run(12, "raftlog backup d nightly && raftlog backup d nightly");
     shell.run(0, command_in(&printed, "mkdir "));
     for flags in ["--keep 1y", "--keep-last 3 --keep-monthly=12 --prune", "--retention 2w"] {
@@ -286,35 +290,35 @@ fn nightly_backups_get_a_directory_and_no_hint_deletes_them() {
         );
     }
     for command in ["forget --keep-last 3", "prune"] {
-        shell.says(2, &format!("raftlog {command} nightly.d"), "raftlog backup --help");
+        shell.prints(2, &format!("raftlog {command} nightly.d"), "raftlog backup --help");
     }
 }
 
 #[test]
 fn the_log_in_an_archive_can_be_migrated() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     shell.run(0, "raftlog backup -q d b.tgz && raftlog migrate b.tgz x --to fastlog");
-    shell.says(0, "raftlog verify -v x", "fastlog");
+    shell.prints(0, "raftlog verify -v x", "fastlog");
 }
 
 #[test]
 fn a_script_learns_the_dated_name_also_if_the_backup_warns() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     let printed = shell.run(10, "raftlog backup -q d all/");
     let script = format!("a=$({}) && raftlog verify \"$a\"", command_in(&printed, "mkdir "));
     shell.run(0, &script);
     shell.run(0, "ln -s /nowhere d/link; a=$(raftlog backup -q d all); test $? = 3 -a -f \"$a\"");
-    shell.says(2, "raftlog snapshots all", "raftlog verify all\n");
+    shell.prints(2, "raftlog snapshots all", "raftlog verify all\n");
     for typed in ["verify all", "ls all"] {
-        shell.says(10, &format!("raftlog {typed}"), "raftlog verify all/*\n");
+        shell.prints(10, &format!("raftlog {typed}"), "raftlog verify all/*\n");
     }
-    shell.says(2, "raftlog backup -r all n", "raftlog backup --help\n");
+    shell.prints(2, "raftlog backup -r all n", "raftlog backup --help\n");
 }
 
 #[test]
 fn a_name_that_is_taken_leads_to_a_free_one_with_the_same_ending() {
-    let shell = Shell::new();
-    shell.says(0, "raftlog backup d plain", "tar archive");
+    let shell = Case::with_two_servers();
+    shell.prints(0, "raftlog backup d plain", "tar archive");
     for (typed, meant) in [
         ("backup d b.tar.zst", "raftlog backup d b-2.tar.zst"),
         ("migrate d b.db --to bolt", "raftlog migrate d b-2.db --to bolt"),
@@ -329,7 +333,7 @@ fn a_name_that_is_taken_leads_to_a_free_one_with_the_same_ending() {
 
 #[test]
 fn a_file_that_is_named_json_gets_one_document() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     for (typed, file) in [("dump d", "d.json"), ("dump n", "n.json")] {
         let printed = shell.run(2, &format!("raftlog {typed} {file}"));
         shell.run(0, command_in(&printed, &format!("raftlog {typed} ")));
@@ -343,7 +347,7 @@ fn a_file_that_is_named_json_gets_one_document() {
 
 #[test]
 fn a_quiet_check_gives_a_sound_archive_one_line() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     let printed = shell.run(10, "raftlog backup -q d b.tgz; raftlog verify -q b.tgz gone 2> err");
     let [total, archive] = printed.lines().collect::<Vec<_>>()[..] else { panic!("{printed}") };
     assert!(total.starts_with("INCOMPLETE") && archive.starts_with("ok  b.tgz"), "{printed}");

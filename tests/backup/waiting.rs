@@ -8,12 +8,12 @@ use raftlog::store::target::Target;
 use raftlog::vfs::os::OsFs;
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::support::scripts::Shell;
+use crate::support::case::Case;
 use crate::support::{names_in, random_bytes, wait_until};
 
 #[test]
 fn a_second_run_on_one_target_is_locked_out_and_touches_nothing() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     shell.run(0, "raftlog backup -q d b.tgz");
     // This process plays the first run.
     let first = Target::check(Arc::new(OsFs), &shell.path("out"), true).unwrap();
@@ -27,7 +27,7 @@ fn a_second_run_on_one_target_is_locked_out_and_touches_nothing() {
         "compact d --out out",
         "repair d --out out",
     ] {
-        shell.says(11, &format!("raftlog {command} --yes"), "the same target");
+        shell.prints(11, &format!("raftlog {command} --yes"), "the same target");
         assert_eq!(std::fs::read(first.partial()).unwrap(), b"half");
     }
     shell.run(0, "raftlog backup -q d other");
@@ -44,7 +44,7 @@ fn ends_at_sigterm(mut child: Child) {
 
 #[test]
 fn sigterm_ends_a_run_whose_reader_has_stalled() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     std::fs::write(shell.path("n/filler"), random_bytes(1 << 20)).unwrap();
     for command in ["backup n -", "inspect d --entries --payload hex"] {
         let mut command = shell.command(&format!("exec raftlog {command}"));
@@ -56,7 +56,7 @@ fn sigterm_ends_a_run_whose_reader_has_stalled() {
 
 #[test]
 fn sigterm_ends_a_run_whose_writer_has_stalled() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     std::fs::write(shell.path("n/filler"), random_bytes(1 << 20)).unwrap();
     shell.run(0, "raftlog backup -q n b.tgz");
     let archive = std::fs::read(shell.path("b.tgz")).unwrap();
@@ -67,6 +67,6 @@ fn sigterm_ends_a_run_whose_writer_has_stalled() {
         let mut pipe = child.stdin.take().unwrap();
         pipe.write_all(&archive[..200_000]).unwrap();
         ends_at_sigterm(child);
-        assert_eq!(names_in(shell.0.path()), ["b.tgz", "d", "n"]);
+        assert_eq!(names_in(&shell.dir), ["b.tgz", "d", "n"]);
     }
 }

@@ -9,24 +9,11 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde_json::Value;
-use tempfile::TempDir;
 
+use crate::support::case::Case;
 use crate::support::{archives, copied_binary, raftlog, redb, result_of, text};
 
-/// A temporary directory with the files of one test.
-struct Files {
-    dir: TempDir,
-}
-
-impl Files {
-    fn new() -> Files {
-        Files { dir: tempfile::tempdir().expect("temporary directory") }
-    }
-
-    fn path(&self, name: &str) -> PathBuf {
-        self.dir.path().join(name)
-    }
-
+impl Case {
     fn create(&self, name: &str, bytes: &[u8]) -> PathBuf {
         let path = self.path(name);
         fs::write(&path, bytes).expect("write");
@@ -41,7 +28,7 @@ impl Files {
     /// Maps every path under the directory to the file's contents, or to `None` for a directory.
     fn contents(&self) -> BTreeMap<PathBuf, Option<Vec<u8>>> {
         let mut found = BTreeMap::new();
-        collect(self.dir.path(), &mut found);
+        collect(&self.dir, &mut found);
         found
     }
 }
@@ -61,7 +48,7 @@ fn collect(dir: &Path, found: &mut BTreeMap<PathBuf, Option<Vec<u8>>>) {
 /// Runs `inspect`, `verify` and `migrate --to fastlog` on `source`. They must exit with `codes` and
 /// change no file. Each must print `message` unless it exits with 0, and must leave stdout empty
 /// after an error.
-fn check_commands(files: &Files, source: &Path, codes: [i32; 3], message: &str) {
+fn check_commands(files: &Case, source: &Path, codes: [i32; 3], message: &str) {
     let before = files.contents();
     let target = files.path("target.fastlog");
     let runs: [Vec<&Path>; 3] = [
@@ -92,7 +79,7 @@ fn check_commands(files: &Files, source: &Path, codes: [i32; 3], message: &str) 
 
 #[test]
 fn paths_without_a_store_are_reported_as_not_found() {
-    let files = Files::new();
+    let files = Case::empty();
     fs::create_dir(files.path("dir")).expect("directory");
     fs::write(files.path("dir/notes.txt"), "nothing here").expect("file");
     let cases = [
@@ -112,14 +99,14 @@ fn paths_without_a_store_are_reported_as_not_found() {
 
 #[test]
 fn a_redb_file_without_its_magic_number_is_recognised_by_its_commit_slots() {
-    let files = Files::new();
+    let files = Case::empty();
     let path = files.copy("redb-damaged", "dmg-magic");
     check_commands(&files, &path, [1, 1, 1], "magic number");
 }
 
 #[test]
 fn unsupported_versions_are_not_reported_as_corrupt() {
-    let files = Files::new();
+    let files = Case::empty();
     let format_1 = files.copy("redb-basic", "format-v1");
     check_commands(&files, &format_1, [15, 15, 15], "not 1");
     let (_, out, err) = result_of(&raftlog(["inspect", text(&format_1), "--json"]));
@@ -133,10 +120,10 @@ fn unsupported_versions_are_not_reported_as_corrupt() {
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_error_for_an_unsupported_database_names_a_tool_that_reads_it() {
-    let files = Files::new();
+    let files = Case::empty();
     let cockroach = files.path("cockroach-mixed");
     let message = "`cockroach debug raft-log";
-    archives::unpack("cockroach-mixed", files.dir.path());
+    archives::unpack("cockroach-mixed", &files.dir);
     check_commands(&files, &cockroach, [15; 3], message);
     // A single file is enough to recognise the database. It can be the options file, the manifest
     // or a table file.
@@ -165,7 +152,7 @@ fn the_error_for_an_unsupported_database_names_a_tool_that_reads_it() {
     }
     // If the directory also contains a supported log, these databases are ignored.
     files.copy("redb-basic", "synth");
-    check_commands(&files, files.dir.path(), [0; 3], "entries");
+    check_commands(&files, &files.dir, [0; 3], "entries");
 }
 
 #[test]
@@ -183,7 +170,7 @@ fn logical_damage_is_reported_with_its_finding_code() {
         ("holes", [1, 1, 12], "hole"),
     ];
     for (name, codes, message) in cases {
-        let files = Files::new();
+        let files = Case::empty();
         let path = files.copy("redb-logical", name);
         check_commands(&files, &path, codes, message);
     }
@@ -194,7 +181,7 @@ fn logical_damage_is_reported_with_its_finding_code() {
 fn truncated_redb_files_are_refused_or_found_damaged() {
     let whole = fs::read(redb("redb-twins", "twin-golib-bolt2-novote")).expect("fixture");
     for length in [1, 9, 63, 320, 4095, 4096, 8192, whole.len() / 2, whole.len() - 1] {
-        let files = Files::new();
+        let files = Case::empty();
         let path = files.create("cut.redb", &whole[..length]);
         let before = files.contents();
         for command in ["inspect", "verify"] {
@@ -217,7 +204,7 @@ fn truncated_redb_files_are_refused_or_found_damaged() {
 
 #[test]
 fn a_flipped_bit_in_a_value_is_reported_with_its_page() {
-    let files = Files::new();
+    let files = Case::empty();
     let path = files.copy("redb-basic", "synth");
     let mut bytes = fs::read(&path).expect("copy");
     let page_with_values = 135_168;
@@ -250,11 +237,11 @@ fn inspect_without_root(
 
 #[test]
 fn a_file_without_read_permission_is_an_io_error() {
-    let files = Files::new();
+    let files = Case::empty();
     let path = files.copy("redb-basic", "compacted");
-    fs::set_permissions(files.dir.path(), fs::Permissions::from_mode(0o755)).expect("mode");
+    fs::set_permissions(&files.dir, fs::Permissions::from_mode(0o755)).expect("mode");
     fs::set_permissions(&path, fs::Permissions::from_mode(0o000)).expect("mode");
-    let binary = copied_binary(files.dir.path());
+    let binary = copied_binary(&files.dir);
     let is_root = fs::read(&path).is_ok();
     if let Some((code, out, err)) = inspect_without_root(&binary, &path, is_root) {
         assert_eq!(code, 14, "{out}\n{err}");
@@ -265,11 +252,11 @@ fn a_file_without_read_permission_is_an_io_error() {
 
 #[test]
 fn the_error_names_the_directory_without_read_permission() {
-    let files = Files::new();
+    let files = Case::empty();
     let unreadable = files.path("member/snap");
     fs::create_dir_all(&unreadable).expect("directory");
-    fs::set_permissions(files.dir.path(), fs::Permissions::from_mode(0o755)).expect("mode");
-    let binary = copied_binary(files.dir.path());
+    fs::set_permissions(&files.dir, fs::Permissions::from_mode(0o755)).expect("mode");
+    let binary = copied_binary(&files.dir);
     let set_mode = |mode| fs::set_permissions(&unreadable, fs::Permissions::from_mode(mode));
     set_mode(0o000).expect("mode");
     let is_root = fs::read_dir(&unreadable).is_ok();
@@ -291,7 +278,7 @@ fn the_error_names_the_directory_without_read_permission() {
 #[test]
 fn a_full_disk_exits_with_14_and_leaves_nothing_behind() {
     for to in ["fastlog", "redb"] {
-        let files = Files::new();
+        let files = Case::empty();
         let source = files.copy("redb-basic", "synth");
         let target = files.path("target");
         let before = files.contents();
@@ -312,7 +299,7 @@ fn a_full_disk_exits_with_14_and_leaves_nothing_behind() {
 
 #[test]
 fn targets_that_would_overwrite_or_overlap_are_refused() {
-    let files = Files::new();
+    let files = Case::empty();
     let source = files.copy("redb-basic", "compacted");
     let full = files.path("full");
     fs::create_dir(&full).expect("directory");
@@ -324,7 +311,7 @@ fn targets_that_would_overwrite_or_overlap_are_refused() {
         (taken.as_path(), "fastlog", 12),
         (&files.path("no/such/dir/target"), "fastlog", 10),
         (source.as_path(), "redb", 12),
-        (files.dir.path(), "fastlog", 12),
+        (&files.dir, "fastlog", 12),
     ];
     let before = files.contents();
     for (target, to, expected) in cases {
@@ -338,7 +325,7 @@ fn targets_that_would_overwrite_or_overlap_are_refused() {
 
 #[test]
 fn a_target_inside_its_own_source_is_refused() {
-    let files = Files::new();
+    let files = Case::empty();
     let redb = files.copy("redb-basic", "compacted");
     let source = files.path("source.fastlog");
     let made = raftlog([Path::new("migrate"), &redb, &source, "--to".as_ref(), "fastlog".as_ref()]);

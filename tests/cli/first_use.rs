@@ -2,24 +2,24 @@
 
 use serde_json::Value;
 
-use crate::support::scripts::Shell;
+use crate::support::case::Case;
 use crate::support::{archives, fixtures};
 
 const TINY: &str = "--steps 2 --states 1 --points 1 --no-faults --jobs none";
 
-fn with(fixture: &str) -> Shell {
-    let shell = Shell(tempfile::tempdir().unwrap());
-    archives::unpack(fixture, shell.0.path());
+fn with(fixture: &str) -> Case {
+    let shell = Case::empty().in_bash();
+    archives::unpack(fixture, &shell.dir);
     shell
 }
 
-fn with_etcd() -> Shell {
-    let shell = Shell(tempfile::tempdir().unwrap());
-    archives::unpack_file(&fixtures().join("etcd/etcd34-basic.tar.gz"), shell.0.path());
+fn with_etcd() -> Case {
+    let shell = Case::empty().in_bash();
+    archives::unpack_file(&fixtures().join("etcd/etcd34-basic.tar.gz"), &shell.dir);
     shell
 }
 
-fn json(shell: &Shell, code: i32, arguments: &str) -> Value {
+fn json(shell: &Case, code: i32, arguments: &str) -> Value {
     serde_json::from_str(&shell.run(code, &format!("raftlog {arguments} --json 2>/dev/null")))
         .unwrap()
 }
@@ -79,7 +79,7 @@ fn rewind_takes_the_members_from_the_base() {
 #[test]
 fn a_backup_without_the_id_of_its_node_says_so() {
     let shell = with("nomad-bolt");
-    shell.says(
+    shell.prints(
         0,
         "raftlog backup nomad-bolt/server/raft a.tar",
         "MISSING from the backup: node-id",
@@ -94,10 +94,14 @@ fn the_store_of_an_etcd_member_leads_to_the_member() {
     let shell = with_etcd();
     let printed = shell.run(10, "raftlog inspect etcd34-basic/member/snap");
     assert_eq!(hints(&printed), ["raftlog inspect etcd34-basic"]);
-    shell.says(0, "raftlog inspect etcd34-basic/member/snap/db", "raftlog inspect etcd34-basic\n");
+    shell.prints(
+        0,
+        "raftlog inspect etcd34-basic/member/snap/db",
+        "raftlog inspect etcd34-basic\n",
+    );
     shell.run(0, "tar -cf store.tar -C etcd34-basic member/snap/db");
     let rewind = "raftlog rewind etcd34-basic --before 5 --base store.tar --dry-run; true";
-    shell.says(0, rewind, "hint: unpack the archive");
+    shell.prints(0, rewind, "hint: unpack the archive");
 }
 
 #[test]
@@ -147,5 +151,5 @@ fn the_hints_for_an_archive_end_in_its_repair() {
 fn export_of_several_nodes_offers_only_what_works() {
     let shell = with("nomad-bolt");
     shell.run(0, "mkdir all && cp -a nomad-bolt all/a && mv nomad-bolt all/b");
-    shell.says(12, "raftlog export all", "raftlog inspect all/b --entries");
+    shell.prints(12, "raftlog export all", "raftlog inspect all/b --entries");
 }

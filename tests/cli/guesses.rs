@@ -17,7 +17,7 @@ pub(crate) fn with_node() -> Case {
     let case = Case::of("dkron-single");
     let dir = case.dir.parent().unwrap().to_owned();
     std::fs::rename(&case.dir, dir.join("n1")).unwrap();
-    Case { dir, ..case }
+    case.below(dir)
 }
 
 /// The arguments of the last command that a usage error prints.

@@ -1,11 +1,11 @@
 //! Flags as people type them, payloads as they come, and machines with little memory.
 
+use crate::support::case::Case;
 use crate::support::names_in;
-use crate::support::scripts::Shell;
 
 #[test]
 fn what_raftlog_and_other_programs_print_selects_the_same_entries() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     let count = |zone: &str, flags: &str| {
         let script = format!("TZ={zone} raftlog inspect -q d --entries --output jsonl {flags}");
         shell.run(0, &script).matches(r#""type":"entry""#).count()
@@ -19,7 +19,7 @@ fn what_raftlog_and_other_programs_print_selects_the_same_entries() {
     }
     assert_eq!(count("UTC", "--since 2026"), count("UTC", "--since 2026-01-01"));
     assert_eq!(count("UTC", "--index '1 … 9' --lock-timeout 1m30s"), 9);
-    shell.says(
+    shell.prints(
         2,
         "TZ=UTC raftlog inspect d --entries --since 'Nov 21 16:34:03 CST 2026'",
         "offset",
@@ -28,7 +28,7 @@ fn what_raftlog_and_other_programs_print_selects_the_same_entries() {
 
 #[test]
 fn a_cell_of_csv_is_never_a_formula_or_an_escape() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     shell.write_log(&[b"=cmd|' /C calc'!A0", b"\x1b[2J", b" @SUM(1)", "\u{9b}2J".as_bytes()]);
     shell.run(0, "raftlog migrate --to fastlog --group-of=-name=f.db g || [ $? = 3 ]");
     for payload in ["readable", "utf8"] {
@@ -47,22 +47,22 @@ fn a_cell_of_csv_is_never_a_formula_or_an_escape() {
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn too_little_memory_is_an_error_that_leaves_nothing() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     shell.write_log(&[&vec![b'x'; 100 << 20]]);
     let script = "ulimit -c 0 -v 250000; MALLOC_ARENA_MAX=1 raftlog migrate f.db m.db --to boltdb";
-    shell.says(14, script, "too little memory");
-    assert_eq!(names_in(shell.0.path()), ["d", "f.db", "n"]);
+    shell.prints(14, script, "too little memory");
+    assert_eq!(names_in(&shell.dir), ["d", "f.db", "n"]);
 }
 
 #[test]
 fn the_words_of_other_tools_lead_to_the_right_command() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     for (typed, wanted) in [
         ("cat d", "raftlog dump d"),
         ("hardstate d", "raftlog dump d --state"),
         ("check -o json d", "raftlog verify d --output json"),
         ("version", "raftlog --version"),
     ] {
-        shell.says(2, &format!("raftlog {typed}"), wanted);
+        shell.prints(2, &format!("raftlog {typed}"), wanted);
     }
 }

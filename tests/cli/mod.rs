@@ -12,8 +12,6 @@ mod grammar;
 pub mod guesses;
 mod inputs;
 mod json;
-mod migrate;
-mod migrate_in_place;
 mod newcomer;
 mod remedies;
 mod signals;

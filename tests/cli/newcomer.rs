@@ -6,13 +6,13 @@ use raftlog::fastlog::{AppliedAndSynced, Batch, FastLog, Options};
 use raftlog::model::{LogId, LogIndex, Term};
 use serde_json::{Value, json};
 
+use crate::support::case::Case;
 use crate::support::redb_builder::{Rows, write_redb};
-use crate::support::scripts::Shell;
 use crate::support::{archives, fixtures, raftlog_commands};
 
 /// A directory with the logs of three applications, and Dkron's entries in `data/raft.redb`.
-fn with_logs() -> Shell {
-    let shell = Shell(tempfile::tempdir().unwrap());
+fn with_logs() -> Case {
+    let shell = Case::empty().in_bash();
     for name in ["json-bytes.redb", "one-term.redb"] {
         let log = archives::inflated(&fixtures().join(format!("redb/cases/{name}.gz")));
         fs::write(shell.path(name), log).unwrap();
@@ -25,30 +25,30 @@ fn with_logs() -> Shell {
 
 /// Runs a command that fails with `code`, and then the first command that it prints.
 #[track_caller]
-fn assert_corrected(shell: &Shell, typed: &str, code: i32, meant: &str) {
+fn assert_corrected(shell: &Case, typed: &str, code: i32, meant: &str) {
     let printed = shell.run(code, &format!("raftlog {typed}"));
     let meant = format!("raftlog {meant}");
     assert_eq!(raftlog_commands(&printed).first(), Some(&meant.as_str()), "{typed}: {printed}");
     shell.run(0, &meant);
 }
 
-fn report(shell: &Shell, arguments: &str) -> Value {
+fn report(shell: &Case, arguments: &str) -> Value {
     serde_json::from_str(&shell.run(0, &format!("raftlog {arguments} --json 2>/dev/null"))).unwrap()
 }
 
-fn entries(shell: &Shell, arguments: &str) -> Vec<Value> {
+fn entries(shell: &Case, arguments: &str) -> Vec<Value> {
     let printed = shell.run(0, &format!("raftlog dump {arguments} --json 2>/dev/null"));
     let lines = printed.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
     lines.filter(|line| line["type"] == "entry").collect()
 }
 
-fn found(shell: &Shell, log: &str, text: &str) -> Vec<u64> {
+fn found(shell: &Case, log: &str, text: &str) -> Vec<u64> {
     let matches = entries(shell, &format!("{log} --grep '{text}'"));
     matches.iter().map(|entry| entry["index"].as_u64().unwrap()).collect()
 }
 
 /// The headings and rows that `dump` prints in a terminal. `None` if there is no `script`.
-fn table_in_terminal(shell: &Shell, columns: usize, arguments: &str) -> Option<Vec<String>> {
+fn table_in_terminal(shell: &Case, columns: usize, arguments: &str) -> Option<Vec<String>> {
     if !shell.command("command -v script").output().unwrap().status.success() {
         skipped_tests::skip("`script` is needed for a terminal");
         return None;
@@ -80,12 +80,12 @@ fn an_applications_redb_log_is_converted_without_a_format() {
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn any_other_conversion_needs_a_format() {
     let shell = with_logs();
-    archives::unpack("dkron-single", shell.0.path());
+    archives::unpack("dkron-single", &shell.dir);
     shell.run(0, "raftlog backup dkron-single dkron.tar && raftlog migrate data log");
     let lock = fs::File::open(shell.path("dkron-single/raft/raft.db")).unwrap();
     lock.lock().unwrap();
     for typed in ["dkron-single new", "dkron.tar new", "data new --in-place"] {
-        shell.says(2, &format!("raftlog migrate {typed}"), "--to");
+        shell.prints(2, &format!("raftlog migrate {typed}"), "--to");
         assert!(!shell.path("new").exists(), "{typed}");
     }
     assert_corrected(&shell, "migrate log back", 2, "migrate log back --to redb");
@@ -102,7 +102,7 @@ fn a_conversion_says_in_one_line_when_a_rollback_needs_more() {
         let convert = format!("migrate {log}.redb {log}");
         let planned = report(&shell, &format!("{convert} --dry-run"));
         assert!(planned["result"]["plan"]["notes"].to_string().contains(flag), "{planned}");
-        shell.says(0, &format!("raftlog {convert} --dry-run -v"), flag);
+        shell.prints(0, &format!("raftlog {convert} --dry-run -v"), flag);
         let printed = shell.run(0, &format!("raftlog {convert}"));
         let notes = Vec::from_iter(printed.lines().filter(|line| line.starts_with("note")));
         assert!(matches!(notes[..], [note] if note.len() <= 80 && note.contains("purged")));
@@ -275,8 +275,8 @@ fn a_wrong_flag_of_simulate_leads_to_the_right_one() {
     let short = "--points 1 --states 1 --durability 1";
     let typed = format!("simulate --entries 10 {short}");
     assert_corrected(&shell, &typed, 2, &format!("simulate --steps 10 {short}"));
-    shell.says(2, "raftlog simulate --entries 1000", "raftlog simulate --steps 1000\n");
-    shell.says(2, "raftlog simulate --entries 1000000", "--steps");
+    shell.prints(2, "raftlog simulate --entries 1000", "raftlog simulate --steps 1000\n");
+    shell.prints(2, "raftlog simulate --entries 1000000", "--steps");
     for typed in ["--mode mem-first --flush batch", "--policy x"] {
         let printed = shell.run(2, &format!("raftlog simulate {typed}"));
         assert!(printed.contains("--strategy") && printed.contains("--flush"), "{printed}");

@@ -6,6 +6,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
+use crate::support::case::Case;
 use crate::support::{archives, fixtures, names_in, raftlog_in, without_label};
 
 /// No command with this path fits on a line of any terminal that is tested.
@@ -14,18 +15,18 @@ const FOLDER: &str = "a folder with a long name, and with spaces at which a term
 
 /// An unpacked fixture.
 struct Scene {
-    temp: tempfile::TempDir,
-    /// Its nodes, from `temp` on.
+    case: Case,
+    /// The paths of its nodes in the case.
     nodes: Vec<String>,
 }
 
 impl Scene {
     fn of(archive: &Path) -> Scene {
-        let temp = tempfile::tempdir().unwrap();
-        archives::unpack_file(archive, &temp.path().join(FOLDER));
-        let mut nodes = nodes_in(temp.path(), FOLDER.to_owned(), 3);
+        let case = Case::empty();
+        archives::unpack_file(archive, &case.path(FOLDER));
+        let mut nodes = nodes_in(&case.dir, FOLDER.to_owned(), 3);
         nodes.truncate(3);
-        Scene { temp, nodes }
+        Scene { case, nodes }
     }
 
     /// The commands to try. `flags_of` gives the flags that locate a node.
@@ -52,15 +53,15 @@ impl Scene {
     /// The text that a pipe gets, and the commands in the JSON.
     fn ask(&self, run: &[String]) -> (String, Vec<String>) {
         let run: Vec<&str> = run.iter().map(String::as_str).collect();
-        let (_, out, err) = raftlog_in(self.temp.path(), &run);
-        let (_, json, _) = raftlog_in(self.temp.path(), &[&run[..], &["--json"]].concat());
+        let (_, out, err) = raftlog_in(&self.case.dir, &run);
+        let (_, json, _) = raftlog_in(&self.case.dir, &[&run[..], &["--json"]].concat());
         let report: Value =
             serde_json::from_str(&json).unwrap_or_else(|_| panic!("{run:?}: {err}"));
         let (text, mut commands) = (out + &err, Vec::new());
         collect_commands(&report, &mut commands);
         // Alternatives need -v.
         let verbose = std::cell::LazyCell::new(|| {
-            let (_, out, err) = raftlog_in(self.temp.path(), &[&run[..], &["-v"]].concat());
+            let (_, out, err) = raftlog_in(&self.case.dir, &[&run[..], &["-v"]].concat());
             (out + &err).replace(" -v\n", "\n").replace(" -v ", " ")
         });
         // Only the JSON repeats the command line with --json.
@@ -84,7 +85,7 @@ impl Scene {
         );
         let mut script = Command::new("script");
         script.args(["-qec", &line, "/dev/null"]).env("RAFTLOG", env!("CARGO_BIN_EXE_raftlog"));
-        let shown = script.env("SHELL", "sh").current_dir(&self.temp).output().unwrap().stdout;
+        let shown = script.env("SHELL", "sh").current_dir(&self.case.dir).output().unwrap().stdout;
         String::from_utf8_lossy(&shown)
             .replace("\r\n", "\n")
             .replace(" --color never --progress never", "")
@@ -156,14 +157,11 @@ fn no_command_changes_a_node_through_the_shell_or_drops_its_flags() {
         let scene = Scene::of(&archive);
         let wal_dir =
             |node: &str| format!("wal{}", scene.nodes.iter().position(|it| it == node).unwrap());
-        let logs: Vec<_> = scene
-            .nodes
-            .iter()
-            .map(|node| scene.temp.path().join(node).join("member/wal"))
-            .collect();
+        let logs: Vec<_> =
+            scene.nodes.iter().map(|node| scene.case.dir.join(node).join("member/wal")).collect();
         let is_etcd = logs.iter().all(|log| log.is_dir());
         for (node, log) in scene.nodes.iter().zip(&logs).filter(|_| is_etcd) {
-            fs::rename(log, scene.temp.path().join(wal_dir(node))).unwrap();
+            fs::rename(log, scene.case.dir.join(wal_dir(node))).unwrap();
         }
         let flags_of = |node: &str| match is_etcd {
             true => vec!["--wal-dir".to_owned(), wal_dir(node)],

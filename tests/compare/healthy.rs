@@ -16,18 +16,12 @@ fn healthy(name: &str) -> Case {
     case
 }
 
-#[track_caller]
-fn run(case: &Case, script: &str) {
-    let output = case.shell(&format!("set -e; {script}"));
-    assert!(output.status.success(), "{script}: {output:?}");
-}
-
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_entry_that_the_leader_of_vault_has_not_applied_is_no_risk() {
     let case = healthy("vault-stopped");
     case.says(ALL, 0, &[]);
-    run(&case, "mv n1 a; mv n2 b; mv n3 c; raftlog compare a b c");
+    case.run(0, "mv n1 a; mv n2 b; mv n3 c; raftlog compare a b c");
 }
 
 #[test]
@@ -36,7 +30,7 @@ fn only_live_copies_may_be_far_apart() {
     let case = healthy("nomad-running");
     for (flag, code) in [(" --live", 0), ("", 3)] {
         let copy = format!("raftlog backup $n $n.tgz{flag}; raftlog summary $n{flag} > $n.summary");
-        run(&case, &format!("rm -f *.tgz; for n in n1 n2 n3; do {copy}; done"));
+        case.run(0, &format!("rm -f *.tgz; for n in n1 n2 n3; do {copy}; done"));
         case.says(&format!("{ALL}{flag}"), code, &[]);
         case.says("compare n1.tgz n2.tgz n3.tgz", code, &["R128"]);
         case.says("compare n1.summary n2.summary n3.summary", code, &["R128"]);
@@ -47,7 +41,7 @@ fn only_live_copies_may_be_far_apart() {
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn discard_accepts_that_vault_has_replaced_the_last_entry_of_its_old_leader() {
     let case = healthy("vault-stopped");
-    run(&case, "raftlog compact n1 --in-place; cp -r ../vault-later/n1/. n1");
+    case.run(0, "raftlog compact n1 --in-place; cp -r ../vault-later/n1/. n1");
     case.says("discard n1", 0, &[]);
 }
 
@@ -59,8 +53,7 @@ fn discard_accepts_only_a_tail_that_raft_may_have_replaced() {
     for (voters, replaced_from, last, code) in
         [(3, 48, 60, 0), (3, 45, 45, 0), (1, 48, 60, 12), (3, 10, 60, 12), (3, 99, 48, 12)]
     {
-        let temp = tempfile::tempdir().unwrap();
-        let case = Case { dir: temp.path().to_owned(), _temp: temp };
+        let case = Case::empty();
         let old = Vec::from_iter((2..=50).map(|index| (index, 2)));
         write_server(&case.dir.join("n1"), &members[..voters], &old);
         case.says("compact n1 --in-place", 0, &[]);
@@ -99,13 +92,13 @@ fn a_node_that_may_be_a_voter_may_have_committed_its_entries() {
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_hole_that_the_snapshot_covers_needs_no_consent() {
     let case = healthy("vault-caught-up");
-    run(&case, "raftlog backup n2 b.tgz; mkdir ../bare; cp n2/raft/raft.db ../bare");
+    case.run(0, "raftlog backup n2 b.tgz; mkdir ../bare; cp n2/raft/raft.db ../bare");
     case.says("migrate n2 --to raft-wal --in-place", 0, &["R101"]);
     case.says("diff b.tgz n2", 0, &["before 465"]);
     case.says("diff b.tgz n2 --index 1..", 1, &[]);
     case.says("diff ../bare/raft.db n2", 1, &[]);
-    run(&case, "raftlog verify n2 --before-start; raftlog migrate n2 --to boltdb --in-place");
-    run(&case, "raftlog diff b.tgz n2; raftlog restore b.tgz n2 --in-place; raftlog discard n2");
+    case.run(0, "raftlog verify n2 --before-start; raftlog migrate n2 --to boltdb --in-place");
+    case.run(0, "raftlog diff b.tgz n2; raftlog restore b.tgz n2 --in-place; raftlog discard n2");
 }
 
 #[test]
@@ -121,8 +114,8 @@ fn a_server_that_has_left_can_start_unchanged() {
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_backup_may_be_older_than_its_node_but_not_newer() {
     let case = healthy("nomad");
-    run(
-        &case,
+    case.run(
+        0,
         "raftlog backup n1 now.tgz; raftlog backup ../nomad-earlier/n1 old.tgz; mv n1 first-server",
     );
     case.says("compare first-server n2 n3 now.tgz old.tgz", 0, &[]);
@@ -138,5 +131,5 @@ fn identical_followers_count_if_they_complete_the_cluster() {
     copy_tree(&case.dir.join("n2"), &case.dir.join("n2.bak"));
     case.says("compare n1 n2 n2.bak", 3, &[]);
     case.says("compare n2 n3", 3, &["after its member id"]);
-    run(&case, "mv n2 2; mv n3 3; raftlog compare 2 3");
+    case.run(0, "mv n2 2; mv n3 3; raftlog compare 2 3");
 }

@@ -34,7 +34,7 @@ fn committed_entries_that_a_majority_lacks_are_an_error() {
 fn backups_and_summaries_show_the_loss_unless_they_are_live() {
     for (flag, wanted) in [("", json!(["start-in-order", 43])), ("--live", json!([null, 54]))] {
         let case = Case::of("etcd-old-copy");
-        case.shell(&format!(
+        case.run(0, &format!(
             "raftlog backup n2 n2.tar.gz {flag}; for n in n2 n3; do raftlog summary $n {flag} > $n.summary; done"
         ));
         assert_eq!(loss(&case, "n1 n2.tar.gz n3"), wanted);
@@ -46,7 +46,7 @@ fn backups_and_summaries_show_the_loss_unless_they_are_live() {
 fn the_state_of_vault_proves_a_commit() {
     let case = Case::of("vault-compare-another-cluster");
     assert_eq!(loss(&case, "n1 n2 n3"), json!([null, 290]));
-    case.shell("cp n1/vault.db n2/ && cp n1/raft/raft.db n2/raft/ && touch n2/restored");
+    case.run(0, "cp n1/vault.db n2/ && cp n1/raft/raft.db n2/raft/ && touch n2/restored");
     assert_eq!(loss(&case, "n1 n2 n3"), json!(["start-in-order", 250]));
 }
 
@@ -66,7 +66,7 @@ fn only_a_majority_of_the_voters_counts() {
     ];
     for (members, ends, wanted) in cases {
         let temp = tempfile::tempdir().unwrap();
-        let (case, mut names) = (Case { dir: temp.path().to_owned(), _temp: temp }, Vec::new());
+        let (case, mut names) = (Case::owning(temp), Vec::new());
         for (id, &end) in (1..).zip(ends) {
             let mut log = WalBuilder::of_member(id);
             for (member, &kind) in (1..=end).zip(members) {
@@ -95,9 +95,9 @@ fn a_node_with_wrong_data_may_not_lead() {
 #[test]
 fn the_order_of_starts_counts_only_nodes_that_can_start() {
     let case = Case::of("etcd-old-copy");
-    case.shell("truncate -s 9000 n1/member/snap/db");
+    case.run(0, "truncate -s 9000 n1/member/snap/db");
     case.says("compare n1 n2 n3", 1, &["start only n3 and n2"]);
-    case.shell("truncate -s 9000 n2/member/snap/db");
+    case.run(0, "truncate -s 9000 n2/member/snap/db");
     assert_eq!(loss(&case, "n1 n2 n3"), json!(["recover", 43]));
 }
 
@@ -105,7 +105,7 @@ fn the_order_of_starts_counts_only_nodes_that_can_start() {
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_error_beside_the_log_hides_no_loss() {
     let case = Case::of("etcd-old-copy");
-    case.shell("truncate -s 9000 n3/member/snap/db; raftlog summary n3 > n3.summary");
+    case.run(0, "truncate -s 9000 n3/member/snap/db; raftlog summary n3 > n3.summary");
     for nodes in ["n1 n2 n3", "n1 n2 n3.summary"] {
         assert_eq!(loss(&case, nodes), json!(["mend-first", 43]));
         case.says(&format!("recover {nodes}"), 12, &["n3"]);
@@ -118,7 +118,7 @@ fn an_error_beside_the_log_hides_no_loss() {
 fn damage_in_the_middle_of_a_short_log_hides_no_loss() {
     let case = Case::of("etcd-old-copy");
     // A byte of entry 40.
-    case.shell("printf U | dd of=$(ls n2/member/wal/*.wal) bs=1 seek=4962 conv=notrunc");
+    case.run(0, "printf U | dd of=$(ls n2/member/wal/*.wal) bs=1 seek=4962 conv=notrunc");
     assert!(problem_codes(&case.json("verify n2")).contains(&"R115"));
     assert_eq!(loss(&case, "n1 n2 n3"), json!(["start-in-order", 43]));
 }
@@ -126,8 +126,7 @@ fn damage_in_the_middle_of_a_short_log_hides_no_loss() {
 #[test]
 fn no_order_of_starts_helps_against_a_later_term() {
     for (term, remedy) in [(2, "start-in-order"), (3, "recover")] {
-        let temp = tempfile::tempdir().unwrap();
-        let case = Case { dir: temp.path().to_owned(), _temp: temp };
+        let case = Case::empty();
         for (id, end) in [(1, 20), (2, 20), (3, 10), (4, 10), (5, 10)] {
             let mut log = WalBuilder::of_member(id);
             (1..=5).for_each(|member| change_members(&mut log, member, 0, &[(0, member)]));
@@ -149,7 +148,7 @@ fn a_node_that_does_not_start_with_its_data_may_not_lead() {
     assert_eq!(may_lead(&case, "good"), json!(["good"]));
     for node in ["snap-page", "snap-wal-cut", "snap-db-gone"] {
         assert_eq!(case.start(node)["answer"], "no");
-        case.shell(&format!("raftlog summary {node} > summary"));
+        case.run(0, &format!("raftlog summary {node} > summary"));
         for given in [node, "summary"] {
             assert_eq!(may_lead(&case, given), json!([]));
             case.says(&format!("compare {given}"), 1, &["R109"]);
@@ -186,7 +185,7 @@ fn three_voters(nodes: [(u64, u64, (u64, &str)); 3]) -> Case {
         let entries: Vec<_> = (2..=end).map(|at| (at, if at > 9 { term } else { 1 })).collect();
         write_server_that_voted(&temp.path().join(name), &members, &entries, Some(vote));
     }
-    Case { dir: temp.path().to_owned(), _temp: temp }
+    Case::owning(temp)
 }
 
 #[test]
@@ -220,17 +219,17 @@ fn a_wrong_id_neither_makes_nor_hides_a_second_history() {
     for (nodes, kind) in [([old, new, new], "diverged"), ([new, old, old], "forked")] {
         let case = three_voters(nodes);
         // With this file it is a node of Consul, which reads `node-id`.
-        case.shell("for n in n1 n2 n3; do mkdir $n/serf; touch $n/serf/local.snapshot; done");
-        case.shell("for n in n1 n2; do printf $n > $n/node-id; done; printf x3 > n3/node-id");
+        case.run(0, "for n in n1 n2 n3; do mkdir $n/serf; touch $n/serf/local.snapshot; done");
+        case.run(0, "for n in n1 n2; do printf $n > $n/node-id; done; printf x3 > n3/node-id");
         let result = case.json("compare n3 n1 n2")["result"].take();
         assert_eq!(result["nodes"][0]["no_member_since"], 1, "{result}");
         assert_eq!(result["conflict"]["kind"], kind);
-        let shown = String::from_utf8(case.shell("raftlog compare n3 n1 n2").stdout).unwrap();
+        let shown = case.stdout(0, "raftlog compare n3 n1 n2");
         assert!(shown.contains("n3 has an id that no member has"), "{shown}");
     }
     for change in ["sed -i 's/^[^0]/0/;t;s/^0/1/' n2/node-id", "rm n2/node-id"] {
         let case = Case::of("consul-deposed-and-removed");
-        case.shell(change);
+        case.run(0, change);
         let report = case.json("compare n1 n2 n3");
         assert_eq!(report["result"]["conflict"]["kind"], "diverged", "{change}");
         assert_eq!(problem_codes(&report).contains(&"R110"), change.starts_with("sed"));
@@ -269,17 +268,17 @@ fn the_order_of_the_arguments_decides_nothing() {
     for (seed, name) in (0..crate::support::ci_or_deep(28, 70)).zip(clusters) {
         let (case, mut random) = (Case::of(name), fastrand::Rng::with_seed(seed));
         for _ in 0..2 {
-            case.shell(&format!("n=n{}; {}", random.u8(1..=3), random.choice(TROUBLES).unwrap()));
+            case.run(0, &format!("n=n{}; {}", random.u8(1..=3), random.choice(TROUBLES).unwrap()));
         }
         let answer = |nodes: &[String]| {
-            let done = case.shell(&format!("raftlog compare --json {}", nodes.join(" ")));
+            let done = case.attempt(&format!("raftlog compare --json {}", nodes.join(" ")));
             let mut report: Value = serde_json::from_slice(&done.stdout).unwrap();
             for rows in ["/result/nodes", "/sources"] {
                 if let Some(Value::Array(rows)) = report.pointer_mut(rows) {
                     rows.sort_by_key(Value::to_string);
                 }
             }
-            let text = case.shell(&format!("raftlog compare {} 2>&1", nodes.join(" "))).stdout;
+            let text = case.attempt(&format!("raftlog compare {} 2>&1", nodes.join(" "))).stdout;
             let mut lines: Vec<_> =
                 String::from_utf8(text).unwrap().lines().map(str::to_owned).collect();
             // The rows of the table are in the order of the arguments.

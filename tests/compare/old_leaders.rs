@@ -97,8 +97,7 @@ impl Log {
     }
 
     fn cluster(self, ends: &[u64]) -> Case {
-        let temp = tempfile::tempdir().unwrap();
-        let case = Case { dir: temp.path().to_owned(), _temp: temp };
+        let case = Case::empty();
         self.write_all(&case, ends);
         case
     }

@@ -9,7 +9,7 @@ use crate::support::{self, problem_codes};
 
 fn empty_case() -> Case {
     let temp = tempfile::tempdir().unwrap();
-    Case { dir: temp.path().to_owned(), _temp: temp }
+    Case::owning(temp)
 }
 
 /// The nodes that must not start, separated by spaces.
@@ -31,7 +31,7 @@ fn a_node_from_before_the_cluster_grew_would_elect_itself() {
     assert_eq!(case.json("compare n1 n2 n3")["findings"][0]["remedy"]["name"], "start-without");
     assert_eq!(case.json("compare n2 n3")["result"]["status"], "ok");
     assert_eq!(case.json("compare n2")["result"]["status"], "no-quorum");
-    case.shell("raftlog summary n1 > n1.summary; raftlog backup n2 n2.tar.gz");
+    case.run(0, "raftlog summary n1 > n1.summary; raftlog backup n2 n2.tar.gz");
     assert_eq!(apart(&case, "n3 n2.tar.gz n1.summary"), "n1.summary");
 }
 

@@ -42,7 +42,7 @@ fn on_fixture_nodes() {
 #[test]
 fn an_error_that_does_not_prevent_the_start_is_still_reported() {
     let case = Case::of("segment-deleted");
-    case.shell("raftlog summary . > ../node.summary || true");
+    case.run(0, "raftlog summary . > ../node.summary || true");
     for node in [".", "../node.summary"] {
         assert_eq!(has_obstacle(&case, node), Some(false));
         case.says(&format!("compare {node}"), 1, &["R116"]);
@@ -52,7 +52,7 @@ fn an_error_that_does_not_prevent_the_start_is_still_reported() {
 #[test]
 fn a_sole_voter_needs_its_id() {
     let case = Case::of("consul-grown");
-    case.shell(": > n1/node-id; raftlog summary n1 > n1.summary || true");
+    case.run(0, ": > n1/node-id; raftlog summary n1 > n1.summary || true");
     assert_eq!(case.start("n1")["answer"], "no");
     for node in ["n1", "n1.summary"] {
         assert_eq!(has_obstacle(&case, node), Some(true));

@@ -5,12 +5,12 @@ use std::fs;
 use serde_json::Value;
 
 use crate::support;
-use crate::support::scripts::Shell;
+use crate::support::case::Case;
 
 /// With the nodes `s1`, `s2` and `s3` of a Nomad cluster, and a summary and a backup of each.
-fn with_cluster() -> Shell {
-    let shell = Shell::new();
-    support::archives::unpack("nomad-3node-tailcut", shell.0.path());
+fn with_cluster() -> Case {
+    let shell = Case::with_two_servers();
+    support::archives::unpack("nomad-3node-tailcut", &shell.dir);
     let each = "raftlog summary $n --host host-$n > $n.summary; raftlog backup -q $n $n.tgz";
     shell.run(0, &format!("mv nomad-3node-*/s? . && for n in s?; do {each}; done"));
     shell
@@ -41,16 +41,16 @@ fn summaries_and_backups_give_the_answer_of_directories() {
 fn steps_name_the_host_and_the_path() {
     let shell = with_cluster();
     let step = format!("on host-s1:\n      raftlog recover {} --write", shell.path("s1").display());
-    shell.says(0, "raftlog recover s1.summary", &step);
-    shell.says(0, "raftlog recover s1.tgz", "raftlog restore s1.tgz");
-    shell.says(0, "raftlog compare s1.tgz s2 s3", "has not run since");
-    shell.says(12, "raftlog recover s1.summary --write", "host-s1");
+    shell.prints(0, "raftlog recover s1.summary", &step);
+    shell.prints(0, "raftlog recover s1.tgz", "raftlog restore s1.tgz");
+    shell.prints(0, "raftlog compare s1.tgz s2 s3", "has not run since");
+    shell.prints(12, "raftlog recover s1.summary --write", "host-s1");
     assert!(!shell.path("s1/server/raft/peers.json").exists());
 }
 
 #[test]
 fn a_summary_is_small_and_has_no_payload() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     let payloads: Vec<Vec<u8>> = (0..20_000).map(|at| format!("secret {at}").into()).collect();
     shell.write_log(&payloads.iter().map(Vec::as_slice).collect::<Vec<_>>());
     let summary = shell.run(0, "raftlog summary f.db");
@@ -92,7 +92,7 @@ fn a_summary_that_did_not_arrive_is_an_error_and_no_lost_voter() {
             }
         }
     }
-    shell.says(10, "head -c 200 s2.summary > cut && raftlog compare cut s3", "after 200 bytes");
+    shell.prints(10, "head -c 200 s2.summary > cut && raftlog compare cut s3", "after 200 bytes");
     shell.run(10, "raftlog compare missing.summary s2.summary s3.summary");
     shell.run(10, "raftlog compare <(head -c 200 s2.summary) s3.summary");
     // An emptied log is still a fact about its node.
@@ -103,7 +103,7 @@ fn a_summary_that_did_not_arrive_is_an_error_and_no_lost_voter() {
 fn inspect_and_verify_of_a_summary_lead_to_compare() {
     let shell = with_cluster();
     for command in ["inspect", "verify"] {
-        shell.says(10, &format!("raftlog {command} s1.summary"), "raftlog compare s1.summary");
+        shell.prints(10, &format!("raftlog {command} s1.summary"), "raftlog compare s1.summary");
     }
 }
 

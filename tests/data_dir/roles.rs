@@ -2,17 +2,17 @@
 
 use serde_json::{Value, json};
 
-use crate::support::scripts::Shell;
+use crate::support::case::Case;
 use crate::support::{self, archives};
 
 const SERVERS: [&str; 4] = ["consul", "nomad", "etcd", "vault"];
 const APPLICATIONS: [&str; 2] = ["redb", "fastlog"];
 
 /// A directory with the healthy node `data` of a server or an application, and its backup `b.tar`.
-fn with_node(kind: &str) -> Shell {
-    let shell = Shell(tempfile::tempdir().unwrap());
+fn with_node(kind: &str) -> Case {
+    let shell = Case::empty().in_bash();
     if SERVERS.contains(&kind) {
-        archives::unpack("one-entry", shell.0.path());
+        archives::unpack("one-entry", &shell.dir);
         shell.run(0, &format!("mv one-entry/{kind}/data ."));
     } else {
         support::copy_tree(&support::fixtures().join("openraft"), &shell.path("data"));
@@ -25,13 +25,13 @@ fn with_node(kind: &str) -> Shell {
 }
 
 /// The exit code of `verify` and its findings, without their paths.
-fn answer(shell: &Shell, arguments: &str) -> Value {
+fn answer(shell: &Case, arguments: &str) -> Value {
     let output = shell.command(&format!("raftlog verify --json {arguments}")).output().unwrap();
     let report: Value = serde_json::from_slice(&output.stdout).unwrap();
     json!([output.status.code(), support::problem_codes(&report), report["source"]["format"]])
 }
 
-fn move_into(shell: &Shell, folder: &str) {
+fn move_into(shell: &Case, folder: &str) {
     shell.run(
         0,
         &format!(
@@ -59,7 +59,7 @@ fn a_restore_in_place_leaves_a_saved_copy_alone() {
 fn a_restore_from_a_stream_does_not_guess_that_a_subdirectory_is_the_node() {
     let shell = with_node("consul");
     move_into(&shell, "incident");
-    shell.says(12, "cat b.tar | raftlog restore - data --in-place --allow-loss", "data/incident");
+    shell.prints(12, "cat b.tar | raftlog restore - data --in-place --allow-loss", "data/incident");
     shell.run(0, "diff -r saved data/incident");
 }
 
@@ -93,7 +93,7 @@ fn snapshots_of_the_file_system_are_no_part_of_the_node() {
         shell
             .run(0, &format!("raftlog verify --strict data && raftlog verify --strict {snapshot}"));
         for flag in ["", "--live"] {
-            shell.says(0, &format!("raftlog backup {flag} data c.tar"), folder);
+            shell.prints(0, &format!("raftlog backup {flag} data c.tar"), folder);
             shell.run(0, "diff <(tar tf b.tar) <(tar tf c.tar) && rm c.tar");
         }
         for flag in ["", "--in-place"] {

@@ -4,12 +4,12 @@ use raftlog_openraft::{LogStore, Postcard};
 
 use super::{Types, block_on};
 use crate::support::archives::unpack;
+use crate::support::case::Case;
 use crate::support::names_in;
-use crate::support::scripts::Shell;
 
 /// The FastLog `out`, and the directory `n1` with its source.
-fn converted() -> Shell {
-    let shell = Shell::new();
+fn converted() -> Case {
+    let shell = Case::with_two_servers();
     unpack("4-log-and-sm", &shell.path("cluster"));
     shell.run(0, "mkdir n1 && cp cluster/n1/log.redb n1");
     shell.run(0, "raftlog migrate n1/log.redb out --to fastlog");
@@ -32,7 +32,7 @@ fn in_another_directory_no_path_is_invented() {
     assert_eq!(names_in(&shell.path("unused")), [".raftlog", "log.fastlog"]);
 
     block_on(LogStore::<Types, Postcard>::builder(shell.path("used/log.fastlog")).open()).unwrap();
-    shell.says(12, "raftlog migrate used --to redb --in-place", "specify the path");
+    shell.prints(12, "raftlog migrate used --to redb --in-place", "specify the path");
     shell.run(0, "raftlog migrate used/log.fastlog used/log.redb --to redb --in-place");
     shell.run(0, "test -f n1/log.redb && raftlog verify used --before-start");
 }

@@ -2,7 +2,7 @@
 
 use std::process::Output;
 
-use crate::support::scripts::Shell;
+use crate::support::case::Case;
 use crate::support::strace::with_failing_call;
 use crate::support::{fixtures, result_of, text};
 
@@ -11,8 +11,8 @@ const IO_ERROR: i32 = 14;
 const READS_MAX: u32 = 200;
 
 /// The node `app` on FastLog, and its old log `raft.redb`.
-fn converted() -> Shell {
-    let shell = Shell::new();
+fn converted() -> Case {
+    let shell = Case::with_two_servers();
     let log = fixtures().join("rust-app/raft.redb");
     shell.run(0, &format!("mkdir app && cp {0} . && cp {0} app", log.display()));
     shell.run(0, "raftlog migrate app --to fastlog --in-place");
@@ -20,7 +20,7 @@ fn converted() -> Shell {
 }
 
 /// Runs `raftlog COMMAND SOURCE result FLAGS`, whose `nth` read of `file` fails.
-fn run(shell: &Shell, file: &str, nth: u32, words: &[&str]) -> Option<Output> {
+fn run(shell: &Case, file: &str, nth: u32, words: &[&str]) -> Option<Output> {
     let [source, result] = [words[1], "result"].map(|name| shell.path(name));
     let arguments = [&[words[0], text(&source), text(&result)], &words[2..]].concat();
     with_failing_call("pread64", &shell.path(file), nth, &arguments)
@@ -70,6 +70,6 @@ fn a_target_that_is_written_wrongly_in_place_is_reported_as_removed() {
     }
     let command =
         format!("! {overwrite} raftlog migrate d --to raft-fastlog --in-place --allow-loss");
-    shell.says(0, &command, "the target was removed");
+    shell.prints(0, &command, "the target was removed");
     shell.run(0, "test ! -e d/.raftlog && raftlog verify d");
 }

@@ -5,17 +5,17 @@ use redb2::{TableDefinition, WriteTransaction};
 
 use super::{Types, block_on, lead, log_id};
 use crate::support::archives::unpack;
+use crate::support::case::Case;
 use crate::support::fixtures;
 use crate::support::lock::ServerLock;
-use crate::support::scripts::Shell;
 
 const STATE: TableDefinition<&str, &[u8]> = TableDefinition::new("state_machine");
 const META: TableDefinition<&str, &[u8]> = TableDefinition::new("meta");
 
 /// A converted node `n1`, whose state machine has been taken away to `intact`.
-fn converted(has_run: bool) -> Shell {
-    let shell = Shell::new();
-    unpack("1-shared-file", shell.0.path());
+fn converted(has_run: bool) -> Case {
+    let shell = Case::with_two_servers();
+    unpack("1-shared-file", &shell.dir);
     shell.run(0, "raftlog migrate n1 --to fastlog --in-place --other-tables-to n1/state.redb");
     if has_run {
         let builder = LogStore::<Types, Postcard>::builder(shell.path("n1/log.redb.fastlog"));
@@ -25,7 +25,7 @@ fn converted(has_run: bool) -> Shell {
     shell
 }
 
-fn put_changed_store(shell: &Shell, change: fn(&WriteTransaction)) {
+fn put_changed_store(shell: &Case, change: fn(&WriteTransaction)) {
     shell.run(0, "cp intact n1/cache.redb");
     let store = redb2::Database::open(shell.path("n1/cache.redb")).unwrap();
     let transaction = store.begin_write().unwrap();
@@ -65,7 +65,7 @@ fn lower_applied(transaction: &WriteTransaction) {
 fn before_the_first_start_only_the_same_rows_replace_the_old_files() {
     let shell = converted(false);
     put_changed_store(&shell, add_row);
-    shell.says(12, "raftlog discard n1", "cache.redb");
+    shell.prints(12, "raftlog discard n1", "cache.redb");
     shell.run(0, "cp intact n1/state.redb && raftlog discard n1 --dry-run");
     shell.run(0, "mv n1/state.redb n1/cache.redb && raftlog discard n1");
 }
@@ -76,7 +76,7 @@ fn after_a_start_the_rows_may_differ_but_the_store_may_not_be_foreign_or_older()
     let shell = converted(true);
     for change in [change_types, drop_keys, lower_applied] {
         put_changed_store(&shell, change);
-        shell.says(12, "raftlog discard n1", "cache.redb");
+        shell.prints(12, "raftlog discard n1", "cache.redb");
     }
     put_changed_store(&shell, add_row);
     shell.run(0, "raftlog discard n1 --dry-run");
@@ -90,7 +90,7 @@ fn after_a_start_the_rows_may_differ_but_the_store_may_not_be_foreign_or_older()
 fn a_foreign_store_does_not_pass_at_the_recorded_path() {
     let shell = converted(false);
     put_changed_store(&shell, add_row);
-    shell.says(12, "mv n1/cache.redb n1/state.redb && raftlog discard n1", "state.redb");
+    shell.prints(12, "mv n1/cache.redb n1/state.redb && raftlog discard n1", "state.redb");
     shell.run(12, "cp -a n1 c && rm c/state.redb && mkdir c/state.redb && cp intact c/state.redb && raftlog discard c");
     shell.run(0, "cp -a n1 moved && raftlog discard moved --move-to old");
     shell.run(0, "cp n1/.raftlog/1/old/log.redb before && raftlog revert n1 --allow-loss");
@@ -104,10 +104,10 @@ fn an_application_may_change_its_tables_but_not_forget_what_it_has_applied() {
     put_changed_store(&shell, change_types);
     shell.run(0, "mv n1/cache.redb n1/state.redb && raftlog discard n1 --dry-run");
     put_changed_store(&shell, drop_keys);
-    shell.says(12, "mv n1/cache.redb n1/state.redb && raftlog discard n1", "does not match");
+    shell.prints(12, "mv n1/cache.redb n1/state.redb && raftlog discard n1", "does not match");
     let _log = ServerLock::on(shell.path("n1/log.redb.fastlog/anchor.fastlog"));
     let _state = ServerLock::on(shell.path("n1/state.redb"));
-    shell.says(12, "raftlog discard n1", "does not match");
+    shell.prints(12, "raftlog discard n1", "does not match");
 }
 
 #[test]
@@ -116,14 +116,14 @@ fn a_renamed_store_without_a_table_of_its_own_is_recognised() {
     let shell = converted(false);
     shell.run(0, &format!("mkdir v && cp {} v", fixtures().join("rust-app/raft.redb").display()));
     shell.run(0, "raftlog migrate v --to fastlog --in-place --other-tables-to v/state.redb");
-    shell.says(3, "mv v/state.redb own && cp intact v/kv.redb && raftlog verify v", "R118");
+    shell.prints(3, "mv v/state.redb own && cp intact v/kv.redb && raftlog verify v", "R118");
     shell.run(0, "mv own v/kv.redb && raftlog verify v && raftlog discard v");
 }
 
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_node_that_was_split_with_a_layout_is_healthy_with_and_without_it() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     let archive = fixtures().join("redb/cases/redb-format-2.tar.gz");
     shell.run(0, &format!("tar xzf {} && mkdir v && mv format-2.redb v", archive.display()));
     shell.run(0, "raftlog inspect v --layout > layout");

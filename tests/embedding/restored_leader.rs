@@ -7,15 +7,15 @@ use openraft::{Entry, EntryPayload, Membership};
 use raftlog_openraft::{Builder, LogStore, Postcard};
 
 use super::{Contents, Types, block_on, lead, log_id};
-use crate::support::scripts::Shell;
+use crate::support::case::Case;
 
 type Store = LogStore<Types, Postcard>;
 
-fn builder(shell: &Shell, node: &str) -> Builder<Store> {
+fn builder(shell: &Case, node: &str) -> Builder<Store> {
     super::with_tables(Store::builder(shell.path(node).join("log")), "logs", "meta")
 }
 
-fn open(shell: &Shell, node: &str) -> Store {
+fn open(shell: &Case, node: &str) -> Store {
     block_on(builder(shell, node).open()).unwrap()
 }
 
@@ -25,7 +25,7 @@ fn has_grant(mut store: Store) -> bool {
 
 #[test]
 fn a_copy_holds_an_election_once_and_the_original_resumes() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     lead(&mut open(&shell, "node"), 1, 10);
     shell.run(0, "raftlog backup node b.tar");
     for copy in ["cp -a node copy", "cp -r node copy", "raftlog restore b.tar copy"] {
@@ -41,7 +41,7 @@ fn a_copy_holds_an_election_once_and_the_original_resumes() {
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_restore_in_place_holds_an_election_even_if_every_commit_is_synced() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     let start = || block_on(builder(&shell, "node").sync_commit_index().open()).unwrap();
     let mut store = start();
     lead(&mut store, 1, 10);
@@ -60,7 +60,7 @@ fn a_copy_resumes_only_while_its_members_change() {
     let joint = vec![BTreeSet::from([1, 2]), BTreeSet::from([2, 3])];
     let last = vec![BTreeSet::from([2, 3])];
     for (voters, commit, resumes) in [(&joint, 10, true), (&last, 9, true), (&last, 10, false)] {
-        let shell = Shell::new();
+        let shell = Case::with_two_servers();
         let mut store = open(&shell, "node");
         lead(&mut store, 1, 10);
         let payload = EntryPayload::Membership(Membership::new(voters.clone(), ()));
@@ -76,7 +76,7 @@ fn a_copy_resumes_only_while_its_members_change() {
 
 #[test]
 fn a_group_that_is_first_opened_at_a_later_start_holds_an_election_too() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     let groups = |node: &str| block_on(Store::builder(shell.path(node)).open_groups()).unwrap();
     for name in ["eu", "us"] {
         lead(&mut block_on(groups("node").create(name)).unwrap(), 1, 10);
@@ -90,7 +90,7 @@ fn a_group_that_is_first_opened_at_a_later_start_holds_an_election_too() {
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_conversion_resumes_but_its_backup_from_before_the_first_start_does_not() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     lead(&mut open(&shell, "first"), 1, 10);
     shell.run(0, "mkdir node && raftlog migrate first/log node/log.redb --to redb");
     shell.run(0, "raftlog migrate node node/log --to fastlog --in-place");
@@ -102,7 +102,7 @@ fn a_conversion_resumes_but_its_backup_from_before_the_first_start_does_not() {
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_restore_replaces_an_anchor_that_has_not_changed() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     let mut store = open(&shell, "running");
     lead(&mut store, 1, 10);
     shell.run(0, "raftlog backup running b.tar --live");

@@ -145,7 +145,7 @@ fn promoted_learners_vote_although_the_store_does_not_record_that() {
     let group = &case.json("compare n2 n3")["result"]["groups"][0];
     assert_eq!(json!([group["voters"], group["may_lead"]]), json!([3, ["n2", "n3"]]));
     // The founder must not become a cluster of its own when it loses its log.
-    case.shell("truncate -s 600 n1/member/wal/*.wal");
+    case.run(0, "truncate -s 600 n1/member/wal/*.wal");
     case.says("repair n1 --out new -v", 4, &["add it again"]);
 }
 
@@ -175,7 +175,7 @@ fn k3s_and_rke2_reset_their_own_clusters() {
     let case = Case::of("etcd-promoted");
     for program in ["k3s", "rke2"] {
         let node = format!("{program}/server/db/etcd");
-        case.shell(&format!("mkdir -p {program}/server/db && cp -r n1 {node}"));
+        case.run(0, &format!("mkdir -p {program}/server/db && cp -r n1 {node}"));
         let reset = format!("{program} server --cluster-reset");
         case.says(&format!("recover {node}"), 0, &[&reset]);
         case.says(&format!("recover {node} --address n1=10.0.0.1:2380"), 12, &[&reset]);

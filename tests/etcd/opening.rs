@@ -11,7 +11,6 @@ use rustix::fs::{FlockOperation, fcntl_lock};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
-use crate::support;
 use crate::support::etcd::{
     SNAP, WRITTEN_BY_WAL_PACKAGE, segment, unpack, unpacked, varint_of, wal,
 };

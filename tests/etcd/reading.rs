@@ -7,7 +7,6 @@ use std::fs;
 use serde_json::{Value, json};
 
 use super::fields;
-use crate::support;
 use crate::support::codes::{LEFTOVER, TORN_TAIL};
 use crate::support::etcd::{
     ALL, BASIC, DumpedEntry, INSTALLED, OVERWRITE, SNAP, TORN, WRITTEN_BY_WAL_PACKAGE, contents,

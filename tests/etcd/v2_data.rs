@@ -34,7 +34,7 @@ fn a_v2_key_in_the_snapshot_blocks_the_upgrade() {
 #[test]
 fn a_v2_write_after_the_snapshot_blocks_the_upgrade() {
     let case = Case::of("etcd-v2-keys");
-    assert!(case.shell("rm member1/member/snap/*.snap").status.success());
+    case.run(0, "rm member1/member/snap/*.snap");
     assert_eq!(note(&case, "member1").unwrap()["index"], 6);
 }
 

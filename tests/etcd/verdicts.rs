@@ -35,7 +35,7 @@ fn remedy(case: &Case, node: &str) -> String {
 
 #[track_caller]
 fn follow_remedy(case: &Case, node: &str) {
-    let done = case.shell(&remedy(case, node));
+    let done = case.attempt(&remedy(case, node));
     assert!(done.status.success(), "{done:?}");
     assert_eq!(case.verdict(node), "yes yes");
 }
@@ -71,7 +71,7 @@ fn an_only_member_gets_the_true_bytes_from_its_log() {
     ] {
         let store = case.dir.join(node).join("member/snap/db");
         let mark = || {
-            let summary = case.shell(&format!("raftlog summary {node}")).stdout;
+            let summary = case.attempt(&format!("raftlog summary {node}")).stdout;
             serde_json::from_slice::<Value>(&summary).unwrap()["state"].take()
         };
         let (sound, digest) = (fs::read(&store).unwrap(), mark());
@@ -94,7 +94,7 @@ fn a_changed_old_revision_stops_no_start() {
     let remedy = &report["findings"][0]["remedy"];
     assert_eq!(remedy["name"], "copy-from-log");
     let steps = remedy["steps"].as_array().unwrap();
-    case.shell(steps.iter().find_map(|step| step["command"].as_str()).unwrap());
+    case.run(0, steps.iter().find_map(|step| step["command"].as_str()).unwrap());
     case.says("verify puts", 0, &[]);
 }
 
@@ -141,7 +141,7 @@ fn a_whole_log_keeps_the_writes_that_a_restored_store_lacks() {
     assert_eq!(case.start("restored-twice")["remedy"]["name"], "restore-file");
     // This log lacks the restored keys.
     assert!(
-        case.shell("cp restored-store/.raftlog/1/old/member/snap/db alarm/member/snap/")
+        case.attempt("cp restored-store/.raftlog/1/old/member/snap/db alarm/member/snap/")
             .status
             .success()
     );
@@ -155,7 +155,7 @@ fn no_bytes_are_copied_into_a_store_that_has_changed_since() {
     let (command, store) = (remedy(&case, "puts"), case.dir.join("puts/member/snap/db"));
     let other = fs::read(case.dir.join("compacted.db")).unwrap();
     fs::write(&store, &other).unwrap();
-    assert!(!case.shell(&command).status.success());
+    assert!(!case.attempt(&command).status.success());
     assert!(fs::read(store).unwrap() == other);
 }
 
@@ -166,7 +166,7 @@ fn a_restored_store_needs_the_restored_log() {
     assert_eq!(problem_codes(&case.json(&format!("verify {node}"))), ["R130"]);
     assert_eq!(case.verdict(node), "no unknown use-restored-log later-writes");
     follow_remedy(&case, node);
-    assert!(case.shell("ls wal/.raftlog/1/old/*.wal").status.success());
+    case.run(0, "ls wal/.raftlog/1/old/*.wal");
 }
 
 #[test]
@@ -176,13 +176,16 @@ fn snapshots_beyond_the_log_prove_lost_writes() {
     assert_eq!(problem_codes(&case.json("verify member1")), ["R118"]);
     assert_eq!(case.verdict("member1"), "no yes restore-or-continue later-writes");
     follow_remedy(&case, "member1");
-    assert!(case.shell("ls member1/member/snap/*65.snap").status.success());
+    case.run(0, "ls member1/member/snap/*65.snap");
 }
 
 #[test]
 fn a_half_installed_snapshot_proves_no_loss() {
     let case = Case::of("etcd-lost-writes");
-    case.shell("cd member1/member/snap && rm *ca.snap *12f.snap && cp db 0000000000000194.snap.db");
+    case.run(
+        0,
+        "cd member1/member/snap && rm *ca.snap *12f.snap && cp db 0000000000000194.snap.db",
+    );
     assert_eq!(case.verdict("member1"), "yes yes");
 }
 
@@ -233,26 +236,26 @@ fn damage_that_bbolt_never_reads_stops_no_server() {
 fn the_log_of_an_earlier_restore_gets_no_yes() {
     let (case, node) = (Case::of("etcd-restores"), "again --wal-dir old-wal");
     // A copy has lost the times, and a crash leaves the same bytes.
-    case.shell("touch -t 202001010000 again/member/snap/*.snap");
+    case.run(0, "touch -t 202001010000 again/member/snap/*.snap");
     assert_eq!(problem_codes(&case.json(&format!("verify {node}"))), ["R130"]);
     assert_eq!(case.start(node)["answer"], "unknown");
-    case.shell("touch -t 201901010000 old-wal/*.wal");
+    case.run(0, "touch -t 201901010000 old-wal/*.wal");
     assert_eq!(case.verdict(node), "no unknown use-restored-log later-writes");
     // The first command is for those who want the old writes.
     let steps = case.start(node)["remedy"]["steps"].take();
     let last =
         steps.as_array().unwrap().iter().rev().find_map(|it| it["command"].as_str()).unwrap();
-    assert_eq!(case.shell(last).status.code(), Some(12));
-    case.shell(&format!("{last} --allow-loss entries"));
+    case.run(12, last);
+    case.run(0, &format!("{last} --allow-loss entries"));
     assert_eq!(case.verdict(node), "yes yes");
-    case.shell("cp old-wal/.raftlog/1/old/*.wal again/member/wal/");
+    case.run(0, "cp old-wal/.raftlog/1/old/*.wal again/member/wal/");
     assert_eq!(case.start("again")["answer"], "unknown");
 }
 
 #[test]
 fn a_store_is_not_rebuilt_from_a_log_that_is_older_than_its_snapshot() {
     let case = Case::of("etcd-restores");
-    case.shell("cp again/member/snap/db puts/member/snap/");
+    case.run(0, "cp again/member/snap/db puts/member/snap/");
     assert_eq!(case.verdict("puts"), "no unknown use-restored-log later-writes");
 }
 
@@ -310,7 +313,7 @@ fn a_missing_row_is_an_error() {
     for (store, code) in
         [("first", "R135"), ("middle", "R119"), ("count", "R119"), ("last", "R135")]
     {
-        case.shell(&format!("cp lacks-{store}.db puts/member/snap/db"));
+        case.run(0, &format!("cp lacks-{store}.db puts/member/snap/db"));
         assert!(problem_codes(&case.json("verify puts")).contains(&code), "{store}");
         assert_eq!(case.start("puts")["answer"], "no", "{store}");
         follow_remedy(&case, "puts");
@@ -322,7 +325,7 @@ fn a_missing_row_is_an_error() {
 fn unapplied_writes_after_a_restore_count_only_if_they_change_its_keys() {
     let case = Case::of("etcd-restores");
     assert_eq!(case.verdict("killed"), "yes yes");
-    case.shell("cp swaps/member/wal/*.wal killed/member/wal/");
+    case.run(0, "cp swaps/member/wal/*.wal killed/member/wal/");
     replace(&case, "killed", &[("VAL007".to_owned(), "W".to_owned())]);
     assert_eq!(problem_codes(&case.json("verify killed")), ["R130"]);
 }
@@ -429,7 +432,7 @@ fn leases_compactions_and_members_count_as_etcd_reads_them() {
 fn the_members_in_the_store_count_for_etcd_3_7() {
     let temp = tempfile::tempdir().unwrap();
     archives::unpack_file(&fixtures().join("etcd/etcd37-five-two-left.tar.gz"), temp.path());
-    let case = Case { dir: temp.path().join("five"), _temp: temp };
+    let case = Case::owning(temp).below("five");
     edit(&case, "m1/member/snap/db", |bytes| bytes.truncate(1 << 16));
     // The name, the value, and the URL of another member.
     for (text, offset) in [("confState", 8), ("confState", 9), ("http://127.0.0.1:42080", 0)] {
@@ -521,7 +524,7 @@ fn a_restore_by_etcd_3_4_leaves_the_old_members_in_the_store() {
     assert_eq!(case.verdict("fresh"), "yes yes");
     // This only member has a second row with its address.
     case.says("verify without-log", 10, &["--data-dir without-log.restored"]);
-    case.shell("cp without-log/member/snap/db fresh/member/snap/");
+    case.run(0, "cp without-log/member/snap/db fresh/member/snap/");
     assert_eq!(problem_codes(&case.json("verify fresh")), ["R110"]);
     assert_eq!(case.start("fresh")["answer"], "no");
 }
@@ -529,7 +532,7 @@ fn a_restore_by_etcd_3_4_leaves_the_old_members_in_the_store() {
 #[test]
 fn a_store_that_lacks_a_write_of_the_log_is_not_ahead_of_it() {
     let case = Case::of("etcd-restores");
-    case.shell("cp lacks-last.db puts/member/snap/db");
+    case.run(0, "cp lacks-last.db puts/member/snap/db");
     edit(&case, "puts/member/snap/db", |bytes| {
         let keys: Vec<usize> = positions(bytes, b"consistent_index").collect();
         for at in keys {
@@ -561,11 +564,11 @@ fn damage_in_the_log_of_a_restored_member_does_not_make_its_store_foreign() {
 #[test]
 fn what_etcd_3_4_has_just_restored_serves_as_a_base() {
     let case = Case::of("etcd-old-members");
-    case.shell("cp -r fresh lost && rm lost/member/snap/db");
+    case.run(0, "cp -r fresh lost && rm lost/member/snap/db");
     case.says("rewind lost --before 2 --base fresh --out new", 0, &[]);
     assert_eq!(case.verdict("new"), "yes yes");
     // The store of another cluster does not pass for a restored one.
-    case.shell("cp without-log/member/snap/db fresh/member/snap/");
+    case.run(0, "cp without-log/member/snap/db fresh/member/snap/");
     case.refuses("lost --before 2 --base fresh", "belongs to another cluster");
 }
 
@@ -583,7 +586,7 @@ fn a_segment_that_was_cut_may_have_lost_acknowledged_writes() {
     assert!(case.start("fresh")["reason"].as_str().unwrap().starts_with("R114"));
 
     // Neither this log nor its new name shows that a server has written it.
-    case.shell("mv fresh/member/wal moved");
+    case.run(0, "mv fresh/member/wal moved");
     assert_eq!(case.verdict("fresh --wal-dir moved"), "unknown unknown repair unproven-entries");
     assert_eq!(case.json("repair moved --out new")["result"]["open_end"], true);
 }

@@ -4,7 +4,7 @@ use std::process::Command;
 
 use serde_json::json;
 
-use super::Scene;
+use crate::support::case::Case;
 use crate::support::etcd_builder::{WalBuilder, bytes, numbers};
 use crate::support::{paste, result_of};
 
@@ -15,8 +15,8 @@ fn rows(out: &str) -> Vec<String> {
 
 #[test]
 fn the_history_of_a_key_has_one_short_row_for_each_entry() {
-    let scene = Scene::of("consul-small");
-    let (out, err) = scene.run(0, "inspect node --key app/payments/k1");
+    let scene = Case::of("consul-small");
+    let (out, err) = scene.raftlog(0, "inspect node --key app/payments/k1");
     let wanted = [
         "7 set app/payments/k1 pay-1",
         "17 set app/payments/k1 pay-new",
@@ -24,41 +24,44 @@ fn the_history_of_a_key_has_one_short_row_for_each_entry() {
     ];
     assert_eq!((rows(&out), err.as_str()), (wanted.map(String::from).into(), ""));
     assert_eq!(out.split_whitespace().take(4).collect::<Vec<_>>(), ["index", "op", "key", "value"]);
-    let (whole, _) = scene.run(0, "inspect node --key app/payments/k1 --payload readable");
+    let (whole, _) = scene.raftlog(0, "inspect node --key app/payments/k1 --payload readable");
     assert!(whole.contains("\"Value\":\"pay-new\""), "{whole}");
 }
 
 #[test]
 fn a_prefix_selects_its_keys_and_the_deletions_that_reach_them() {
-    let scene = Scene::of("consul-small");
+    let scene = Case::of("consul-small");
     let count =
         |prefix: &str| scene.lines("entry", &format!("inspect node --prefix {prefix}")).len();
     assert_eq!(["app/payments/", "app/payments/k1", "app/", "pp/"].map(count), [7, 3, 13, 0]);
-    let (out, _) = scene.run(0, "inspect node --prefix app/payments/ --last 2");
+    let (out, _) = scene.raftlog(0, "inspect node --prefix app/payments/ --last 2");
     assert_eq!(rows(&out), ["17 set app/payments/k1 pay-new", "18 delete-tree app/payments/"]);
     assert_eq!(scene.lines("entry", "inspect node --prefix app/ --grep pay-new").len(), 1);
-    scene.run(2, "inspect node --prefix a --key b");
+    scene.raftlog(2, "inspect node --prefix a --key b");
 }
 
 #[test]
 fn a_pattern_gets_a_note_even_if_something_matches() {
-    let scene = Scene::of("consul-small");
-    let (out, err) = scene.run(0, "inspect node --key app/payments/*");
+    let scene = Case::of("consul-small");
+    let (out, err) = scene.raftlog(0, "inspect node --key app/payments/*");
     assert_eq!(rows(&out).len(), 1);
     assert!(err.contains("literal") && err.contains("--prefix app/payments/"), "{err}");
     for flags in ["--grep k1|k2", "--grep ^app", "--grep k[12]", "--prefix app/*", "--key app/.+"] {
-        assert!(scene.run(0, &format!("inspect node {flags}")).1.contains("literal"), "{flags}");
+        assert!(
+            scene.raftlog(0, &format!("inspect node {flags}")).1.contains("literal"),
+            "{flags}"
+        );
     }
     for flags in ["--grep k1", "--grep \"Op\":\"set\"", "--prefix app/", "--key app/web/k2"] {
-        assert_eq!(scene.run(0, &format!("inspect node {flags}")).1, "", "{flags}");
+        assert_eq!(scene.raftlog(0, &format!("inspect node {flags}")).1, "", "{flags}");
     }
 }
 
 #[test]
 fn json_has_the_request_and_the_key_of_csv_without_the_payload() {
-    let scene = Scene::of("consul-small");
+    let scene = Case::of("consul-small");
     let lines = scene.lines("entry", "inspect node --entries");
-    let (csv, _) = scene.run(0, "inspect node --entries --output csv");
+    let (csv, _) = scene.raftlog(0, "inspect node --entries --output csv");
     let records: Vec<_> =
         csv::Reader::from_reader(csv.as_bytes()).into_records().flatten().collect();
     assert_eq!(records.len(), lines.len());
@@ -80,8 +83,8 @@ fn put(key: &str, value: &[u8], lease: u64) -> Vec<u8> {
     [bytes(1, key.as_bytes()), bytes(2, value), numbers(&[(3, lease)])].concat()
 }
 
-fn etcd_with(requests: &[Vec<u8>]) -> Scene {
-    let (scene, mut log) = (Scene::empty(), WalBuilder::new());
+fn etcd_with(requests: &[Vec<u8>]) -> Case {
+    let (scene, mut log) = (Case::empty(), WalBuilder::new());
     (1..).zip(requests).for_each(|(index, request)| log.entry(index, 2, request));
     log.state(2, 0x1111, requests.len() as u64);
     log.write(&scene.dir);
@@ -107,7 +110,7 @@ fn etcd_shows_leases_ranges_and_both_branches_of_a_transaction() {
         bytes(5, &delete("/a/", "/a0")),
         bytes(5, &delete("/", "/a/")),
     ]);
-    let (out, err) = scene.run(0, "inspect member/wal --alone --key /a/1");
+    let (out, err) = scene.raftlog(0, "inspect member/wal --alone --key /a/1");
     let found = rows(&out);
     assert_eq!(found.len(), 5, "{out}");
     assert_eq!(found[0], "1 put /a/1 \\x1b[31m\\n");
@@ -116,7 +119,7 @@ fn etcd_shows_leases_ranges_and_both_branches_of_a_transaction() {
     assert!(found[3].ends_with("x… (2.0 KiB)") && found[3].len() < 130, "{out}");
     assert_eq!(found[4], "6 delete-prefix /a/");
     assert!(err.contains("--payload readable") && err.contains("condition"), "{err}");
-    let (out, _) = scene.run(0, "inspect member/wal --alone --prefix /a/ --index 4");
+    let (out, _) = scene.raftlog(0, "inspect member/wal --alone --prefix /a/ --index 4");
     assert_eq!(rows(&out), ["4 txn put | txn delete /a/1 yes", "4 txn put /a/2 two"]);
 }
 
@@ -125,7 +128,7 @@ fn a_history_fits_a_terminal_of_80_columns() {
     if Command::new("script").args(["-qec", "true", "/dev/null"]).output().is_err() {
         return skipped_tests::skip("`script` is needed for a terminal");
     }
-    let scene = Scene::of("nomad-bolt");
+    let scene = Case::of("nomad-bolt");
     let raftlog = env!("CARGO_BIN_EXE_raftlog");
     let line = format!(
         "script -qec \"stty cols 80; '{raftlog}' inspect . --key web-5 -q --color never\" /dev/null"

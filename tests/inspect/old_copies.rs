@@ -30,7 +30,7 @@ fn run_move(case: &Case, printed: &str) {
         .into_iter()
         .find(|it| it.contains("--in-place") || it.starts_with("raftlog discard "));
     let command = command.or_else(|| printed[printed.find("mkdir ")?..].lines().next()).unwrap();
-    assert!(case.shell(command).status.success(), "{command}");
+    case.run(0, command);
 }
 
 #[test]

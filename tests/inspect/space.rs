@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime};
 
 use serde_json::{Value, json};
 
-use super::Scene;
+use crate::support::case::Case;
 use crate::support::etcd_builder::{WalBuilder, write_snap};
 use crate::support::{findings, names_in, pairs, raftlog_commands, run_printed};
 
@@ -29,37 +29,37 @@ const UNFINISHED_BYTES: u64 = 4 * (1_499_136 + 255);
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn unfinished_snapshots_are_counted_and_the_printed_command_removes_them() {
-    let scene = Scene::of("consul-unfinished-snapshots");
-    let report = scene.json(0, "inspect node");
+    let scene = Case::of("consul-unfinished-snapshots");
+    let report = scene.report(0, "inspect node");
     assert_eq!(report["result"]["directory"]["bytes"], size_of(&scene.dir.join("node")));
     let parts = json!({ "log": 2_465_792, "snapshots": 2_005_101, "unfinished_snapshots": UNFINISHED_BYTES, "other": 2_521 });
     assert_eq!(by_kind(&report, "parts"), parts);
-    assert_eq!(by_kind(&scene.json(0, "inspect node --stats"), "parts"), parts);
+    assert_eq!(by_kind(&scene.report(0, "inspect node --stats"), "parts"), parts);
     assert_eq!(by_kind(&report, "can_free"), json!({ "unfinished_snapshots": UNFINISHED_BYTES }));
-    let (out, err) = scene.run(0, "inspect node");
+    let (out, err) = scene.raftlog(0, "inspect node");
     assert!(out.contains("5.7 MiB  4 unfinished snapshots"), "{out}");
     let command = raftlog_commands(&err).into_iter().find(|it| it.contains("discard")).unwrap();
-    assert!(raftlog_commands(&scene.run(0, "verify node").1).contains(&command));
+    assert!(raftlog_commands(&scene.raftlog(0, "verify node").1).contains(&command));
 
     let snapshots = scene.dir.join("node/raft/snapshots");
     fs::create_dir(snapshots.join("mine.tmp")).unwrap();
     assert_eq!(
-        scene.json(0, "discard node --unfinished-snapshots --dry-run")["result"]["bytes"],
+        scene.report(0, "discard node --unfinished-snapshots --dry-run")["result"]["bytes"],
         UNFINISHED_BYTES
     );
-    scene.run(0, "discard node");
+    scene.raftlog(0, "discard node");
     assert_eq!(names_in(&snapshots).len(), 6);
     assert_eq!(run_printed(&scene.dir, command).0, 0);
     assert_eq!(names_in(&snapshots), ["2-30-1798547718456", "mine.tmp"]);
-    assert_eq!(by_kind(&scene.json(0, "inspect node"), "can_free"), json!({}));
-    scene.run(0, "verify node");
+    assert_eq!(by_kind(&scene.report(0, "inspect node"), "can_free"), json!({}));
+    scene.raftlog(0, "verify node");
 }
 
 #[test]
 fn the_unfinished_snapshots_of_a_damaged_node_are_only_moved() {
-    let scene = Scene::of("consul-unfinished-snapshots");
+    let scene = Case::of("consul-unfinished-snapshots");
     fs::write(scene.dir.join("node/raft/snapshots/2-30-1798547718456/state.bin"), "lost").unwrap();
-    let (_, err) = scene.run(12, "discard node --unfinished-snapshots");
+    let (_, err) = scene.raftlog(12, "discard node --unfinished-snapshots");
     let command = raftlog_commands(&err).into_iter().find(|it| it.contains(" --move-to ")).unwrap();
     assert_eq!(run_printed(&scene.dir, command).0, 0);
     assert_eq!(size_of(&scene.dir.join("old-logs")), UNFINISHED_BYTES);
@@ -68,7 +68,7 @@ fn the_unfinished_snapshots_of_a_damaged_node_are_only_moved() {
 
 #[test]
 fn a_running_server_keeps_the_snapshot_that_it_may_be_writing() {
-    let scene = Scene::of("consul-unfinished-snapshots");
+    let scene = Case::of("consul-unfinished-snapshots");
     let snapshots = scene.dir.join("node/raft/snapshots");
     for (at, name) in names_in(&snapshots).iter().enumerate() {
         let age = Duration::from_secs(if at == 4 { 0 } else { 3_600 });
@@ -78,14 +78,14 @@ fn a_running_server_keeps_the_snapshot_that_it_may_be_writing() {
     }
     let log = fs::File::options().write(true).open(scene.dir.join("node/raft/raft.db")).unwrap();
     log.lock().unwrap();
-    let report = scene.json(0, "discard node --unfinished-snapshots");
+    let report = scene.report(0, "discard node --unfinished-snapshots");
     assert_eq!(report["result"]["in_use"], json!(["node/raft/snapshots/2-34-1798547718795.tmp"]));
     assert_eq!(names_in(&snapshots), ["2-30-1798547718456", "2-34-1798547718795.tmp"]);
 }
 
 #[test]
 fn only_the_names_that_etcd_makes_are_discarded_and_each_is_listed() {
-    let scene = Scene::of("etcd-history");
+    let scene = Case::of("etcd-history");
     let snap = scene.dir.join("member1/member/snap");
     for name in ["db.tmp", "db.tmp.", "db.tmp.1", "db.tmp20261229", "tmp", "tmp2", "tmp2026"] {
         fs::write(snap.join(name), "mine").unwrap();
@@ -93,7 +93,7 @@ fn only_the_names_that_etcd_makes_are_discarded_and_each_is_listed() {
     let (kept, of_etcd) = (names_in(&snap), ["db.tmp.012345678", "tmp4294967295"]);
     of_etcd.iter().for_each(|name| fs::write(snap.join(name), "half").unwrap());
     for (flag, left) in [(" --dry-run", kept.len() + 2), ("", kept.len())] {
-        let (out, _) = scene.run(0, &format!("discard member1 --unfinished-snapshots{flag}"));
+        let (out, _) = scene.raftlog(0, &format!("discard member1 --unfinished-snapshots{flag}"));
         assert!(out.lines().filter_map(|it| Some(it.split_once("snap/")?.1)).eq(of_etcd), "{out}");
         assert_eq!(names_in(&snap).len(), left);
     }
@@ -102,7 +102,7 @@ fn only_the_names_that_etcd_makes_are_discarded_and_each_is_listed() {
 
 #[test]
 fn linked_snapshots_count_once_and_a_large_stranger_is_named() {
-    let scene = Scene::of("consul-small");
+    let scene = Case::of("consul-small");
     let node = scene.dir.join("node");
     let before = size_of(&node);
     fs::rename(node.join("raft/snapshots"), scene.dir.join("elsewhere")).unwrap();
@@ -110,21 +110,21 @@ fn linked_snapshots_count_once_and_a_large_stranger_is_named() {
     symlink("..", node.join("up")).unwrap();
     fs::write(node.join("core"), vec![1; 100_000]).unwrap();
     fs::hard_link(node.join("core"), node.join("core2")).unwrap();
-    let directory = scene.json(0, "inspect node")["result"]["directory"].take();
+    let directory = scene.report(0, "inspect node")["result"]["directory"].take();
     assert_eq!(directory["bytes"], before + 100_000);
     assert_eq!(directory["largest_other"], json!({ "name": "core", "bytes": 100_000 }));
 }
 
 #[test]
 fn the_state_of_vault_is_a_part_of_its_own() {
-    let scene = Scene::of("vault-mount");
-    let parts = by_kind(&scene.json(0, "inspect n1"), "parts");
+    let scene = Case::of("vault-mount");
+    let parts = by_kind(&scene.report(0, "inspect n1"), "parts");
     assert_eq!(parts, json!({ "log": 16_801_792, "state": 16_801_792 }));
 }
 
 #[test]
 fn the_history_of_a_full_etcd_can_be_freed() {
-    let scene = Scene::of("etcd-space-exceeded");
+    let scene = Case::of("etcd-space-exceeded");
     let report = |flags: &[&str]| {
         let (_, out, _) =
             crate::support::raftlog_in(&scene.dir, &[&["inspect", ".", "--json"], flags].concat());
@@ -138,8 +138,8 @@ fn the_history_of_a_full_etcd_can_be_freed() {
 }
 
 /// Eight segments of 200 entries each, with a snapshot up to this index.
-fn etcd_with_segments(snapshot: Option<u64>) -> (Scene, Vec<u64>) {
-    let (scene, mut log) = (Scene::empty(), WalBuilder::new());
+fn etcd_with_segments(snapshot: Option<u64>) -> (Case, Vec<u64>) {
+    let (scene, mut log) = (Case::empty(), WalBuilder::new());
     for first in (1..1_600).step_by(200) {
         if first > 1 {
             log.begin_segment(first);
@@ -156,7 +156,7 @@ fn etcd_with_segments(snapshot: Option<u64>) -> (Scene, Vec<u64>) {
     (scene, log.segments.iter().map(|(_, bytes)| bytes.len() as u64).collect())
 }
 
-fn report_of(scene: &Scene) -> Value {
+fn report_of(scene: &Case) -> Value {
     serde_json::from_str(&crate::support::raftlog_in(&scene.dir, &["inspect", ".", "--json"]).1)
         .unwrap()
 }
@@ -173,7 +173,7 @@ fn the_segments_of_etcd_wait_for_a_snapshot() {
         json!({ "segments": sum(3), "unfinished_snapshots": 500 })
     );
     assert!(report["next"].to_string().contains("--snapshot-count 100:"), "{report:#}");
-    let (_, err) = scene.run(15, "compact . --in-place");
+    let (_, err) = scene.raftlog(15, "compact . --in-place");
     assert!(
         err.contains("until a snapshot covers") && err.contains("--snapshot-count 100:"),
         "{err}"
@@ -188,11 +188,11 @@ fn the_segments_of_etcd_wait_for_a_snapshot() {
 
 #[test]
 fn a_snapshot_folder_is_verified_against_its_checksum() {
-    let scene = Scene::of("consul-snapshot-folder");
+    let scene = Case::of("consul-snapshot-folder");
     let folder = "snapshots/2-103-1798546845836";
     let paths = [folder, "snapshots", &format!("{folder}/"), &format!("{folder}/state.bin")];
     for path in paths {
-        let store = scene.json(0, &format!("verify {path}"))["result"]["stores"][0].take();
+        let store = scene.report(0, &format!("verify {path}"))["result"]["stores"][0].take();
         assert_eq!(
             [&store["format"], &store["checked_bytes"]],
             [&json!("snapshot"), &json!(13_895)]
@@ -201,26 +201,26 @@ fn a_snapshot_folder_is_verified_against_its_checksum() {
     let state = scene.dir.join(folder).join("state.bin");
     let mut bytes = fs::read(&state).unwrap();
     crate::support::copy_tree(&scene.dir.join(folder), &scene.dir.join("copy"));
-    assert_eq!(findings(&scene.json(0, "verify copy")), pairs(&[("R117", "info")]));
+    assert_eq!(findings(&scene.report(0, "verify copy")), pairs(&[("R117", "info")]));
     bytes[7_000] ^= 1;
     for damaged in [&bytes[..], &bytes[..100]] {
         fs::write(&state, damaged).unwrap();
         for path in paths {
             assert_eq!(
-                findings(&scene.json(1, &format!("verify {path}"))),
+                findings(&scene.report(1, &format!("verify {path}"))),
                 pairs(&[("R109", "error")])
             );
         }
     }
     fs::remove_file(&state).unwrap();
-    scene.run(1, &format!("verify {folder}"));
+    scene.raftlog(1, &format!("verify {folder}"));
     fs::write(scene.dir.join("copy/meta.json"), "{").unwrap();
-    scene.run(1, "verify copy");
+    scene.raftlog(1, "verify copy");
 }
 
 #[test]
 fn an_unfinished_snapshot_folder_is_not_sound() {
-    let scene = Scene::of("consul-unfinished-snapshots");
-    scene.run(3, "verify node/raft/snapshots/2-31-1798547718632.tmp");
-    scene.run(0, "verify node/raft/snapshots");
+    let scene = Case::of("consul-unfinished-snapshots");
+    scene.raftlog(3, "verify node/raft/snapshots/2-31-1798547718632.tmp");
+    scene.raftlog(0, "verify node/raft/snapshots");
 }

@@ -90,7 +90,7 @@ fn statistics_name_the_key_that_has_filled_the_store() {
 fn a_snapshot_has_statistics_and_a_damaged_store_has_no_forecast() {
     let case = Case::of("etcd-store-damaged");
     case.says("inspect night.db --stats", 0, &["450 keys"]);
-    case.shell("gzip -1k night.db && tar cf night.tar night.db.gz");
+    case.run(0, "gzip -1k night.db && tar cf night.tar night.db.gz");
     let usage = |name| case.json(&format!("inspect {name} --stats"))["result"]["store"].take();
     assert_eq!(usage("night.db.gz"), usage("night.db"));
     assert_eq!(usage("night.tar"), usage("night.db"));

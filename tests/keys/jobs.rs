@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::keys::Files;
+use crate::support::case::Case;
 use crate::support::run_printed;
 
 fn names(jobs: &Value) -> Vec<&str> {
@@ -11,36 +11,36 @@ fn names(jobs: &Value) -> Vec<&str> {
 
 #[test]
 fn jobs_are_selected_by_name_and_time_and_read_from_a_snapshot() {
-    let files = Files::of("dkron-jobs");
+    let files = Case::of("dkron-jobs");
     for flags in ["--before 141 --key", "--until 2026-12-26T17:13:22.420Z --prefix"] {
         assert_eq!(
             names(&files.json(&format!("export deleted-job {flags} ajob-003"))),
             ["ajob-003"]
         );
     }
-    files.run(3, "export deleted-job --key ajob-003");
-    files.run(15, "export deleted-job --output script");
+    files.raftlog(3, "export deleted-job --key ajob-003");
+    files.raftlog(15, "export deleted-job --output script");
     let of_snapshot = files.json("export deleted-job/raft/snapshots/2-112-1798304614158");
     assert_eq!(names(&of_snapshot).len(), 110);
-    assert!(files.run(0, "export undead-job/n3").1.contains("committed"));
+    assert!(files.raftlog(0, "export undead-job/n3").1.contains("committed"));
 }
 
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_converted_log_gives_the_same_jobs() {
-    let files = Files::of("dkron-3node");
+    let files = Case::of("dkron-3node");
     let expected = files.json("export n1");
     assert_eq!(names(&expected).len(), 24);
     for format in ["redb", "fastlog", "raft-wal", "raft-fastlog"] {
         let migrate = format!("migrate n1/raft/raft.db to-{format} --to {format}");
-        files.run(0, &format!("{migrate} --allow-loss appended-at"));
+        files.raftlog(0, &format!("{migrate} --allow-loss appended-at"));
         assert_eq!(files.json(&format!("export to-{format}")), expected, "{format}");
     }
 }
 
 #[test]
 fn a_child_is_exported_with_its_parents() {
-    let files = Files::of("dkron-single");
+    let files = Case::of("dkron-single");
     let all = files.json("export .");
     let child = all.as_array().unwrap().iter().rfind(|it| it["parent_job"].is_string()).unwrap();
     let exported = files.json(&format!("export . --key {}", child["name"].as_str().unwrap()));
@@ -52,34 +52,34 @@ fn a_child_is_exported_with_its_parents() {
 
 #[test]
 fn deleting_the_executions_of_a_job_resets_its_counters() {
-    let job = Files::of("dkron-single").json("export . --key shell-pipe")[0].take();
+    let job = Case::of("dkron-single").json("export . --key shell-pipe")[0].take();
     assert_eq!([&job["success_count"], &job["last_success"]], [&json!(0), &Value::Null]);
 }
 
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_damaged_log_gives_the_same_jobs_to_every_command() {
-    let files = Files::of("dkron-damage");
+    let files = Case::of("dkron-damage");
     for node in ["log-cut", "leaf-zero", "snap-all-flip", "log-deleted-snap"] {
         let exported: Value =
-            serde_json::from_str(&files.run(4, &format!("export {node}")).0).unwrap();
-        let listed = files.run(3, &format!("ls {node}")).0;
+            serde_json::from_str(&files.raftlog(4, &format!("export {node}")).0).unwrap();
+        let listed = files.raftlog(3, &format!("ls {node}")).0;
         assert_eq!(listed.lines().collect::<Vec<_>>(), names(&exported), "{node}");
     }
-    files.run(4, "export leaf-zero-covered");
+    files.raftlog(4, "export leaf-zero-covered");
     files.out("ls leaf-zero-covered");
 }
 
 #[test]
 fn a_job_that_is_set_after_a_gap_stays_uncertain() {
-    let report = Files::of("dkron-damage").json("get snaps-deleted ajob-080");
+    let report = Case::of("dkron-damage").json("get snaps-deleted ajob-080");
     assert_eq!(report["result"]["key"]["uncertain"]["cause"], "all");
 }
 
 #[test]
 fn statistics_name_and_measure_a_job_as_get_does() {
     let (files, snapshot) =
-        (Files::of("dkron-jobs"), "deleted-job/raft/snapshots/2-112-1798304614158");
+        (Case::of("dkron-jobs"), "deleted-job/raft/snapshots/2-112-1798304614158");
     let state = files.json(&format!("inspect {snapshot} --stats"))["result"]["state"].take();
     assert_eq!(
         [&state["by_prefix"][0]["name"], &state["by_key"][0]["name"]],
@@ -90,7 +90,7 @@ fn statistics_name_and_measure_a_job_as_get_does() {
 
 #[test]
 fn the_sizes_of_an_etcd_store_add_up_to_its_file() {
-    let files = Files::of("deleted-keys");
+    let files = Case::of("deleted-keys");
     for source in ["etcd", "after-deletion.db"] {
         let text = files.out(&format!("inspect {source} --stats"));
         let kib = |label| {
@@ -108,15 +108,15 @@ fn the_sizes_of_an_etcd_store_add_up_to_its_file() {
 
 #[test]
 fn entries_that_may_not_be_committed_take_one_line() {
-    let files = Files::of("dkron-3node");
-    assert_eq!(files.run(3, "ls n1").1.lines().count(), 1);
-    assert_eq!(files.run(3, "ls n1 -v").1.matches(": entry ").count(), 19);
+    let files = Case::of("dkron-3node");
+    assert_eq!(files.raftlog(3, "ls n1").1.lines().count(), 1);
+    assert_eq!(files.raftlog(3, "ls n1 -v").1.matches(": entry ").count(), 19);
     assert_eq!(files.json("ls n1").to_string().matches("\"uncommitted\"").count(), 19);
 }
 
 #[test]
 fn a_long_listing_has_a_header_in_a_terminal() {
-    let files = Files::of("consul-small");
+    let files = Case::of("consul-small");
     if run_printed(&files.dir, "script -qec true /dev/null").0 != 0 {
         return skipped_tests::skip("`script` is needed for a terminal");
     }
@@ -127,14 +127,14 @@ fn a_long_listing_has_a_header_in_a_terminal() {
 
 #[test]
 fn the_kinds_in_a_state_add_up_to_its_file() {
-    let dkron = Files::of("dkron-jobs");
+    let dkron = Case::of("dkron-jobs");
     let packed =
         std::fs::read(crate::support::fixtures().join("keys/dkron-executions.tar.xz")).unwrap();
     tar::Archive::new(liblzma::read::XzDecoder::new(&packed[..])).unpack(&dkron.dir).unwrap();
     for (files, path, largest) in [
         (&dkron, "2-303-1798605057081", "executions:"),
         (&dkron, "deleted-job", "jobs:"),
-        (&Files::of("vault-mount"), "n1", "core/"),
+        (&Case::of("vault-mount"), "n1", "core/"),
     ] {
         let state = files.json(&format!("inspect {path} --stats"))["result"]["state"].take();
         let kinds = state["by_kind"].as_array().unwrap();

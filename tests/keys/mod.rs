@@ -2,6 +2,7 @@
 
 mod gaps;
 mod jobs;
+mod later_writes;
 mod recorded;
 mod script;
 mod sources;
@@ -9,49 +10,14 @@ mod uncertain;
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use serde_json::Value;
-
-use crate::support::{archives, raftlog_in};
+use crate::support::case::Case;
 
 /// What a stand-in for `etcdctl` runs to accept a transaction.
 pub const ETCD_SUCCEEDS: &str = r#"echo '"Succeeded" : true'"#;
 
-/// An unpacked fixture.
-struct Files {
-    _temp: tempfile::TempDir,
-    dir: PathBuf,
-}
-
-impl Files {
-    fn of(name: &str) -> Files {
-        let temp = tempfile::tempdir().unwrap();
-        archives::unpack(name, temp.path());
-        let own = [name, name.trim_start_matches("etcd-")].map(|it| temp.path().join(it));
-        let dir = own.into_iter().find(|it| it.is_dir()).unwrap_or(temp.path().to_owned());
-        Files { dir, _temp: temp }
-    }
-
-    /// Runs a command that must exit with `code`. Returns its standard output and its standard error.
-    #[track_caller]
-    fn run(&self, code: i32, command: &str) -> (String, String) {
-        let (found, out, err) = raftlog_in(&self.dir, &command.split(' ').collect::<Vec<_>>());
-        assert_eq!(found, code, "{command}: {out}{err}");
-        (out, err)
-    }
-
-    #[track_caller]
-    fn out(&self, command: &str) -> String {
-        self.run(0, command).0
-    }
-
-    fn json(&self, command: &str) -> Value {
-        let arguments: Vec<&str> = command.split(' ').chain(["--json"]).collect();
-        let (_, out, err) = raftlog_in(&self.dir, &arguments);
-        serde_json::from_str(&out).unwrap_or_else(|error| panic!("{command}: {error}: {err}"))
-    }
-
+impl Case {
     /// Replaces every `old` in a file, which must have some.
     fn patch(&self, file: &str, old: &[u8], new: &[u8]) {
         let mut bytes = fs::read(self.dir.join(file)).unwrap();

@@ -6,7 +6,7 @@ use data_encoding::{BASE64, HEXLOWER};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
-use crate::keys::Files;
+use crate::support::case::Case;
 use crate::support::quick_or_ci;
 
 /// The digest of each value, its last change, its flags, and whether a lease or a session holds it.
@@ -21,7 +21,7 @@ pub fn digest(value: &[u8]) -> String {
 }
 
 /// The keys after each recorded entry.
-pub fn served(files: &Files) -> Vec<(u64, Served)> {
+pub fn served(files: &Case) -> Vec<(u64, Served)> {
     let text = std::fs::read(files.dir.join("served.json")).unwrap();
     let (steps, mut keys) = (serde_json::from_slice::<Vec<Value>>(&text).unwrap(), Served::new());
     let after = |step: &Value| {
@@ -35,7 +35,7 @@ pub fn served(files: &Files) -> Vec<(u64, Served)> {
 }
 
 /// Returns the exit code of `ls`. Every key that it does not mark must be as it was served.
-fn compare(files: &Files, arguments: &str, served: &Served) -> u64 {
+fn compare(files: &Case, arguments: &str, served: &Served) -> u64 {
     let report = files.json(&format!("ls {arguments}"));
     let code = report["exit_code"].as_u64().unwrap();
     let Some(rows) = report["result"]["keys"].as_array() else { return code };
@@ -72,7 +72,7 @@ fn compare(files: &Files, arguments: &str, served: &Served) -> u64 {
 
 /// The exit codes at a sample of the entries, and at the last one with the saved snapshot as a base.
 fn codes(name: &str) -> Vec<u64> {
-    let files = Files::of(name);
+    let files = Case::of(name);
     let all = served(&files);
     let sample = all.iter().rev().step_by(quick_or_ci(all.len() / 3, 25));
     let at = |(index, keys): &(u64, Served), more| {
@@ -121,7 +121,7 @@ fn a_log_that_begins_late_is_read_from_a_snapshot_or_from_history() {
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_history_of_a_key_has_every_entry_that_has_ended_its_session_or_lease() {
     for name in ["consul-secure", "consul-ambiguous", "etcd-3.4-plain"] {
-        let files = Files::of(name);
+        let files = Case::of(name);
         let (all, mut ends) = (served(&files), BTreeMap::<&str, Vec<_>>::new());
         for ((from, old), (to, new)) in all.iter().zip(&all[1..]) {
             let held = old.iter().filter(|(_, it)| it[3] == true).map(|(key, _)| key);

@@ -6,7 +6,8 @@ use std::fs;
 use serde_json::{Value, json};
 
 use crate::keys::recorded::{Served, bytes, digest, served};
-use crate::keys::{ETCD_SUCCEEDS, Files, install_client};
+use crate::keys::{ETCD_SUCCEEDS, install_client};
+use crate::support::case::Case;
 use crate::support::run_printed;
 
 /// Records each transaction. It answers with the file `answer` once, and fails if `REFUSED` is in the request.
@@ -23,7 +24,7 @@ printf '{} 200'
 /// How Consul 1.7 refuses a transaction whose second key exists.
 const SECOND_EXISTS: &str = r#"{"Results":null,"Errors":[{"OpIndex":1,"What":"failed to set key \"k\", index is stale"}]} 409"#;
 
-impl Files {
+impl Case {
     /// Writes `restore.sh` for the recorded moment with the most odd names, and returns the keys then.
     fn export_most(&self) -> Served {
         let count = |keys: &Served| keys.keys().filter(|it| it.starts_with(b"c/")).count();
@@ -35,7 +36,7 @@ impl Files {
     }
 
     fn export(&self, code: i32, arguments: &str) {
-        let script = self.run(code, &format!("export {arguments} --output script")).0;
+        let script = self.raftlog(code, &format!("export {arguments} --output script")).0;
         fs::write(self.dir.join("restore.sh"), script).unwrap();
     }
 
@@ -70,7 +71,7 @@ impl Files {
 
 #[test]
 fn the_script_for_consul_writes_every_name_and_value() {
-    let files = Files::of("consul-secure");
+    let files = Case::of("consul-secure");
     let served = files.export_most();
     assert_eq!(files.restore("").0, 0);
     let written = files.consul_keys("cas");
@@ -82,7 +83,7 @@ fn the_script_for_consul_writes_every_name_and_value() {
 
 #[test]
 fn a_transaction_is_repeated_without_existing_keys_or_else_split() {
-    let files = Files::of("consul-small");
+    let files = Case::of("consul-small");
     files.export(0, "node --before 18 --prefix app/payments/");
     let outcome = |variables| {
         let code = files.restore(variables).0;
@@ -97,7 +98,7 @@ fn a_transaction_is_repeated_without_existing_keys_or_else_split() {
 
 #[test]
 fn a_transaction_has_at_most_64_keys() {
-    let files = Files::of("kubernetes-namespace");
+    let files = Case::of("kubernetes-namespace");
     files.export(0, "member1 --before 114");
     assert_eq!(files.restore("").0, 0);
     let transactions = files.transactions();
@@ -124,7 +125,7 @@ fn unquote(text: &str) -> (Vec<u8>, &str) {
 
 #[test]
 fn the_script_for_etcd_puts_each_key_if_it_is_missing_and_names_the_leased_ones() {
-    let files = Files::of("etcd-3.4-plain");
+    let files = Case::of("etcd-3.4-plain");
     let (leased, free): (Served, Served) =
         files.export_most().into_iter().partition(|(_, it)| it[3] == true);
     let (code, printed) = files.restore("");
@@ -145,7 +146,7 @@ fn the_script_for_etcd_puts_each_key_if_it_is_missing_and_names_the_leased_ones(
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_script_that_was_cut_short_fails_and_writes_no_part_of_a_value() {
-    let files = Files::of("deleted-keys");
+    let files = Case::of("deleted-keys");
     for source in ["consul --before 74", "etcd --before 36"] {
         let script = files.out(&format!("export {source} --prefix app/ --output script"));
         for len in (0..=script.rfind('}').unwrap()).rev().take(45) {
@@ -158,19 +159,19 @@ fn a_script_that_was_cut_short_fails_and_writes_no_part_of_a_value() {
 
 #[test]
 fn a_key_that_exists_is_replaced_only_with_overwrite() {
-    let files = Files::of("deleted-keys");
+    let files = Case::of("deleted-keys");
     files.export(0, "consul --before 74 --key app/today --overwrite");
     assert_eq!((files.restore("").0, files.consul_keys("set").len()), (0, 1));
     files.export(0, "etcd --before 36 --key app/db --overwrite");
     assert_eq!(files.restore("").0, 0);
     assert_eq!(files.transactions(), "\nput -- \"app/db\" \"new-host\"\n\n\n");
-    files.run(2, "export etcd --key app/db --overwrite");
-    files.run(2, "export etcd --output script --overwrite");
+    files.raftlog(2, "export etcd --key app/db --overwrite");
+    files.raftlog(2, "export etcd --output script --overwrite");
 }
 
 #[test]
 fn a_script_fails_while_an_uncertain_key_is_missing() {
-    let files = Files::of("deleted-keys");
+    let files = Case::of("deleted-keys");
     let outcome = |variables| (files.restore(variables).0, files.consul_keys("cas").len());
     files.export(3, "consul-leader --before 17 --prefix app/");
     assert_eq!([outcome(""), outcome("RESTORE_UNCERTAIN=yes")], [(1, 0), (0, 5)]);
@@ -182,7 +183,7 @@ fn a_script_fails_while_an_uncertain_key_is_missing() {
 
 #[test]
 fn a_script_fails_if_its_list_is_empty_or_may_be_incomplete() {
-    let files = Files::of("deleted-keys");
+    let files = Case::of("deleted-keys");
     let outcome = |variables| (files.restore(variables).0, files.consul_keys("cas").len());
     files.export(3, "consul --prefix app/");
     assert_eq!(outcome(""), (1, 0));
@@ -192,7 +193,7 @@ fn a_script_fails_if_its_list_is_empty_or_may_be_incomplete() {
 
 #[test]
 fn only_a_key_that_ends_with_its_session_is_skipped() {
-    let files = Files::of("deleted-keys");
+    let files = Case::of("deleted-keys");
     files.export(0, "consul --before 74 --key app/offset");
     assert_eq!((files.restore("").0, files.consul_keys("cas").len()), (0, 1));
     files.patch("consul/raft/raft.db", b"\xa7release", b"\xd9\x06delete");
@@ -202,7 +203,7 @@ fn only_a_key_that_ends_with_its_session_is_skipped() {
 
 #[test]
 fn a_namespace_is_exported_from_before_its_deletion() {
-    let files = Files::of("kubernetes-namespace");
+    let files = Case::of("kubernetes-namespace");
     let keys = |before: u64| {
         let exported = files.json(&format!("export member1 --namespace shop --before {before}"));
         let keys = exported.as_array().unwrap().iter().map(|it| bytes(&it["key"]));
@@ -213,17 +214,17 @@ fn a_namespace_is_exported_from_before_its_deletion() {
         all.lines().filter(|key| key.split('/').any(|it| it == "shop")).collect();
     assert!(of_shop.len() > 3 && of_shop.contains(&"/registry/namespaces/shop"));
     assert_eq!(keys(114), of_shop);
-    let (_, late) = files.run(3, "export member1 --namespace shop --before 140");
+    let (_, late) = files.raftlog(3, "export member1 --namespace shop --before 140");
     assert_eq!(
         run_printed(&files.dir, late.lines().last().unwrap()).1,
         files.out("export member1 --namespace shop --before 114")
     );
-    files.run(3, "export member1 --namespace shop");
+    files.raftlog(3, "export member1 --namespace shop");
 }
 
 #[test]
 fn a_script_fails_until_it_is_told_about_a_key_that_may_be_held() {
-    let files = Files::of("refused-locks");
+    let files = Case::of("refused-locks");
     for (source, write) in
         [("consul --before 61", r#""Verb":"cas""#), ("etcd --before 12", "put --")]
     {
@@ -237,14 +238,14 @@ fn a_script_fails_until_it_is_told_about_a_key_that_may_be_held() {
 
 #[test]
 fn the_script_for_all_keys_of_an_empty_store_succeeds() {
-    let files = Files::of("refused-locks");
+    let files = Case::of("refused-locks");
     files.export(0, "consul");
     assert_eq!(files.restore("").0, 0);
 }
 
 #[test]
 fn a_local_consul_is_reached_without_a_proxy() {
-    let files = Files::of("consul-small");
+    let files = Case::of("consul-small");
     files.export(0, "node");
     for (address, is_direct) in
         [("127.0.0.1:1", true), ("https://localhost", true), ("consul.invalid", false)]

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::support::scripts::Shell;
+use crate::support::case::Case;
 use crate::support::{archives, ci_or_deep, fixtures};
 
 const PROCEDURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/maintenance/procedure.sh");
@@ -15,10 +15,10 @@ const WITH_LOGS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/maintenance/
     reason = "with --nocapture, this shows how many commands have passed"
 )]
 fn run(archive: &str, script: &str) {
-    let shell = Shell(tempfile::tempdir().unwrap());
+    let shell = Case::empty().in_bash();
     let path = fixtures().join(archive);
     if archive.ends_with(".tar.gz") {
-        archives::unpack_file(&path, shell.0.path());
+        archives::unpack_file(&path, &shell.dir);
     } else if archive.ends_with(".gz") {
         fs::write(shell.path("raft.redb"), archives::inflated(&path)).unwrap();
     } else {

@@ -3,7 +3,7 @@
 use redb::{Database, TableDefinition};
 use serde_json::Value;
 
-use crate::support::scripts::Shell;
+use crate::support::case::Case;
 use crate::support::{archives, fixtures};
 
 const CONVERT: &str = "raftlog migrate n --in-place --to fastlog --redb-layout layout";
@@ -17,21 +17,21 @@ const TO_FASTLOG: &str = concat!(
 );
 
 /// With a copy of the node `name` in `n`, and its `layout`.
-fn node(name: &str) -> Shell {
-    let shell = Shell(tempfile::tempdir().unwrap());
-    archives::unpack_file(&fixtures().join("redb/cases/maintenance.tar.gz"), shell.0.path());
+fn node(name: &str) -> Case {
+    let shell = Case::empty().in_bash();
+    archives::unpack_file(&fixtures().join("redb/cases/maintenance.tar.gz"), &shell.dir);
     shell.run(0, &format!("cp -r {name} n; raftlog inspect n --layout > layout; test -s layout"));
     shell
 }
 
 #[track_caller]
-fn json(shell: &Shell, code: i32, command: &str) -> Vec<Value> {
+fn json(shell: &Case, code: i32, command: &str) -> Vec<Value> {
     let printed = shell.run(code, &format!("raftlog {command} --json 2> /dev/null"));
     serde_json::Deserializer::from_str(&printed).into_iter().map(Result::unwrap).collect()
 }
 
 /// Gives the copy of `one-term` a vote in term 2.
-fn vote_again(shell: &Shell) {
+fn vote_again(shell: &Case) {
     shell.run(0, "raftlog migrate n new --to redb --redb-format 3 --redb-layout layout && mv new n/raft.redb");
     let database = Database::open(shell.path("n/raft.redb")).unwrap();
     let write = database.begin_write().unwrap();
@@ -45,8 +45,12 @@ fn vote_again(shell: &Shell) {
 fn a_layout_applies_only_to_the_files_that_it_fits() {
     let shell = node("two-files");
     shell.run(0, "raftlog verify n --redb-layout layout");
-    shell.says(12, "raftlog verify n --redb-layout <(sed s/entries/other/ layout)", "n/raft.redb");
-    shell.says(
+    shell.prints(
+        12,
+        "raftlog verify n --redb-layout <(sed s/entries/other/ layout)",
+        "n/raft.redb",
+    );
+    shell.prints(
         12,
         "cp n/raft.redb n/second.redb; raftlog migrate n out --redb-layout layout",
         "second.redb",
@@ -72,7 +76,7 @@ fn the_scripts_rehearse_the_backup_of_a_running_node() {
     shell.run(0, &format!("{running}; export START_OLD=true; {plan}"));
     shell.run(0, "sed -i s/entries/other/ layout");
     for script in [&plan, TO_FASTLOG] {
-        shell.says(12, &format!("{running}; {script}"), "backup would fail");
+        shell.prints(12, &format!("{running}; {script}"), "backup would fail");
         assert!(!shell.path("stopped").exists());
     }
 }
@@ -84,8 +88,8 @@ fn unconfirmed_terms_are_marked_as_unknown() {
     assert_eq!(lines[1]["hard_state_unknown"], true);
     assert_eq!(lines[2]["term_unknown"], true);
     assert!(lines[2]["term"].is_u64());
-    shell.says(3, "raftlog dump n", "3     ?  command");
-    shell.says(3, "raftlog dump n --output csv", ",3,,command");
+    shell.prints(3, "raftlog dump n", "3     ?  command");
+    shell.prints(3, "raftlog dump n --output csv", ",3,,command");
     assert_eq!(json(&shell, 3, "dump n --term 0").last().unwrap()["items"], 0);
     assert_eq!(json(&shell, 3, "inspect n --stats")[0]["result"]["entry_terms_unknown"], true);
     shell.run(0, "raftlog backup n b.tar.gz");
@@ -124,10 +128,10 @@ fn a_later_vote_is_a_loss_whether_or_not_it_is_confirmed() {
         shell.run(0, &format!("raftlog backup n b.tar.gz {flag}"));
         vote_again(&shell);
         shell.run(1, "raftlog diff b.tar.gz n");
-        shell.says(12, "raftlog restore b.tar.gz n --in-place", "vote");
+        shell.prints(12, "raftlog restore b.tar.gz n --in-place", "vote");
         shell.run(0, CONVERT);
         shell.run(1, "raftlog diff b.tar.gz n");
-        shell.says(12, "raftlog restore b.tar.gz n --in-place", "--allow-loss vote");
+        shell.prints(12, "raftlog restore b.tar.gz n --in-place", "--allow-loss vote");
     }
 }
 
@@ -148,7 +152,7 @@ fn a_state_machine_behind_a_link_is_reported_only_if_it_has_changed() {
     );
     shell.run(0, "raftlog restore b.tar.gz n --in-place");
     shell.run(0, "cp sm.redb before && truncate -s +4096 sm.redb");
-    shell.says(12, "raftlog restore b.tar.gz n --in-place", "other-files");
+    shell.prints(12, "raftlog restore b.tar.gz n --in-place", "other-files");
     shell.run(0, "raftlog restore b.tar.gz n --in-place --allow-loss other-files");
     shell.run(0, "cmp before sm.redb");
 }
@@ -163,12 +167,12 @@ fn a_split_log_equals_its_source() {
 #[test]
 fn a_vote_in_another_file_is_never_lost_silently() {
     let shell = node("vote-beside");
-    shell.says(12, "raftlog migrate n out", "--allow-loss term");
+    shell.prints(12, "raftlog migrate n out", "--allow-loss term");
     let accepted = json(&shell, 0, "migrate n out --allow-loss term");
     assert_eq!(accepted[0]["result"]["plan"]["losses"][0]["name"], "term");
     shell.run(0, "raftlog diff n out && raftlog backup n b.tar.gz --redb-layout layout");
     for flag in ["--dry-run", "--quiet"] {
-        shell.says(0, &format!("{CONVERT} {flag}"), "no term and no vote");
+        shell.prints(0, &format!("{CONVERT} {flag}"), "no term and no vote");
     }
     shell.run(0, "raftlog restore b.tar.gz n --in-place");
     shell.run(12, "echo '{\"term\":9}' > n/hard_state.json; raftlog restore b.tar.gz n --in-place");

@@ -239,8 +239,7 @@ fn a_result_that_needs_flags_comes_with_them() {
     let case = Case::of("repair-doubts");
     let report = case.json("repair no-meta.redb --out new");
     let verify = report["next"][1]["command"].as_str().unwrap();
-    let verified: Value =
-        serde_json::from_slice(&case.shell(&format!("{verify} --json")).stdout).unwrap();
+    let verified: Value = case.run_json(0, verify);
     assert_eq!(verified["result"]["stores"][0]["entries"], 201);
 }
 

@@ -60,7 +60,7 @@ fn a_meta_json_that_does_not_decode_is_corrected_or_its_state_is_kept() {
         assert_eq!(remedy["name"], "correct-meta", "{to}");
         let step =
             remedy["steps"].as_array().unwrap().iter().filter_map(|it| it["command"].as_str());
-        assert!(case.shell(&step.collect::<String>()).status.success());
+        case.run(0, &step.collect::<String>());
         assert_eq!(read().parse::<Value>().unwrap(), good.parse::<Value>().unwrap(), "{to}");
     }
     fs::write(case.dir.join(META), &good[..80]).unwrap();
@@ -87,7 +87,7 @@ fn one_wrong_byte_in_the_state_of_a_snapshot_is_corrected() {
         if at == 0 {
             case.says("repair . --out ../repaired.db", 1, &[correct]);
         }
-        assert!(case.shell(correct).status.success(), "{correct}");
+        case.run(0, correct);
         assert!(files() == good, "{at}");
     }
     assert_eq!(case.verdict("."), "yes yes");
@@ -118,7 +118,7 @@ fn one_wrong_character_in_the_checksum_of_a_snapshot_is_corrected() {
             json!([remedy["name"], remedy["loses"]]),
             json!(["correct-checksum", "nothing"])
         );
-        assert!(case.shell(remedy["steps"][0]["command"].as_str().unwrap()).status.success());
+        case.run(0, remedy["steps"][0]["command"].as_str().unwrap());
         assert_eq!(read(), good);
     }
 }

@@ -10,6 +10,7 @@ use raftlog::model::{Entry, LogIndex, Term};
 use serde_json::{Value, json};
 
 use super::MOVE_ASIDE;
+use crate::support::case::Case;
 use crate::support::codes::{DAMAGE, GAP_AFTER_SNAPSHOT};
 use crate::support::stores::{write_bolt_entries, write_snapshot};
 use crate::support::{
@@ -17,28 +18,25 @@ use crate::support::{
 };
 
 /// A damaged store, unpacked into a temporary directory.
-struct Case {
-    dir: tempfile::TempDir,
-    /// The path of the store in `dir`.
+struct Damaged {
+    case: Case,
+    /// The path of the store in the case.
     name: &'static str,
 }
 
-impl Case {
+impl Damaged {
     /// Unpacks an archive. `name` is the path of the store in it.
-    fn unpack(archive: &str, name: &'static str) -> Case {
-        let dir = tempfile::tempdir().expect("directory");
-        let path = fixtures().join(format!("repair/{archive}.tar.gz"));
-        crate::support::archives::unpack_file(&path, dir.path());
-        Case { dir, name }
+    fn unpack(archive: &str, name: &'static str) -> Damaged {
+        Damaged { case: Case::at(&format!("repair/{archive}")), name }
     }
 
     fn path(&self) -> PathBuf {
-        self.dir.path().join(self.name)
+        self.case.dir.join(self.name)
     }
 
     /// Where `repair` writes the new log.
     fn out(&self) -> PathBuf {
-        self.dir.path().join("new")
+        self.case.dir.join("new")
     }
 
     /// Runs `repair` as a dry run and then for real, and checks that both report the same result.
@@ -65,11 +63,7 @@ impl Case {
         let (_, _, err) = result_of(&raftlog(["repair", text(&self.path()), "--out", text(&out)]));
         let steps = err.lines().skip_while(|line| !line.starts_with("next: "));
         let steps: Vec<&str> = steps.map(|line| line.trim_start_matches("next:")).collect();
-        let binary = Path::new(env!("CARGO_BIN_EXE_raftlog")).parent().expect("directory");
-        let path = format!("{}:{}", text(binary), std::env::var("PATH").expect("PATH"));
-        let mut shell = crate::support::shell("sh");
-        let shell = shell.arg("-c").arg(steps.join(" &&\n")).env("PATH", &path);
-        let output = shell.current_dir(self.dir.path()).output().expect("a shell");
+        let output = self.case.attempt(&steps.join(" &&\n"));
         output.status.code().expect("an exit code")
     }
 }
@@ -91,34 +85,34 @@ fn one_wrong_byte_is_corrected() {
         ("redb-root", "4-redb-root/store", 70),
         ("boltdb-last-key", "5-boltdb-last-key/store", 20),
     ] {
-        let case = Case::unpack(archive, name);
-        let (code, report) = case.repair();
+        let damaged = Damaged::unpack(archive, name);
+        let (code, report) = damaged.repair();
         assert_eq!(
             (code, &report["result"]["entries"]),
             (3, &json!(expected)),
             "{archive}: {report}"
         );
         assert_eq!(report["result"]["holes"], json!([]), "{archive}");
-        let (code, out, err) = result_of(&raftlog(["verify", text(&case.out())]));
+        let (code, out, err) = result_of(&raftlog(["verify", text(&damaged.out())]));
         assert!([0, 3].contains(&code), "{archive}: {code} {out}{err}");
     }
 }
 
 #[test]
 fn a_wrong_checksum_before_other_records_is_not_a_torn_write() {
-    let case = Case::unpack("etcd-crc", "3-etcd-crc");
-    let (code, report) = run_json(&["verify", text(&case.path())]);
+    let damaged = Damaged::unpack("etcd-crc", "3-etcd-crc");
+    let (code, report) = run_json(&["verify", text(&damaged.path())]);
     assert_eq!((code, &report["findings"][0]["code"]), (1, &json!(DAMAGE)), "{report}");
-    let target = case.dir.path().join("fast");
-    let migrated = raftlog(["migrate", text(&case.path()), text(&target), "--to", "fastlog"]);
+    let target = damaged.case.dir.join("fast");
+    let migrated = raftlog(["migrate", text(&damaged.path()), text(&target), "--to", "fastlog"]);
     assert_eq!(result_of(&migrated).0, 1);
     assert!(!target.exists());
 }
 
 #[test]
 fn repair_and_verify_report_two_votes_in_one_term() {
-    let case = Case::unpack("etcd-two-votes", "6-etcd-two-votes");
-    let (code, report) = case.repair();
+    let damaged = Damaged::unpack("etcd-two-votes", "6-etcd-two-votes");
+    let (code, report) = damaged.repair();
     assert_eq!((code, &report["result"]["broken_rules"]), (1, &json!(1)), "{report}");
     assert_eq!(report["remedy"]["name"], "add-member-again");
 }
@@ -141,76 +135,76 @@ const SEGMENT: &str = "server/raft/wal/00000000000000000001-0000000000000000.wal
 
 /// A Nomad data directory with 57 entries and a snapshot that ends at entry 37. Entry 20 has two
 /// wrong bytes, because `repair` would correct a single one.
-fn with_damage_before_end_of_snapshot() -> Case {
+fn with_damage_before_end_of_snapshot() -> Damaged {
     // The fixture already contains one of the two wrong bytes.
-    let case = Case::unpack("repair-wal", "repair-wal");
-    let (code, report) = case.repair();
+    let damaged = Damaged::unpack("repair-wal", "repair-wal");
+    let (code, report) = damaged.repair();
     assert_eq!((code, first_last_and_count(&report["result"])), (3, (1, 57, 57)), "{report}");
-    fs::remove_dir_all(case.out()).expect("removed");
-    let segment = case.path().join(SEGMENT);
+    fs::remove_dir_all(damaged.out()).expect("removed");
+    let segment = damaged.path().join(SEGMENT);
     let mut bytes = fs::read(&segment).expect("segment");
     bytes[7_100] ^= 0x11;
     fs::write(&segment, bytes).expect("written");
-    case
+    damaged
 }
 
 #[test]
 fn repair_keeps_the_entries_that_follow_the_snapshot() {
-    let case = with_damage_before_end_of_snapshot();
-    let (code, report) = case.repair();
+    let damaged = with_damage_before_end_of_snapshot();
+    let (code, report) = damaged.repair();
     let result = &report["result"];
     assert_eq!((code, first_last_and_count(result)), (4, (21, 57, 37)), "{report}");
     assert_eq!(result["covered_by_snapshot"], true);
     assert_eq!(result["holes"], json!([{"first": 1, "last": 20}]));
-    assert_eq!(case.run_suggested_commands(), 0, "{report}");
+    assert_eq!(damaged.run_suggested_commands(), 0, "{report}");
 }
 
 /// The lost sector contains the length field of entry 21, so `repair` has to search for the next
 /// entry.
 #[test]
 fn repair_finds_the_entries_after_a_lost_raft_wal_sector() {
-    let case = with_damage_before_end_of_snapshot();
-    let file = fs::OpenOptions::new().write(true).open(case.path().join(SEGMENT));
+    let damaged = with_damage_before_end_of_snapshot();
+    let file = fs::OpenOptions::new().write(true).open(damaged.path().join(SEGMENT));
     file.expect("segment").write_all_at(&[0; 512], 7_168).expect("written");
-    let (code, report) = case.repair();
+    let (code, report) = damaged.repair();
     let result = &report["result"];
     assert_eq!((code, first_last_and_count(result)), (4, (22, 57, 36)), "{report}");
     assert_eq!(result["covered_by_snapshot"], true);
     assert_eq!(result["holes"], json!([{"first": 1, "last": 21}]));
-    assert_eq!(case.run_suggested_commands(), 0, "{report}");
+    assert_eq!(damaged.run_suggested_commands(), 0, "{report}");
 }
 
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_log_that_ends_before_its_snapshot_is_not_sound() {
-    let case = with_damage_before_end_of_snapshot();
-    let log = case.path().join("server/raft/wal");
+    let damaged = with_damage_before_end_of_snapshot();
+    let log = damaged.path().join("server/raft/wal");
     // Once the log is moved away from its snapshots, `repair` keeps only the entries before the
     // damage.
-    let alone = case.dir.path().join("alone");
+    let alone = damaged.case.dir.join("alone");
     fs::rename(&log, &alone).expect("moved");
     let (_, report) = run_json(&["repair", text(&alone), "--out", text(&log)]);
     assert_eq!(first_last_and_count(&report["result"]), (1, 19, 19), "{report}");
-    let (code, report) = run_json(&["verify", text(&case.path())]);
+    let (code, report) = run_json(&["verify", text(&damaged.path())]);
     assert_eq!((code, &report["findings"][0]["code"]), (1, &json!(GAP_AFTER_SNAPSHOT)), "{report}");
     // The server cannot use a log that ends before the snapshot, so a second repair drops every
     // entry.
-    let (code, report) = case.repair();
+    let (code, report) = damaged.repair();
     assert_eq!((code, first_last_and_count(&report["result"])), (4, (0, 0, 0)), "{report}");
-    assert_eq!(case.run_suggested_commands(), 0, "{report}");
+    assert_eq!(damaged.run_suggested_commands(), 0, "{report}");
 }
 
 #[test]
 fn a_hole_that_the_snapshot_covers_does_not_stop_the_server() {
-    let case = Case::unpack("hole-below-snapshot", "hole-below-snapshot");
-    let (code, report) = case.repair();
+    let damaged = Damaged::unpack("hole-below-snapshot", "hole-below-snapshot");
+    let (code, report) = damaged.repair();
     let result = &report["result"];
     assert_eq!(
         (code, &result["covered_by_snapshot"], &result["rejoin"]),
         (4, &json!(true), &json!(false))
     );
-    assert_eq!(case.run_suggested_commands(), 0, "{report}");
-    assert!(case.path().join(".raftlog/1/old/raft/raft.db").is_file());
+    assert_eq!(damaged.run_suggested_commands(), 0, "{report}");
+    assert!(damaged.path().join(".raftlog/1/old/raft/raft.db").is_file());
 }
 
 /// The report lists only the first 1,000 holes, and the snapshot covers all of those. `repair` must
@@ -237,27 +231,28 @@ fn a_hole_after_the_snapshot_is_found_even_if_the_report_cannot_list_it() {
 
 #[test]
 fn a_node_with_a_hole_and_no_snapshot_is_told_to_join_again() {
-    let case = Case::unpack("hole-below-snapshot", "hole-below-snapshot");
-    let snapshots = case.path().join("raft/snapshots");
+    let damaged = Damaged::unpack("hole-below-snapshot", "hole-below-snapshot");
+    let snapshots = damaged.path().join("raft/snapshots");
     for snapshot in fs::read_dir(&snapshots).expect("snapshots") {
         fs::remove_dir_all(snapshot.expect("a name").path()).expect("removed");
     }
-    let (code, report) = case.repair();
+    let (code, report) = damaged.repair();
     assert_eq!((code, &report["result"]["rejoin"]), (4, &json!(true)), "{report}");
     assert_eq!(report["result"]["holes"], json!([{"first": 72, "last": 76}]));
-    fs::remove_file(case.out()).expect("removed");
-    let again = raftlog(["repair", text(&case.path()), "--out", text(&case.out()), "--dry-run"]);
+    fs::remove_file(damaged.out()).expect("removed");
+    let again =
+        raftlog(["repair", text(&damaged.path()), "--out", text(&damaged.out()), "--dry-run"]);
     let (_, out, _) = result_of(&again);
     assert!(out.contains(&format!("{MOVE_ASIDE} and let the node rejoin")), "{out}");
 }
 
 #[test]
 fn a_boltdb_file_without_its_first_two_pages_is_recognised() {
-    let case = Case::unpack("no-metas", "no-metas");
-    let log = case.path().join("server/raft/raft.db");
-    let (code, report) = run_json(&["repair", text(&log), "--out", text(&case.out())]);
+    let damaged = Damaged::unpack("no-metas", "no-metas");
+    let log = damaged.path().join("server/raft/raft.db");
+    let (code, report) = run_json(&["repair", text(&log), "--out", text(&damaged.out())]);
     assert_eq!((code, &report["result"]["entries"]), (4, &json!(20)), "{report}");
-    let again = case.dir.path().join("again");
+    let again = damaged.case.dir.join("again");
     let arguments = ["repair", text(&log), "--out", text(&again), "--from", "boltdb"];
     assert_eq!(run_json(&arguments).1["result"]["entries"], 20);
 }
@@ -285,8 +280,8 @@ fn a_wrong_letter_in_a_bucket_name_is_corrected() {
 
 #[test]
 fn lost_committed_entries_are_listed() {
-    let case = Case::unpack("commit-beyond", "commit-beyond");
-    let (code, report) = case.repair();
+    let damaged = Damaged::unpack("commit-beyond", "commit-beyond");
+    let (code, report) = damaged.repair();
     assert_eq!(
         (code, &report["result"]["holes"]),
         (4, &json!([{"first": 21, "last": 25}])),
@@ -297,19 +292,19 @@ fn lost_committed_entries_are_listed() {
 
 #[test]
 fn zeros_after_an_old_etcd_segment_lose_no_entries() {
-    let case = Case::unpack("zeros-behind-older-segment", "w35z");
-    let (code, report) = run_json(&["verify", text(&case.path())]);
+    let damaged = Damaged::unpack("zeros-behind-older-segment", "w35z");
+    let (code, report) = run_json(&["verify", text(&damaged.path())]);
     assert_eq!((code, &report["result"]["stores"][0]["entries"]), (3, &json!(199)), "{report}");
-    let (_, report) = case.repair();
+    let (_, report) = damaged.repair();
     assert_eq!(report["result"]["entries"], 199, "{report}");
 }
 
 #[test]
 fn a_wrong_bit_in_an_etcd_segment_before_the_snapshot_is_corrected() {
-    let case = Case::unpack("damage-before-snapshot", "d37old.before");
-    let (code, report) = case.repair();
+    let damaged = Damaged::unpack("damage-before-snapshot", "d37old.before");
+    let (code, report) = damaged.repair();
     assert_eq!((code, &report["result"]["holes"]), (3, &json!([])), "{report}");
-    let (code, out, err) = result_of(&raftlog(["verify", text(&case.out())]));
+    let (code, out, err) = result_of(&raftlog(["verify", text(&damaged.out())]));
     assert!([0, 3].contains(&code), "{out}{err}");
 }
 
@@ -477,13 +472,13 @@ fn a_sound_log_is_not_replaced() {
 
 #[test]
 fn a_symlinked_log_is_replaced_at_the_link_target() {
-    let case = Case::unpack("zeros-behind-older-segment", "w35z");
-    let [disk, kept] = ["disk", "disk/real/.raftlog/1/old"].map(|name| case.dir.path().join(name));
+    let damaged = Damaged::unpack("zeros-behind-older-segment", "w35z");
+    let [disk, kept] = ["disk", "disk/real/.raftlog/1/old"].map(|name| damaged.case.dir.join(name));
     fs::create_dir(&disk).expect("created");
-    fs::rename(case.path(), disk.join("real")).expect("moved");
-    std::os::unix::fs::symlink("disk/real", case.path()).expect("linked");
-    case.repair();
-    assert_eq!(case.run_suggested_commands(), 0);
+    fs::rename(damaged.path(), disk.join("real")).expect("moved");
+    std::os::unix::fs::symlink("disk/real", damaged.path()).expect("linked");
+    damaged.repair();
+    assert_eq!(damaged.run_suggested_commands(), 0);
     let is_dir = |path: &Path| fs::symlink_metadata(path).is_ok_and(|found| found.is_dir());
-    assert!(case.path().is_symlink() && is_dir(&disk.join("real")) && is_dir(&kept));
+    assert!(damaged.path().is_symlink() && is_dir(&disk.join("real")) && is_dir(&kept));
 }

@@ -5,7 +5,6 @@ use serde_json::{Value, json};
 use crate::rewind::undecodable_entries::Node;
 use crate::support::case::Case;
 use crate::support::etcd::frames;
-use crate::support::scripts::Shell;
 
 const SEGMENT: &str = "data/member/wal/0000000000000000-0000000000000000.wal";
 
@@ -76,7 +75,7 @@ fn a_zeroed_sector_in_a_raft_fastlog_is_found() {
 #[test]
 fn zeros_from_a_sector_boundary_to_the_end_of_a_raft_fastlog_are_found() {
     let repair_with = |zeros_from: usize, zeros: usize, code: i32| {
-        let shell = Shell::new();
+        let shell = Case::with_two_servers();
         shell.write_log(&[b"first", b""]);
         let head_bytes = std::fs::read(shell.path("f.db")).unwrap().len();
         shell.write_log(&[b"first", &[vec![7; zeros_from - head_bytes], vec![0; zeros]].concat()]);
@@ -92,8 +91,7 @@ fn zeros_from_a_sector_boundary_to_the_end_of_a_raft_fastlog_are_found() {
 
 /// A member whose store has not yet got its last writes, as after a kill.
 fn etcd() -> Case {
-    let case = Case::of("one-entry");
-    Case { dir: case.dir.join("etcd"), ..case }
+    Case::of("one-entry").below("etcd")
 }
 
 #[test]
@@ -124,7 +122,7 @@ fn a_log_of_etcd_that_ends_on_a_sector_boundary_is_not_called_whole() {
         let at = starts.filter(|at| *at > 0).find(|at| at % 512 == 0).unwrap();
         bytes[at..].fill(0);
     });
-    assert!(case.shell("cp -R data/member/wal alone").status.success());
+    case.run(0, "cp -R data/member/wal alone");
     let (result, is_whole) = repair(&case, "alone", 0);
     assert_eq!(json!([result["ends_on_sector_boundary"], is_whole]), json!([true, false]));
 }

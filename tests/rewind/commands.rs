@@ -247,8 +247,8 @@ fn the_steps_of_a_skip_put_the_log_into_the_wal_dir() {
     let run_steps = |out: &str, meanwhile: &str| -> Vec<bool> {
         let report = case.json(&format!("rewind {node} --skip 64 --out {out}"));
         assert_eq!(report["exit_code"], 0);
-        assert!(case.shell(meanwhile).status.success());
-        commands(&report).iter().take(1).map(|step| case.shell(step).status.success()).collect()
+        case.run(0, meanwhile);
+        commands(&report).iter().take(1).map(|step| case.attempt(step).status.success()).collect()
     };
     let names = crate::support::names_in(&case.dir.join("wal"));
     assert_eq!(run_steps("stale", "truncate -s +512 wal/*.wal"), [false]);

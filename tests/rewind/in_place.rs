@@ -20,8 +20,8 @@ fn the_swap_moves_nothing_if_the_node_was_written_or_the_copy_is_gone() {
     for meanwhile in ["echo written >> nomad/server/raft/raft.db", "rm -r new"] {
         let case = Case::of("nomad-entry-panics");
         let report = case.json("rewind nomad --skip 16 --out new");
-        assert!(case.shell(meanwhile).status.success());
-        assert_eq!(case.shell(commands(&report)[0]).status.code(), Some(12));
+        case.run(0, meanwhile);
+        case.run(12, commands(&report)[0]);
         case.says("inspect nomad --entries --index 16", 0, &["JobRegister"]);
     }
 }

@@ -30,7 +30,7 @@ fn a_skip_without_proof_names_the_entry_in_the_way_and_a_cut_that_works() {
         let message = report["error"]["message"].as_str().unwrap();
         assert!(message.contains(&format!(": entry {in_the_way}")), "{message}");
         assert!(
-            case.shell(report["next"][0]["command"].as_str().unwrap()).status.success(),
+            case.attempt(report["next"][0]["command"].as_str().unwrap()).status.success(),
             "{node}"
         );
     }

@@ -75,7 +75,7 @@ fn the_way_around_chunks_keeps_the_id_that_was_given() {
     case.remove("n1/node-id");
     let refused = case.json(&format!("recover n1 --member {id} --server consul --write"));
     let [rewind] = commands(&refused)[..] else { panic!("{refused}") };
-    assert_eq!(case.shell(rewind).status.code(), Some(3));
+    case.run(3, rewind);
     assert_eq!(case.json("inspect n1.alone")["result"]["groups"][0]["last_index"], 23);
 }
 

@@ -1,7 +1,6 @@
 //! An only voter hears of the rewind that keeps most, before any remedy that loses more.
 
 use std::fs;
-use std::process::{Command, Output};
 
 use serde_json::{Value, json};
 
@@ -12,20 +11,14 @@ pub(crate) fn commands(report: &Value) -> Vec<&str> {
 }
 
 impl Case {
-    pub(crate) fn shell(&self, command: &str) -> Output {
-        let script =
-            format!("raftlog() {{ '{}' \"$@\"; }}; {command}", env!("CARGO_BIN_EXE_raftlog"));
-        Command::new("sh").args(["-c", &script]).current_dir(&self.dir).output().unwrap()
-    }
-
     /// Runs a printed rebuild, and the step that installs its result. Returns the last entry that is kept.
     #[track_caller]
     pub(crate) fn rebuild(&self, node: &str, rewind: &str, backup: &str) -> Value {
-        let done = self.shell(&format!("{} --json", rewind.replace("BACKUP", backup)));
+        let done = self.attempt(&format!("{} --json", rewind.replace("BACKUP", backup)));
         let report: Value = serde_json::from_slice(&done.stdout).unwrap();
         if report["change"]["effect"] != "applied" {
             let apply = commands(&report).into_iter().find(|it| it.starts_with("raftlog apply "));
-            assert!(apply.is_some_and(|it| self.shell(it).status.success()), "{report}");
+            assert!(apply.is_some_and(|it| self.attempt(it).status.success()), "{report}");
         }
         assert_eq!(self.verdict(node), "yes yes");
         match report["command"] == "rewind" {
@@ -81,7 +74,7 @@ fn a_damaged_or_missing_state_file_is_rebuilt() {
         assert_eq!(commands(&verified)[0], "raftlog repair n1 --in-place");
         assert!(commands(&repaired)[0].contains("--before 50 --out"), "{repaired}");
         assert_eq!(case.rebuild("n1", commands(&verified)[0], ""), 49);
-        case.shell("raftlog revert n1");
+        case.run(0, "raftlog revert n1");
         assert_eq!(
             case.rebuild("n1", "raftlog repair n1 --in-place --base BACKUP", "base.snap"),
             49
@@ -113,7 +106,7 @@ fn a_secret_with_a_field_called_data_is_not_overwritten() {
     for (field, is_copied) in [("data", false), ("database", true), ("data x", true)] {
         let vault =
             format!("vault() {{ case $2 in get) echo '{field}    x';; put) cat > put;; esac; }}");
-        let done = case.shell(&format!("{vault}; COPY=a CLUSTER=b SECRET=c; {step}"));
+        let done = case.attempt(&format!("{vault}; COPY=a CLUSTER=b SECRET=c; {step}"));
         assert_eq!((done.status.success(), case.dir.join("put").exists()), (is_copied, is_copied));
     }
 }
@@ -124,7 +117,7 @@ fn repair_and_swap(case: &Case, node: &str) -> Value {
     let steps = commands(&report);
     assert_eq!(steps.last(), Some(&format!("raftlog verify {node}").as_str()), "{report}");
     for step in steps.iter().filter(|it| it.starts_with("raftlog apply ")) {
-        assert!(case.shell(step).status.success(), "{step}");
+        case.run(0, step);
     }
     report["result"].clone()
 }
@@ -174,7 +167,7 @@ fn one_of_several_voters_gets_a_term_only_for_a_recovery() {
     let case = Case::of("dkron-3node");
     case.zero("n1/raft/raft.db", 0, 8192);
     assert_eq!(case.json("repair n1 --out new")["result"]["raised_term"], Value::Null);
-    assert!(case.shell("mv new n1/raft/raft.db").status.success());
+    case.run(0, "mv new n1/raft/raft.db");
     assert_eq!(case.verdict("n1"), "unknown unknown rejoin own-copy");
     let peers = r#"[{"id": "n1", "address": "127.0.0.1:16868"}]"#;
     fs::write(case.dir.join("n1/raft/peers.json"), peers).unwrap();

@@ -17,9 +17,8 @@ pub(crate) struct Node {
 impl Node {
     /// The directory of `server`, with `data`, its backup `old.tar.zst`, and the intact copy `intact`.
     pub fn of(server: &str) -> Node {
-        let case = Case::of("one-entry");
-        let case = Case { dir: case.dir.join(server), ..case };
-        assert!(case.shell("cp -R data intact").status.success());
+        let case = Case::of("one-entry").below(server);
+        case.run(0, "cp -R data intact");
         let log = if server == "nomad" { "data/server/raft/raft.db" } else { "data/raft/raft.db" };
         let listing = case.says("inspect data --entries --json --quiet", 0, &[]);
         let rows = listing.lines().filter_map(|line| line.parse::<Value>().ok());

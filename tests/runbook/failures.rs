@@ -5,7 +5,6 @@ use std::fs;
 use std::process::Command;
 
 use super::{Cluster, Create, Failing, ON_RAFT_WAL};
-use crate::support;
 use crate::support::ci_or_deep;
 
 /// How a script announces a rollback after a failure. One test requires it, another denies it.

@@ -1,49 +1,19 @@
-//! Runs shell scripts that call raftlog.
+//! Nodes and logs for tests that are written as shell scripts.
 
 use std::fs;
-use std::path::{Path, PathBuf};
-use std::process::Command;
 
-use crate::support::{self, result_of};
+use crate::support::archives;
+use crate::support::case::Case;
 
-/// A directory in which shell commands find `raftlog`.
-pub struct Shell(pub tempfile::TempDir);
-
-impl Shell {
+impl Case {
     /// With the data directories `n` (Nomad, whose log has every entry) and `d` (Dkron).
-    pub fn new() -> Shell {
-        let shell = Shell(tempfile::tempdir().unwrap());
+    pub fn with_two_servers() -> Case {
+        let case = Case::empty().in_bash();
         for (fixture, name) in [("nomad-bolt", "n"), ("dkron-single", "d")] {
-            support::archives::unpack(fixture, shell.0.path());
-            fs::rename(shell.path(fixture), shell.path(name)).unwrap();
+            archives::unpack(fixture, &case.dir);
+            fs::rename(case.path(fixture), case.path(name)).unwrap();
         }
-        shell
-    }
-
-    pub fn path(&self, name: &str) -> PathBuf {
-        self.0.path().join(name)
-    }
-
-    pub fn command(&self, script: &str) -> Command {
-        let binaries = Path::new(env!("CARGO_BIN_EXE_raftlog")).parent().unwrap().display();
-        let mut command = support::shell("bash");
-        command.args(["-c", script]).current_dir(self.0.path());
-        command.env("PATH", format!("{binaries}:{}", std::env::var("PATH").unwrap()));
-        command
-    }
-
-    /// Runs a script that must exit with `code`, and returns all that it prints.
-    #[track_caller]
-    pub fn run(&self, code: i32, script: &str) -> String {
-        let (found, out, err) = result_of(&self.command(script).output().unwrap());
-        assert_eq!(found, code, "{script}: {out}{err}");
-        out + &err
-    }
-
-    #[track_caller]
-    pub fn says(&self, code: i32, script: &str, words: &str) {
-        let printed = self.run(code, script);
-        assert!(printed.contains(words), "{script}: {printed}");
+        case
     }
 
     /// Writes `f.db`, a log of raft-fastlog with these payloads.

@@ -66,8 +66,7 @@ fn a_changed_request_of_consul_is_found() {
 
 /// The fixture `name`, with its `node` as the working directory.
 fn inside(name: &str, node: &str) -> Case {
-    let case = Case::of(name);
-    Case { dir: case.dir.join(node), ..case }
+    Case::of(name).below(node)
 }
 
 #[test]
@@ -89,7 +88,7 @@ fn a_changed_acl_of_consul_is_found() {
     // Later entries are large, and would slow each check down.
     let case = Case::of("consul-sessions");
     case.says("rewind n1 --before 8 --out short", 0, &[]);
-    let case = Case { dir: case.dir.join("short"), ..case };
+    let case = case.below("short");
     // A changed type makes it a deletion of tokens or policies, or a change or deletion of roles.
     let (tokens, policies) = (b"\x11\x84", b"\x13\x81");
     assert_found(
@@ -190,13 +189,13 @@ fn an_only_voter_starts_without_the_bucket_of_its_term() {
         }
     });
     assert_eq!(case.verdict("."), "unknown yes repair nothing");
-    assert!(case.shell("tar -cf ./02:10.tar raft serf node-id").status.success());
+    case.run(0, "tar -cf ./02:10.tar raft serf node-id");
     let remedy = case.json("verify 02:10.tar")["findings"][0]["remedy"].take();
     assert_eq!(remedy["name"], "unpack");
     let command = remedy["steps"][0]["command"].as_str().unwrap();
     // Without the slash, tar would take the name for that of a file on another host.
     assert!(command.contains("./02:10.tar"), "{command}");
-    assert!(case.shell(command).status.success());
+    case.run(0, command);
     assert_eq!(case.start("02:10.tar.unpacked")["remedy"]["name"], "repair");
 }
 

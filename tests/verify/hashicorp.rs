@@ -12,7 +12,8 @@ use crate::support::problem_codes;
 /// The node `name`, with room beside it for what a remedy moves away.
 fn beside(name: &str) -> Case {
     let case = Case::of(name);
-    Case { dir: case.dir.parent().unwrap().to_owned(), ..case }
+    let parent = case.dir.parent().unwrap().to_owned();
+    case.below(parent)
 }
 
 fn write(case: &Case, file: &str, text: &str) {
@@ -27,7 +28,7 @@ fn follow(case: &Case, steps: &Value) {
     let commands = steps.as_array().unwrap().iter().filter_map(|it| it["command"].as_str());
     for command in commands.filter(|it| !it.starts_with("raftlog backup")) {
         // Until the last step, the node may still have errors.
-        assert!(matches!(case.shell(command).status.code(), Some(0 | 1 | 3)), "{command}");
+        assert!(matches!(case.attempt(command).status.code(), Some(0 | 1 | 3)), "{command}");
     }
 }
 
@@ -98,7 +99,7 @@ fn a_changed_chunk_or_key_is_found_in_either_file() {
 fn a_log_with_checksums_proves_that_the_store_has_changed() {
     let case = Case::of("vault-writes");
     case.says("migrate good/raft/raft.db wal --to raft-wal", 0, &[]);
-    assert!(case.shell("rm good/raft/raft.db && mv wal good/raft").status.success());
+    case.run(0, "rm good/raft/raft.db && mv wal good/raft");
     spoil(&case, "good/vault.db", b"xxxxxxxx");
     assert_eq!(case.verdict("good"), "no unknown restore-or-continue later-writes");
 }
@@ -118,7 +119,7 @@ fn a_yes_says_when_nothing_proves_the_values() {
     }
     let case = Case::of("keyring-nomad");
     case.says("migrate server/raft/raft.db wal --to raft-wal", 0, &[]);
-    assert!(case.shell("rm server/raft/raft.db && mv wal server/raft").status.success());
+    case.run(0, "rm server/raft/raft.db && mv wal server/raft");
     assert_eq!(case.start(".")["values_proven"], true);
 }
 
@@ -387,9 +388,11 @@ fn a_vault_without_its_log_must_still_open_its_other_files() {
     case.remove("good/raft/raft.db");
     assert_eq!(case.start("good")["answer"], "yes");
     assert!(
-        case.shell("chown -R 4711:4711 good && chown 0:0 good/vault.db && chmod 600 good/vault.db")
-            .status
-            .success()
+        case.attempt(
+            "chown -R 4711:4711 good && chown 0:0 good/vault.db && chmod 600 good/vault.db"
+        )
+        .status
+        .success()
     );
     assert_eq!(case.verdict("good"), "unknown unknown chown nothing");
     follow(&case, &case.start("good")["remedy"]["steps"]);
@@ -463,7 +466,7 @@ fn snapshots_are_not_moved_away_if_the_log_may_lack_entries() {
         ("1-23-1798448239464", &own[..100], "no unknown keep-one nothing"),
     ] {
         let folder = format!("consul/raft/snapshots/{name}");
-        case.shell(&format!("cp -r {FOREIGN} {folder}"));
+        case.run(0, &format!("cp -r {FOREIGN} {folder}"));
         write(&case, &format!("{folder}/meta.json"), meta);
         assert_eq!(case.verdict("consul"), verdict, "{name}: {meta}");
         case.remove(&folder);

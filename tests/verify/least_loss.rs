@@ -46,7 +46,7 @@ fn the_way_without_a_backup_leaves_a_rebuilt_node_alone() {
     let report = case.json("repair etcd --out new");
     case.rebuild("etcd", commands_of(&report["remedy"])[0], "etcd.snap");
     for command in [commands(&report), commands_of(&report["remedy"])].concat() {
-        case.shell(command);
+        case.run(0, command);
     }
     assert_eq!(case.verdict("etcd"), "yes yes");
 }
@@ -67,7 +67,7 @@ fn what_a_state_file_or_a_snapshot_has_is_not_lost() {
     let report = case.json("repair vault --out new");
     assert_eq!(cost(&report), json!(["use-new-log", 100]));
     assert!(report["next"][0]["say"].as_str().unwrap().contains("vote may be lost"));
-    assert!(commands(&report).iter().all(|it| case.shell(it).status.success()));
+    assert!(commands(&report).iter().all(|it| case.attempt(it).status.success()));
     assert_eq!(case.verdict("vault"), "yes yes");
 }
 
@@ -101,7 +101,7 @@ fn a_member_stays_if_its_restore_fails() {
         "mkdir -p etcd.restored/member/snap; cp etcd/member/snap/db etcd.restored/member/snap";
     let foreign = "rm -r etcd.restored; raftlog repair nomad --out etcd.restored";
     for restore in ["true", half, foreign] {
-        assert!(!case.shell(&format!("{restore}; {swap}")).status.success());
+        assert!(!case.attempt(&format!("{restore}; {swap}")).status.success());
         assert!(case.dir.join("etcd/member/wal").exists());
     }
 }
@@ -111,7 +111,7 @@ fn repair_prints_the_option_for_an_error_outside_the_log() {
     let case = Case::of("only-voters");
     let report = case.json("repair etcd --out new");
     case.rebuild("etcd", commands(&report)[0], "etcd.snap");
-    case.shell("for file in etcd/member/snap/*.snap; do echo broken > $file; done");
+    case.run(0, "for file in etcd/member/snap/*.snap; do echo broken > $file; done");
     case.says(
         "repair etcd --out again -v",
         1,
@@ -137,10 +137,11 @@ fn the_other_nodes_of_dqlite_keep_their_logs_if_reconfigure_fails() {
     let nodes = "quorum-lost/n1 quorum-lost/n2 quorum-lost/n3";
     let report =
         case.json(&format!("recover {nodes} --address 10445064951715389763=127.0.0.1:9001"));
-    let logs = || case.shell("ls -l quorum-lost/n?/[0om]*").stdout;
+    let logs = || case.stdout(0, "ls -l quorum-lost/n?/[0om]*");
     let (before, steps) = (logs(), report["result"]["steps"].as_array().unwrap());
     let commands = steps.iter().filter_map(|it| it.as_str()?.split_once(": "));
-    let run = |(_, command): (&str, &str)| case.shell(&format!("dqlite() {{ false; }}; {command}"));
+    let run =
+        |(_, command): (&str, &str)| case.attempt(&format!("dqlite() {{ false; }}; {command}"));
     assert_eq!(commands.map(run).filter(|it| !it.status.success()).count(), 2);
     assert_eq!(logs(), before);
 }

@@ -59,7 +59,7 @@ fn swarm_needs_the_files_beside_its_log() {
     case.says("backup whole/swarm/raft b.tar.zst", 3, &["needs certificates"]);
     case.says("verify b.tar.zst", 1, &[]);
     let mend = case.start("state-emptied/swarm")["remedy"]["steps"][0]["command"].take();
-    assert!(case.shell(mend.as_str().unwrap()).status.success());
+    case.run(0, mend.as_str().unwrap());
     assert!(is_sound_manager(&case, "state-emptied/swarm"));
     fs::write(case.dir.join("state-emptied/swarm/worker/tasks.db"), [7; 9000]).unwrap();
     assert_eq!(case.verdict("state-emptied/swarm"), "no unknown move-away nothing");

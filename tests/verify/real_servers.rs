@@ -190,9 +190,9 @@ fn rocksdbs_text_log_may_go() {
     case.says("compact nacos --in-place", 15, &["text log"]);
     let commands = crate::support::raftlog_commands(&printed).into_iter();
     for command in commands.filter(|it| it.contains("--in-place") || it.contains("discard")) {
-        assert!(case.shell(command).status.success(), "{command}");
+        case.run(0, command);
     }
-    assert_eq!(case.shell("find nacos -name 'LOG*'").stdout, b"");
+    assert_eq!(case.stdout(0, "find nacos -name 'LOG*'"), "");
 }
 
 #[test]
@@ -200,7 +200,7 @@ fn what_a_remedy_sets_aside_does_not_disturb_the_node() {
     let mut case = Case::of("jraft-stray-snapshot-name");
     case.says("verify .", 1, &[]);
     let command = case.start(".")["remedy"]["steps"][0]["command"].take();
-    assert!(case.shell(command.as_str().unwrap()).status.success(), "{command}");
+    case.run(0, command.as_str().unwrap());
     case.says("verify .", 0, &[]);
     case = Case::of("jraft-vote-directory");
     case.says("backup log log.tar.gz", 3, &["the log needs raft_meta"]);
@@ -212,11 +212,11 @@ fn sofajraft_must_open_its_snapshots() {
     let case = Case::of("nacos-address-changed");
     let file = "nacos/data/protocol/raft/naming_instance_metadata/snapshot/snapshot_25/__raft_snapshot_meta";
     let harm = format!("chown -R 4711:4711 nacos && chown 0:0 {file} && chmod 600 {file}");
-    if !case.shell(&harm).status.success() {
+    if !case.attempt(&harm).status.success() {
         return skipped_tests::skip("only root can change the owner of a file");
     }
     let report = case.json("verify nacos").to_string();
     assert!(report.contains("raftlog repair nacos --in-place --remedy chown"), "{report}");
-    assert!(case.shell("raftlog repair nacos --in-place --remedy chown").status.success());
-    assert_eq!(case.shell(&format!("stat -c %u:%g {file}")).stdout, b"4711:4711\n");
+    case.run(0, "raftlog repair nacos --in-place --remedy chown");
+    assert_eq!(case.stdout(0, &format!("stat -c %u:%g {file}")), "4711:4711\n");
 }

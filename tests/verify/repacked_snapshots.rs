@@ -9,7 +9,7 @@ use crate::support::{names_in, problem_codes};
 fn packed(server: &str, script: &str) -> Case {
     let case = Case::of("saved-snapshots");
     let unpack = format!("mkdir in && tar -xf {server}.snap -C in && cd in && all=$(ls)");
-    let done = case.shell(&format!("{unpack} && {{ {script}; }}"));
+    let done = case.attempt(&format!("{unpack} && {{ {script}; }}"));
     assert!(done.status.success(), "{script}: {done:?}");
     case
 }
@@ -27,13 +27,13 @@ fn assert_is_repacked(case: &Case, original: &str) {
     assert_eq!((&report["exit_code"], problem_codes(&report)[0]), (&1.into(), "R121"), "{report}");
     let [command] = commands(&report)[..] else { panic!("{report}") };
     let mut names = names_in(&case.dir);
-    let done = case.shell(command);
+    let done = case.attempt(command);
     assert!(done.status.success(), "{command}: {done:?}");
     names.push("x.repacked.snap".to_owned());
     names.sort();
     assert_eq!(names_in(&case.dir), names);
     case.says("verify --strict x.repacked.snap", 0, &[]);
-    let data = |file: &str| case.shell(&format!("tar -xOf {file} state.bin")).stdout;
+    let data = |file: &str| case.attempt(&format!("tar -xOf {file} state.bin")).stdout;
     assert!(data("x.repacked.snap") == data(original) && !data(original).is_empty());
 }
 
@@ -101,8 +101,8 @@ fn the_command_overwrites_nothing() {
     let case = packed("consul", "tar -czf ../x.snap $all");
     let report = case.json("verify x.snap");
     std::fs::write(case.dir.join("x.repacked.snap"), "precious").unwrap();
-    assert!(!case.shell(commands(&report)[0]).status.success());
-    assert!(case.shell(commands(&case.json("verify x.snap"))[0]).status.success());
+    assert!(!case.attempt(commands(&report)[0]).status.success());
+    case.run(0, commands(&case.json("verify x.snap"))[0]);
     assert_eq!(std::fs::read(case.dir.join("x.repacked.snap")).unwrap(), b"precious");
 }
 
@@ -121,7 +121,7 @@ fn damaged_data_does_not_get_new_checksums() {
 #[test]
 fn a_stream_is_refused_too_and_raftlog_still_reads_the_keys() {
     let case = packed("consul", "tar -czf ../x.snap ./*");
-    assert_eq!(case.shell("cat x.snap | raftlog verify -").status.code(), Some(1));
+    case.run(1, "cat x.snap | raftlog verify -");
     let keys = |file: &str| case.json(&format!("ls {file}"))["exit_code"].clone();
     assert_eq!((keys("x.snap"), keys("consul.snap")), (0.into(), 0.into()));
 }

@@ -21,7 +21,7 @@ fn mend(case: &Case, node: &str) {
     let start = case.start(node);
     let steps = start["remedy"]["steps"].as_array().unwrap();
     let command = steps.iter().find_map(|step| step["command"].as_str()).unwrap();
-    assert!(case.shell(command).status.success(), "{command}");
+    case.run(0, command);
     assert_eq!(case.verdict(node), "yes yes");
 }
 
@@ -32,7 +32,7 @@ fn etcd_needs_its_own_certificates_whole_or_missing() {
         [("peer/key.pem", 0, "client"), ("client/cert.pem", 300, "peer")]
     {
         let case = Case::of("etcd-secured");
-        assert!(case.shell("cp -r only/fixtures/peer only/fixtures/client").status.success());
+        case.run(0, "cp -r only/fixtures/peer only/fixtures/client");
         case.edit(&format!("only/fixtures/{file}"), |bytes| bytes.truncate(kept_bytes));
         assert_eq!(case.verdict("only"), "no no move-away nothing");
         mend(&case, "only");

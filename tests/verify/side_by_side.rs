@@ -10,8 +10,7 @@ use crate::support::{fixtures, problem_codes, raftlog_commands, redb, run_printe
 
 /// A directory `d` with the redb log `old`, and its conversion `new` in FastLog.
 fn converted(old: &str, new: &str) -> Case {
-    let temp = tempfile::tempdir().unwrap();
-    let case = Case { dir: temp.path().to_owned(), _temp: temp };
+    let case = Case::empty();
     fs::create_dir(case.dir.join("d")).unwrap();
     fs::copy(fixtures().join("dkron/raft.redb"), case.dir.join("d").join(old)).unwrap();
     case.says(&format!("migrate d/{old} d/{new} --to fastlog"), 0, &[]);
@@ -127,8 +126,7 @@ fn other_pairs_of_formats_are_checked_too() {
     for (old, new, format) in
         [("raft.db", "new", "fastlog"), ("log", "log2", "raft-wal"), ("a.db", "b.redb", "redb")]
     {
-        let temp = tempfile::tempdir().unwrap();
-        let case = Case { dir: temp.path().to_owned(), _temp: temp };
+        let case = Case::empty();
         fs::create_dir(case.dir.join("d")).unwrap();
         write_bolt_log(&case.dir.join("d").join(old), &[(1, 1), (2, 1)]);
         case.says(&format!("migrate d/{old} d/{new} --to {format}"), 0, &[]);
@@ -163,8 +161,7 @@ fn a_check_before_a_start_does_not_choose_a_log_by_its_name() {
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_restore_needs_consent_to_lose_entries_of_either_log() {
     for (old, new) in [("log.redb", "segments"), ("raft.redb", "raft.redb.fastlog")] {
-        let temp = tempfile::tempdir().unwrap();
-        let case = Case { dir: temp.path().to_owned(), _temp: temp };
+        let case = Case::empty();
         fs::create_dir(case.dir.join("d")).unwrap();
         write_bolt_log(&case.dir.join("earlier.db"), &[(1, 1), (2, 1)]);
         write_bolt_log(&case.dir.join("later.db"), &[(1, 1), (2, 1), (3, 1)]);
@@ -203,8 +200,7 @@ fn a_backup_checks_both_logs_whatever_their_names() {
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn both_logs_are_checked_in_the_folder_that_the_runbook_expects() {
     for new in ["raft/new", "raft/raft.db.fastlog"] {
-        let temp = tempfile::tempdir().unwrap();
-        let case = Case { dir: temp.path().to_owned(), _temp: temp };
+        let case = Case::empty();
         fs::create_dir_all(case.dir.join("d/raft")).unwrap();
         fs::copy(redb("redb-basic", "synth"), case.dir.join("d/raft/raft.db")).unwrap();
         case.says(&format!("migrate d/raft/raft.db d/{new} --to fastlog"), 0, &[]);

@@ -1,14 +1,14 @@
 //! The file that a conversion to FastLog has given to the state machine.
 
 use crate::support::archives::unpack;
+use crate::support::case::Case;
 use crate::support::fixtures;
 use crate::support::lock::ServerLock;
-use crate::support::scripts::Shell;
 
 /// A node `v` with a purged log in `v/raft`, whose state machine was moved to `state`.
-fn split_to(state: &str) -> Shell {
-    let shell = Shell::new();
-    unpack("1-shared-file", shell.0.path());
+fn split_to(state: &str) -> Case {
+    let shell = Case::with_two_servers();
+    unpack("1-shared-file", &shell.dir);
     shell.run(0, "mkdir -p v/raft v/sm disk && cp n1/log.redb v/raft");
     shell.run(0, &format!("raftlog migrate v --to fastlog --in-place --other-tables-to {state}"));
     shell
@@ -22,7 +22,7 @@ fn the_old_files_are_kept_while_the_state_machine_is_damaged_or_missing() {
         shell.run(0, &format!("raftlog verify v && cp {state} intact"));
         for (damage, code) in [("truncate -s 5000", 1), ("truncate -s 0", 1), ("rm", 3)] {
             shell.run(0, &format!("cp intact {state} && {damage} {state}"));
-            shell.says(code, "raftlog verify v --json", "R118");
+            shell.prints(code, "raftlog verify v --json", "R118");
             shell.run(12, "raftlog discard v");
             shell.run(3, "raftlog backup v - > b.tgz");
         }
@@ -36,7 +36,7 @@ fn the_old_files_are_kept_while_the_state_machine_is_damaged_or_missing() {
 fn an_emptied_state_machine_is_not_taken_for_a_lost_log() {
     let shell = split_to("v/raft/state.redb");
     shell.run(0, "truncate -s 0 v/raft/state.redb");
-    shell.says(1, "raftlog verify v", "the state machine is unusable");
+    shell.prints(1, "raftlog verify v", "the state machine is unusable");
 }
 
 #[test]
@@ -44,11 +44,11 @@ fn an_emptied_state_machine_is_not_taken_for_a_lost_log() {
 fn a_damaged_page_is_found_without_the_journal_and_in_a_backup() {
     let shell = split_to("v/state.redb");
     shell.run(0, "raftlog discard v && sed -i s/last_applied/last_Applied/g v/state.redb");
-    shell.says(1, "raftlog verify v --before-start", "R118");
-    shell.says(3, "raftlog backup v live.tar --live", "R118");
-    shell.says(3, "raftlog backup v b.tar", "R118");
+    shell.prints(1, "raftlog verify v --before-start", "R118");
+    shell.prints(3, "raftlog backup v live.tar --live", "R118");
+    shell.prints(3, "raftlog backup v b.tar", "R118");
     shell.run(12, "raftlog restore b.tar v --in-place --allow-loss");
-    shell.says(1, "raftlog verify b.tar", "R118");
+    shell.prints(1, "raftlog verify b.tar", "R118");
     shell.run(0, "raftlog verify v --alone && raftlog backup v c.tar --alone");
     let _application = ServerLock::on(shell.path("v/state.redb"));
     shell.run(0, "raftlog verify v");
@@ -60,8 +60,8 @@ fn a_backup_says_that_it_lacks_the_state_machine() {
     let shell = split_to("v/state.redb");
     shell.run(0, "raftlog backup v whole.tar && raftlog verify whole.tar");
     for source in ["v --exclude state.redb", "v/raft", "v/raft --live"] {
-        shell.says(3, &format!("rm -f b.tar && raftlog backup {source} b.tar"), "R107");
-        shell.says(1, "raftlog verify b.tar", "R107");
+        shell.prints(3, &format!("rm -f b.tar && raftlog backup {source} b.tar"), "R107");
+        shell.prints(1, "raftlog verify b.tar", "R107");
         shell.run(3, "rm -rf new && raftlog restore b.tar new");
     }
     shell.run(0, "raftlog backup v/raft alone.tar --alone && raftlog verify alone.tar");
@@ -73,7 +73,7 @@ fn a_renamed_state_machine_is_recognised_by_its_tables() {
     let shell = split_to("v/state.redb");
     shell.run(0, "mv v/state.redb v/kv.db && raftlog verify v && raftlog backup v b.tar");
     // An old copy of the shared file has these tables too.
-    shell.says(
+    shell.prints(
         3,
         "cp n1/log.redb v/raft/log.redb.bak && rm v/kv.db && raftlog verify v --json",
         "R118",
@@ -87,7 +87,7 @@ fn a_copy_does_not_pass_for_the_state_machine_of_a_running_application() {
     let _application = ServerLock::on(shell.path("v/raft/log.redb.fastlog/anchor.fastlog"));
     shell.run(11, "raftlog verify v");
     shell.run(0, "raftlog discard v --dry-run && mkdir v/bak && mv v/state.redb v/bak");
-    shell.says(3, "raftlog verify v --live", "R118");
+    shell.prints(3, "raftlog verify v --live", "R118");
     shell.run(12, "raftlog discard v");
 }
 
@@ -98,7 +98,7 @@ fn each_log_in_a_backup_needs_its_own_state_machine() {
     shell
         .run(0, "raftlog discard v && mv v/raft v/g1 && cp -a v/g1 v/g2 && raftlog backup v b.tar");
     for group in ["g1", "g2"] {
-        shell.says(
+        shell.prints(
             3,
             &format!("raftlog backup v {group}.tar --exclude {group}/state.redb"),
             "R107",
@@ -115,15 +115,15 @@ fn another_file_with_the_name_of_the_state_machine_is_no_fault() {
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_copy_of_a_node_neither_checks_nor_takes_the_state_machine_of_the_original() {
-    let shell = Shell::new();
-    unpack("1-shared-file", shell.0.path());
+    let shell = Case::with_two_servers();
+    unpack("1-shared-file", &shell.dir);
     shell.run(0, "mkdir -p v/log v/sm && cp n1/log.redb v/log");
     shell
         .run(0, "raftlog migrate v/log/log.redb --to fastlog --in-place --other-tables-to v/sm/kv");
-    shell.says(1, "cp -a v c && truncate -s 5000 c/sm/kv && raftlog verify c", "R118");
+    shell.prints(1, "cp -a v c && truncate -s 5000 c/sm/kv && raftlog verify c", "R118");
     shell.run(0, "raftlog discard v && rm -r c && cp -a v c && cp v/sm/kv before");
     let rollback = "--to redb --in-place --other-tables-from v/sm/kv";
-    shell.says(0, &format!("raftlog migrate c {rollback}"), "stays in place");
+    shell.prints(0, &format!("raftlog migrate c {rollback}"), "stays in place");
     shell.run(0, "cmp before v/sm/kv");
     shell.run(0, &format!("raftlog migrate v {rollback} && test ! -e v/sm/kv"));
 }
@@ -138,7 +138,7 @@ fn a_damaged_state_machine_is_noticed_while_the_application_runs() {
         let _state = ServerLock::on(shell.path(state));
         shell.run(0, "raftlog verify v --live && raftlog discard v --dry-run");
         shell.run(0, &format!("cat damaged > {state}"));
-        shell.says(1, "raftlog verify v --live", "R118");
+        shell.prints(1, "raftlog verify v --live", "R118");
         shell.run(12, "raftlog discard v");
     }
 }
@@ -167,9 +167,9 @@ fn a_copy_does_not_retire_a_state_machine_on_another_disk_after_the_original_has
 }
 
 /// A node `v` whose folder `v/link` is on another disk, converted with these `paths`.
-fn with_link(log: &str, paths: &str) -> Shell {
-    let shell = Shell::new();
-    unpack("1-shared-file", shell.0.path());
+fn with_link(log: &str, paths: &str) -> Case {
+    let shell = Case::with_two_servers();
+    unpack("1-shared-file", &shell.dir);
     shell.run(0, &format!("mkdir v disk && ln -s $PWD/disk v/link && cp n1/log.redb {log}"));
     shell.run(0, &format!("raftlog migrate {log} {paths} --to fastlog --in-place"));
     shell.run(0, &format!("raftlog discard {log} --move-to old"));
@@ -201,8 +201,8 @@ fn a_rollback_frees_the_path_of_a_fastlog_on_another_disk() {
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_copy_does_not_change_the_original_through_a_link() {
-    let shell = Shell::new();
-    unpack("1-shared-file", shell.0.path());
+    let shell = Case::with_two_servers();
+    unpack("1-shared-file", &shell.dir);
     shell.run(0, "mkdir v disk && ln -s $PWD/disk v/raft && cp n1/log.redb disk");
     shell.run(0, "raftlog migrate v --to fastlog --in-place --other-tables-to v/raft/state.redb");
     shell.run(0, "raftlog discard v && cp -a v c");
@@ -212,15 +212,15 @@ fn a_copy_does_not_change_the_original_through_a_link() {
 
 #[test]
 fn an_empty_split_of_an_earlier_release_is_no_fault() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     let archive = fixtures().join("embedding/7-purge-table.tar.gz");
     shell.run(0, &format!("mkdir v && tar xzf {} -C v && raftlog verify v", archive.display()));
 }
 
 #[test]
 fn the_old_files_are_found_from_the_node_if_the_fastlog_is_in_another_folder() {
-    let shell = Shell::new();
-    unpack("1-shared-file", shell.0.path());
+    let shell = Case::with_two_servers();
+    unpack("1-shared-file", &shell.dir);
     shell.run(0, "mkdir -p v/db v/fast && cp n1/log.redb v/db");
     let flags = "--to fastlog --in-place --other-tables-to v/db/state.redb";
     shell.run(0, &format!("raftlog migrate v/db/log.redb v/fast/log {flags}"));
@@ -230,7 +230,7 @@ fn the_old_files_are_found_from_the_node_if_the_fastlog_is_in_another_folder() {
 #[test]
 fn another_kind_of_database_does_not_block_the_start_that_records_it() {
     let shell = split_to("v/state.redb");
-    shell.says(3, "printf 'SQLite format 3\\0' > v/state.redb && raftlog verify v", "R118");
+    shell.prints(3, "printf 'SQLite format 3\\0' > v/state.redb && raftlog verify v", "R118");
     shell.run(0, "raftlog verify v --before-start");
     shell.run(12, "raftlog discard v");
 }
@@ -240,6 +240,6 @@ fn another_kind_of_database_does_not_block_the_start_that_records_it() {
 fn a_restore_of_a_copy_does_not_replace_the_state_machine_of_the_original() {
     let shell = with_link("v/log.redb", "--other-tables-to v/link/state.redb");
     shell.run(0, "raftlog backup v b.tar && cp -a v c && echo later >> disk/state.redb");
-    shell.says(12, "raftlog restore b.tar c --in-place --allow-loss", "cp -aL");
+    shell.prints(12, "raftlog restore b.tar c --in-place --allow-loss", "cp -aL");
     shell.run(0, "raftlog restore b.tar v --in-place --allow-loss");
 }

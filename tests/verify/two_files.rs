@@ -1,11 +1,11 @@
 //! A program on hashicorp/raft that keeps its term and vote in a second BoltDB file.
 
 use crate::support::archives::unpack;
-use crate::support::scripts::Shell;
+use crate::support::case::Case;
 
-fn node(log: &str, stable: &str) -> Shell {
-    let shell = Shell::new();
-    unpack("separate-stable-store", shell.0.path());
+fn node(log: &str, stable: &str) -> Case {
+    let shell = Case::with_two_servers();
+    unpack("separate-stable-store", &shell.dir);
     shell.run(0, &format!("install -D two-files/raft-log.db app/{log}"));
     shell.run(0, &format!("install -D two-files/raft-stable.db app/{stable}"));
     shell
@@ -19,12 +19,12 @@ fn the_files_are_one_log_under_any_names() {
     {
         let shell = node(log, stable);
         shell.run(0, "raftlog verify app && raftlog verify app --live");
-        shell.says(
+        shell.prints(
             0,
             "raftlog migrate app new --to fastlog && raftlog inspect new --state",
             "CurrentTerm",
         );
-        shell.says(3, &format!("raftlog backup app/{log} log.tar"), "R107");
+        shell.prints(3, &format!("raftlog backup app/{log} log.tar"), "R107");
         shell.run(12, &format!("raftlog backup app part.tar --exclude {stable}"));
         shell.run(0, "raftlog backup app b.tar && raftlog compact app --in-place");
         shell.run(0, "raftlog diff b.tar app && raftlog discard app");
@@ -52,5 +52,5 @@ fn a_restore_of_the_entries_leaves_the_vote_in_place() {
 fn a_known_server_gets_no_vote_from_another_file() {
     let shell = node("a.db", "b.db");
     shell.run(0, "cp app/a.db n/server/raft/raft.db && cp app/b.db n/server/raft");
-    shell.says(1, "raftlog verify n --json", "R113");
+    shell.prints(1, "raftlog verify n --json", "R113");
 }

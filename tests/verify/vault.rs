@@ -140,7 +140,7 @@ fn a_damaged_id_is_replaced_and_not_copied() {
     }
     assert_eq!(case.verdict("good"), "no unknown write-peers nothing");
     let steps = case.start("good")["remedy"]["steps"].take();
-    assert!(case.shell(steps[1]["command"].as_str().unwrap()).status.code() < Some(10));
+    assert!(case.attempt(steps[1]["command"].as_str().unwrap()).status.code() < Some(10));
     assert!(std::fs::read_to_string(case.dir.join("good/raft/peers.json")).unwrap().contains(&id));
 }
 
@@ -166,7 +166,7 @@ fn a_torn_batch_is_harmless_only_if_the_members_show_who_has_its_writes() {
         for field in [b"n2\xa8Suffrage", b"n3\xa8Suffrage"] {
             change(&case, "n1/raft/raft.db", field, |it| it[field.len()] |= suffrage_of_others);
         }
-        let done = case.shell(
+        let done = case.attempt(
             "raftlog migrate n1/raft/raft.db n1/raft/wal --to raft-wal && rm n1/raft/raft.db",
         );
         assert!(done.status.success(), "{done:?}");

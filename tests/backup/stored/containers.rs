@@ -8,7 +8,7 @@ use sha2::{Digest, Sha256};
 use zip::CompressionMethod::{self, Deflated, Stored};
 use zip::write::SimpleFileOptions;
 
-use super::{Case, node, shell};
+use super::{Case, node};
 use crate::support::{findings, names_in, problem_codes, quick_or_ci};
 
 fn zipped(method: CompressionMethod, files: &[(&str, &[u8])]) -> Vec<u8> {
@@ -68,7 +68,7 @@ fn verified(case: &Case, bytes: &[u8]) -> Value {
 }
 
 fn etcd() -> (Case, Vec<u8>) {
-    let case = Case::of("etcd-compressed-snapshots");
+    let case = Case::of("etcd-compressed-snapshots").in_bash();
     let snapshot = fs::read(case.dir.join("snapshot")).unwrap();
     (case, snapshot)
 }
@@ -102,7 +102,7 @@ fn damage_that_the_hash_hides_is_found_in_every_container_and_in_a_pipe() {
     assert_eq!(plain["exit"], 1);
     for container in containers(&snapshot).into_iter().chain([snapshot]) {
         assert_eq!(verified(&case, &container), plain);
-        let piped = shell(&case, 1, "cat kept | raftlog verify - --json");
+        let piped = case.stdout(1, "cat kept | raftlog verify - --json");
         assert_eq!(answer(serde_json::from_str(&piped).unwrap()), plain);
     }
 }
@@ -128,7 +128,7 @@ fn a_cut_or_damaged_container_is_an_error() {
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_database_that_cannot_be_opened_gets_no_step_inside_its_container() {
     let (case, snapshot) = etcd();
-    let node = Case::of("etcd-store-damaged");
+    let node = Case::of("etcd-store-damaged").in_bash();
     let wiped = [&[0; 9_000][..], &snapshot[9_000..]].concat();
     for broken in [&wiped[..], &snapshot[..9_000]] {
         for container in
@@ -150,17 +150,17 @@ fn a_database_that_cannot_be_opened_gets_no_step_inside_its_container() {
 }
 
 fn serves_as_base(fixture: &str, snapshot: &str, rewind: &str) {
-    let case = Case::of(fixture);
+    let case = Case::of(fixture).in_bash();
     let snapshot = fs::read(case.dir.join(snapshot)).unwrap();
     let plain = verified(&case, &snapshot);
     let expected = case.json(&format!("rewind {rewind} --base kept --out new"));
     assert!(expected["result"].to_string().contains("\"kept\""), "{expected}");
-    shell(&case, 0, "mv new plain");
+    case.stdout(0, "mv new plain");
     for container in containers(&snapshot).iter().take(quick_or_ci(1, usize::MAX)) {
         assert_eq!(verified(&case, container), plain);
         let report = case.json(&format!("rewind {rewind} --base kept --out new"));
         assert_eq!(report["result"], expected["result"]);
-        shell(&case, 0, "diff -r plain new; rm -r new");
+        case.stdout(0, "diff -r plain new; rm -r new");
     }
 }
 
@@ -206,24 +206,24 @@ fn a_log_in_a_container_wins_over_a_snapshot_beside_it() {
     for container in [zipped(Deflated, &files), tarred(&files)] {
         assert_eq!(verified(&case, &container)["result"]["stores"][0]["entries"], entries);
     }
-    shell(&case, 0, "TMPDIR=missing raftlog verify kept");
+    case.stdout(0, "TMPDIR=missing raftlog verify kept");
 }
 
 #[test]
 fn the_temporary_copy_has_no_name_and_a_stream_can_do_without_it() {
     let (case, _) = etcd();
-    shell(&case, 0, "mkdir tmp; TMPDIR=tmp raftlog verify k3s.zip");
+    case.stdout(0, "mkdir tmp; TMPDIR=tmp raftlog verify k3s.zip");
     assert!(names_in(&case.dir.join("tmp")).is_empty());
-    let refused = shell(&case, 14, "TMPDIR=missing raftlog verify k3s.zip 2>&1");
+    let refused = case.stdout(14, "TMPDIR=missing raftlog verify k3s.zip 2>&1");
     assert!(refused.contains("TMPDIR=DIR raftlog verify k3s.zip"), "{refused}");
-    let streamed = shell(&case, 0, "TMPDIR=missing raftlog verify -v - < snapshot");
+    let streamed = case.stdout(0, "TMPDIR=missing raftlog verify -v - < snapshot");
     assert!(streamed.contains("only the SHA-256"), "{streamed}");
 }
 
 #[test]
 fn a_node_in_a_zip_is_unpacked_before_its_remedy() {
-    let case = Case::of("keyring-consul");
-    if !case.shell("command -v unzip").status.success() {
+    let case = Case::of("keyring-consul").in_bash();
+    if !case.attempt("command -v unzip").status.success() {
         return skipped_tests::skip("there is no unzip");
     }
     // The name of the bucket with the term and the vote.
@@ -239,6 +239,6 @@ fn a_node_in_a_zip_is_unpacked_before_its_remedy() {
     fs::write(case.dir.join("node.zip"), zipped(Stored, &files)).unwrap();
     let remedy = case.json("verify node.zip")["findings"][0]["remedy"].take();
     assert_eq!(remedy["name"], "unpack");
-    shell(&case, 0, remedy["steps"][0]["command"].as_str().unwrap());
+    case.stdout(0, remedy["steps"][0]["command"].as_str().unwrap());
     assert_eq!(case.start("node.zip.unpacked")["remedy"]["name"], "repair");
 }

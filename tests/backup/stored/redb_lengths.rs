@@ -6,7 +6,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use super::{Case, shell};
+use super::Case;
 
 /// The rows of the state machine, as the redb of this `format` reads them from a copy.
 fn rows(path: &Path, format: u8) -> Option<u64> {
@@ -35,7 +35,7 @@ fn is_mended(case: &Case, name: &str, report: &Value) -> bool {
     for step in report["next"].as_array().unwrap() {
         // The backup of a file with an error exits with 3.
         let command = step["command"].as_str().unwrap_or("true");
-        shell(case, 0, &format!("{command} || [ $? = 3 ]"));
+        case.stdout(0, &format!("{command} || [ $? = 3 ]"));
     }
     case.says(&format!("verify {name}"), 0, &[]);
     assert_eq!(rows(&case.dir.join(name), 2), Some(300));
@@ -44,7 +44,7 @@ fn is_mended(case: &Case, name: &str, report: &Value) -> bool {
 
 #[test]
 fn a_file_of_format_2_gets_its_length_back() {
-    let case = Case::of("redb-lengths");
+    let case = Case::of("redb-lengths").in_bash();
     for name in ["killed-and-short.redb", "one-page-more.redb"] {
         assert_eq!(rows(&case.dir.join(name), 2), None);
         let report = case.json(&format!("verify --before-start {name}"));
@@ -56,14 +56,14 @@ fn a_file_of_format_2_gets_its_length_back() {
         );
         assert!(is_mended(&case, name, &report), "{report}");
     }
-    shell(&case, 0, "echo data >> one-page-more.redb");
+    case.stdout(0, "echo data >> one-page-more.redb");
     assert_eq!(case.json("verify one-page-more.redb")["findings"][0]["remedy"]["name"], "repair");
 }
 
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_length_is_an_error_if_and_only_if_redb_refuses_it() {
-    let case = Case::of("redb-lengths");
+    let case = Case::of("redb-lengths").in_bash();
     let path = case.dir.join("copy.redb");
     let resized = |mut bytes: Vec<u8>, change: isize| {
         bytes.resize(bytes.len().strict_add_signed(change), 0);

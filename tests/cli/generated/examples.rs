@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::{pages, plain_section};
-use crate::support::scripts::Shell;
+use crate::support::case::Case;
 use crate::support::{fixtures, result_of, succeed};
 
 /// Commands whose examples take several seconds each, even in the short form that the script runs.
@@ -35,7 +35,7 @@ fn run_examples(command: &str) {
     let examples = examples_of(command);
     assert!(!examples.is_empty(), "{command} has examples");
     for example in examples {
-        let shell = Shell(tempfile::tempdir().unwrap());
+        let shell = Case::empty().in_bash();
         let mut bash = shell.command(r#"bash "$0" "$@""#);
         let output = bash.arg(&script).arg(fixtures()).arg(&example).output().unwrap();
         let (code, out, err) = result_of(&output);

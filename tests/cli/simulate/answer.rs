@@ -4,7 +4,6 @@ use serde_json::{Value, json};
 
 use super::{json, run};
 use crate::support::case::Case;
-use crate::support::scripts::Shell;
 use crate::support::{archives, raftlog_in, text};
 
 /// So few crashes that they show no loss.
@@ -158,11 +157,11 @@ fn the_defects_of_raft_fastlog_fail_only_a_run_that_asks_for_a_test() {
 
 #[test]
 fn a_log_in_raft_fastlog_leads_to_its_conversion() {
-    let shell = Shell::new();
-    archives::unpack("dkron-fastlog", shell.0.path());
+    let shell = Case::with_two_servers();
+    archives::unpack("dkron-fastlog", &shell.dir);
     let printed = shell.run(0, &format!("raftlog simulate fast-healthy {TINY}"));
     assert!(printed.starts_with("Move to BoltDB, or use --raft-duration 1"), "{printed}");
-    shell.says(0, printed.lines().last().expect("a command"), "raft-fastlog -> boltdb");
+    shell.prints(0, printed.lines().last().expect("a command"), "raft-fastlog -> boltdb");
 }
 
 #[test]

@@ -14,7 +14,7 @@ use raftlog::vfs::{Held, LockError, LockMode, OpenMode, Vfs, VfsFile};
 use serde_json::{Value, json};
 
 use super::{json, run};
-use crate::support::scripts::Shell;
+use crate::support::case::Case;
 use crate::support::{self, raftlog_commands};
 
 /// Makes the test of the guarantees short. The experiment does not depend on these flags.
@@ -114,7 +114,7 @@ fn batch_means_the_default_policy_and_has_rows_where_it_changes_the_guarantee() 
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_printed_commands_keep_the_logs_and_show_what_they_lost() {
     for log in ["d --engine fastlog --strategy disk-first", "d"] {
-        let shell = Shell::new();
+        let shell = Case::with_two_servers();
         let digests = "find d -type f | sort | xargs cksum";
         let before = shell.run(0, digests);
         let printed = shell.run(0, &format!("raftlog simulate {log} --rate 5"));
@@ -149,7 +149,7 @@ fn the_printed_commands_keep_the_logs_and_show_what_they_lost() {
 
 #[test]
 fn what_is_generated_or_left_out_is_reported() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     let load = |payloads: &[&[u8]], flags: &str| {
         shell.write_log(payloads);
         let log = shell.path("f.db");
@@ -168,7 +168,7 @@ fn what_is_generated_or_left_out_is_reported() {
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_longest_run_needs_less_than_128_mib() {
-    let shell = Shell::new();
+    let shell = Case::with_two_servers();
     shell.write_log(&vec![[7; 120].as_slice(); 70_000]);
     for engine in ["fastlog", "raft-fastlog"] {
         let script = format!("exec raftlog simulate f.db {TINY} --rate 5000 --engine {engine} -q");
@@ -198,7 +198,7 @@ fn the_levels_differ_in_a_shortened_run_too() {
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_copy_of_the_log_of_dkron_is_simulated_on_its_own_engine() {
     let case = support::case::Case::of("dkron-single");
-    assert!(case.shell("mkdir copy && cp raft/raft.db copy").status.success());
+    case.run(0, "mkdir copy && cp raft/raft.db copy");
     case.says("simulate copy/raft.db", 0, &["raft-fastlog"]);
 }
 

@@ -4,7 +4,6 @@
 use serde_json::Value;
 
 use super::{inspect_and_verify, json, run, without_times};
-use crate::support;
 use crate::support::ci_or_deep;
 
 /// The codes of all findings with this durability level and severity.

@@ -11,7 +11,7 @@ use crate::support::{self, text};
 fn the_snapshot_of_a_lagging_node_replaces_two_damaged_ones() {
     let case = rescue("consul-snapshots");
     let before = case.json("compare n1 n2 n3");
-    case.shell("for f in n[23]/raft/snapshots/4-226-*/state.bin; do dd if=/dev/zero of=$f bs=4096 seek=1 count=1 conv=notrunc; done");
+    case.run(0, "for f in n[23]/raft/snapshots/4-226-*/state.bin; do dd if=/dev/zero of=$f bs=4096 seek=1 count=1 conv=notrunc; done");
     let planned = case.json("compare n1 n2 n3");
     assert_eq!(case.json("recover n1 n2 n3")["next"], planned["next"]);
     let after = follow(&case, "n1 n2 n3");
@@ -76,7 +76,7 @@ fn a_node_that_must_wait_for_a_leader_is_no_part_of_the_majority() {
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_backup_is_restored_if_no_log_is_left() {
     let case = rescue("consul-cluster");
-    case.shell("raftlog backup n2 b.tar.gz; rm n?/raft/raft.db");
+    case.run(0, "raftlog backup n2 b.tar.gz; rm n?/raft/raft.db");
     assert_eq!(follow(&case, "n1 n2 n3 b.tar.gz")["last_index"], 296);
 }
 
@@ -94,9 +94,9 @@ fn an_application_on_openraft_starts_with_a_bare_majority() {
     for is_fastlog in [false, true] {
         let case = Case::at("repair/two-clusters");
         if is_fastlog {
-            case.shell("for n in staging/n?; do raftlog migrate $n/log.redb $n/log.fastlog --to fastlog && rm $n/log.redb; done");
+            case.run(0, "for n in staging/n?; do raftlog migrate $n/log.redb $n/log.fastlog --to fastlog && rm $n/log.redb; done");
         }
-        case.shell("mv staging/n? .; find n1 n2 -type f -exec truncate -s 100 {} +");
+        case.run(0, "mv staging/n? .; find n1 n2 -type f -exec truncate -s 100 {} +");
         let plan = &follow(&case, "n1 n2 n3")["plan"];
         assert_eq!(plan["start"], json!(["n3", "n1"]));
         assert_eq!(plan["rejoin"], json!(["n1", "n2"]));
@@ -107,9 +107,10 @@ fn an_application_on_openraft_starts_with_a_bare_majority() {
 fn converted_logs_of_vault_are_one_cluster() {
     let case = rescue("vault-cluster");
     for format in ["redb", "fastlog"] {
-        case.shell(&format!(
-            "for n in n1 n2 n3; do raftlog migrate $n $n.{format} --to {format}; done"
-        ));
+        case.run(
+            0,
+            &format!("for n in n1 n2 n3; do raftlog migrate $n $n.{format} --to {format}; done"),
+        );
         case.says(&format!("compare n1.{format} n2.{format} n3.{format}"), 0, &[]);
     }
 }
@@ -125,7 +126,7 @@ fn a_restored_copy_is_warned_of_its_old_cluster() {
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_verdict_names_the_node_with_the_warning() {
     let case = rescue("consul-cluster");
-    case.shell("raftlog migrate n3 --in-place --to raft-wal");
+    case.run(0, "raftlog migrate n3 --in-place --to raft-wal");
     case.zero("n3/raft/wal/wal-meta.db", 0, PAGE);
     case.says("compare n1 n2 n3", 3, &["WARNING  n3 needs attention"]);
 }
@@ -136,7 +137,7 @@ fn etcd_is_recovered_from_a_store_that_is_ahead_of_its_log() {
     let case = Case::of("etcd-old-copy");
     let member = |case: &Case| case.json("compare n3")["result"]["nodes"][0]["member"].take();
     let own_id = member(&case);
-    case.shell("rm -r n2/member/wal; truncate -s 2000 n3/member/wal/*.wal");
+    case.run(0, "rm -r n2/member/wal; truncate -s 2000 n3/member/wal/*.wal");
     assert_eq!(follow(&case, "n1 n2 n3")["last_index"], 54);
     assert_eq!(member(&case), own_id);
     assert_eq!(case.start("n3")["answer"], "yes");
@@ -146,10 +147,10 @@ fn etcd_is_recovered_from_a_store_that_is_ahead_of_its_log() {
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_newest_store_is_chosen_even_without_its_log() {
     let case = Case::of("etcd-old-copy");
-    case.shell("rm -r n[23]/member/wal");
-    case.says("compare n1 n2 n3", 4, &["raftlog verify n3"]);
+    case.run(0, "rm -r n[23]/member/wal");
+    case.says("compare n1 n2 n3", 4, &["snapshot restore n3/member/snap/db"]);
     case.remove("n1/member/wal");
-    case.says("compare n1 n2 n3", 10, &["raftlog verify n3"]);
+    case.says("compare n1 n2 n3", 10, &["snapshot restore n3/member/snap/db"]);
     case.says("verify n3", 10, &["snapshot restore n3/member/snap/db"]);
 }
 
@@ -173,7 +174,7 @@ fn a_recovery_that_has_overlooked_a_newer_node_is_reverted() {
 #[test]
 fn an_empty_directory_is_given_up_only_with_consent() {
     let case = rescue("consul-cluster");
-    case.shell("mv n2 disk; mkdir n2");
+    case.run(0, "mv n2 disk; mkdir n2");
     case.says("recover n1 n2 --write", 12, &["mounted", "--allow-loss"]);
 }
 
@@ -181,7 +182,7 @@ fn an_empty_directory_is_given_up_only_with_consent() {
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_damaged_node_of_another_cluster_is_not_kept() {
     let case = rescue("consul-cluster");
-    case.shell("rm -r n3 n2/raft/raft.db; mv ../consul-snapshots/n3 .");
+    case.run(0, "rm -r n3 n2/raft/raft.db; mv ../consul-snapshots/n3 .");
     case.zero("n3/raft/raft.db", 0, 2 * PAGE);
     case.says("recover n1 n2 n3 --write --allow-loss", 12, &[]);
 }
@@ -190,9 +191,11 @@ fn a_damaged_node_of_another_cluster_is_not_kept() {
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_backup_of_a_given_node_is_no_further_voter() {
     let case = rescue("consul-cluster");
-    case.shell("raftlog backup n1 b.tar.gz");
+    case.run(0, "raftlog backup n1 b.tar.gz");
     truncate(&case, "n1/raft/raft.db", 200_704);
-    assert_ne!(case.json("compare n1 n2 b.tar.gz")["result"]["plan"]["course"], "start");
+    let report = case.report(4, "compare n1 n2 b.tar.gz");
+    assert_eq!(report["result"]["plan"]["course"], "recover");
+    assert_eq!(report["result"]["plan"]["start"], json!(["n1"]));
 }
 
 #[test]
@@ -200,31 +203,34 @@ fn the_backup_of_a_given_node_is_no_further_voter() {
 fn the_summary_of_a_damaged_node_shows_what_is_lost() {
     let case = rescue("consul-cluster");
     case.zero("n3/raft/raft.db", 118 * PAGE, PAGE);
-    case.shell("raftlog summary n3 > n3.summary; rm n2/raft/raft.db");
+    case.run(3, "rm n2/raft/raft.db; raftlog summary n3 > n3.summary");
     case.says("recover n1 n2 n3.summary --write", 12, &["--allow-loss"]);
 }
 
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
-fn a_snapshot_without_its_log_shows_what_is_lost() {
+fn a_snapshot_without_its_log_is_kept() {
     let case = rescue("consul-snapshots");
-    case.shell("rm -r n[23]/raft/raft.db n1/raft/snapshots/4-226-*");
+    case.run(0, "rm -r n[23]/raft/raft.db n1/raft/snapshots/4-226-*");
     truncate(&case, "n1/raft/raft.db", 100);
-    case.says("recover n1 n2 n3 --write", 12, &["--allow-loss"]);
+    let result = case.report(3, "recover n1 n2 n3 --write")["result"].take();
+    assert_eq!([&result["keep"], &result["last_index"]], [&json!("n2"), &json!(226)]);
 }
 
 #[test]
 fn the_backup_of_another_member_proves_no_loss() {
     let case = Case::of("consul-grown");
-    case.shell("raftlog backup n2 b.tar.gz");
-    assert_eq!(case.json("verify n1 --base b.tar.gz")["summary"]["errors"], 0);
+    case.run(0, "raftlog backup n2 b.tar.gz");
+    let report = case.report(0, "verify n1 --base b.tar.gz");
+    assert_eq!(report["summary"]["errors"], 0);
+    assert_eq!(report["result"]["stores"][0]["start"]["answer"], "yes");
 }
 
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn vault_is_recovered_from_a_state_file_without_its_log() {
     let case = rescue("vault-cluster");
-    case.shell("rm -rf n?/raft/raft.db n?/raft/wal");
+    case.run(0, "rm -rf n?/raft/raft.db n?/raft/wal");
     assert_eq!(follow(&case, "n1 n2 n3")["last_index"], 310);
 }
 
@@ -246,13 +252,13 @@ fn only_the_writes_after_a_common_hole_are_repeated() {
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn damaged_nodes_of_two_clusters_are_not_recovered_together() {
     let case = rescue("consul-cluster");
-    case.shell("rm -r n3; mv ../consul-snapshots/n3 .");
+    case.run(0, "rm -r n3; mv ../consul-snapshots/n3 .");
     for node in ["n1", "n2", "n3"] {
         case.zero(&format!("{node}/raft/raft.db"), 0, 2 * PAGE);
     }
-    case.shell("rm n2/raft/raft.db; cp -a . ../before");
+    case.run(0, "rm n2/raft/raft.db; cp -a . ../before");
     case.says("recover n1 n2 n3 --write --allow-loss", 12, &[]);
-    assert!(case.shell("diff -r . ../before").status.success());
+    case.run(0, "diff -r . ../before");
 }
 
 #[test]
@@ -261,18 +267,18 @@ fn a_copy_with_new_file_times_keeps_its_place_in_the_plan() {
     let case = rescue("consul-cluster");
     case.zero("n3/raft/raft.db", 118 * PAGE, PAGE);
     case.says("repair n3 --in-place --base n1 --allow-loss entries", 0, &[]);
-    case.shell("touch -d tomorrow n3/raft/raft.db");
+    case.run(0, "touch -d tomorrow n3/raft/raft.db");
     assert_eq!(case.json("compare n1 n3")["result"]["groups"][0]["may_lead"], json!([]));
     // The node has caught up, but its journal seems newer than its log.
-    case.shell("cp n2/raft/raft.db n3/raft; touch -d yesterday n3/raft/raft.db");
+    case.run(0, "cp n2/raft/raft.db n3/raft; touch -d yesterday n3/raft/raft.db");
     assert!(case.json("compare n1 n3")["result"]["plan"].is_null());
 }
 
 #[test]
 fn an_application_is_recovered_from_a_node_on_another_machine() {
     let case = Case::at("repair/two-clusters");
-    case.shell("mv staging/n? .; raftlog summary n3 > n3.summary");
-    case.shell("find n1 n2 -type f -exec truncate -s 100 {} +");
+    case.run(0, "mv staging/n? .; raftlog summary n3 > n3.summary");
+    case.run(0, "find n1 n2 -type f -exec truncate -s 100 {} +");
     let plan = &follow(&case, "n1 n2 n3.summary")["plan"];
     assert_eq!(plan["start"], json!(["n3.summary", "n1"]));
 }
@@ -282,7 +288,9 @@ fn damaged_nodes_on_other_machines_are_asked_for() {
     let case = rescue("consul-cluster");
     truncate(&case, "n2/raft/raft.db", 200_704);
     truncate(&case, "n3/raft/raft.db", 495_616);
-    case.shell("for n in n1 n2 n3; do raftlog summary $n > $n.summary; done");
+    for (node, code) in [("n1", 0), ("n2", 3), ("n3", 3)] {
+        case.run(code, &format!("raftlog summary {node} > {node}.summary"));
+    }
     let report = case.json("compare n1.summary n2.summary n3.summary");
     assert_eq!(report["result"]["plan"]["course"], "gather");
 }
@@ -291,7 +299,7 @@ fn damaged_nodes_on_other_machines_are_asked_for() {
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_backup_of_another_cluster_does_not_replace_a_recovery() {
     let case = rescue("vault-cluster");
-    case.shell("mkdir other; cp -a ../vault other/n1; raftlog backup other/n1 f.tar.gz");
+    case.run(0, "mkdir other; cp -a ../vault other/n1; raftlog backup other/n1 f.tar.gz");
     for node in ["n1", "n2", "n3"] {
         case.zero(&format!("{node}/raft/wal/wal-meta.db"), 0, 2 * PAGE);
     }
@@ -304,7 +312,7 @@ fn the_backup_of_another_cluster_does_not_replace_a_recovery() {
 fn a_copy_of_a_damaged_node_is_no_further_voter() {
     let case = rescue("consul-cluster");
     truncate(&case, "n3/raft/raft.db", 495_616);
-    case.shell("cp -a n3 n3.bak");
+    case.run(0, "cp -a n3 n3.bak");
     assert_eq!(case.json("recover n1 n3 n3.bak")["result"]["missing_voters"], 1);
 }
 
@@ -342,7 +350,7 @@ fn a_repair_from_other_nodes_brings_back_the_commit_index_of_raft_rs() {
 #[test]
 fn an_empty_node_is_told_to_rejoin_under_a_new_id() {
     let case = application("lost-commit");
-    case.shell("rm -r n3/*");
+    case.run(0, "rm -r n3/*");
     case.says("compare n1 n2 n3", 4, &["new id"]);
 }
 
@@ -350,12 +358,12 @@ fn an_empty_node_is_told_to_rejoin_under_a_new_id() {
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_conditional_write_after_a_hole_does_not_hide_the_write_before_it() {
     let case = Case::at("repair/consul-refused-write");
-    case.shell("mv consul-refused-write/n? .");
+    case.run(0, "mv consul-refused-write/n? .");
     case.says("recover n1 n2 n3 --write --allow-loss entries", 3, &["RESTORE_UNCERTAIN"]);
     let script = later_writes(&case, "n1");
-    let (certain, uncertain) = script.split_once("{ uncertain; write").unwrap();
+    let (certain, _) = script.split_once("{ probable ").unwrap();
     // The values are `plain` and `FAILED`, in base64.
-    assert!(certain.contains("cGxhaW4=") && uncertain.contains("RkFJTEVE"), "{script}");
+    assert!(certain.contains("cGxhaW4=") && !script.contains("RkFJTEVE"), "{script}");
     assert!(certain.contains(r#"{"Verb":"delete-tree","Key":"tree/"}"#), "{script}");
     case.says("compare n1 n2 n3", 1, &["later-writes.sh"]);
 }

@@ -1,6 +1,7 @@
 //! The plan for a cluster with damaged nodes, as `compare`, `recover` and `verify --base` print it.
 
 mod clusters;
+mod lost_logs;
 mod properties;
 mod sole_voters;
 
@@ -12,13 +13,11 @@ const PAGE: usize = 4096;
 
 /// In both clusters of Consul, `n1` ends at entry 276, and the other nodes at 296.
 fn rescue(folder: &str) -> Case {
-    let case = Case::at("repair/cluster-rescues");
-    Case { dir: case.dir.join(folder), ..case }
+    Case::at("repair/cluster-rescues").below(folder)
 }
 
 fn application(folder: &str) -> Case {
-    let case = Case::at("repair/application-clusters");
-    Case { dir: case.dir.join(folder), ..case }
+    Case::at("repair/application-clusters").below(folder)
 }
 
 /// Runs a printed command, which must not be refused.

@@ -24,8 +24,8 @@ fn seeds() -> impl Iterator<Item = u64> {
 /// The largest file of the log of `node`.
 fn log_file(case: &Case, node: &str) -> String {
     let found =
-        case.shell(&format!("find {node} -name raft.db -o -name '*.redb' -o -name '*1.seg'"));
-    String::from_utf8(found.stdout).unwrap().trim().to_owned()
+        case.stdout(0, &format!("find {node} -name raft.db -o -name '*.redb' -o -name '*1.seg'"));
+    found.trim().to_owned()
 }
 
 fn damage(case: &Case, node: &str, random: &mut Rng) {
@@ -44,11 +44,11 @@ fn damaged_cluster(seed: u64) -> Case {
     // Every nine seeds have each format with each number of damaged nodes.
     let format = FORMATS[((seed + seed / 3) % 3) as usize];
     if format != "boltdb" {
-        case.shell(&format!(
+        case.run(0, &format!(
             "for n in n1 n2 n3; do mv $n old; mkdir $n; raftlog migrate old $n/log.{format} --to {format}; rm -r old; done"
         ));
     }
-    case.shell("cp -a n2 intact");
+    case.run(0, "cp -a n2 intact");
     let mut random = Rng::with_seed(seed);
     let mut nodes = NODES;
     random.shuffle(&mut nodes);
@@ -138,7 +138,8 @@ fn a_further_damaged_base_never_makes_the_result_worse() {
                 Rng::with_seed(seed).usize(..100) * PAGE,
                 4 * PAGE,
             );
-            case.shell("raftlog backup intact b.tar.gz");
+            // The zeroed pages may be unused.
+            case.run(0, "raftlog backup intact b.tar.gz || [ $? = 3 ]");
             if seed % 2 == 1 {
                 case.zero("b.tar.gz", PAGE, PAGE);
             }

@@ -10,7 +10,7 @@ fn a_later_backup_shows_an_older_copy_of_the_log() {
     let case = rescue("");
     case.says("backup consul b.tar.gz", 0, &[]);
     case.says("verify consul --base b.tar.gz --base consul-earlier", 0, &[]);
-    case.shell("cp consul-earlier/raft/raft.db consul/raft/");
+    case.run(0, "cp consul-earlier/raft/raft.db consul/raft/");
     let report = case.json("verify consul --base b.tar.gz");
     assert_eq!(problem_codes(&report), ["R136"]);
     let restore = next_commands(&report)[0];
@@ -24,7 +24,7 @@ fn a_later_backup_shows_an_older_copy_of_the_log() {
 #[test]
 fn a_later_backup_shows_an_older_copy_of_a_redb_log() {
     let case = rescue("");
-    case.shell("for n in '' -earlier; do mkdir redb$n; raftlog migrate consul$n redb$n/log.redb --to redb; done");
+    case.run(0, "for n in '' -earlier; do mkdir redb$n; raftlog migrate consul$n redb$n/log.redb --to redb; done");
     case.says("backup redb b.tar.gz", 0, &[]);
     assert_eq!(problem_codes(&case.json("verify redb-earlier --base b.tar.gz")), ["R136"]);
 }
@@ -55,8 +55,9 @@ fn a_printed_command_repeats_only_the_writes_after_a_hole() {
     assert!(script.contains("f034"), "{script}");
     assert_eq!(script.matches("\"Flags\":0,").count(), 201);
     assert_eq!(script.matches("{ uncertain; write").count(), 0);
+    assert_eq!(script.matches("{ probable ").count(), 0);
     case.says("verify consul", 0, &["consul/.raftlog/1/later-writes.sh"]);
-    let kept = String::from_utf8(case.shell("raftlog ls consul").stdout).unwrap();
+    let kept = case.stdout(0, "raftlog ls consul");
     let first_kept = kept.lines().next().unwrap();
     assert!(!script.contains(&format!("\"{first_kept}\"")), "{first_kept}");
     case.says("revert consul", 0, &[]);
@@ -88,14 +89,14 @@ fn etcd_without_its_store_is_rebuilt_up_to_the_hole() {
 fn vault_is_rebuilt_from_its_log_alone() {
     for has_garbage in [false, true] {
         let case = rescue("");
-        let keys = case.shell("raftlog ls vault/vault.db").stdout;
+        let keys = case.stdout(0, "raftlog ls vault/vault.db");
         case.zero("vault/vault.db", 125 * PAGE, PAGE);
         if has_garbage {
             fill_with_digits(&case, "vault/vault.db", 125);
         }
         run(&case, next_commands(&case.json("verify vault"))[0]);
         assert_eq!(case.start("vault")["answer"], "yes");
-        assert_eq!(case.shell("raftlog ls vault/vault.db").stdout, keys);
+        assert_eq!(case.stdout(0, "raftlog ls vault/vault.db"), keys);
     }
 }
 
@@ -103,7 +104,7 @@ fn vault_is_rebuilt_from_its_log_alone() {
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_damaged_base_does_not_stop_a_rebuild() {
     let case = rescue("");
-    case.shell("raftlog backup vault b.tar.gz; cp -a vault v2");
+    case.run(0, "raftlog backup vault b.tar.gz; cp -a vault v2");
     case.zero("vault/vault.db", 125 * PAGE, PAGE);
     case.zero("v2/raft/raft.db", 0, 2 * PAGE);
     case.says("repair vault --in-place --base v2 --base b.tar.gz", 0, &[]);
@@ -121,7 +122,7 @@ fn a_base_that_is_too_old_is_not_called_unneeded() {
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_missing_log_is_offered_the_restore_of_its_base() {
     let case = rescue("");
-    case.shell("raftlog backup consul b.tar.gz; rm consul/raft/raft.db");
+    case.run(0, "raftlog backup consul b.tar.gz; rm consul/raft/raft.db");
     let report = case.json("verify consul --base b.tar.gz");
     run(&case, next_commands(&report)[0]);
     assert_eq!(last_index(&case, "consul"), 327);
@@ -130,12 +131,12 @@ fn a_missing_log_is_offered_the_restore_of_its_base() {
 #[test]
 fn a_rebuild_on_a_full_disk_gets_no_command_that_would_be_refused() {
     let case = rescue("");
-    if !case.shell("mkdir full && unshare -rm mount -t tmpfs none full").status.success() {
+    if !case.attempt("mkdir full && unshare -rm mount -t tmpfs none full").status.success() {
         skipped_tests::skip("this user may not mount a file system");
         return;
     }
     case.zero("consul/raft/raft.db", 47 * PAGE, PAGE);
-    let done = case.shell(&format!(
+    let done = case.attempt(&format!(
         "unshare -rm sh -c 'mount -t tmpfs -o size=2m none full; cp -a consul/. full; cat /dev/zero > full/filler
          \"$0\" repair full --in-place --allow-loss --json' '{}'",
         env!("CARGO_BIN_EXE_raftlog")

@@ -206,7 +206,7 @@ fn a_root_leaf_whose_count_is_zero_is_damage() {
     let temp = tempfile::tempdir().unwrap();
     let archive = crate::support::fixtures().join("etcd/etcd34-basic.tar.gz");
     crate::support::archives::unpack_file(&archive, temp.path());
-    let case = Case { dir: temp.path().join("etcd34-basic"), _temp: temp };
+    let case = Case::owning(temp).below("etcd34-basic");
     case.says("verify .", 0, &[]);
     case.edit("member/snap/db", |bytes| {
         // The leaves of the bucket `key` are the only ones with more than 20 elements.

@@ -47,7 +47,7 @@ fn read(path: &Path) -> (Entries, HardState) {
 
 fn empty_case() -> Case {
     let temp = tempfile::tempdir().unwrap();
-    Case { dir: temp.path().to_owned(), _temp: temp }
+    Case::owning(temp)
 }
 
 /// The files at or below `path`, in order.

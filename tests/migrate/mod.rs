@@ -1,8 +1,10 @@
-//! `migrate` copies its source while it checks it, and compares the target by digests.
+//! Tests of `migrate`, which copies its source while it checks it, and compares the target by digests.
 
 mod batches;
+mod command;
 mod early_copy;
 mod early_sync;
+mod in_place;
 mod planted;
 
 use std::cell::Cell;

@@ -1,0 +1,104 @@
+//! An intact snapshot or store counts, whatever has become of the log beside it.
+
+use super::follow;
+use crate::support::case::Case;
+
+/// Each destroys the file `$file`.
+const LOSSES: [&str; 4] =
+    ["rm $file", ": > $file", "head -c 65536 /dev/zero > $file", "yes | head -c 65536 > $file"];
+const FIRST_PAGES: &str = "dd if=/dev/zero of=$file bs=8192 count=1 conv=notrunc";
+
+/// The snapshots of `n1` and `n3` reach entry 199 of term 8, and `b.tar.gz` reaches 155.
+fn nomad() -> Case {
+    let case = Case::at("mixed/cases/healthy-clusters").below("nomad");
+    case.raftlog(0, "backup ../nomad-earlier/n1 b.tar.gz");
+    case
+}
+
+#[track_caller]
+fn assert_keeps_snapshot(case: &Case, given: &str) {
+    let result = follow(case, given);
+    assert_eq!(result["last_index"], 199, "{result}");
+    assert_eq!(result["plan"]["has_open_end"], true);
+    let kept = result["keep"].as_str().unwrap();
+    assert_eq!(case.start(kept)["starts"], "yes");
+    assert_eq!(
+        case.json(&format!("compare {kept}"))["result"]["nodes"][0]["hard_state"]["term"],
+        8
+    );
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn snapshots_beside_lost_logs_are_preferred_to_an_older_backup() {
+    for (loss, backup) in LOSSES.into_iter().zip([" b.tar.gz", "", " b.tar.gz", ""]) {
+        let case = nomad();
+        case.run(
+            0,
+            &format!("for file in n?/server/raft/raft.db; do {loss}; done; cp -a n2 before"),
+        );
+        assert_keeps_snapshot(&case, &format!("n1 n2 n3{backup}"));
+        case.run(0, "diff -r n2 before");
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn they_are_preferred_to_a_node_that_lags() {
+    let case = nomad();
+    case.run(0, "rm -r n1 n[23]/server/raft/raft.db; mv ../nomad-earlier/n1 .");
+    assert_keeps_snapshot(&case, "n1 n2 n3");
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_node_on_raft_wal_keeps_its_format() {
+    for loss in [LOSSES[0], LOSSES[2], FIRST_PAGES, "rm -rf ${file%/*}"] {
+        let case = nomad();
+        case.run(
+            0,
+            "for n in n?; do raftlog migrate $n --in-place --to raft-wal; raftlog discard $n; done",
+        );
+        case.run(0, &format!("for file in n?/server/raft/wal/*; do {loss}; done"));
+        assert_keeps_snapshot(&case, "n1 n2 n3");
+        assert!(case.path("n1/server/raft/wal/wal-meta.db").exists(), "{loss}");
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_damaged_snapshot_is_not_kept() {
+    let case = nomad();
+    case.run(
+        0,
+        "rm n?/server/raft/raft.db; truncate -s 100 n?/server/raft/snapshots/8-199-*/state.bin",
+    );
+    assert_eq!(follow(&case, "n1 n2 n3 b.tar.gz")["last_index"], 194);
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn the_newest_intact_store_of_etcd_is_offered() {
+    for loss in LOSSES.into_iter().chain([FIRST_PAGES]) {
+        let case = Case::at("repair/etcd-snapshots");
+        case.run(0, &format!("for file in n?/member/wal/*.wal; do {loss}; done"));
+        case.says(
+            "recover n1 n2 n3",
+            12,
+            &["snapshot restore n3/member/snap/db", "up to entry 166"],
+        );
+        case.run(0, "truncate -s 20000 n[23]/member/snap/db");
+        case.says(
+            "recover n1 n2 n3",
+            12,
+            &["snapshot restore n1/member/snap/db", "up to entry 165"],
+        );
+    }
+}
+
+#[test]
+fn a_newer_backup_is_preferred_to_a_store() {
+    let case = Case::at("repair/etcd-snapshots");
+    case.run(0, "raftlog backup n3 b.tar.gz; rm n?/member/wal/*.wal");
+    assert_eq!(follow(&case, "n1 n2 n3 b.tar.gz")["keep"], "n3");
+}
