@@ -1,10 +1,10 @@
 //! Adds mutants to source files, to find out which mistakes the tests would miss.
 //!
 //! A mutant is a small mistake: it leaves out a statement, reports success instead of syncing,
-//! moves a bound by one, or swaps "and" and "or". `mutants FILE... > LIST` rewrites the files so
-//! that they contain all their mutants, and prints a numbered list of them. When the rewritten
-//! program runs, the environment variable `MUTANT` selects one mutant by its number. `.ci/deep`
-//! does all this in a copy of the repository.
+//! moves a bound by one, swaps "and" and "or", takes different values for equal, or skips an early
+//! return. `mutants FILE... > LIST` rewrites the files so that they contain all their mutants, and
+//! prints a numbered list of them. When the rewritten program runs, the environment variable `MUTANT`
+//! selects mutants by their numbers. `.ci/deep` does all this in a copy of the repository.
 
 use std::collections::HashSet;
 
@@ -13,12 +13,13 @@ use quote::{ToTokens, quote};
 use syn::spanned::Spanned;
 use syn::visit_mut::{self, VisitMut};
 use syn::{
-    Attribute, BinOp, Expr, ExprBinary, ImplItemFn, ItemFn, ItemMod, Signature, Stmt, parse_quote,
+    Attribute, BinOp, Expr, ExprBinary, ExprIf, Ident, ImplItemFn, ItemFn, ItemMod, Signature,
+    Stmt, parse_quote,
 };
 
-/// Methods that sync a file or overwrite a part of it with zeros. A mutant returns `Ok(())` instead
+/// Calls that sync a file or overwrite a part of it with zeros. A mutant returns `Ok(())` instead
 /// of calling them.
-const SYNCS: [&str; 4] = ["sync", "sync_dir", "sync_data", "erase"];
+const SYNCS: [&str; 6] = ["sync", "sync_dir", "sync_data", "sync_parent", "sync_tree", "erase"];
 
 struct Mutants {
     /// The path of the source file, and its lines before it was rewritten.
@@ -65,6 +66,28 @@ fn contains_let(condition: &Expr) -> bool {
             contains_let(left) || contains_let(right)
         }
         _ => false,
+    }
+}
+
+/// Most refusals have this form.
+fn is_early_return(guard: &ExprIf) -> bool {
+    let last = guard.then_branch.stmts.last();
+    guard.else_branch.is_none() && matches!(last, Some(Stmt::Expr(Expr::Return(_), _)))
+}
+
+/// The name of the function or method that `expr` calls.
+fn callee(expr: &Expr) -> Option<&Ident> {
+    match expr {
+        // Only with its result dropped does the engine's sync have the type of the others.
+        Expr::MethodCall(call) if call.args.to_token_stream().to_string() == "drop" => {
+            callee(&call.receiver)
+        }
+        Expr::MethodCall(call) => Some(&call.method),
+        Expr::Call(call) => match call.func.as_ref() {
+            Expr::Path(function) => function.path.segments.last().map(|name| &name.ident),
+            _ => None,
+        },
+        _ => None,
     }
 }
 
@@ -119,21 +142,38 @@ impl VisitMut for Mutants {
 
     fn visit_expr_mut(&mut self, expr: &mut Expr) {
         let original = expr.clone();
+        if let Some(name) = callee(&original)
+            && SYNCS.iter().any(|sync| name == sync)
+        {
+            let at = name.span();
+            let above = &self.lines[at.start().line.saturating_sub(5)..at.start().line];
+            // A comment can mark a sync as optional. Then no test has to notice its absence.
+            let is_optional = above.iter().any(|line| line.contains("not needed for safety"));
+            let kind = if is_optional { "no sync (optional)" } else { "no sync" };
+            let is_on = self.add(at, kind, &original);
+            *expr = parse_quote!((if #is_on { Ok(()) } else { #expr }));
+            return;
+        }
         visit_mut::visit_expr_mut(self, expr);
         match &original {
-            Expr::MethodCall(call) if SYNCS.iter().any(|name| call.method == name) => {
-                let at = call.method.span();
-                let above = &self.lines[at.start().line.saturating_sub(5)..at.start().line];
-                // A comment can mark a sync as optional. Then no test has to notice its absence.
-                let is_optional = above.iter().any(|line| line.contains("not needed for safety"));
-                let kind = if is_optional { "no sync (optional)" } else { "no sync" };
-                let is_on = self.add(at, kind, &original);
-                *expr = parse_quote!((if #is_on { Ok(()) } else { #expr }));
-            }
             // The call may move its arguments, so a later assignment to them cannot be left out.
             Expr::MethodCall(call) => {
                 let moved = call.args.iter().map(|moved| moved.to_token_stream().to_string());
                 self.unset.extend(moved);
+            }
+            Expr::If(guard) if is_early_return(guard) => {
+                let is_on = self.add(guard.if_token.span, "no return", &guard.cond);
+                let Expr::If(ExprIf { cond, .. }) = expr else { return };
+                if contains_let(cond) {
+                    **cond = parse_quote!(!#is_on && #cond);
+                } else {
+                    **cond = parse_quote!(!#is_on && (#cond));
+                }
+            }
+            Expr::Binary(ExprBinary { op: op @ (BinOp::Eq(_) | BinOp::Ne(_)), .. }) => {
+                let is_on = self.add(op.span(), "always equal", &original);
+                let if_equal = matches!(op, BinOp::Eq(_));
+                *expr = parse_quote!((if #is_on { #if_equal } else { #expr }));
             }
             Expr::Binary(ExprBinary { left, op, right, .. }) if !contains_let(&original) => {
                 let other_op = match op {
