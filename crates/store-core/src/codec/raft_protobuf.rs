@@ -8,7 +8,7 @@
 //! fields present therefore show which library wrote an entry.
 
 use crate::codec::framed::{ParsedEntry, range_in};
-use raftlog_model::bytes::{Field, fields, put_varint};
+use raftlog_model::bytes::{Field, fields, put_varint, split_varint};
 use raftlog_model::{
     Candidate, Entry, EntryKind, FaultKind, HardState, LogId, LogIndex, Term, Vote,
 };
@@ -40,7 +40,48 @@ pub fn kind_of(code: u64) -> EntryKind {
 }
 
 /// Reads an entry that the library `flavor` wrote.
+#[inline]
 pub(super) fn entry(flavor: Flavor, value: &[u8]) -> Result<ParsedEntry, FaultKind> {
+    if flavor == Flavor::Eraftpb
+        && let Some(command) = usual_command(value)
+    {
+        return Ok(command);
+    }
+    any_entry(flavor, value)
+}
+
+/// A fast path for a command of raft-rs, which has its term, its index and its data, and perhaps a context.
+#[inline(always)]
+fn usual_command(value: &[u8]) -> Option<ParsedEntry> {
+    const LENGTH_DELIMITED: u64 = 2;
+    let (term, rest) = number_after(TERM << 3, value)?;
+    let (index, rest) = number_after(INDEX << 3, rest)?;
+    let (data_bytes, rest) = number_after(DATA << 3 | LENGTH_DELIMITED, rest)?;
+    let (data, rest) = rest.split_at_checked(usize::try_from(data_bytes).ok()?)?;
+    let is_context = |(len, context): (u64, &[u8])| context.len() as u64 == len;
+    let is_complete = rest.is_empty()
+        || number_after(CONTEXT << 3 | LENGTH_DELIMITED, rest).is_some_and(is_context);
+    if !is_complete || term == 0 || index == 0 {
+        return None;
+    }
+    Some(ParsedEntry {
+        index,
+        term,
+        kind: EntryKind::Command,
+        kind_code: Some(0),
+        payload: range_in(value, data),
+        end: value.len(),
+    })
+}
+
+/// The varint that follows the one-byte `tag` of a field, and the remaining bytes.
+#[inline(always)]
+fn number_after(tag: u64, bytes: &[u8]) -> Option<(u64, &[u8])> {
+    let (first, rest) = bytes.split_first()?;
+    if u64::from(*first) == tag { split_varint(rest) } else { None }
+}
+
+fn any_entry(flavor: Flavor, value: &[u8]) -> Result<ParsedEntry, FaultKind> {
     // Type, term and index.
     let mut numbers = [None::<u64>; 3];
     let mut payload = None;
@@ -186,6 +227,23 @@ pub(crate) fn write_snapshot_metadata(flavor: Flavor, id: LogId, members: &[u8])
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_fast_path_agrees_with_the_general_decoder() {
+        let command = b"\x10\x02\x18\xac\x02\x22\x03abc\x32\x01x";
+        assert!(usual_command(command).is_some());
+        for len in 0..=command.len() {
+            for (at, byte) in (0..len).flat_map(|at| (0..=u8::MAX).map(move |byte| (at, byte))) {
+                let mut value = command[..len].to_vec();
+                value[at] = byte;
+                assert_eq!(
+                    entry(Flavor::Eraftpb, &value),
+                    any_entry(Flavor::Eraftpb, &value),
+                    "{value:x?}"
+                );
+            }
+        }
+    }
 
     #[test]
     fn the_last_entry_id_is_read_from_a_whole_snapshot_or_from_its_metadata_alone() {

@@ -218,6 +218,7 @@ impl ValueCodec {
 
     /// Reads the fields of an entry. Do not call this for [`ValueCodec::RaftLog`], which has its
     /// own decoder.
+    #[inline]
     fn parse(self, value: &[u8], key: LogIndex) -> Result<ParsedEntry, FaultKind> {
         match self {
             ValueCodec::Openraft(encoding, leader) => openraft::entry(encoding, leader, value),

@@ -18,6 +18,7 @@
 //! record shows whether it is wrapped.
 
 mod json;
+mod usual;
 pub(crate) mod write;
 
 use std::ops::Range;
@@ -328,20 +329,13 @@ impl<'v> Input<'v> {
 }
 
 /// Reads an entry.
+#[inline]
 pub(super) fn entry(
     encoding: Encoding,
     leader: LeaderIdForm,
     value: &[u8],
 ) -> Result<ParsedEntry, FaultKind> {
-    match encoding {
-        Encoding::Json => json::entry(leader, value),
-        Encoding::Msgpack => {
-            read_usual(leader, value).map_or_else(|| read_any(encoding, leader, value), Ok)
-        }
-        Encoding::Postcard | Encoding::Bincode | Encoding::Bincode2 => {
-            read_any(encoding, leader, value)
-        }
-    }
+    usual::entry(encoding, leader, value).map_or_else(|| read_any(encoding, leader, value), Ok)
 }
 
 /// Whether `value` is an entry in postcard or bincode with a membership that ends with the value.
@@ -369,37 +363,15 @@ pub(super) fn is_whole_membership(encoding: Encoding, leader: LeaderIdForm, valu
     [true, false].into_iter().any(|has_addresses| read(has_addresses).unwrap_or(false))
 }
 
-/// A fast path for msgpack as `rmp_serde` usually writes it: structs as arrays, and node ids as
-/// numbers. On `None`, the caller must fall back to [`read_any`].
-///
-/// In msgpack, `92` begins an array of two values, `81` a map with one pair, `a5` a five-byte
-/// string, and `a6` a six-byte string.
-fn read_usual(leader: LeaderIdForm, value: &[u8]) -> Option<ParsedEntry> {
-    let mut reader = Reader::new(value);
-    let term = match leader {
-        LeaderIdForm::Term => reader.skip_exact(b"\x92\x92")?.unsigned()?,
-        LeaderIdForm::TermAndNode | LeaderIdForm::TermAndName => {
-            let term = reader.skip_exact(b"\x92\x92\x92")?.unsigned()?;
-            reader.unsigned()?;
-            term
-        }
-    };
-    let index = reader.unsigned()?;
-    let (kind, payload) = if reader.skip_exact(b"\x81\xa6Normal").is_some() {
-        (EntryKind::Command, Some(reader.skip_value().ok()?))
-    } else {
-        reader.skip_exact(b"\xa5Blank")?;
-        (EntryKind::Noop, None)
-    };
-    Some(ParsedEntry { index, term, kind, kind_code: None, payload, end: reader.consumed() })
-}
-
-/// Reads an entry in msgpack, postcard or bincode.
+/// The general decoder of entries.
 fn read_any(
     encoding: Encoding,
     leader: LeaderIdForm,
     value: &[u8],
 ) -> Result<ParsedEntry, FaultKind> {
+    if encoding == Encoding::Json {
+        return json::entry(leader, value);
+    }
     let mut input = Input::new(encoding, value);
     let (mut id, mut payload) = (None, None);
     input.fields("encoded entry", [b"log_id", b"payload"], |input, at| {

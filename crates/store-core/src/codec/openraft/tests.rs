@@ -268,7 +268,9 @@ fn the_fast_path_agrees_with_the_general_decoder() {
         for value in truncated.chain((0..entry.len() * 8).map(with_flipped_bit)) {
             for leader in [LeaderIdForm::TermAndNode, LeaderIdForm::TermAndName, LeaderIdForm::Term]
             {
-                let Some(found) = super::read_usual(leader, &value) else { continue };
+                let Some(found) = super::usual::entry(Encoding::Msgpack, leader, &value) else {
+                    continue;
+                };
                 let any = super::read_any(Encoding::Msgpack, leader, &value);
                 assert_eq!(Ok(found), any, "{leader:?} {value:x?}");
                 compared += 1;
@@ -283,4 +285,43 @@ fn an_array_of_the_wrong_length_is_reported_with_the_expected_length() {
     let entry = super::entry(Encoding::Msgpack, LeaderIdForm::Term, b"\x93\x01\x02\x03");
     let expected = entry.err().and_then(|fault| fault.expected());
     assert_eq!(expected.as_deref(), Some("an array of 2 values or a map"));
+}
+
+#[test]
+fn every_fast_path_agrees_with_the_general_decoder_after_any_change_of_one_byte() {
+    let leaders = [LeaderIdForm::TermAndNode, LeaderIdForm::TermAndName, LeaderIdForm::Term];
+    for encoding in [Encoding::Json, Encoding::Postcard, Encoding::Bincode, Encoding::Bincode2] {
+        for (leader, index) in
+            leaders.into_iter().flat_map(|leader| [(leader, 300), (leader, u64::MAX)])
+        {
+            let node = match leader {
+                LeaderIdForm::TermAndName => Candidate::Bytes(b"n1".to_vec().into()),
+                _ => Candidate::Id(0),
+            };
+            let id = LogId { term: Term(10), index: LogIndex(index) };
+            let writer = super::write::Writer::new(encoding, leader);
+            let entry = writer
+                .entry(id, Some(&node), EntryKind::Command, r#"{"a":[1,"é"]}"#.as_bytes())
+                .unwrap();
+            let is_usual = |value: &[u8]| {
+                let Some(found) = super::usual::entry(encoding, leader, value) else {
+                    return false;
+                };
+                assert_eq!(
+                    Ok(found),
+                    super::read_any(encoding, leader, value),
+                    "{encoding:?} {leader:?} {value:x?}"
+                );
+                true
+            };
+            assert!(is_usual(&entry), "{encoding:?} {leader:?}");
+            for at in 0..entry.len() {
+                is_usual(&entry[..at]);
+                for byte in 0..=u8::MAX {
+                    is_usual(&[&entry[..at], &[byte], &entry[at..]].concat());
+                    is_usual(&[&entry[..at], &[byte], &entry[at + 1..]].concat());
+                }
+            }
+        }
+    }
 }
