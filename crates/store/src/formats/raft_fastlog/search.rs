@@ -11,7 +11,7 @@ use crate::formats::raft_fastlog::format::{
 use crate::formats::raft_fastlog::recognise::{PLAUSIBLE_INDEX_OR_TERM_END, is_plausible};
 use crate::io::sparse_index::StoredEntry;
 use crate::io::window::{Source, Window};
-use raftlog_model::bytes::u64_at;
+use raftlog_model::bytes::{first_nonzero, u64_at};
 
 /// How many bytes are searched at once.
 const SEARCH_BYTES: usize = 64 << 10;
@@ -46,7 +46,9 @@ pub fn find_next(
             return Err(StoreError::Stopped);
         }
         let bytes = window.at(at, SEARCH_BYTES + RECOGNITION_BYTES)?;
-        for (skip, begin) in (0..SEARCH_BYTES).zip(at..source.size_bytes) {
+        // A lost file is often all zeros, in which nothing begins.
+        let places = if first_nonzero(bytes).is_some() { SEARCH_BYTES } else { 0 };
+        for (skip, begin) in (0..places).zip(at..source.size_bytes) {
             let head = bytes.get(skip..).unwrap_or_default();
             if begins_record(head, source.size_bytes - begin) {
                 return Ok(Some(Next { at: begin, is_entry: false }));
