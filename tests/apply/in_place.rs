@@ -11,7 +11,8 @@ fn the_whole_rescue_is_two_commands_and_needs_no_other_program() {
     let verified = machine.run_json(1, "raftlog verify node");
     assert_eq!(commands(&verified)[0], "raftlog repair node --in-place");
     machine.changes_nothing(0, "raftlog repair node --in-place --dry-run", "node");
-    let repaired = machine.run_json(0, "PATH=/nonexistent raftlog repair node --in-place");
+    let repaired =
+        machine.run_json(0, "PATH=/nonexistent \"$(command -v raftlog)\" repair node --in-place");
     assert_eq!(
         (&repaired["result"]["entries"], &repaired["change"]["loses"]),
         (&json!(59), &json!([]))

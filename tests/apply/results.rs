@@ -78,7 +78,7 @@ fn nothing_is_changed_while_a_process_has_the_log_open() {
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_missing_incomplete_or_foreign_result_is_refused() {
-    let other = "raftlog repair log-cut --out other";
+    let other = "raftlog repair log-cut --out other || test $? = 4";
     for spoil in ["rm new", "truncate -s -4096 new", &format!("{other}; mv other new")] {
         let machine = Machine::with_damaged_dkron();
         let apply = machine.prepare(0, REPAIR);

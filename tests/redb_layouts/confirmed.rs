@@ -20,7 +20,12 @@ const TO_FASTLOG: &str = concat!(
 fn node(name: &str) -> Case {
     let shell = Case::empty().in_bash();
     archives::unpack_file(&fixtures().join("redb/cases/maintenance.tar.gz"), &shell.dir);
-    shell.run(0, &format!("cp -r {name} n; raftlog inspect n --layout > layout; test -s layout"));
+    shell.run(
+        0,
+        &format!(
+            "cp -r {name} n; raftlog inspect n --layout > layout || [ $? = 3 ]; test -s layout"
+        ),
+    );
     shell
 }
 
@@ -101,7 +106,7 @@ fn unconfirmed_terms_are_marked_as_unknown() {
     assert_eq!(confirmed[2].get("term_unknown"), None);
 
     vote_again(&shell);
-    shell.run(0, "raftlog summary one-term > one.json; test -s one.json");
+    shell.run(0, "raftlog summary one-term > one.json || test $? = 3; test -s one.json");
     for first in ["one-term", "one.json"] {
         let compared = json(&shell, 0, &format!("compare {first} n"));
         assert_eq!(compared[0]["result"]["nodes"][0].get("last_term"), Some(&Value::Null));
