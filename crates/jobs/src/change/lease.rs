@@ -11,9 +11,9 @@ use crate::change::inventory::Inventory;
 use crate::change::work_dirs::{self, WorkDirs};
 use crate::change::{Error, Node};
 use crate::model::Order;
-use crate::store::StoreError;
 use crate::store::open::lock_shared;
 use crate::store::target::CHANGES_FOLDER;
+use crate::store::{OpenStore, StoreError};
 use crate::vfs::{Clock, Fs, Held, LockError, parent_of};
 
 /// Of the files below one path, this many are locked. The names of segments sort before those of the
@@ -26,6 +26,8 @@ pub struct Lease<'c> {
     pub(super) clock: &'c dyn Clock,
     /// The digests of the files that were read so far.
     pub(super) known: Inventory,
+    /// See [`Lease::keep_checked`].
+    checked: Option<OpenStore>,
     pub(super) work: WorkDirs,
     pub(super) locks: Vec<Box<dyn Held>>,
     _claim: Option<Box<dyn Held>>,
@@ -55,6 +57,7 @@ impl<'c> Lease<'c> {
             node,
             clock,
             known: Inventory::default(),
+            checked: None,
             work,
             locks: Vec::new(),
             _claim: claim,
@@ -66,6 +69,17 @@ impl<'c> Lease<'c> {
     /// The node.
     pub fn node(&self) -> &Node {
         &self.node
+    }
+
+    /// Keeps the node's log, which a job has opened and checked under this lease. An open store remembers
+    /// the heads of its entries, so the gate need not read them again.
+    #[doc(hidden)]
+    pub fn keep_checked(&mut self, log: OpenStore) {
+        self.checked = Some(log);
+    }
+
+    pub(crate) fn take_checked(&mut self) -> Option<OpenStore> {
+        self.checked.take()
     }
 
     pub(crate) fn fs(&self) -> Arc<dyn Fs> {

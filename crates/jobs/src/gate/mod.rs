@@ -26,7 +26,7 @@ use crate::node::logs::NodeLogs;
 use crate::store::journal::resolved;
 use crate::store::open::kept_log;
 use crate::store::redb::described::ConfirmedLayout;
-use crate::store::{Format, Level, OpenOptions, Owner, StoreError};
+use crate::store::{Format, Level, OpenOptions, OpenStore, Owner, StoreError};
 use crate::verify::Answer;
 use crate::vfs::{Clock, Fs, parent_of};
 
@@ -110,7 +110,8 @@ impl Gate<'_> {
     ) -> Result<(Changed, Forgone), Error> {
         lease.refuse_unfinished()?;
         lease.node().refuse_copy(self.path)?;
-        let mut judged = self.judge(lease.node(), change, observer)?;
+        let checked = lease.take_checked();
+        let mut judged = self.judge_with(lease.node(), checked, change, observer)?;
         self.add_other_files(lease.node(), &mut judged, None, observer)?;
         self.pass(lease, origin, judged, observer)
     }
@@ -146,6 +147,17 @@ impl Gate<'_> {
         change: &Change,
         observer: &mut dyn Observer,
     ) -> Result<Judged, Error> {
+        self.judge_with(node, None, change, observer)
+    }
+
+    /// `checked` is the node's log, if the job still has it open.
+    fn judge_with(
+        &self,
+        node: &Node,
+        checked: Option<OpenStore>,
+        change: &Change,
+        observer: &mut dyn Observer,
+    ) -> Result<Judged, Error> {
         let mut server = node.description().and_then(|it| it.server());
         let check_format = |server| match &change.new_log {
             Some(log) if change.goal == Goal::Starts => refuse_format(server, log.format),
@@ -163,7 +175,8 @@ impl Gate<'_> {
         if let Some(preview) = Preview::of(&node.seen_in(self.fs), change, self.dry_run, observer)?
         {
             let open = &ConfirmedLayout::added_to(change.redb_layout.as_ref(), self.open);
-            let before = Gate { open, ..*self }.logs_at_risk(node, change, &preview, observer)?;
+            let before =
+                Gate { open, ..*self }.logs_at_risk(node, checked, change, &preview, observer)?;
             let of_node = before
                 .read
                 .iter()
@@ -230,6 +243,7 @@ impl Gate<'_> {
     fn logs_at_risk(
         &self,
         node: &Node,
+        checked: Option<OpenStore>,
         change: &Change,
         preview: &Preview,
         observer: &mut dyn Observer,
@@ -240,7 +254,12 @@ impl Gate<'_> {
         let is_checked = is_derived && change.new_log.is_some();
         let level = if is_checked { Level::Quick } else { Level::Full };
         let path = node.subject(self.fs.as_ref(), self.path, None);
-        let mut logs = self.read(self.fs, &path, level, observer)?;
+        let mut logs = match checked.filter(|log| log.description.path == path) {
+            Some(log) => {
+                NodeLogs::of(Ok(log), self.fs, self.clock, &path, self.open, level, observer)?
+            }
+            None => self.read(self.fs, &path, level, observer)?,
+        };
         if logs.paths.len() > 1 {
             logs.paths.retain(|log| preview.touches(&real(log)));
             logs.read.retain(|log| preview.touches(&real(log.store())));

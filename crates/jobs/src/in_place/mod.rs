@@ -155,6 +155,7 @@ impl Conversion {
             &source.description,
             &outcome.migration.plan,
         )?;
+        conversion.pass_on(source, &mut lease);
         let gate = Gate { allowed: change.losses, ..gate };
         let (changed, _) = gate.execute(&mut lease, &origin, &change, observer)?;
         Ok(Converted { changed, outcome: Some(outcome) })

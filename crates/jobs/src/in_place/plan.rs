@@ -129,6 +129,14 @@ impl Conversion {
         Ok(planned)
     }
 
+    /// Lets the gate reuse the `source` that was copied. For the other formats, it may have been opened
+    /// in another way than the gate would open it.
+    pub fn pass_on(&self, source: OpenStore, lease: &mut Lease<'_>) {
+        if matches!(self.request.to, Format::Redb | Format::FastLog) {
+            lease.keep_checked(source);
+        }
+    }
+
     /// The change that installs the files of `planned`, once they are `copied` from the log `own`. Its
     /// losses are those that the operator has allowed for the copy.
     ///

@@ -9,7 +9,7 @@ use crate::model::{IndexRange, LogIndex};
 use crate::node::other_logs::rivals;
 use crate::node::{Log, NodeState, watching};
 use crate::store::servers::Voters;
-use crate::store::{Format, Level, OpenOptions, OpenStore, StoreError};
+use crate::store::{Format, Level, OpenError, OpenOptions, OpenStore, StoreError};
 use crate::vfs::{Clock, Fs};
 
 /// A store that is open, and what was read of it and of the files beside it.
@@ -37,8 +37,22 @@ impl NodeLogs {
         level: Level,
         observer: &mut dyn Observer,
     ) -> Result<NodeLogs, StoreError> {
+        let opened = watching(observer, |watch| OpenStore::open(fs, clock, path, options, watch));
+        NodeLogs::of(opened, fs, clock, path, options, level, observer)
+    }
+
+    /// As [`NodeLogs::read`], after `path` was `opened`.
+    pub fn of(
+        opened: Result<OpenStore, OpenError>,
+        fs: &Arc<dyn Fs>,
+        clock: &dyn Clock,
+        path: &Path,
+        options: &OpenOptions,
+        level: Level,
+        observer: &mut dyn Observer,
+    ) -> Result<NodeLogs, StoreError> {
         let mut all = NodeLogs::default();
-        let others = match watching(observer, |it| OpenStore::open(fs, clock, path, options, it)) {
+        let others = match opened {
             Ok(opened) => {
                 let node = NodeState::read((&opened).into(), level, None, None, observer)?;
                 let others = rivals(fs, &opened.description);
