@@ -69,7 +69,7 @@ const fn repair(name: &'static str, start: fn(Profile) -> Disk) -> Job {
     Job { name, start, run: repair_log, target: TARGET }
 }
 
-const JOBS: [Job; 22] = [
+const JOBS: [Job; 23] = [
     migration("migrate to FastLog", |fs| migrate_to(fs, Format::FastLog, RedbFormat::V3)),
     migration("migrate to redb", |fs| migrate_to(fs, Format::Redb, RedbFormat::V3)),
     migration("migrate to redb 2", |fs| migrate_to(fs, Format::Redb, RedbFormat::V2)),
@@ -106,6 +106,12 @@ const JOBS: [Job; 22] = [
         start: disk_with_data_dir,
         run: |fs| back_up(fs, NODE, "/made/node.tar.gz"),
         target: "/made/node.tar.gz",
+    },
+    Job {
+        name: "copy for a backup",
+        start: disk_with_data_dir,
+        run: copy_for_backup,
+        target: TARGET,
     },
     Job {
         name: "restore",
@@ -459,21 +465,48 @@ fn repair_log(fs: &SimFs) -> Result<(), Failed> {
     })
 }
 
-fn back_up(fs: &SimFs, path: &str, archive: &str) -> Result<(), Failed> {
-    let options = BackupOptions {
+fn backup_request() -> backup::Request {
+    backup::Request::new(BackupOptions {
         open: OpenOptions::default(),
         compression: Compression::default(),
         created_unix_s: 1,
         replace_partial: REPLACE_PARTIAL,
-    };
-    let (fs, clock, path) = (shared_fs(fs), SimClock::default(), Path::new(path));
+    })
+}
+
+fn back_up(fs: &SimFs, path: &str, archive: &str) -> Result<(), Failed> {
     let to = Destination::File(archive.into());
-    let result = backup::Request::new(options).run(&fs, &clock, path, to, &mut Unobserved);
-    result.map(drop).map_err(|stop| match stop {
+    let result = backup_request().run(
+        &shared_fs(fs),
+        &SimClock::default(),
+        path.as_ref(),
+        to,
+        &mut Unobserved,
+    );
+    result.map(drop).map_err(stopped_backup)
+}
+
+/// After some failed calls, the job asks for an archive instead.
+fn copy_for_backup(fs: &SimFs) -> Result<(), Failed> {
+    let [node, archive, copy] = [NODE, "/made/node.tar.gz", TARGET].map(Path::new);
+    let copied = backup_request().copy(
+        &shared_fs(fs),
+        &SimClock::default(),
+        node,
+        archive,
+        copy,
+        &mut Unobserved,
+    );
+    let declined = Failed { is_io: true, message: "no copy was made".to_owned() };
+    copied.map_err(stopped_backup)?.map(drop).ok_or(declined)
+}
+
+fn stopped_backup(stop: backup::Stop) -> Failed {
+    match stop {
         backup::Stop::Backup(error) => failed_backup(error),
         backup::Stop::Source(error) => failed_backup(StoreError::from(error).into()),
         other => Failed { is_io: false, message: other.to_string() },
-    })
+    }
 }
 
 fn restore(fs: &SimFs) -> Result<(), Failed> {

@@ -19,39 +19,95 @@ case $* in '') ;; -h | --help) usage; exit 0 ;; *) usage >&2; exit 2 ;; esac
 : "${DATA:?is the data directory: set it}" "${LOG:?is the path of the redb log: set it}"
 : "${BACKUPS:?is the directory for backups: set it}"
 NEW_LOG=${NEW_LOG:-$LOG.fastlog} STOP=${STOP:-true} START=${START:-true}
-archive=$BACKUPS/node.tar.gz
+archive=$BACKUPS/node.tar.gz copy=$BACKUPS/node.copy
 refuse() { echo "Nothing was changed. $2" >&2; exit "$1"; }
-lenient() { "$@" || { code=$?; [ "$code" -eq 3 ] || return "$code"; }; }   # 3: done, with warnings
+lenient() { "$@" || { ended=$?; [ "$ended" -eq 3 ] || return "$ended"; }; }   # 3: done, with warnings
 on_redb() { raftlog "$@" ${LAYOUT:+--redb-layout "$LAYOUT"} ${CODEC:+--redb-codec "$CODEC"}; }
-convert() { lenient on_redb migrate "$LOG" "$NEW_LOG" --to fastlog --in-place ${STATE:+--other-tables-to "$STATE"} "$@"; }
+migrate() { on_redb migrate "$LOG" "$NEW_LOG" --to fastlog --in-place --strict ${STATE:+--other-tables-to "$STATE"} "$@"; }
+dry_run() { migrate --dry-run "$@"; }
 is_in_data() { case $(realpath "$1")/ in "$(realpath "$DATA")"/*) ;; *) return 1 ;; esac; }
 # The log may be behind a link in DATA, so each directory in its path is checked.
 leads_through_data() { is_in_data "$1" || { [ "$1" != "$(dirname "$1")" ] && leads_through_data "$(dirname "$1")"; }; }
 flags="For the flags --other-tables-to, --redb-layout and --redb-codec, set STATE, LAYOUT and CODEC."
+kib() { du -sk "$@" | awk '{ sum += $1 } END { print sum }'; }
+disk() { df -Pk "$1" | awk -v column="$2" 'NR == 2 { print $column }'; }   # 4: free KiB, 6: mount point
+field() { sed -n "s/.*\"$1\": *\([0-9]*\).*/\1/p" | head -n 1; }
+
+pack() {
+    [ -e "$archive" ] || lenient on_redb backup --quiet --yes "$DATA" "$archive" --from-copy "$copy"
+    echo "backed up to $archive"
+}
+finish() {
+    pack
+    checked=$(lenient raftlog verify --json "$archive") || raftlog verify "$archive"
+    echo "converted through index $(printf '%s\n' "$checked" | field last_index)"
+    raftlog discard "$LOG" --to "$BACKUPS"
+    rm -rf "$copy"
+}
+new_log_bytes() { dry_run ${live:+--live} --json 2> /dev/null | field space_needed_bytes; }
+# A running application (exit 11) is not disturbed: raftlog works on a live copy.
+rehearse() {
+    code=0 live=; plan=$(lenient dry_run 2>&1) || code=$?
+    [ "$code" -ne 11 ] || live=yes
+    if [ -n "$live" ]; then code=0; plan=$(lenient dry_run --live 2>&1) || code=$?; fi
+    backup=0; said=$(on_redb backup --dry-run --yes ${live:+--live} "$DATA" "$archive" 2>&1) || backup=$?
+    if [ "$backup" -eq 12 ]; then printf '%s\n' "$said" >&2; refuse 12 "The backup would fail. $flags"; fi
+    # Exit code 14 without a plan concerns the live copy, not the conversion.
+    if [ "$code" -eq 11 ] || { [ "$live,$code" = yes,14 ] && [ -z "$(new_log_bytes)" ]; }; then
+        echo "note: no live copy can be made, so the log is checked only after the stop" >&2
+        return
+    fi
+    if [ "$code" -ne 0 ]; then printf '%s\n' "$plan" >&2; refuse "$code" "$flags"; fi
+    free=$(disk "$BACKUPS" 4)
+    [ "$free" -lt $((3 * $(kib -H "$DATA" "$LOG"))) ] || return 0
+    # Only packing shows how large the archive is.
+    needed=$(on_redb backup --quiet ${live:+--live} "$DATA" - 2> /dev/null | wc -c)
+    if [ "$(disk "$BACKUPS" 6)" = "$(disk "$LOG" 6)" ]; then needed=$((needed + $(new_log_bytes) + 0)); fi
+    [ "$free" -ge $((needed / 1024)) ] || refuse 14 "BACKUPS needs $((needed / 1024)) KiB, but only $free KiB are free."
+}
+# The old files leave after the start, unless the disk lacks room for the log to double and 256 MiB more.
+start_and_finish() {
+    code=0
+    if [ "$(disk "$NEW_LOG" 4)" -gt $(($(kib -H "$NEW_LOG") + 262144)) ]; then
+        $START || code=$?
+        finish
+    else
+        finish
+        $START || code=$?
+    fi
+    exit "$code"
+}
+# resume LOG: an earlier run has converted the node, but has not finished.
+resume() {
+    code=0; lenient raftlog verify --quiet --alone "$1" > /dev/null 2>&1 || code=$?
+    case $code in 0) ;; 11) START=true ;; *) refuse "$code" "The converted log has a problem: run raftlog verify '$1'" ;; esac
+    start_and_finish
+}
 
 [ -d "$DATA" ] || refuse 10 "DATA is $DATA, which is not a directory."
 [ -e "$LOG" ] || refuse 10 "LOG is $LOG, which does not exist."
-[ "$(raftlog runbook redb-to-fastlog --moved-to "$LOG")" != "$LOG" ] || refuse 12 "LOG is $LOG, which is already a FastLog."
+moved=$(raftlog runbook redb-to-fastlog --moved-to "$LOG") || moved=
+if [ -n "$moved" ] && [ -d "$copy" ]; then NEW_LOG=$moved; resume "$NEW_LOG"; fi
+[ "$moved" != "$LOG" ] || refuse 12 "LOG is $LOG, which is already a FastLog."
 if [ ! -d "$BACKUPS" ] || [ ! -w "$BACKUPS" ]; then refuse 2 "BACKUPS is $BACKUPS, which is not a writable directory."; fi
 is_in_data "$LOG" || leads_through_data "$(CDPATH='' cd -- "$(dirname "$LOG")" && pwd)" || refuse 10 "LOG is $LOG, which is not in $DATA."
 if is_in_data "$BACKUPS"; then refuse 12 "BACKUPS is $BACKUPS, which is inside $DATA."; fi
 for new in "$archive" ${STATE:+"$STATE"}; do [ ! -e "$new" ] || refuse 12 "$new already exists."; done
 for line in "$STOP" "$START"; do command -v "${line%% *}" > /dev/null || refuse 2 "There is no such command: $line"; done
-# While the application runs (exit 11), raftlog can check only the settings.
-code=0; plan=$(convert --dry-run 2>&1) || code=$?
-case $code in 0 | 11) ;; *) printf '%s\n' "$plan" >&2; refuse "$code" "$flags" ;; esac
-live=; [ "$code" -eq 0 ] || live=yes
-code=0; plan=$(on_redb backup --dry-run ${live:+--live} "$DATA" "$archive" 2>&1) || code=$?
-if [ "$code" -eq 12 ]; then printf '%s\n' "$plan" >&2; refuse 12 "The backup would fail."; fi
+rehearse
+if [ -e "$copy" ]; then
+    earlier=$(mktemp -d "$BACKUPS/interrupted.XXXXXX")
+    mv "$copy" "$earlier"
+    echo "note: the copy of an interrupted run is now in $earlier" >&2
+fi
 
 $STOP
-convert --dry-run --quiet || refuse $? "$flags"
-lenient on_redb backup --quiet "$DATA" "$archive"
-lenient raftlog verify "$archive"
-echo "backed up to $archive"
-on_redb verify --strict --alone "$LOG"
-convert
-raftlog verify --strict --alone "$NEW_LOG"
-echo "converted through index $(raftlog inspect --json "$NEW_LOG" | sed -n 's/.*"last_index": *\([0-9]*\).*/\1/p' | head -n 1)"
-raftlog discard "$LOG" --to "$BACKUPS"
-$START
+lenient on_redb backup --quiet --yes "$DATA" "$archive" --copy-to "$copy"
+code=0; migrate || code=$?
+case $code in
+0) ;;
+3) raftlog verify --strict --alone "$NEW_LOG" ;;   # the warning may concern another file
+2 | 11 | 12) rm -rf "$copy" "$archive"; refuse "$code" "$flags" ;;
+*) pack; rm -rf "$copy"; exit "$code" ;;
+esac
+start_and_finish

@@ -25,8 +25,9 @@ case $* in '') ;; -h | --help) usage; exit 0 ;; *) usage >&2; exit 2 ;; esac
 moved=$(raftlog runbook redb-to-fastlog --moved-to "$LOG")
 NEW_LOG=${NEW_LOG:-${moved:-$LOG.fastlog}} STOP=${STOP:-true} START=${START:-true}
 [ -z "${STATE:-}" ] || REDB_FORMAT=     # a joined file has the format of $STATE
+archive=$BACKUPS/node-before-the-way-back.tar.gz copy=$BACKUPS/node-before-the-way-back.copy
 refuse() { echo "Nothing was changed. $2" >&2; exit "$1"; }
-lenient() { "$@" || { code=$?; [ "$code" -eq 3 ] || return "$code"; }; }   # 3: done, with warnings
+lenient() { "$@" || { ended=$?; [ "$ended" -eq 3 ] || return "$ended"; }; }   # 3: done, with warnings
 convert() {
     for key in ${KEYS:-}; do set -- "$@" --redb-key "$key"; done
     lenient raftlog migrate "$NEW_LOG" "$LOG" --to redb --in-place ${STATE:+--other-tables-from "$STATE"} \
@@ -34,25 +35,87 @@ convert() {
         ${LAYOUT:+--redb-layout "$LAYOUT"} "$@"
 }
 flags="For the flags --other-tables-from, --to-redb-schema and --redb-key, set STATE, SCHEMA and KEYS."
+kib() { du -sk "$@" | awk '{ sum += $1 } END { print sum }'; }
+disk() { df -Pk "$1" | awk -v column="$2" 'NR == 2 { print $column }'; }   # 4: free KiB, 6: mount point
+field() { sed -n "s/.*\"$1\": *\([0-9]*\).*/\1/p" | head -n 1; }
+
+# An earlier rollback may have used the same directory.
+choose_archive() {
+    [ ! -e "$archive" ] || BACKUPS=$(mktemp -d "$BACKUPS/again.XXXXXX")
+    archive=$BACKUPS/node-before-the-way-back.tar.gz
+}
+pack() {
+    [ -e "$archive" ] || lenient raftlog backup --quiet --yes "$DATA" "$archive" --from-copy "$copy"
+    echo "backed up to $archive"
+}
+finish() {
+    pack
+    raftlog discard "$NEW_LOG" --move-to "$BACKUPS"
+    raftlog discard --quiet "$LOG" --move-to "$BACKUPS"      # the file that an import has kept
+    rm -rf "$copy"
+}
+new_log_bytes() { convert --dry-run ${live:+--live} --json 2> /dev/null | field space_needed_bytes; }
+# A running application (exit 11) is not disturbed: raftlog works on a live copy.
+rehearse() {
+    code=0 live=; plan=$(convert --dry-run 2>&1) || code=$?
+    [ "$code" -ne 11 ] || live=yes
+    if [ -n "$live" ]; then code=0; plan=$(convert --dry-run --live 2>&1) || code=$?; fi
+    backup=0; said=$(raftlog backup --dry-run --yes ${live:+--live} "$DATA" - 2>&1) || backup=$?
+    if [ "$backup" -eq 12 ]; then printf '%s\n' "$said" >&2; refuse 12 "The backup would fail. $flags"; fi
+    # Exit code 14 without a plan concerns the live copy, not the conversion.
+    if [ "$code" -eq 11 ] || { [ "$live,$code" = yes,14 ] && [ -z "$(new_log_bytes)" ]; }; then
+        echo "note: no live copy can be made, so the log is checked only after the stop" >&2
+        return
+    fi
+    if [ "$code" -ne 0 ]; then printf '%s\n' "$plan" >&2; refuse "$code" "$flags"; fi
+    free=$(disk "$BACKUPS" 4)
+    [ "$free" -lt $((3 * $(kib -H "$DATA" "$NEW_LOG"))) ] || return 0
+    # Only packing shows how large the archive is.
+    needed=$(raftlog backup --quiet ${live:+--live} "$DATA" - 2> /dev/null | wc -c)
+    if [ "$(disk "$BACKUPS" 6)" = "$(disk "$NEW_LOG" 6)" ]; then needed=$((needed + $(new_log_bytes) + 0)); fi
+    [ "$free" -ge $((needed / 1024)) ] || refuse 14 "BACKUPS needs $((needed / 1024)) KiB, but only $free KiB are free."
+}
+# The old files leave after the start, unless the disk lacks room for the log to double and 256 MiB more.
+start_and_finish() {
+    code=0
+    if [ "$(disk "$LOG" 4)" -gt $(($(kib -H "$LOG") + 262144)) ]; then
+        $START || code=$?
+        finish
+    else
+        finish
+        $START || code=$?
+    fi
+    exit "$code"
+}
+# resume LOG: an earlier run has converted the node, but has not finished.
+resume() {
+    code=0; lenient raftlog verify --quiet --alone "$1" > /dev/null 2>&1 || code=$?
+    case $code in 0) ;; 11) START=true ;; *) refuse "$code" "The converted log has a problem: run raftlog verify '$1'" ;; esac
+    start_and_finish
+}
 
 [ -d "$DATA" ] || refuse 10 "DATA is $DATA, which is not a directory."
+if [ -d "$copy" ] && [ -z "$moved" ] && [ -f "$LOG" ] && [ ! -d "$NEW_LOG" ]; then NEW_LOG=$LOG; choose_archive; resume "$LOG"; fi
 [ -d "$NEW_LOG" ] || [ ! -e "$NEW_LOG.importing" ] || refuse 10 "An import was interrupted: start the new application once."
 for old in "$NEW_LOG" ${STATE:+"$STATE"}; do [ -e "$old" ] || refuse 10 "$old does not exist."; done
 if [ ! -d "$BACKUPS" ] || [ ! -w "$BACKUPS" ]; then refuse 2 "BACKUPS is $BACKUPS, which is not a writable directory."; fi
-case $(realpath "$NEW_LOG") in "$(realpath "$DATA")"/*) ;; *) DATA=$NEW_LOG ;; esac   # the log is on a separate disk
+case $(realpath "$NEW_LOG") in "$(realpath "$DATA")"/*) ;; *) DATA=$NEW_LOG copy='' ;; esac   # the log is on a separate disk
 case $(realpath "$BACKUPS")/ in "$(realpath "$DATA")"/*) refuse 12 "BACKUPS is $BACKUPS, which is inside $DATA." ;; esac
 for line in "$STOP" "$START"; do command -v "${line%% *}" > /dev/null || refuse 2 "There is no such command: $line"; done
-# While the application runs (exit 11), raftlog can check only the settings.
-code=0; plan=$(convert --dry-run 2>&1) || code=$?
-case $code in 0 | 11) ;; *) printf '%s\n' "$plan" >&2; refuse "$code" "$flags" ;; esac
+rehearse
+if [ -e "$copy" ]; then
+    earlier=$(mktemp -d "$BACKUPS/interrupted.XXXXXX")
+    mv "$copy" "$earlier"
+    echo "note: the copy of an interrupted run is now in $earlier" >&2
+fi
 
 $STOP
-convert --dry-run --quiet || refuse $? "$flags"
-# An earlier rollback may have used the same directory.
-[ ! -e "$BACKUPS/node-before-the-way-back.tar.gz" ] || BACKUPS=$(mktemp -d "$BACKUPS/again.XXXXXX")
-lenient raftlog backup --quiet "$DATA" "$BACKUPS/node-before-the-way-back.tar.gz"
-echo "backed up to $BACKUPS/node-before-the-way-back.tar.gz"
-convert
-raftlog discard "$NEW_LOG" --move-to "$BACKUPS"
-raftlog discard --quiet "$LOG" --move-to "$BACKUPS"      # the file that an import has kept
-$START
+choose_archive
+lenient raftlog backup --quiet --yes "$DATA" "$archive" ${copy:+--copy-to "$copy"}
+code=0; convert || code=$?
+case $code in
+0) ;;
+2 | 11 | 12) rm -rf "$copy" "$archive"; refuse "$code" "$flags" ;;
+*) pack; rm -rf "$copy"; exit "$code" ;;
+esac
+start_and_finish

@@ -64,6 +64,16 @@ pub struct Backup {
     /// relative to the source. The log itself cannot be excluded.
     #[arg(long, value_name = "PATTERN")]
     pub exclude: Vec<Exclusion>,
+    /// For a short downtime, only copy the node into the new directory DIR, and compare the copy
+    ///
+    /// --from-copy writes the archive later. If the node has links, special files or very many
+    /// files, or if space is short, the archive is written at once, and DIR is not created.
+    #[arg(long, value_name = "DIR", hide_short_help = true)]
+    #[arg(conflicts_with_all = ["live", "exclude", "dry_run", "from_copy"])]
+    copy_to: Option<PathBuf>,
+    /// Pack the copy that --copy-to has made of PATH; the server may be running again
+    #[arg(long, value_name = "DIR", hide_short_help = true, conflicts_with = "live")]
+    from_copy: Option<PathBuf>,
     #[command(flatten)]
     pub live: LiveArgs,
     #[command(flatten)]
@@ -146,9 +156,12 @@ pub fn run(session: &Session, flags: &Backup) -> Result<Exit> {
         let archive = dated.as_ref().map_or_else(|| dest.clone(), DatedName::path);
         let arguments = &Resolved { path: path.clone(), dest: archive, flags };
         refuse_false_promise(&session.context(dest), &arguments.path, &arguments.dest)?;
-        let (result, description, findings) = match arguments.flags.target_args.dry_run {
-            true => plan_backup(session, arguments, answer)?,
-            false => make_backup(session, arguments, answer)?,
+        let (result, description, findings) = if flags.target_args.dry_run {
+            plan_backup(session, arguments, answer)?
+        } else if let Some(copied) = make_copy(session, arguments, answer)? {
+            copied
+        } else {
+            make_backup(session, arguments, answer)?
         };
         for pattern in flags.exclude.iter().filter_map(Exclusion::unused) {
             let flag = format!("--exclude {}", words::path(Path::new(pattern)));
@@ -293,6 +306,7 @@ fn backup_options(session: &Session, arguments: &Resolved<'_>) -> Result<BackupO
 fn request(session: &Session, arguments: &Resolved<'_>) -> Result<Request> {
     let mut request = Request::new(backup_options(session, arguments)?);
     (request.selection, request.wording) = (selection(session, arguments), remedy::wording);
+    request.from_copy.clone_from(&arguments.flags.from_copy);
     Ok(request)
 }
 
@@ -343,6 +357,40 @@ fn step_to_directory(session: &Session, dest: &Path) -> Step {
 /// findings name the links, sockets and devices that were found, because these are not packed.
 type Packed = (BackupResult, Recognised, Findings);
 
+/// `--copy-to`. `None` if the archive is to be written now.
+fn make_copy(
+    session: &Session,
+    arguments: &Resolved<'_>,
+    answer: &mut Answer<BackupResult>,
+) -> Result<Option<Packed>> {
+    let Resolved { path, dest, flags } = arguments;
+    let Some(copy) = flags.copy_to.as_ref().filter(|_| !is_stream(dest)) else { return Ok(None) };
+    let mut request = request(session, arguments)?;
+    let copied = session.retry_while_locked(is_locked_backup, |lock_timeout| {
+        request.options.open.lock_timeout = lock_timeout;
+        request.copy(&session.fs, &session.clock, path, dest, copy, &mut session.watch())
+    });
+    let Some(copied) = copied.map_err(|error| failure_of_selected(session, error, arguments))?
+    else {
+        return Ok(None);
+    };
+    answer.text = format!(
+        "copied  {} -> {}   {}, {}, synced and compared; there is no archive yet\n",
+        words::path(path),
+        words::path(copy),
+        words::count(copied.result.files, "file", "files"),
+        words::size(copied.result.bytes)
+    );
+    let command =
+        format!("{} --from-copy {}", session.context(path).without("--copy-to"), quoted_path(copy));
+    answer.next.steps([Step::both(
+        "write the archive, which needs no stopped server, and then remove the copy",
+        command,
+    )]);
+    answer.backup = Some(copied.provenance);
+    Ok(Some((copied.result, copied.description, copied.findings)))
+}
+
 fn make_backup(
     session: &Session,
     arguments: &Resolved<'_>,
@@ -357,6 +405,7 @@ fn make_backup(
     let mut request = request(session, arguments)?;
     if let (Ok(Found::Store(found)), None) =
         (recognise(&session.fs, path, &request.options.open), &request.selection.live)
+        && request.from_copy.is_none()
     {
         let prints_stream = false;
         session.warn_of_lock(&found, prints_stream);
@@ -595,6 +644,7 @@ fn has_no_error(session: &Session, request: &Request, path: &Path) -> bool {
             .is_ok_and(|node| node.findings().errors() == 0)
     };
     request.selection.live.is_none()
+        && request.from_copy.is_none()
         && session.open(path, &request.options.open).is_ok_and(is_clean)
 }
 

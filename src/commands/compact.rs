@@ -120,6 +120,7 @@ fn report_size(size_bytes: u64, answer: &mut Answer<Migrated>) -> Option<bool> {
 /// The equivalent `migrate` arguments. `compact` is a migration to the same format.
 fn as_migrate(arguments: &Compact, format: Format) -> Migrate {
     Migrate {
+        strict: false,
         other_tables_to: None,
         other_tables_from: None,
         source: Some(arguments.source.clone()),

@@ -49,6 +49,9 @@ pub struct Migrate {
     pub target: Option<PathBuf>,
     #[arg(long, shared = shared_flags::IN_PLACE, conflicts_with_all = ["group_of", "group", "unnamed"])]
     pub in_place: bool,
+    /// With --in-place, change nothing and exit with 1 if the log has a warning
+    #[arg(long, requires = "in_place", hide_short_help = true)]
+    pub strict: bool,
     /// Copy each store PATH into DST as the group NAME
     #[arg(long, value_name = "NAME=PATH", num_args = 1.., hide_short_help = true)]
     #[arg(conflicts_with_all = ["from", "group", "unnamed"])]
@@ -152,7 +155,9 @@ fn named_key(text: &str) -> std::result::Result<NamedKey, String> {
 }
 
 pub fn run(session: &Session, arguments: &Migrate) -> Result<Exit> {
-    let session = &session.with_fs(crate::store::with_strict_reads(&session.fs));
+    let mut session = session.with_fs(crate::store::with_strict_reads(&session.fs));
+    session.is_rehearsal = arguments.target_args.dry_run;
+    let session = &session;
     session.run("migrate", |answer| {
         default_format::check_arguments(session, arguments)?;
         check_flags(session, arguments)?;

@@ -60,6 +60,7 @@ impl Session {
     pub fn live_options(&self) -> Option<live::Options> {
         let mut options = live::Options::new(self.scratch_dir());
         options.pause = self.live.pause;
+        options.is_rehearsal = self.is_rehearsal;
         options.patience = options.patience.max(self.flags.lock_timeout);
         self.live.live.then_some(options)
     }

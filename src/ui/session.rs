@@ -46,6 +46,8 @@ pub struct Session {
     /// defaults.
     pub flags: StoreArgs,
     pub live: LiveArgs,
+    /// Whether a live copy serves only to plan what happens once the server is stopped.
+    pub is_rehearsal: bool,
     /// Whether a fastlog and its archive are read as one log.
     pub with_fastlog_archive: bool,
     arguments: Vec<OsString>,
@@ -116,6 +118,7 @@ impl Session {
             err: Paint::of(Stream::Stderr, color),
             flags: StoreArgs::default(),
             live: LiveArgs::default(),
+            is_rehearsal: false,
             with_fastlog_archive: false,
             arguments,
             started: now(),

@@ -6,6 +6,7 @@ mod early_copy;
 mod early_sync;
 mod in_place;
 mod planted;
+mod scripts;
 
 use std::cell::Cell;
 use std::path::Path;

@@ -36,6 +36,8 @@ pub struct View {
     links: BTreeMap<PathBuf, PathBuf>,
     is_hidden: Box<dyn Fn(&Path) -> bool + Send + Sync>,
     takes_locks: bool,
+    /// The free space that is shown, by the number of the device.
+    free_bytes: BTreeMap<u64, u64>,
 }
 
 impl View {
@@ -49,6 +51,7 @@ impl View {
             links: BTreeMap::new(),
             is_hidden: Box::new(|_| false),
             takes_locks: true,
+            free_bytes: BTreeMap::new(),
         }
     }
 
@@ -64,6 +67,17 @@ impl View {
             self.spellings.push((spelling, resolved.clone()));
         }
         Ok(resolved)
+    }
+
+    /// Shows this much free space on the device of `dir`.
+    #[doc(hidden)]
+    pub fn show_free_bytes(&mut self, dir: &Path, free_bytes: u64) {
+        self.free_bytes.extend(self.device_of(dir).map(|device| (device, free_bytes)));
+    }
+
+    fn device_of(&self, dir: &Path) -> Option<u64> {
+        let (device, _inode) = self.below.metadata(dir).ok()?.identity;
+        Some(device)
     }
 
     /// Shows something else at `path`, which is a root or lies under one.
@@ -271,6 +285,9 @@ impl Fs for View {
     }
 
     fn free_bytes(&self, dir: &Path) -> io::Result<Option<u64>> {
+        if let Some(shown) = self.device_of(dir).and_then(|device| self.free_bytes.get(&device)) {
+            return Ok(Some(*shown));
+        }
         // A directory in an archive is on no disk.
         match self.own(dir)? {
             Some(_) => Ok(self.below.free_bytes(dir).unwrap_or_default()),

@@ -13,9 +13,9 @@ use crate::store::{Format, Input, OpenStore, Recognised};
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::location;
 use crate::ui::report::migration::Migrated;
-use crate::ui::report::words;
+use crate::ui::report::{Exit, findings, words};
 use crate::ui::session::{Answer, Session};
-use crate::ui::step::Step;
+use crate::ui::step::{Next, Step};
 use crate::vfs::parent_of;
 
 /// `migrate --in-place`.
@@ -50,6 +50,15 @@ pub(super) fn in_place(
         place: &planned.destined.log,
     };
     let copied = copy(arguments, &original, destination, answer)?;
+    if arguments.strict && answer.exit == Exit::Warnings {
+        answer.text = findings::text(&answer.findings, session.out);
+        answer.result = None;
+        answer.next = Next::default();
+        let message = format!("{}: the log has warnings; nothing was changed", words::path(path));
+        let again =
+            Step::both("to convert it nevertheless", session.context(path).without("--strict"));
+        return Err(Failure::new(Kind::Damaged, message).hints([again]));
+    }
     if let Some(file) = &planned.left_in_place {
         answer.next.steps([Step::say(format!(
             "{} stays in place, because it may be another node's: if it is not, move it away",
@@ -60,6 +69,10 @@ pub(super) fn in_place(
         conversion.change(planned, node.lease.node(), &original.opened.description, &copied);
     let change = change.map_err(|error| node.failure(error))?;
     let allowed = change.losses.and(arguments.consent.loss.allowed_beside_copy());
+    // With these flags, the source lacks what the gate must see.
+    if !arguments.reading.alone && arguments.from.is_none() {
+        conversion.pass_on(original.opened, &mut node.lease);
+    }
     let carried_out = node.carry_out(&change, allowed, answer);
     carried_out.inspect_err(|_| forget_copy(answer))
 }

@@ -54,13 +54,18 @@ impl Member<'_> {
             self.say(&format!("the freeze step will restore {}", self.kept_log().display()));
         } else if !self.is_switched()? {
             self.require_old_log()?;
-            let mut line = self.conversion(&self.log, &self.new_log, self.to);
-            line.extend(command_line!["--in-place", "--dry-run"]);
-            line.extend(self.state.iter().flat_map(|it| command_line!["--other-tables-to", it]));
-            self.migrate("planning", line)?;
+            self.migrate("planning", self.dry_run())?;
             self.rehearse_backup()?;
         }
         Ok(())
+    }
+
+    /// The command that plans the conversion.
+    pub(super) fn dry_run(&self) -> Vec<OsString> {
+        let mut line = self.conversion(&self.log, &self.new_log, self.to);
+        line.extend(command_line!["--in-place", "--dry-run"]);
+        line.extend(self.state.iter().flat_map(|it| command_line!["--other-tables-to", it]));
+        line
     }
 
     /// Leaves a stopped node with exactly one log.
@@ -337,7 +342,10 @@ impl Member<'_> {
     }
 
     fn migrate(&self, task: &str, line: Vec<OsString>) -> Outcome {
-        let exit = self.exit_of(line)?;
+        self.accept_conversion(task, self.exit_of(line)?)
+    }
+
+    pub(super) fn accept_conversion(&self, task: &str, exit: Exit) -> Outcome {
         if exit == Exit::Refused && self.from.format == Format::Redb {
             self.say(
                 "its log was not changed. If a flag is needed, set STATE for \

@@ -4,7 +4,7 @@ use std::ffi::OsStr;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::commands::runbook::parts::{Member, command_line};
+use crate::commands::runbook::parts::{Member, Outcome, command_line};
 use crate::commands::{Command, backup};
 use crate::runbook::is_usual_place;
 use crate::store::journal::resolved;
@@ -23,11 +23,43 @@ const FORWARD_STEPS: [&str; 5] = ["plan", "convert", "switch", "roll", "turn"];
 const BACKWARD_STEPS: [&str; 4] = ["rollback", "plan-back", "back", "turn-back"];
 /// The steps that write nothing to `BACKUPS`.
 const READING_STEPS: [&str; 6] = ["compare", "health", "where", "rank", "rank-back", "ready"];
+const NOT_REHEARSED: &str =
+    "note: no live copy can be made, so its log is checked only after the stop";
 const FILES_MAX: usize = 1_000_000;
 
 impl Member<'_> {
+    pub(super) fn check(&self) -> Outcome {
+        self.check_settings()?;
+        // The script runs no other part of `plan` for a running server.
+        let is_planning = self.settings.steps.iter().any(|step| step == "plan");
+        if !is_planning || self.is_partly_changed() || self.log_in_use()?.is_none() {
+            return Ok(());
+        }
+        if !self.rehearse_backup()? {
+            self.say(NOT_REHEARSED);
+            return Ok(());
+        }
+        self.rehearse_conversion()
+    }
+
+    /// Plans the conversion of a running node on a live copy. If the node has another log too, only the
+    /// freeze step decides which of them is converted.
+    fn rehearse_conversion(&self) -> Outcome {
+        let is_old = self.recognised(&self.log).is_ok_and(|log| log.format == self.from.format);
+        if !is_old || self.has_two_logs() {
+            return Ok(());
+        }
+        match self.exit_of([self.dry_run(), command_line!["--live"]].concat())? {
+            Exit::Locked => {
+                self.say(NOT_REHEARSED);
+                Ok(())
+            }
+            exit => self.accept_conversion("rehearsing the conversion", exit),
+        }
+    }
+
     /// Fails if the steps of this run would fail for a reason that the settings already show.
-    pub(super) fn check(&self) -> Result<()> {
+    fn check_settings(&self) -> Result<()> {
         let steps = || self.settings.steps.iter().map(String::as_str);
         self.check_keep()?;
         self.parse(
@@ -40,10 +72,6 @@ impl Member<'_> {
             return Ok(());
         }
         self.check_log()?;
-        // The script runs no other part of `plan` for a running server.
-        if steps().any(|step| step == "plan") && self.log_in_use()?.is_some() {
-            self.rehearse_backup()?;
-        }
         // Later steps find the node as the first of these has left it.
         match steps().find(|step| FORWARD_STEPS.contains(step) || BACKWARD_STEPS.contains(step)) {
             Some(step) if FORWARD_STEPS.contains(&step) => self.check_free_state(),
@@ -52,20 +80,21 @@ impl Member<'_> {
         }
     }
 
-    /// Fails if the backup step would fail, which comes only after the servers are stopped.
-    pub(super) fn rehearse_backup(&self) -> Result<()> {
+    /// Fails if the backup step would fail, which comes only after the servers are stopped. Returns false
+    /// if no live copy can be made.
+    pub(super) fn rehearse_backup(&self) -> Result<bool> {
         let is_running = self.log_in_use()?.is_some();
         // `BACKUPS` may not exist yet, and has its own checks.
         let mut line = command_line!["backup", self.data, "-", "--dry-run"];
         line.extend(is_running.then(|| "--live".into()));
-        let Command::Backup(flags) = self.parse(line)?.0.command else { return Ok(()) };
+        let Command::Backup(flags) = self.parse(line)?.0.command else { return Ok(false) };
         match backup::rehearse(self.session, &flags) {
             // A live copy can fail for reasons that end when the server stops.
             Err(failure) if !is_running || failure.kind == Kind::Refused => {
                 self.say("the backup would fail");
                 Err(failure)
             }
-            Ok(()) | Err(_) => Ok(()),
+            rehearsed => Ok(rehearsed.is_ok()),
         }
     }
 

@@ -150,7 +150,7 @@ pub(super) fn run(
     };
     let done = match part {
         Part::State => return member.state_as_exit(),
-        Part::Check => member.check().map_err(Stop::from),
+        Part::Check => member.check(),
         Part::Describe => {
             tell(&format!("  {name} {}\n", member.description()));
             Ok(())

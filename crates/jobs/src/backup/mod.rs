@@ -74,6 +74,7 @@ mod names;
 mod own_paths;
 mod pack;
 mod part;
+mod plain_copy;
 pub(crate) mod procedures;
 mod progress;
 mod provenance;

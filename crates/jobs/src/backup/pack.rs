@@ -29,7 +29,7 @@ use crate::backup::source::{self, LockedSource};
 use crate::backup::write::ArchiveWriter;
 use crate::backup::{
     BackupOptions, BackupResult, Destination, Error, Examiner, Packed, Planned, Provenance, Stop,
-    findings_of, io_error, own_paths, verdict_on,
+    findings_of, io_error, own_paths, plain_copy, verdict_on,
 };
 use crate::event::{Observer, Unobserved};
 use crate::live;
@@ -51,12 +51,15 @@ pub struct Request {
     pub selection: Selection,
     /// How the manifest quotes findings.
     pub wording: Wording,
+    /// What [`Request::copy`] has made of the source. It is packed as if it were the source.
+    #[doc(hidden)]
+    pub from_copy: Option<PathBuf>,
 }
 
 impl Request {
     /// Packs everything, from a stopped server.
     pub fn new(options: BackupOptions) -> Request {
-        Request { options, selection: Selection::default(), wording: facts_only }
+        Request { options, selection: Selection::default(), wording: facts_only, from_copy: None }
     }
 
     /// Packs the store or data directory at `path` into `destination`.
@@ -279,7 +282,7 @@ fn pack(
     })
 }
 
-fn plan_of(
+pub(super) fn plan_of(
     request: &Request,
     Prepared { fs, mut source, .. }: Prepared,
     path: &Path,
@@ -310,25 +313,29 @@ fn plan_of(
 }
 
 /// A checked target and a locked source.
-struct Prepared {
+pub(super) struct Prepared {
     /// The file system as the backup sees it.
-    fs: Arc<dyn Fs>,
+    pub fs: Arc<dyn Fs>,
     /// `None` for a stream.
     target: Option<Target>,
-    source: LockedSource,
+    pub source: LockedSource,
     /// See [`Selected::unrelated`].
     unrelated: Vec<PathBuf>,
 }
 
 /// Checks the target and locks the source. For `now`, see [`Selection::select`].
-fn prepare(
-    Request { options, selection, wording }: &Request,
-    real: &Arc<dyn Fs>,
+pub(super) fn prepare(
+    Request { options, selection, wording, from_copy }: &Request,
+    disk: &Arc<dyn Fs>,
     (clock, now): (&dyn Clock, Option<Duration>),
     path: &Path,
     dest: Option<&Path>,
     observer: &mut dyn Observer,
 ) -> Result<Prepared, Stop> {
+    let real = &match from_copy {
+        Some(copy) => plain_copy::in_place_of(disk, path, copy)?,
+        None => Arc::clone(disk),
+    };
     let log: Vec<PathBuf> = match source::describe(real, path, &options.open) {
         Ok(found) => {
             let stable = found.stable_file();
@@ -346,7 +353,7 @@ fn prepare(
     };
     let check = |dest| {
         refuse_existing(real.as_ref(), dest)?;
-        let checked = Target::check(Arc::clone(real), dest, options.replace_partial)?;
+        let checked = Target::check(Arc::clone(disk), dest, options.replace_partial)?;
         Ok::<_, Error>(checked.refuse_overlap(path).map(|()| checked)?)
     };
     let target = dest.map(check).transpose()?;

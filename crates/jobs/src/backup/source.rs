@@ -429,6 +429,11 @@ impl LockedSource {
         node.identity
     }
 
+    /// Whether the log needs nothing that is not packed.
+    pub fn is_self_contained(&self) -> bool {
+        self.left_out.is_none() && self.findings.is_sound()
+    }
+
     /// Checks that no file was created, removed or changed since the source was listed.
     pub fn check_unchanged(&self, fs: &dyn Fs) -> Result<(), Error> {
         let mut later = list_files(fs, &self.root, &self.log, &self.nodes, &self.stores)?;

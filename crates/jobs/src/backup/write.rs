@@ -53,13 +53,15 @@ impl ArchiveWriter<'_> {
         if head_bytes == 0 {
             self.complete(draft)?;
         }
+        // The source may be seen through a file system that keeps its writes in memory.
+        let disk = target.fs().as_ref();
         let partial = target.begin()?;
         let file =
-            self.fs.open(&partial, OpenMode::CreateNew).map_err(io_error("create", &partial))?;
+            disk.open(&partial, OpenMode::CreateNew).map_err(io_error("create", &partial))?;
         // From here on, an error drops `sealed`, which removes the unfinished file. The arguments
         // (file and byte counts) are unused in a backup.
         let sealed = target.clone().sealed(1, 0);
-        self.restrict(&partial)?;
+        self.restrict(disk, &partial)?;
         let sink = FingerprintingWriter::new(FileSink::at(file.as_ref(), head_bytes));
         let body = self.write(sink, target.path(), draft)?.finish();
         let head = self.head(draft)?;
@@ -69,7 +71,7 @@ impl ArchiveWriter<'_> {
         file.sync().map_err(io_error("sync", &partial))?;
         drop(file);
         let progress = Progress::new(self.observer, Phase::ReadingBack);
-        match read_back(self.fs, &partial, Written { head, body }, draft, progress)? {
+        match read_back(disk, &partial, Written { head, body }, draft, progress)? {
             Ok(end) => {
                 sealed.publish()?;
                 Ok(end)
@@ -98,12 +100,11 @@ impl ArchiveWriter<'_> {
     }
 
     /// Restricts the archive's permissions to users who could read every file in it.
-    fn restrict(&self, partial: &Path) -> Result<(), Error> {
-        let found = self.fs.symlink_metadata(partial).map_err(io_error("access", partial))?;
+    fn restrict(&self, disk: &dyn Fs, partial: &Path) -> Result<(), Error> {
+        let found = disk.symlink_metadata(partial).map_err(io_error("access", partial))?;
         let mode = found.mode & (self.source.list.common_mode() | 0o600);
         if mode != found.mode {
-            self.fs
-                .set_attributes(partial, mode, found.modified_unix_ns)
+            disk.set_attributes(partial, mode, found.modified_unix_ns)
                 .map_err(io_error("set the mode of", partial))?;
         }
         Ok(())

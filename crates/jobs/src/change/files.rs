@@ -108,7 +108,7 @@ pub(super) fn copy_contents(
 }
 
 /// Copies a file with its owner and mode, syncs the copy, and compares it.
-pub(super) fn duplicate(
+pub(crate) fn duplicate(
     fs: &dyn Fs,
     (from, to): (&Path, &Path),
     observer: &mut dyn Observer,
@@ -117,8 +117,10 @@ pub(super) fn duplicate(
     let mut progress = Progress::copying(found.size_bytes.saturating_mul(3), observer)?;
     let copy = copy_contents(fs, (from, to), &mut progress)?;
     let _needs_root = fs.hand_over(to, found.owner, found.mode);
+    // The disk writes the copy meanwhile.
+    let original = digest_of_file(fs, from, &mut progress)?;
     copy.sync().map_err(failed("sync", to))?;
-    if digest_of_file(fs, from, &mut progress)? != digest_of_file(fs, to, &mut progress)? {
+    if original != digest_of_file(fs, to, &mut progress)? {
         return Err(Error::Mismatch(from.to_owned()));
     }
     progress.finish()

@@ -1,4 +1,4 @@
-//! The executor: the only code that changes the files of a node. `docs/repair.md` has its guarantees.
+//! The executor: the only code that changes the files of a node. `docs/in-place.md` has its guarantees.
 //!
 //! [`Lease::take`] locks a [`Node`]. [`Lease::execute`] then expands a [`Change`] into single paths
 //! (`plan`), prepares their new contents beside them (`stage`), writes a journal, and renames the
@@ -39,6 +39,7 @@ use crate::store::redb::described::ConfirmedLayout;
 
 pub use discard::{Discarded, Kept, kept_at, kept_bytes, may_be_needed};
 pub use error::Error;
+pub(crate) use files::duplicate;
 pub use imported::ImportedStore;
 
 pub use installation::{Fingerprint, Installation, replace_with_placeholder};

@@ -53,6 +53,8 @@ pub(super) struct Catcher<'c> {
     pause_left: Duration,
     /// The file that spoiled the last try.
     busy: PathBuf,
+    /// The free space in the directory for the copies, before there was any.
+    scratch_free_bytes: Option<u64>,
 }
 
 /// Whether `dir` is the log of an adapter, which confirms no write before it is written.
@@ -129,6 +131,7 @@ impl<'c> Catcher<'c> {
             may_miss_server,
             pause_left: options.pause.unwrap_or_default(),
             busy: path.to_owned(),
+            scratch_free_bytes: fs.free_bytes(&options.scratch).unwrap_or_default(),
         })
     }
 
@@ -329,6 +332,9 @@ impl<'c> Catcher<'c> {
     pub fn view(&self) -> Result<Arc<dyn Fs>, Error> {
         let mut view = View::new(Arc::clone(self.fs));
         view.forgo_locks();
+        if let Some(free_bytes) = self.scratch_free_bytes.filter(|_| self.options.is_rehearsal) {
+            view.show_free_bytes(&self.options.scratch, free_bytes);
+        }
         for root in self.lister.roots.iter().filter(|root| self.listing.contains_key(*root)) {
             view.add_root(root).map_err(|error| IoError::new("resolve", root, error))?;
         }

@@ -64,12 +64,15 @@ pub struct Options {
     pub pause: Option<Duration>,
     /// How long to keep trying.
     pub patience: Duration,
+    /// Whether the space of the copies counts as free, because they are gone when the planned job runs.
+    #[doc(hidden)]
+    pub is_rehearsal: bool,
 }
 
 impl Options {
     /// Ten seconds of patience, and no pause.
     pub fn new(scratch: PathBuf) -> Options {
-        Options { scratch, pause: None, patience: Duration::from_secs(10) }
+        Options { scratch, pause: None, patience: Duration::from_secs(10), is_rehearsal: false }
     }
 }
 

@@ -1,0 +1,141 @@
+//! Splits a backup in two, so that its server is stopped only for a plain copy. The SHA-256, the compression and
+//! the check of the store take many times as long, and follow while the server runs again.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::backup::file_list::ListedFile;
+use crate::backup::pack::{Prepared, changed, plan_of, prepare};
+use crate::backup::source::LockedSource;
+use crate::backup::{Error, Planned, Request, Stop, io_error};
+use crate::change::{self, duplicate};
+use crate::event::Observer;
+use crate::store::StoreError;
+use crate::store::target::{PartialTarget, Target};
+use crate::vfs::overlay::Overlay;
+use crate::vfs::{Clock, FileKind, Fs, parent_of};
+
+/// Each file is synced on its own, so an archive of more files is faster than their copies.
+const FILES_MAX: usize = 1_000;
+/// The same disk may have to hold the copy, its archive, a converted log and the old log.
+const SOURCES_OF_ROOM: u64 = 4;
+/// For the new log's first segments, and for what the server writes until the copy is removed.
+const SPARE_BYTES: u64 = 256 << 20;
+/// The folder in a copy that stands for the source. The one above it keeps other users out.
+const FILES: &str = "data";
+
+impl Request {
+    /// Copies the stopped node at `path` into the new directory `copy`, syncs the files and compares them.
+    /// Returns `None`, and leaves nothing, if the archive `dest` has to be written at once instead.
+    ///
+    /// # Errors
+    /// As [`Request::run`].
+    #[doc(hidden)]
+    pub fn copy(
+        &self,
+        fs: &Arc<dyn Fs>,
+        clock: &dyn Clock,
+        path: &Path,
+        dest: &Path,
+        copy: &Path,
+        observer: &mut dyn Observer,
+    ) -> Result<Option<Planned>, Stop> {
+        let prepared = prepare(self, fs, (clock, Some(clock.wall())), path, Some(dest), observer)?;
+        let needed_bytes = prepared
+            .source
+            .list
+            .bytes()
+            .saturating_mul(SOURCES_OF_ROOM)
+            .saturating_add(SPARE_BYTES);
+        let has_room = fs
+            .free_bytes(parent_of(copy))
+            .is_ok_and(|free| free.is_none_or(|free| free >= needed_bytes));
+        if has_room
+            && is_plain_directory(fs.as_ref(), &prepared.source)
+            && write(fs, &prepared, copy, observer)?
+        {
+            return Ok(Some(plan_of(self, prepared, path, Some(dest))?));
+        }
+        Ok(None)
+    }
+}
+
+/// A file system that shows, at `path`, what [`Request::copy`] has copied from there. Only reads go through it,
+/// so [`Request::run`] uses it for the source alone.
+pub(super) fn in_place_of(
+    fs: &Arc<dyn Fs>,
+    path: &Path,
+    copy: &Path,
+) -> Result<Arc<dyn Fs>, Error> {
+    let shown = Overlay::new(Arc::clone(fs));
+    shown.substitute(path, &copy.join(FILES)).map_err(io_error("open the copy", copy))?;
+    Ok(Arc::new(shown))
+}
+
+/// Whether a copy of the directories and regular files is all that a backup of `source` looks at.
+fn is_plain_directory(fs: &dyn Fs, source: &LockedSource) -> bool {
+    let list = &source.list;
+    let is_link = |listed: &ListedFile| {
+        fs.symlink_metadata(&listed.path).map_or(true, |found| found.kind == FileKind::Link)
+    };
+    !list.directories.is_empty()
+        && list.files.len() <= FILES_MAX
+        && list.others.is_empty()
+        && list.placeholders.is_empty()
+        && source.is_self_contained()
+        && !list.directories.iter().chain(&list.files).any(is_link)
+}
+
+/// Returns false if the copies cannot have the owners and modes that the archive must record.
+fn write(
+    shared: &Arc<dyn Fs>,
+    prepared: &Prepared,
+    copy: &Path,
+    observer: &mut dyn Observer,
+) -> Result<bool, Error> {
+    let fs = shared.as_ref();
+    let LockedSource { root, list, .. } = &prepared.source;
+    // An unfinished copy is of no use to anybody.
+    let replace_partial = true;
+    let target = Target::check(Arc::clone(shared), copy, replace_partial)?;
+    target.refuse_overlap(root)?;
+    let partial = PartialTarget::directory(target)?;
+    let top = fs.metadata(partial.path()).map_err(io_error("access", partial.path()))?;
+    if fs.set_attributes(partial.path(), 0o700, top.modified_unix_ns).is_err() {
+        return Ok(false);
+    }
+    let files = partial.path().join(FILES);
+    let copy_of =
+        |path: &Path| PathBuf::from_iter(files.iter().chain(path.iter().skip(root.iter().count())));
+
+    // The manifest names the folders that it leaves out.
+    let left_out = list.change_folders.iter().chain(&list.file_system_folders);
+    for dir in list.directories.iter().map(|dir| &dir.path).chain(left_out) {
+        fs.create_dir(&copy_of(dir)).map_err(io_error("create", &copy_of(dir)))?;
+    }
+    for file in &list.files {
+        duplicate(fs, (&file.path, &copy_of(&file.path)), observer).map_err(
+            |error| match error {
+                change::Error::Store(StoreError::Stopped) => Error::Cancelled,
+                change::Error::Store(error) => Error::Store(error),
+                _ => changed(&file.path, "its copy differs"),
+            },
+        )?;
+    }
+    for ListedFile { path, metadata, .. } in list.files.iter().chain(list.directories.iter().rev())
+    {
+        let path = &copy_of(path);
+        let _checked_below = fs.hand_over(path, metadata.owner, metadata.mode);
+        let _checked_below = fs.set_attributes(path, metadata.mode, metadata.modified_unix_ns);
+        let found = fs.metadata(path).map_err(io_error("access", path))?;
+        if found.owner != metadata.owner || found.mode != metadata.mode {
+            return Ok(false);
+        }
+        if metadata.kind == FileKind::Dir {
+            fs.sync_dir(path).map_err(io_error("sync", path))?;
+        }
+    }
+    prepared.source.check_unchanged(prepared.fs.as_ref())?;
+    partial.seal(list.files.len() as u64, list.bytes())?.publish()?;
+    Ok(true)
+}

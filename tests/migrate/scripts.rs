@@ -1,0 +1,218 @@
+//! The scripts for one node rehearse before the stop, and leave all that can wait until after the start.
+
+use std::fs;
+
+use crate::keys::install_client;
+use crate::support::case::Case;
+use crate::support::{fixtures, names_in};
+
+const SCRIPTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/packaging/scripts");
+const FORTH: &str = "to-fastlog.sh";
+const BACK: &str = "to-redb.sh";
+/// Keeps the log open and locked, until `stop` or the end of the shell.
+const RUNNING: &str = "exec 9<> n/raft.redb; flock 9; sleep 600 >&- 2>&- & exec 9>&-
+    export NODE=$!; trap 'kill $NODE 2> /dev/null || true; wait' EXIT;";
+
+/// Records each call of raftlog in `calls`. The script is killed before the call that contains `$KILL_AT`.
+const RAFTLOG: &str = concat!(
+    r#"echo "$*" >> calls; case $* in *"${KILL_AT-never}"*) kill -9 "$(cat pid)"; exit ;; esac; exec '"#,
+    env!("CARGO_BIN_EXE_raftlog"),
+    r#"' "$@""#
+);
+
+/// The node `n`, and its unchanged copy `original`.
+fn node() -> Case {
+    let case = Case::empty();
+    case.run(
+        0,
+        "mkdir -p backups n/snapshots n/empty; echo state > n/snapshots/1; chmod 640 n/snapshots/1",
+    );
+    fs::copy(fixtures().join("rust-app/raft.redb"), case.path("n/raft.redb")).unwrap();
+    case.run(0, "cp -a n original");
+    install_client(&case.dir, "raftlog", RAFTLOG);
+    install_client(&case.dir, "stop", "echo STOP >> calls; [ -z \"$NODE\" ] || { kill $NODE; flock n/raft.redb true; }");
+    install_client(&case.dir, "start", "echo START >> calls; echo later >> n/snapshots/1");
+    case
+}
+
+/// `before` is a command with its semicolon, or sets variables.
+fn script(before: &str, name: &str) -> String {
+    format!(
+        "export PATH=$PWD/bin:$PATH DATA=n LOG=n/raft.redb BACKUPS=backups STOP=stop START=start; : > calls
+        {before} sh -c 'echo $$ > pid; exec sh \"$0\"' '{SCRIPTS}/{name}' || exit"
+    )
+}
+
+fn calls(case: &Case) -> Vec<String> {
+    let calls = fs::read_to_string(case.path("calls")).unwrap();
+    calls.lines().map(|call| call.split(' ').next().unwrap().to_owned()).collect()
+}
+
+fn while_stopped(case: &Case) -> Vec<String> {
+    calls(case)
+        .into_iter()
+        .skip_while(|call| call != "STOP")
+        .take_while(|call| call != "START")
+        .collect()
+}
+
+#[track_caller]
+fn assert_converted(case: &Case) {
+    case.run(0, "raftlog verify --strict n; raftlog diff n original; test -d n/raft.redb.fastlog");
+    case.run(
+        0,
+        "raftlog restore backups/node.tar.gz restored; diff -r restored original; rm -r restored",
+    );
+    case.run(0, "cmp backups/n.before-1/raft.redb original/raft.redb; test ! -e backups/node.copy; test ! -e n/.raftlog");
+}
+
+#[test]
+fn a_stopped_node_is_only_copied_and_converted() {
+    let case = node();
+    case.prints(0, &script(RUNNING, FORTH), "converted through index 350");
+    assert_eq!(while_stopped(&case), ["STOP", "backup", "migrate"]);
+    assert_converted(&case);
+    assert_eq!(names_in(&case.path("backups")), ["n.before-1", "node.tar.gz"]);
+
+    case.run(0, &script("cp -a n converted;", BACK));
+    assert_eq!(while_stopped(&case), ["STOP", "backup", "migrate"]);
+    assert_eq!(names_in(&case.path("n")), names_in(&case.path("original")));
+    case.run(
+        0,
+        "raftlog diff n original; raftlog restore backups/node-before-the-way-back.tar.gz restored",
+    );
+    case.run(0, "diff -r restored converted; test ! -e backups/node-before-the-way-back.copy");
+}
+
+#[test]
+fn the_archive_of_a_copy_equals_that_of_the_stopped_node() {
+    for before in [":", "raftlog migrate n --to fastlog --in-place"] {
+        let case = node();
+        case.run(0, &format!("{before}; SOURCE_DATE_EPOCH=1 raftlog backup n direct.tar.gz"));
+        let report = case.report(0, "backup n later.tar.gz --copy-to copy");
+        assert!(!case.path("later.tar.gz").exists());
+        let step = report["next"][0]["command"].as_str().unwrap();
+        case.run(
+            0,
+            &format!(
+                "rm -r n/*; {RUNNING} SOURCE_DATE_EPOCH=1 {step}; cmp direct.tar.gz later.tar.gz"
+            ),
+        );
+        assert_eq!(case.stdout(0, "stat -c %a copy"), "700\n");
+    }
+}
+
+#[test]
+fn a_node_is_not_copied_while_it_runs_or_if_it_has_a_link() {
+    let case = node();
+    case.run(11, &format!("{RUNNING} raftlog backup n b.tar.gz --copy-to copy"));
+    case.run(0, "mkdir disk; mv n/raft.redb disk; ln -s ../disk/raft.redb n");
+    case.run(
+        0,
+        "raftlog backup n b.tar.gz --copy-to copy; test ! -e copy; raftlog diff b.tar.gz original",
+    );
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_script_that_was_killed_at_any_step_can_be_run_again() {
+    for step in ["--copy-to", "--from-copy", "discard"] {
+        let case = node();
+        for name in [FORTH, BACK] {
+            case.run(137, &script(&format!("KILL_AT={step}"), name));
+            case.run(0, &script("", name));
+            assert!(calls(&case).contains(&"START".to_owned()), "{name} {step}");
+            if name == FORTH {
+                assert_converted(&case);
+            }
+        }
+        case.run(0, "raftlog diff n/raft.redb original; raftlog verify backups/node-before-the-way-back.tar.gz");
+        assert_eq!(names_in(&case.path("n")), names_in(&case.path("original")));
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn the_copy_of_an_earlier_run_is_kept_but_not_packed() {
+    let case = node();
+    case.run(
+        0,
+        "raftlog backup n unused.tar.gz --copy-to backups/node.copy; touch n/new original/new",
+    );
+    case.run(0, &script("", FORTH));
+    assert_converted(&case);
+    case.run(0, "cmp backups/interrupted.*/node.copy/data/raft.redb original/raft.redb");
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn the_backup_is_completed_if_the_start_fails() {
+    let case = node();
+    case.run(1, &script("START=false", FORTH));
+    assert_converted(&case);
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_missing_consent_is_found_while_the_node_runs() {
+    let case = node();
+    let database = redb::Database::open(case.path("n/raft.redb")).unwrap();
+    let transaction = database.begin_write().unwrap();
+    transaction
+        .open_table(redb::TableDefinition::<&str, &str>::new("orders"))
+        .unwrap()
+        .insert("a", "b")
+        .unwrap();
+    transaction.commit().unwrap();
+    drop(database);
+
+    case.prints(12, &script(RUNNING, FORTH), "set STATE");
+    assert!(while_stopped(&case).is_empty());
+    let plan = "raftlog runbook redb-to-fastlog --nodes n=$PWD/n > book.sh; LOG=raft.redb BACKUPS=backups HEALTH=true sh book.sh plan";
+    case.prints(12, &format!("{RUNNING} {plan}"), "set STATE");
+    case.run(0, &format!("{RUNNING} export STATE=state.redb; {plan}"));
+
+    let without_live_copy = format!("{RUNNING} export TMPDIR=/nonexistent;");
+    case.prints(0, &format!("{without_live_copy} {plan}"), "no live copy");
+    case.prints(12, &script(&without_live_copy, FORTH), "no live copy");
+    assert_eq!(while_stopped(&case), ["STOP", "backup", "migrate"]);
+    assert!(names_in(&case.path("backups")).is_empty());
+    case.run(0, &script(&format!("{without_live_copy} STATE=n/state.redb"), FORTH));
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn missing_space_is_found_while_the_node_runs_and_little_space_is_enough() {
+    if !Case::empty().attempt("unshare -rm mount -t tmpfs none .").status.success() {
+        return skipped_tests::skip("a tmpfs cannot be mounted here");
+    }
+    // The log has 80 KiB, and its archive less than 10 KiB.
+    let small_node = |kib: u32| format!("mount -t tmpfs -o size={kib}k none n; cp -a original/. n");
+    let cases = [
+        ("mount -t tmpfs -o size=4k none backups; echo > backups/full".to_owned(), 14),
+        ("mount -t tmpfs -o size=100k none backups".to_owned(), 0),
+        (small_node(120), 14),
+        (small_node(400), 0),
+    ];
+    for (mount, code) in cases {
+        let case = node();
+        fs::write(case.path("all.sh"), script(&format!("{mount}; {RUNNING}"), FORTH)).unwrap();
+        case.run(code, "unshare -rm sh -e all.sh");
+        assert_eq!(while_stopped(&case).is_empty(), code != 0, "{mount}");
+        let frees_space_first = mount == small_node(400);
+        assert_eq!(
+            while_stopped(&case).contains(&"discard".to_owned()),
+            frees_space_first,
+            "{mount}"
+        );
+    }
+}
+
+#[test]
+fn a_strict_conversion_changes_no_log_with_a_warning() {
+    let case = node();
+    case.run(0, "raftlog migrate n --to fastlog --in-place --strict; yes | head -c 300 >> n/raft.redb.fastlog/00000001.seg");
+    let refusal = case.report(1, "migrate n --to redb --in-place --strict");
+    assert!(case.path("n/raft.redb.fastlog").is_dir());
+    case.run(3, refusal["next"][0]["command"].as_str().unwrap());
+}
