@@ -183,7 +183,13 @@ impl Run<'_, '_> {
         shape: &LogShape,
         times: &mut Times,
     ) -> Result<(), Error> {
-        let fingerprint = self.make_node(job, shape)?;
+        let preparation = job.preparation();
+        let fingerprint = self.make_node(preparation.as_ref().unwrap_or(job), shape)?;
+        if let Some(preparation) = preparation {
+            let raftlog = None;
+            let prepared = (self.launch)(raftlog, &preparation.arguments(self.dir, &fingerprint));
+            prepared.map_err(|message| Error::Job { job: job.name.to_owned(), message })?;
+        }
         let (fs, log) = (self.fs.as_ref(), self.dir.join(job.log));
         let limit_output = self.dir.join("limit");
         let job_output = job.output(self.dir);
@@ -284,11 +290,13 @@ fn write_log(fs: &Arc<dyn Fs>, shape: &LogShape, name: &str, path: &Path) -> Res
         "log.boltdb" => shape.write(fs, Format::BoltDb, path),
         "log.wal" => shape.write(fs, Format::RaftWal, path),
         "log.raft-engine" => shape.write(fs, Format::RaftEngine, path),
-        // Most projects choose one of these three encodings. For each, the log uses the
+        // Most projects choose one of these encodings. For each, the log uses the
         // redb schema of a project that chose it.
         "log.msgpack.redb" => shape.write_redb_with_schema(fs, "mocra", path),
         "log.postcard.redb" => shape.write_redb_with_schema(fs, "zlayer", path),
         "log.json.redb" => shape.write_redb_with_schema(fs, "tatara", path),
+        "log.bincode.redb" => shape.write_redb_with_schema(fs, "aspen", path),
+        "log.protobuf.redb" => shape.write_redb_with_schema(fs, "arrow", path),
         // The remaining log is `log.etcd`.
         _ => shape.write_etcd(fs, path),
     }

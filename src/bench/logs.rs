@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use crate::bench::Error;
 use crate::bench::etcd_log::SegmentWriter;
+use crate::model::bytes::{put_bytes, put_number};
 use crate::model::{
     AppendInstant, AppendTime, ByteOrder, Entry, EntryExtra, EntryKind, GroupId, HardState, LogId,
     LogIndex, LogState, SharedBytes, StableValue, Term, TimeForm, Zone,
@@ -88,18 +89,19 @@ impl LogShape {
             ..SinkOptions::default()
         };
         let mut state = LogState { schema: Some(schema.to_owned()), ..LogState::default() };
-        if matches!(layout.codec, ValueCodec::Openraft(Encoding::Postcard, _)) {
-            // raftlog needs a matching vote to recognise a log in this encoding. These bytes are a
-            // committed vote for node 1 in term 3.
-            let vote = StableValue::bytes(&[3, 1, 1]);
-            state.stable.insert(b"vote".to_vec(), vote);
+        // raftlog needs a matching vote to recognise a log in a binary encoding.
+        if let Some((key, vote)) = vote_in(layout.codec) {
+            state.stable.insert(key.into(), StableValue::bytes(&vote));
         }
         let letters = letters();
         let encoded_entry = |index| {
             let entry = self.entry(index, &letters);
             let text = str::from_utf8(entry.payload_bytes()).ok()?;
             let id = LogId { term: entry.term, index: entry.index };
-            let (note, payload) = layout.codec.encoded_command(id, text)?;
+            let (note, payload) = match layout.codec {
+                ValueCodec::Protobuf(_) => protobuf_command(id, text),
+                codec => codec.encoded_command(id, text)?,
+            };
             let extra = EntryExtra { note, ..EntryExtra::default() };
             Some(Entry { kind_code: None, payload: Some(payload), extra, ..entry })
         };
@@ -219,6 +221,32 @@ impl FromStr for LogShape {
         }
         Ok(LogShape { entries, payload_bytes })
     }
+}
+
+/// The key and the value of a granted vote for node 1 in term 3.
+fn vote_in(codec: ValueCodec) -> Option<(&'static str, Vec<u8>)> {
+    Some(match codec {
+        ValueCodec::Openraft(Encoding::Postcard, _) => ("vote", vec![3, 1, 1]),
+        ValueCodec::Openraft(Encoding::Bincode, _) => {
+            ("vote", [&3_u64.to_le_bytes()[..], &1_u64.to_le_bytes(), &[1]].concat())
+        }
+        ValueCodec::Openraft(Encoding::Json, _) => {
+            ("vote", br#"{"leader_id":{"term":3,"node_id":1},"committed":true}"#.to_vec())
+        }
+        ValueCodec::Protobuf(_) => ("raft_hard_state/hard_state", b"\x08\x03\x10\x01".to_vec()),
+        _ => return None,
+    })
+}
+
+/// The bytes before the data of an entry of raft-rs, and that data.
+fn protobuf_command(id: LogId, text: &str) -> (SharedBytes, SharedBytes) {
+    let [term_field, index_field, data_field] = [2, 3, 4];
+    let mut entry = Vec::new();
+    put_number(&mut entry, term_field, id.term.0);
+    put_number(&mut entry, index_field, id.index.0);
+    put_bytes(&mut entry, data_field, text.as_bytes());
+    let data = entry.split_off(entry.len() - text.len());
+    (entry.into(), data.into())
 }
 
 fn create(

@@ -21,6 +21,7 @@ pub(super) enum Limit {
 
 const CP: Limit = Limit::Shell("cp -r $RESULT $OUT && sync -f $OUT");
 const CP_OF_LOG: Limit = Limit::Shell("cp -r $LOG $OUT && sync -f $OUT");
+const CP_OF_FASTLOG: Limit = Limit::Shell("cp -r $RESULT/*.fastlog $OUT && sync -f $OUT");
 const CKSUM: Limit = Limit::Shell("cksum $LOG");
 const GREP: Limit = Limit::Shell("! grep -rac no-such-text $LOG");
 const BASE64: Limit = Limit::Shell("base64 $LOG");
@@ -35,6 +36,8 @@ pub(super) struct Job {
     /// The space-separated arguments. `LOG`, `ARCHIVE` and `OUT` stand for paths, and the last two may
     /// have an ending. `NODE` is another log of the same size, and `FINGERPRINT` what `apply` expects.
     command: &'static str,
+    /// The command of [`Job::preparation`].
+    before: Option<&'static str>,
     /// Whether the Go program in `tests/helpers/interop` runs the command, instead of raftlog.
     pub(super) is_go: bool,
     pub(super) limit: Limit,
@@ -62,6 +65,8 @@ const VERIFY: &str = "verify LOG";
 const ENTRIES: &str = "inspect --entries --format jsonl LOG";
 const SEARCH: &str = "inspect --entries --grep no-such-text LOG";
 const APPLY: &str = "apply LOG NODE --expect FINGERPRINT";
+const CONVERT: &str = "migrate NODE --to fastlog --in-place";
+const ROLL_BACK: &str = "migrate OUT --to redb --in-place";
 const TO_FASTLOG: &str = "migrate LOG OUT --to fastlog";
 
 /// A read-only job should reach 70% of its baseline's speed.
@@ -105,9 +110,28 @@ const JOBS: &[Job] = &[
     reads("verify redb (msgpack)", "log.msgpack.redb", VERIFY).at_pace(2e6),
     writes("migrate redb (msgpack) to fastlog", "log.msgpack.redb", TO_FASTLOG),
     reads("verify redb (postcard)", "log.postcard.redb", VERIFY).at_pace(2e6),
-    writes("migrate redb (postcard) to fastlog", "log.postcard.redb", TO_FASTLOG),
+    writes("migrate redb (postcard) to fastlog", "log.postcard.redb", TO_FASTLOG)
+        .against(CP, 2.5, 2.5),
     reads("verify redb (JSON)", "log.json.redb", VERIFY).at_pace(5e5),
-    writes("migrate redb (JSON) to fastlog", "log.json.redb", TO_FASTLOG),
+    writes("migrate redb (JSON) to fastlog", "log.json.redb", TO_FASTLOG).against(CP, 2.5, 2.5),
+    reads("verify redb (bincode)", "log.bincode.redb", VERIFY),
+    writes("migrate redb (bincode) to fastlog", "log.bincode.redb", TO_FASTLOG)
+        .against(CP, 2.5, 2.5),
+    reads("verify redb (protobuf)", "log.protobuf.redb", VERIFY),
+    writes("migrate redb (protobuf) to fastlog", "log.protobuf.redb", TO_FASTLOG)
+        .against(CP, 2.5, 2.5),
+    writes("convert openraft (JSON) in place", "log.json.redb", CONVERT).against(
+        CP_OF_FASTLOG,
+        4.0,
+        4.0,
+    ),
+    rollback("roll back openraft (JSON) in place", "log.json.redb"),
+    writes("convert openraft (postcard) in place", "log.postcard.redb", CONVERT).against(
+        CP_OF_FASTLOG,
+        4.0,
+        4.0,
+    ),
+    rollback("roll back openraft (postcard) in place", "log.postcard.redb"),
     reads("verify boltdb", "log.boltdb", VERIFY)
         .against(CKSUM, 1.5, 3.0)
         .faster_than(GO_READ, 4.0, 4.0),
@@ -149,6 +173,7 @@ const fn reads(name: &'static str, log: &'static str, command: &'static str) -> 
         name,
         log,
         command,
+        before: None,
         is_go: false,
         limit: Limit::ReadAndCrc,
         target_times_limit: None,
@@ -163,7 +188,17 @@ const fn writes(name: &'static str, log: &'static str, command: &'static str) ->
     Job { limit: Limit::CopyAndSync, ..reads(name, log, command) }
 }
 
+/// A job whose `OUT` is a node that was converted from `log`.
+const fn rollback(name: &'static str, log: &'static str) -> Job {
+    Job { limit: Limit::RedbBulkInsert, before: Some(CONVERT), ..reads(name, log, ROLL_BACK) }
+}
+
 impl Job {
+    /// The job that prepares the node for this one, and is not timed.
+    pub(super) fn preparation(&self) -> Option<Job> {
+        Some(Job { command: self.before?, before: None, ..*self })
+    }
+
     /// Sets the target time, as a multiple of the baseline's time.
     const fn within(self, times_limit: f64) -> Job {
         self.against(self.limit, times_limit, times_limit)
