@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::docs::readme::page;
-use crate::support::{archives, result_of};
+use crate::support::{archives, fixtures, result_of};
 
 const PAGES: [&str; 8] =
     ["README", "backup", "clusters", "inspect", "keys", "migrate", "repair", "undo"];
@@ -32,6 +32,8 @@ pub fn example_data() -> tempfile::TempDir {
     }
     archives::unpack("1-shared-file", temp.path().join("shared").as_path());
     fs::rename(path("shared/n1/log.redb"), path("shared/log.redb")).expect("renamed");
+    fs::create_dir(path("app")).expect("directory");
+    fs::copy(fixtures().join("rust-app/raft.redb"), path("app/raft.redb")).expect("copied");
     fs::copy(path("dkron/raft/raft.db"), path("raft.db")).expect("copied");
     fs::copy(path("n1/raft/raft.db"), path("damaged.db")).expect("copied");
     zero_page(&path("damaged.db"), 5);

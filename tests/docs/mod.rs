@@ -1,6 +1,7 @@
 //! Tests that the README and the pages in `docs/` are correct.
 
 mod alerts;
+mod conversion;
 mod examples;
 mod explain;
 mod picture;

@@ -56,3 +56,22 @@ fn every_page_that_is_mentioned_outside_the_manual_exists() {
     }
     assert!(checked > 50, "{checked}");
 }
+
+#[test]
+fn the_table_of_refused_rollbacks_quotes_messages_that_exist() {
+    let mut files = Vec::new();
+    for place in ["crates/jobs/src/migrate", "crates/store-core/src/formats"] {
+        files_below(Path::new(env!("CARGO_MANIFEST_DIR")).join(place), &mut files);
+    }
+    let code: String = files.iter().filter_map(|file| fs::read_to_string(file).ok()).collect();
+    // A string literal may continue on the next line.
+    let code: String = code.split("\\\n").map(str::trim_start).collect();
+    let text = page("docs/redb.md");
+    let table = text.lines().skip_while(|line| !line.starts_with("| the message contains |"));
+    let cells = table.map_while(|row| row.split('|').nth(1));
+    let messages: Vec<&str> = cells.flat_map(|cell| cell.split('`').skip(1).step_by(2)).collect();
+    assert!(messages.len() >= 9, "{messages:?}");
+    for message in messages {
+        assert!(code.contains(message), "no refusal contains: {message}");
+    }
+}

@@ -234,7 +234,7 @@ mod tests {
     fn a_link_is_printed_as_its_text_and_its_page() {
         let text = without_links("Let it [rejoin](repair.md#rejoin), as for [R102](#r102).");
         assert_eq!(text, "Let it rejoin (see docs/repair.md), as for R102.");
-        assert!(texts("R113", Paint::PLAIN).concat().contains("docs/repair.md)"));
+        assert!(texts("R113", Paint::PLAIN).concat().contains("docs/rejoin.md)"));
     }
 
     #[test]

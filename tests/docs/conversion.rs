@@ -1,0 +1,53 @@
+//! Runs the script of the operator's guide on three nodes. Only its absolute paths are changed.
+
+use std::fs;
+
+use crate::docs::readme::blocks;
+use crate::keys::install_client;
+use crate::support::archives;
+use crate::support::case::Case;
+
+/// Each host is a directory in `hosts`, and `ssh` runs its command there. `n1` to `n3` stay unchanged.
+fn cluster() -> Case {
+    let case = Case::empty();
+    archives::unpack("4-log-and-sm", case.path("").as_path());
+    case.run(0, "for n in n1 n2 n3; do mkdir -p hosts/$n/backups; cp -a $n hosts/$n/app; done");
+    for name in ["systemctl", "start-app"] {
+        install_client(&case.dir, name, r#"echo "${PWD##*/} $1" >> ../../calls"#);
+    }
+    install_client(&case.dir, "wait-until-healthy", "echo healthy >> calls");
+    let script = blocks("docs/guides/convert-a-cluster.md", "sh")
+        .concat()
+        .replace("/var/lib/", "")
+        .replace("/srv/", "")
+        .replace("/usr/share/raftlog", concat!(env!("CARGO_MANIFEST_DIR"), "/packaging/scripts"));
+    let setup = r#"PATH=$PWD/bin:$PATH; : > calls; ssh() (cd "hosts/$1"; shift; sh -c "$*")"#;
+    fs::write(case.path("move.sh"), format!("{setup}\n{script}")).expect("written");
+    case
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn the_script_converts_three_nodes_one_by_one_and_rolls_them_back() {
+    let case = cluster();
+    for (to, log) in [("fastlog", "log.redb.fastlog"), ("redb", "log.redb")] {
+        case.run(0, &format!("sh move.sh {to} n3 n2 n1"));
+        let mut calls = "healthy\n".to_owned();
+        for node in ["n3", "n2", "n1"] {
+            calls += &format!("{node} stop\n{node} {to}\nhealthy\n");
+            case.run(0, &format!("raftlog diff {node}/log.redb hosts/{node}/app/{log}"));
+            case.run(0, &format!("raftlog diff {node} hosts/{node}/backups/node.tar.gz"));
+            case.run(0, &format!("cmp {node}/sm.redb hosts/{node}/app/sm.redb"));
+        }
+        assert_eq!(case.stdout(0, "cat calls"), calls);
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn the_script_stops_no_further_node_after_a_failure() {
+    let case = cluster();
+    install_client(&case.dir, "wait-until-healthy", "test ! -s calls");
+    case.run(1, "sh move.sh fastlog n3 n2 n1");
+    assert_eq!(case.stdout(0, "cat calls"), "n3 stop\nn3 fastlog\n");
+}
