@@ -43,7 +43,7 @@ def suite(modules: str) -> Tests:
 WRITERS = [suite("jobs::"), suite("ownership::|syncs::")]
 CONVERSIONS = [suite("migrate::"), Tests("raftlog_jobs", "^migrate::")]
 APPLICATIONS = [suite("embedding::"), suite("redb_logs::|released::|redb_layouts::(confirmed|rollback)")]
-CHANGES = [suite("apply::(?!crashes|properties)|backup::in_place|migrate::in_place")]
+CHANGES = [suite("apply::(?!crashes|properties)|backup::(application|in_place)|migrate::in_place")]
 
 # The first row whose pattern matches a mutant's file has its tests. Those that notice the most mutants
 # per second come first. The survivors then meet the tests of their format or job.

@@ -2,10 +2,12 @@
 
 mod crashes;
 mod gate;
+mod histories;
 mod in_place;
 mod interrupted;
 mod library;
 mod network_mounts;
+mod new_obstacles;
 mod options;
 mod placeholders;
 mod places;

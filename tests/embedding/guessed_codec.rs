@@ -1,6 +1,6 @@
 //! `migrate` takes a short log for postcard, although the application has another codec.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use openraft::{Entry, EntryPayload, Vote};
 use raftlog_openraft::{Bincode2, Codec, CodecError, Error, LogStore, Postcard};
@@ -81,4 +81,50 @@ fn a_codec_that_cannot_read_one_entry_is_refused() {
     let other = block_on(LogStore::<Types, Bincode2>::open(&log));
     assert!(matches!(other, Err(Error::OtherCodec { .. })), "{other:?}");
     block_on(LogStore::<Types, Postcard>::open(&log)).unwrap();
+}
+
+/// Converts a short log in the codec `K`, whose vote is in an `Option`.
+fn converted_with_optional_vote<K: Codec>(dir: &Path, vote: Vote<u64>) -> PathBuf {
+    let old = dir.join("raft.redb");
+    write_redb::<K>(&old, 4);
+    let database = redb::Database::open(&old).unwrap();
+    let write = database.begin_write().unwrap();
+    let meta = TableDefinition::<&str, &[u8]>::new("meta");
+    write.open_table(meta).unwrap().insert("vote", &*K::encode(&Some(vote)).unwrap()).unwrap();
+    write.commit().unwrap();
+    drop(database);
+    migrate(&old, dir.join("log"), "fastlog", &[])
+}
+
+#[test]
+fn a_vote_that_the_guess_has_misread_keeps_its_term() {
+    let dir = tempfile::tempdir().unwrap();
+    // In postcard, its bytes are a vote for node 300 in term 1.
+    let vote = Vote::new(172, 2);
+    let log = converted_with_optional_vote::<Bincode2>(dir.path(), vote);
+    let mut store = block_on(LogStore::<Types, Bincode2>::open(&log)).unwrap();
+    assert_eq!(Contents::of_store(&mut store).vote, Some(vote));
+}
+
+/// Reads postcard, but writes one more byte.
+struct Padded;
+
+impl Codec for Padded {
+    const NAME: &'static str = "padded";
+
+    fn encode<T: serde::Serialize>(value: &T) -> Result<Vec<u8>, CodecError> {
+        Ok([Postcard::encode(value)?, vec![0]].concat())
+    }
+
+    fn decode<T: serde::de::DeserializeOwned>(bytes: &[u8]) -> Result<T, CodecError> {
+        Ok(postcard::from_bytes(bytes)?)
+    }
+}
+
+#[test]
+fn a_codec_that_reads_the_vote_but_writes_it_differently_is_refused() {
+    let dir = tempfile::tempdir().unwrap();
+    let log = converted_with_optional_vote::<Postcard>(dir.path(), Vote::new(3, 2));
+    let other = block_on(LogStore::<Types, Padded>::open(&log));
+    assert!(matches!(other, Err(Error::OtherCodec { .. })), "{other:?}");
 }

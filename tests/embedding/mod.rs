@@ -16,11 +16,14 @@ mod purged_by_snapshot;
 mod renamed_state;
 mod restart;
 mod restored_leader;
+mod reverted_log;
 mod rollback;
 mod stale_log;
+mod start_checks;
 mod tool;
 mod unconfirmed;
 mod unreadable;
+mod without_adapter;
 mod young_nodes;
 
 use std::fs::File;

@@ -1,9 +1,11 @@
 //! A leader resumes on its own FastLog, but not on a copy of it.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
 use openraft::{Entry, EntryPayload, Membership};
+use raftlog::vfs::sim::{Choice, ImageNo, ImageSampling, Profile, SimClock, SimFs};
 use raftlog_openraft::{Builder, LogStore, Postcard};
 
 use super::{Contents, Types, block_on, lead, log_id};
@@ -110,4 +112,25 @@ fn a_restore_replaces_an_anchor_that_has_not_changed() {
     shell.run(0, "cp -a running node && tar xf b.tar && cp data/log/anchor.fastlog node/log");
     shell.run(0, "raftlog restore b.tar node --in-place --allow-loss");
     shell.run(0, "test -f node/.raftlog/1/old/log/anchor.fastlog");
+}
+
+#[test]
+fn a_leader_that_has_restarted_while_its_members_change_resumes_after_a_power_cut() {
+    let start = |fs: &Arc<SimFs>| {
+        let fs = Arc::clone(fs);
+        block_on(Store::builder("/log").on(fs, Arc::new(SimClock::new())).open()).unwrap()
+    };
+    let fs = Arc::new(SimFs::new(Profile::Drop));
+    let mut store = start(&fs);
+    lead(&mut store, 1, 10);
+    let payload = EntryPayload::Membership(Membership::new(vec![BTreeSet::from([2, 3])], ()));
+    block_on(store.blocking_append([Entry { log_id: log_id(1, 1, 10), payload }])).unwrap();
+    drop(store);
+
+    let restarted = start(&fs);
+    block_on(restarted.sync()).unwrap();
+    let mut images = fs.disk().images(ImageSampling::default());
+    let mut choice = Choice::default();
+    images.choose(ImageNo(0), &mut choice);
+    assert!(has_grant(start(&Arc::new(SimFs::on(images.build(&choice))))));
 }

@@ -7,6 +7,7 @@ use raftlog::store::target::remove_tree;
 
 use super::*;
 use crate::support::names_in;
+use crate::support::redb_builder::{openraft_json, openraft_vote, write_redb};
 
 /// The field that the comparison must name, and a change to it.
 type Wrong = (&'static str, fn(&mut Entry));
@@ -141,4 +142,47 @@ fn a_flipped_bit_on_the_disk_is_found_with_or_without_checksums() {
             difference(&Targets { on_disk: Some(&flip), ..Targets::default() }, &source, to);
         assert_eq!(found == "payload of entry 5", to == Format::BoltDb, "{to}: {found}");
     }
+}
+
+#[test]
+fn a_wrong_offset_of_a_time_zone_is_found() {
+    let dir = tempfile::tempdir().unwrap();
+    let source = dir.path().join("raft.db");
+    let mut local = entry(1);
+    time(&mut local).zone = Zone::East { seconds: 3600 };
+    write(Format::BoltDb, &source, &[(GroupId::Unnamed, state(), vec![local])]);
+    let wrong: Plant = (1, |entry| time(entry).zone = Zone::East { seconds: 7200 });
+    assert_found(&source, Format::FastLog, wrong, "appended-at of entry 1");
+}
+
+#[test]
+fn a_target_with_all_entries_but_without_its_anchor_is_rejected() {
+    let dir = tempfile::tempdir().unwrap();
+    let source = dir.path().join("raft.db");
+    write_log(Format::BoltDb, &source, 1..=9);
+    let remove_anchor = |path: &Path| fs::remove_file(path.join("anchor.fastlog")).unwrap();
+    let targets = Targets { on_disk: Some(&remove_anchor), ..Targets::default() };
+    let found = difference(&targets, &source, Format::FastLog);
+    assert!(found.contains("anchor"), "{found}");
+}
+
+#[test]
+fn a_wrong_name_of_a_redb_table_is_found() {
+    let write_in_table = |path: &Path, table: &str| {
+        let records = vec![("vote", openraft_vote(3, 1))];
+        write_redb(path, &[(table, openraft_json(9))], &[("meta", records)]);
+    };
+    let dir = tempfile::tempdir().unwrap();
+    let source = dir.path().join("raft.redb");
+    write_in_table(&source, "own_logs");
+    let rename_table = |path: &Path| {
+        fs::remove_file(path).unwrap();
+        write_in_table(path, "other_logs");
+    };
+    let targets = Targets { on_disk: Some(&rename_table), ..Targets::default() };
+    let mut options = Options::to(Format::Redb);
+    options.sink.redb_schema = opened(&source).state(&GroupId::Unnamed).unwrap().schema;
+    let result = targets.migrate(&source, &dir.path().join("log"), &options);
+    let Err(migrate::Error::Mismatch { difference, .. }) = result else { panic!("{result:?}") };
+    assert!(difference.contains("note"), "{difference}");
 }

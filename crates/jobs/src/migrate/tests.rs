@@ -4,6 +4,7 @@
 #![allow(clippy::disallowed_methods)]
 
 mod any_source_to_any_target;
+mod early_copy;
 mod free_space;
 mod memory_targets;
 mod reading_ahead;
