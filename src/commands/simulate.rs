@@ -69,12 +69,12 @@ pub struct Simulate {
     pub strategy: Vec<Order>,
     /// Flush policies to test: immediate, batch or batch:ENTRIES,MS
     ///
-    /// `batch` is FastLog's default batch policy. Without this flag, the tables show immediate, and
+    /// `batch` is FastLog's default batch policy. Without this flag, the table shows immediate, and
     /// batch where it changes the guarantee. The full test then runs immediate and batch:8,20.
     #[arg(long, value_name = "POLICY", help_heading = ADVANCED)]
     #[arg(value_parser = policies(Flushing::from_str))]
     pub flush: Option<Policies<Flushing>>,
-    /// Entries per second in the experiment [default: the peak of PATH, or 50]
+    /// Entries per second, for the advice and the experiment [default: the peak of PATH]
     #[arg(long, value_name = "N", value_parser = value_parser!(u64).range(1..=100_000_000))]
     #[arg(conflicts_with_all = ["replay", "process"])]
     pub rate: Option<u64>,
@@ -206,6 +206,7 @@ pub fn run(session: &Session, arguments: &Simulate) -> Result<Exit> {
         each_mode: arguments.flush.is_some(),
         is_short_run: !shows_cases(session, arguments) && !asks_for_a_test(arguments),
         is_strict: arguments.strict,
+        given_rate: arguments.rate,
         ..Setting::default()
     };
     if setting.is_short_run {
@@ -300,7 +301,8 @@ fn next_step(session: &Session, arguments: &Simulate, setting: &Setting) -> Opti
         let is_choosing =
             setting.is_short_run && setting.server_note.is_none() && arguments.keep.is_none();
         let say = "to measure the speeds, choose a directory on the disk of the log";
-        (is_estimate && is_choosing).then(|| Step::both(say, context.rerun_with("--dir DIR")))
+        (is_estimate && is_choosing && session.flags.messages.verbose)
+            .then(|| Step::both(say, context.rerun_with("--dir DIR")))
     }
 }
 
@@ -489,6 +491,10 @@ fn simulate(
     let mut text = answer.text(&outcome.result, session.out, session.flags.messages.verbose);
     if let Some(dir) = &arguments.keep {
         text.push_str(&answer.kept_logs(dir));
+    } else if !session.flags.messages.verbose {
+        text.push_str(
+            "-v adds details, --keep DIR keeps the crashed logs, --dir DIR measures a disk.\n",
+        );
     } else if setting.experiment.is_some() && asks_for_a_test(arguments) {
         // The command would repeat the whole test, so it is not offered.
         text.push_str("To examine the recovered logs, add --keep DIR.\n");

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use crate::faults::{
 };
 use crate::jobs::{self, TargetJob};
 use crate::mode::Mode;
-use crate::options::{Options, Stop};
+use crate::options::{Engine, Options, Stop};
 use crate::outcome::{ModeResult, Outcome, Simulated};
 use crate::recording::{RunConfig, record_run};
 use crate::shrink::shrink_and_describe;
@@ -29,6 +29,8 @@ use raftlog_vfs::sim::Profile;
 const REPORT_EVERY: Duration = Duration::from_millis(50);
 /// What a part adds to the progress when it is done. [`Watch`] counts in thousandths of a part.
 const PROGRESS_PER_PART: u64 = 1000;
+/// The share of the power cuts in a mode of raft-fastlog whose cases are described. The rest is shrinking.
+const PROGRESS_BEFORE_SHRINKING: u64 = 200;
 
 /// All that a simulation has found.
 #[derive(Clone, Debug)]
@@ -114,6 +116,7 @@ pub fn simulate_with(
         next: AtomicUsize::new(0),
         images: AtomicU64::new(0),
         progress: AtomicU64::new(0),
+        has_begun_shrinking: AtomicBool::new(false),
     };
     let done = work.run(watch, row);
     let elapsed = clock.monotonic().saturating_sub(began);
@@ -171,6 +174,7 @@ struct Work<'a> {
     /// Progress so far. Each part adds [`PROGRESS_PER_PART`]: a [`Part::Mode`] adds it gradually,
     /// and any other part adds it on completion.
     progress: AtomicU64,
+    has_begun_shrinking: AtomicBool,
 }
 
 impl Work<'_> {
@@ -182,6 +186,7 @@ impl Work<'_> {
         let (sender, receiver) = channel::<(usize, Simulation)>();
         let mut all = BTreeMap::new();
         let mut reported = 0;
+        let mut note = Some("reducing the failed crashes to small examples, which takes longest");
         let phase = Phase::Simulating;
         // A simulation has no bytes or entries to count. Its events carry the progress in the
         // fields for bytes, and the number of images in the field for entries.
@@ -205,6 +210,11 @@ impl Work<'_> {
                     Err(RecvTimeoutError::Timeout) => {}
                     Err(RecvTimeoutError::Disconnected) => break,
                 }
+                if let Some(note) =
+                    note.take_if(|_| self.has_begun_shrinking.load(Ordering::Relaxed))
+                {
+                    self.stop_if_asked(watch.on(&Event::Noted { message: note.to_owned() }));
+                }
                 let bytes = self.progress.load(Ordering::Relaxed);
                 let entries = self.images.load(Ordering::Relaxed);
                 self.stop_if_asked(watch.on(&Event::Advanced { phase, bytes, entries }));
@@ -225,10 +235,7 @@ impl Work<'_> {
         while !self.options.stop.is_requested() {
             let number = self.next.fetch_add(1, Ordering::Relaxed);
             let Some(part) = self.parts.get(number) else { return };
-            let mut done = self.do_part(*part);
-            if !matches!(part, Part::Mode(_)) {
-                self.progress.fetch_add(PROGRESS_PER_PART, Ordering::Relaxed);
-            }
+            let mut done = self.do_part_with_progress(*part);
             done.outcome.result.complete = !self.options.stop.is_requested();
             if sender.send((number, done)).is_err() {
                 return;
@@ -236,28 +243,46 @@ impl Work<'_> {
         }
     }
 
-    /// Runs one part. Sets only the outcome fields that apply to this kind of part.
-    fn do_part(&self, part: Part) -> Simulation {
-        let options = self.options;
-        let mut watch = |images, share| {
-            self.images.fetch_add(images, Ordering::Relaxed);
-            self.progress.fetch_add(share, Ordering::Relaxed);
-            options.stop.flow()
+    /// Adds exactly [`PROGRESS_PER_PART`], and the last of it only when the part is done.
+    fn do_part_with_progress(&self, part: Part) -> Simulation {
+        let will_shrink =
+            self.cases == Cases::Described && self.options.engine == Engine::RaftFastlog;
+        let gradual = match part {
+            Part::Mode(_) if will_shrink => PROGRESS_BEFORE_SHRINKING,
+            Part::Mode(_) => PROGRESS_PER_PART - 1,
+            _ => 0,
         };
+        let mut explored = 0;
+        let mut added = 0;
+        let done = self.do_part(part, &mut |images, share| {
+            self.images.fetch_add(images, Ordering::Relaxed);
+            explored = PROGRESS_PER_PART.min(explored + share);
+            let reached = explored * gradual / PROGRESS_PER_PART;
+            self.progress.fetch_add(reached - added, Ordering::Relaxed);
+            added = reached;
+            self.options.stop.flow()
+        });
+        self.progress.fetch_add(PROGRESS_PER_PART - added, Ordering::Relaxed);
+        done
+    }
+
+    /// Runs one part. Sets only the outcome fields that apply to this kind of part.
+    fn do_part(&self, part: Part, watch: &mut Watch<'_>) -> Simulation {
+        let options = self.options;
         match part {
-            Part::Mode(config) => self.simulate_mode(config, &mut watch),
+            Part::Mode(config) => self.simulate_mode(config, watch),
             Part::FailingCalls(mode) => {
                 let options = &with_short_run(options);
                 let config = RunConfig { mode, profile: Profile::StrictPosix, fault: None };
-                let calls = try_failing_calls(options, config, &mut watch);
-                let reads = try_faults_after_run(options, config, FaultKind::ReadEio, &mut watch);
+                let calls = try_failing_calls(options, config, watch);
+                let reads = try_faults_after_run(options, config, FaultKind::ReadEio, watch);
                 fault_outcome(options, config, calls.merged_with(reads)).into()
             }
             Part::DamageAtRest => {
                 let config =
                     RunConfig { mode: Mode::default(), profile: CLOSED_LOG_PROFILE, fault: None };
                 let [damage, block] = [FaultKind::Damage, FaultKind::Block]
-                    .map(|kind| try_faults_after_run(options, config, kind, &mut watch));
+                    .map(|kind| try_faults_after_run(options, config, kind, watch));
                 fault_outcome(options, config, damage.merged_with(block)).into()
             }
             Part::Job(job) => {
@@ -279,6 +304,7 @@ impl Work<'_> {
         };
         let mut tally = explore(options, &record, budget, watch);
         if self.cases == Cases::Described {
+            self.has_begun_shrinking.fetch_or(!tally.violations.is_empty(), Ordering::Relaxed);
             shrink_and_describe(options, config, &mut tally);
         }
         let result = Simulated {
@@ -318,6 +344,30 @@ mod tests {
         let options = small();
         options.stop.ask();
         assert!(!is_complete(&options, &mut Unobserved));
+    }
+
+    #[test]
+    fn progress_ends_at_its_total_and_names_the_shrinking() {
+        struct Events(Vec<Event>);
+        impl Observer for Events {
+            fn on(&mut self, event: &Event) -> ControlFlow<()> {
+                self.0.push(event.clone());
+                ControlFlow::Continue(())
+            }
+        }
+        let shape = crate::shape::Shape::usual(12);
+        let options = Options { shape, points: Some(6), images: 4, faults: true, ..small() }
+            .of_raft_fastlog();
+        let mut events = Events(Vec::new());
+        assert!(is_complete(&options, &mut events));
+        let parts = parts_of(&options).len();
+        let total = PROGRESS_PER_PART * parts as u64;
+        let at_total = Vec::from_iter(events.0.iter().filter_map(|event| match event {
+            Event::Advanced { bytes, .. } if *bytes >= total => Some(*bytes),
+            _ => None,
+        }));
+        assert_eq!(at_total.last(), Some(&total));
+        assert!(events.0.iter().any(|event| matches!(event, Event::Noted { .. })));
     }
 
     #[test]

@@ -11,6 +11,7 @@ mod experiment;
 mod groups;
 mod levels;
 mod observed;
+mod overview;
 mod page;
 mod timeline;
 
@@ -379,7 +380,23 @@ fn clusters(result: &Simulated, paint: Paint) -> String {
         ]);
     }
     let title = format!("{} nodes with the same log, one power cut", first.nodes);
-    format!("\n{}\n{}\n{}\n", paint.strong(title), narrow_table(&grid, paint), levels_text(result))
+    let workload = wrapped(&cluster_workload(result), paint);
+    let table = narrow_table(&grid, paint);
+    format!("\n{}\n{workload}{table}\n{}\n", paint.strong(title), levels_text(result))
+}
+
+fn cluster_workload(result: &Simulated) -> String {
+    format!(
+        "These figures come from the test's small workload of {}, not from the experiment. At a higher \
+         rate, the same power cut loses more entries.",
+        words::count(result.workload.ops, "operation", "operations")
+    )
+}
+
+/// The lines of a paragraph within [`TABLE_COLUMNS`].
+fn wrapped(text: &str, paint: Paint) -> String {
+    let width = paint.width.map_or(TABLE_COLUMNS, |width| width.min(TABLE_COLUMNS));
+    words::wrap(text, Some(width)).into_iter().map(|line| line + "\n").collect()
 }
 
 /// Renders a table within [`TABLE_COLUMNS`].

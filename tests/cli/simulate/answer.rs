@@ -42,6 +42,7 @@ fn the_rows_do_not_depend_on_the_crashes_that_were_tried() {
     assert_eq!(column(&other, "may_not_load"), [true; 3]);
     let (_, out, _) = run(&format!("simulate {TINY} --durability -1 --cluster"));
     assert!(out.contains("can lose committed") && out.contains("a node can vote twice"), "{out}");
+    assert!(out.contains("come from the test's small workload"), "{out}");
 }
 
 #[test]
@@ -129,11 +130,11 @@ fn a_dkron_directory_gets_one_table_for_the_engine_that_dkron_can_use() {
     let (_temp, node) = unpacked("dkron-single");
     let (code, out, err) = run(&format!("simulate {node} --progress never"));
     let lines: Vec<&str> = out.lines().collect();
-    assert_eq!((code, lines.len(), err.as_str()), (0, 33, ""), "{out}");
+    assert_eq!((code, lines.len(), err.as_str()), (0, 16, ""), "{out}");
     assert!(lines[0].starts_with("Stay on BoltDB") && lines[0].contains("Dkron Pro"), "{out}");
-    assert!(lines[2].starts_with("--raft-duration"), "{out}");
-    for (line, level) in lines[4..].iter().zip(["1", "0", "-1"]) {
-        assert!(line.trim_start().starts_with(&format!("{level}  the whole log")), "{out}");
+    assert!(lines[3].starts_with("--raft-duration"), "{out}");
+    for (line, level) in lines[5..].iter().zip(["1 high", "0 mid", "-1 low"]) {
+        assert!(line.trim_start().starts_with(level) && line.contains("the whole log"), "{out}");
     }
 }
 
@@ -173,8 +174,7 @@ fn a_server_that_can_use_neither_engine_is_told_that_the_table_does_not_apply() 
     ] {
         let case = Case::at(fixture);
         let one_mode = "--durability 1 --strategy disk-first";
-        let table =
-            case.says(&format!("simulate {node} {one_mode}"), 0, &["disk-first", "recovered"]);
+        let table = case.says(&format!("simulate {node} {one_mode}"), 0, &["disk-first", "lost"]);
         assert!(table.starts_with(&format!("This table does not apply to {server}")), "{table}");
         let levels = &case.json(&format!("simulate {node} {TINY}"))["result"]["answer"]["levels"];
         assert_eq!(levels.as_array().map(Vec::len), Some(9));

@@ -67,7 +67,8 @@ fn every_loss_lies_within_the_guarantee_of_its_mode() {
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_modes_differ_and_the_table_shows_the_figures_of_json() {
-    let found = experiment(&sample_log());
+    let flags = format!("{} --rate 47", sample_log());
+    let found = experiment(&flags);
     assert_eq!(found["load"]["entries_per_s"], 47);
     assert_eq!(found["load"]["own_entries"], 613);
     assert!((50.0..=60.1).contains(&number(&found["crash_at_s"])), "{found}");
@@ -75,7 +76,15 @@ fn the_modes_differ_and_the_table_shows_the_figures_of_json() {
     assert!(lost_s(0) == 0.0 && lost_s(1) > 0.0 && lost_s(2) > lost_s(1), "{found}");
     assert!(lost_s(3) > lost_s(2) && (20.0..30.0).contains(&lost_s(6)), "{found}");
 
-    let (_, text, _) = run(&format!("simulate {} {TINY}", sample_log()));
+    let (_, text, _) = run(&format!("simulate {flags} {TINY} -v"));
+    for (row, mode) in text.replace(',', "").lines().skip(5).zip(modes(&found)) {
+        let cells = Vec::from_iter(row.split("  ").map(str::trim).filter(|cell| !cell.is_empty()));
+        assert_eq!(
+            [cells[3], cells[5]],
+            ["power", "kill"].map(|crash| mode[crash]["lost_entries"].to_string()),
+            "{text}"
+        );
+    }
     for (crash, title) in [("power", "after a power cut"), ("kill", "after a process kill")] {
         let rows = text.lines().skip_while(|line| *line != title).skip(3);
         assert_eq!(rows.clone().take_while(|row| !row.is_empty()).count(), 9, "{text}");
@@ -87,6 +96,20 @@ fn the_modes_differ_and_the_table_shows_the_figures_of_json() {
                 [&found["lost_entries"], &found["last_recovered"], &mode["last_acknowledged"]];
             assert_eq!(cells[2..5], wanted.map(Value::to_string), "{text}");
         }
+    }
+}
+
+#[test]
+fn by_default_the_crash_hits_the_entries_of_the_log() {
+    for (log, rate) in [("rust-app/raft.redb", 5), ("dkron/raft.redb", 47)] {
+        let log = support::fixtures().join(log);
+        let found =
+            experiment(&format!("{} --strategy disk-first --flush immediate", log.display()));
+        assert_eq!(found["load"]["entries_per_s"], rate);
+        assert_eq!(found["load"]["generated_entries"], 0);
+        let [high, mid, low] =
+            [0, 1, 2].map(|row| number(&modes(&found)[row]["power"]["lost_entries"]));
+        assert!(high < mid && mid < low, "{found}");
     }
 }
 
@@ -117,8 +140,8 @@ fn the_printed_commands_keep_the_logs_and_show_what_they_lost() {
         let shell = Case::with_two_servers();
         let digests = "find d -type f | sort | xargs cksum";
         let before = shell.run(0, digests);
-        let printed = shell.run(0, &format!("raftlog simulate {log} --rate 5"));
-        let keep = raftlog_commands(&printed)[0];
+        let printed = shell.run(0, &format!("raftlog simulate {log} --rate 5 -v"));
+        let keep = raftlog_commands(&printed)[0].replace(" -v", "");
         let printed = shell.run(0, &format!("{keep} {TINY} --quiet"));
         let commands = raftlog_commands(&printed);
         assert_eq!(commands.len(), 6, "{printed}");
@@ -141,7 +164,7 @@ fn the_printed_commands_keep_the_logs_and_show_what_they_lost() {
             let mode = shell.path(path).metadata().expect("a file").permissions().mode();
             assert_eq!(mode & 0o077, 0, "{path}");
         }
-        shell.run(12, keep);
+        shell.run(12, &keep);
         shell.run(12, &format!("raftlog simulate {log} {TINY} --keep d/crashed"));
         assert_eq!(shell.run(0, digests), before);
     }

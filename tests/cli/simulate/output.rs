@@ -27,31 +27,63 @@ fn each_level_has_a_row_and_one_sentence_recommends_a_level() {
             .collect::<Vec<_>>()
     };
     let rows = [
-        ["1", "disk-first", "nothing", "nothing", "no"],
-        ["1", "mem-first", "1,024 entries", "1,024 entries", "no"],
-        ["0", "disk-first", "1 s + 1 sync", "nothing", "no"],
-        ["0", "mem-first", "1 s + 3 syncs", "1,024 entries", "no"],
-        ["-1", "disk-first", "all unsynced", "nothing", "yes"],
+        ["1 high", "disk-first", "nothing", "nothing"],
+        ["1 high", "mem-first", "1,024 entries", "1,024 entries"],
+        ["1 high", "mem-first batch", "2,000 entries", "2,000 entries"],
+        ["0 mid", "disk-first", "1 s + 1 sync", "nothing"],
+        ["0 mid", "mem-first", "1 s + 3 syncs", "1,024 entries"],
+        ["0 mid", "mem-first batch", "1.1 s + 3 syncs", "2,000 entries"],
+        ["-1 low", "disk-first", "all unsynced", "nothing"],
     ];
-    for (line, row) in lines[6..].iter().zip(rows) {
-        assert_eq!(cells(line)[..5], row, "{stdout}");
+    for (line, row) in lines[5..].iter().zip(rows) {
+        assert_eq!([0, 1, 2, 4].map(|column| cells(line).remove(column)), row, "{stdout}");
     }
     assert!(lines.iter().all(|line| line.len() <= 80), "{stdout}");
-    assert!(lines.contains(&"Your peak is 47 entries/s."), "{stdout}");
+    assert!(stdout.contains("47 entries/s (your peak)"), "{stdout}");
     // Level 0 can lose the entries of slightly more than one second.
     let (_, verbose, _) = run(&format!("{small} {} -v", log.display()));
     assert!(verbose.starts_with(lines[0]) && verbose.contains("about 48 entries"), "{verbose}");
+    let votes = verbose.lines().skip_while(|line| !line.contains("can vote")).skip(2).take(9);
+    assert_eq!(
+        Vec::from_iter(votes.map(|line| cells(line).remove(2))),
+        [["no"; 3], ["no"; 3], ["yes"; 3]].concat()
+    );
     assert!(verbose.contains("\ndisk     a model of an NVMe drive"), "{verbose}");
     // What mem-first can lose is bounded by the default queue length.
     let (_, stdout, _) = run(&format!("{small} --durability 1 --strategy mem-first,disk-first"));
     assert!(stdout.contains("1,024 entries"), "{stdout}");
-    let warning = "even a process kill can lose a vote";
+    let warning = "lose a vote. With mem-first, so can a process kill";
     assert!(!stdout.contains(warning), "{stdout}");
     let (_, stdout, _) = run(&format!("{small} --durability -1 --strategy mem-first"));
     assert!(stdout.contains(warning), "{stdout}");
     let (code, stdout, _) = run("simulate --engine raft-fastlog --points 6 --images 4");
     assert!(code == 1 && stdout.contains("the log failed to load (S01)"), "{stdout}");
     assert!(stdout.contains("the whole log"), "{stdout}");
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn the_default_output_fits_one_screen() {
+    let case = support::case::Case::with_two_servers();
+    std::fs::copy(support::fixtures().join("rust-app/raft.redb"), case.path("raft.redb"))
+        .expect("copied");
+    for flags in
+        ["", "raft.redb", "raft.redb --disk hdd --rate 5000", "d", "d --disk hdd --rate 5000"]
+    {
+        let printed = case.run(0, &format!("raftlog simulate {flags} --points 1 --states 1 --no-faults --jobs none --progress never"));
+        assert!(printed.lines().count() <= 24, "{printed}");
+        assert!(printed.lines().all(|line| line.len() <= 80), "{printed}");
+        assert_eq!(
+            printed.contains("too slow for 5,000 entries/s"),
+            flags.contains("--rate"),
+            "{printed}"
+        );
+        assert_eq!(
+            printed.contains("model of the open-source library"),
+            flags.starts_with('d'),
+            "{printed}"
+        );
+    }
 }
 
 /// A hazard is a loss that is dangerous even though the mode allows it.
@@ -147,12 +179,14 @@ fn a_report_is_a_self_contained_page_and_never_overwrites_a_file() {
 
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
-fn a_report_orders_the_modes_by_guarantee_and_first_draws_their_losses() {
+fn a_report_begins_with_the_timelines_and_orders_the_modes_by_guarantee() {
     let temp = tempfile::tempdir().expect("a directory");
     let charts = ["--seed 1", "--seed 51 --durability -1,0,1"].map(|flags| {
         let path = temp.path().join(flags.len().to_string());
         assert_eq!(run(&format!("{MINIMAL} {flags} --report {}", path.display())).0, 0);
         let page = std::fs::read_to_string(path).expect("a page");
+        assert_eq!(page.find("<h2>"), Some(page.find("<h2>Timeline").expect("timelines")));
+        let (_, page) = page.split_once("<h2>What each mode can lose").expect("a section");
         let [losses, speeds] = [1, 2].map(|at| {
             let chart = page.split("<svg").nth(at).and_then(|rest| rest.split("</svg>").next());
             chart.expect("a chart").to_owned()

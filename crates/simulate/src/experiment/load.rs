@@ -20,6 +20,8 @@ const RUN_SECONDS: u64 = 60;
 const LUCKY_SECONDS: Range<u64> = WRITE_BACK_AFTER.as_secs()..WRITE_BACK_AFTER.as_secs() * 7 / 5;
 /// Entries per second, if neither the caller nor the log gives a rate.
 const USUAL_RATE: u64 = 50;
+/// A short log lowers the assumed rate, but not below this, at which level 0 still has entries to lose.
+const SHORT_LOG_RATE_MIN: u64 = 5;
 /// The payload of a generated entry, if the log has no entry to go by.
 const USUAL_PAYLOAD_BYTES: u64 = 100;
 /// With [`BYTES_MAX`], this bounds time and memory. A run that needs more entries ends earlier.
@@ -87,9 +89,9 @@ pub struct Load {
 }
 
 impl Load {
-    /// The newest entries of the longest group of `log`, followed by generated entries if there are
-    /// too few. They arrive at `rate`, or else at `peak`. `seed` determines how many there are, and
-    /// so the moment of the crash.
+    /// The newest entries of the longest group of `log`. They arrive at `rate`, or else at `peak`. If
+    /// there are too few, the run is shorter, so that the crash hits them. Only for a given `rate` do
+    /// generated entries follow. `seed` determines how many there are, and so the moment of the crash.
     ///
     /// # Errors
     /// When the groups of `log` cannot be read. Unreadable entries are left out instead.
@@ -115,8 +117,15 @@ impl Load {
             // An assumed rate is no reason to shorten the run.
             rate = (fitting / RUN_SECONDS).clamp(1, rate);
         }
-        let fitting = fitting.min(rate.saturating_mul(RUN_SECONDS));
-        let mut count = fitting - Dice::new(seed).below(fitting / 6 + 1);
+        let mut available = fitting;
+        if rate_source != RateSource::Given && !newest.heads.is_empty() {
+            available = fitting.min(newest.heads.len() as u64);
+        }
+        if rate_source == RateSource::Assumed {
+            rate = rate.min((available / RUN_SECONDS).max(SHORT_LOG_RATE_MIN));
+        }
+        let longest = available.min(rate.saturating_mul(RUN_SECONDS));
+        let mut count = longest - Dice::new(seed).below(longest / 6 + 1);
         if LUCKY_SECONDS.contains(&(count / rate)) {
             count -= rate * (LUCKY_SECONDS.end - LUCKY_SECONDS.start + 1);
         }
@@ -143,7 +152,7 @@ impl Load {
             group: newest.group.name().map(str::to_owned),
             groups_left_out: newest.other_groups,
             has_unreadable_entries: newest.is_damaged,
-            is_shortened: fitting < rate.saturating_mul(RUN_SECONDS),
+            is_shortened: longest == fitting && fitting < rate.saturating_mul(RUN_SECONDS),
         };
         Ok(Load { group: newest.group, entries, summary })
     }

@@ -5,7 +5,7 @@ use crate::store::Format;
 use crate::ui::report::simulation::levels::{Level, Setting};
 use crate::ui::report::words;
 
-/// Speeds vary from run to run, and load grows. Below this multiple of the peak, a level is tight.
+/// Speeds vary from run to run, and load grows. Below this multiple of the rate, a level is tight.
 const COMFORTABLE_TIMES: f64 = 2.0;
 
 /// A ratio, rounded down, so that a level that is too slow never shows 1.
@@ -17,25 +17,41 @@ pub(super) fn times(ratio: f64) -> String {
     }
 }
 
-/// What level 0 may lose at the log's `peak` of entries per second.
-pub(super) fn about_load(levels: &[Level], peak: u64, sync_us: u64) -> Option<String> {
+/// What level 0 may lose at `rate` entries per second.
+pub(super) fn about_load(levels: &[Level], rate: u64, sync_us: u64) -> Option<String> {
     let level = levels.iter().find(|level| level.durability == 0)?;
     // A usual flush takes about as long as a sync.
-    let lost = peak.saturating_mul(level.power.age_us(sync_us)?).div_ceil(1_000_000);
+    let lost = rate.saturating_mul(level.power.age_us(sync_us)?).div_ceil(1_000_000);
     let lost = words::count(lost, "entry", "entries");
-    Some(format!("At your peak, a power cut at level 0 can lose about {lost}."))
+    Some(format!("At {}, a power cut at level 0 can lose about {lost}.", rate_words(rate)))
 }
 
-/// The speed of the safest mode, as a multiple of the log's peak.
+fn rate_words(rate: u64) -> String {
+    words::count(rate, "entry/s", "entries/s")
+}
+
+/// Which crashes can make a node of FastLog vote twice.
+pub(super) fn about_votes(levels: &[Level]) -> Option<&'static str> {
+    if levels.iter().any(|level| level.kill_may_lose_vote) {
+        Some("At level -1, a power cut can lose a vote. With mem-first, so can a process kill.")
+    } else if levels.iter().any(|level| level.may_vote_twice) {
+        Some("At level -1, a power cut can lose a vote.")
+    } else {
+        None
+    }
+}
+
+/// The speed of the safest mode, as a multiple of the rate.
 fn headroom(levels: &[Level]) -> Option<f64> {
-    levels.iter().find(|level| level.is_safest())?.times_busiest_second
+    levels.iter().find(|level| level.is_safest())?.times_rate
 }
 
-/// Warns if the safest mode is too slow for the log's peak, or nearly so.
-pub(super) fn about_speed(levels: &[Level]) -> Option<String> {
+/// Warns if the safest mode is too slow for `rate`, or nearly so.
+pub(super) fn about_speed(levels: &[Level], rate: u64) -> Option<String> {
+    let rate = rate_words(rate);
     match headroom(levels)? {
         ..1.0 => {
-            let keeps_up = levels.iter().find(|level| level.times_busiest_second >= Some(1.0));
+            let keeps_up = levels.iter().find(|level| level.times_rate >= Some(1.0));
             let other = keeps_up.map(|Level { durability, strategy, .. }| {
                 format!(
                     " Level {durability} with {strategy} is fast enough, but a power cut can lose \
@@ -43,12 +59,12 @@ pub(super) fn about_speed(levels: &[Level]) -> Option<String> {
                 )
             });
             Some(format!(
-                "On this disk, level 1 is too slow for your peak.{}",
+                "On this disk, level 1 is too slow for {rate}.{}",
                 other.unwrap_or_default()
             ))
         }
         ..COMFORTABLE_TIMES => {
-            Some("On this disk, level 1 handles less than twice your peak.".to_owned())
+            Some(format!("On this disk, level 1 handles less than twice {rate}."))
         }
         _ => None,
     }

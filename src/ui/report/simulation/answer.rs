@@ -12,20 +12,13 @@ use crate::simulate::{CALLERS, Check, Finding, LogSample, Outcome, Simulated, Si
 use crate::store::Format;
 use crate::store::raft_fastlog::{PRECAUTIONS, RISKS};
 use crate::ui::optimisation;
-use crate::ui::report::simulation::levels::{Level, Setting, WHOLE_LOG, levels};
+use crate::ui::report::simulation::levels::{Level, Setting, levels};
+use crate::ui::report::simulation::overview::Overview;
 use crate::ui::report::simulation::{
-    TABLE_COLUMNS, advice, clusters, experiment, is_raft_fastlog, narrow_table,
+    advice, clusters, experiment, is_raft_fastlog, narrow_table, wrapped,
 };
-use crate::ui::report::table::{Grid, labelled};
+use crate::ui::report::table::labelled;
 use crate::ui::report::{Paint, words};
-
-/// The columns of a table of levels, after those that name the mode.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Columns {
-    Guarantees,
-    Speeds,
-    Both,
-}
 
 /// Which level suits the log on the disk.
 #[derive(Serialize, JsonSchema)]
@@ -48,12 +41,12 @@ pub(crate) struct Answer {
     pub(super) next: Option<String>,
     #[serde(skip)]
     speed_heading: &'static str,
-    /// Which peak and which disk the speeds refer to.
+    /// Which disk and which load the speeds refer to.
     #[serde(skip)]
     pub(super) speed_basis: String,
     /// The part of the advice that could change the decision, and is therefore always printed.
     #[serde(skip)]
-    cautions: Vec<String>,
+    pub(super) cautions: Vec<String>,
     /// Whether the broken guarantees are already the subject of the conclusion.
     #[serde(skip)]
     is_failure_expected: bool,
@@ -90,6 +83,7 @@ impl Answer {
             broken.extend(report.violations());
         }
         let notes = notes(result, setting, &levels, &disk);
+        let speed_basis = speed_basis(result, setting, &levels, &disk);
         let is_intact = is_kept && broken.is_empty();
         let (mut cautions, details) = advice_for(result, setting, &levels);
         let conclusion = conclusion(outcome, setting, &levels, is_intact);
@@ -107,7 +101,7 @@ impl Answer {
             levels,
             next: setting.raft_fastlog_command.clone(),
             speed_heading,
-            speed_basis: speed_basis(result, setting, &disk),
+            speed_basis,
             cautions,
             is_failure_expected: setting.is_engine_of_store && !setting.is_strict,
             is_raft_fastlog: is_raft_fastlog(result),
@@ -130,10 +124,6 @@ impl Answer {
         self.advice.first().map_or("", String::as_str)
     }
 
-    fn has_batches(&self) -> bool {
-        self.levels.iter().any(|level| level.flush != "immediate")
-    }
-
     /// All rows with their names, the one with the strongest guarantee first.
     pub(super) fn named_levels(&self) -> Vec<(String, &Level)> {
         let name = |Level { durability, strategy, flush, .. }: &Level| {
@@ -148,97 +138,48 @@ impl Answer {
         by_guarantee(&self.levels).into_iter().map(|level| (name(level), level)).collect()
     }
 
-    /// The rows of each flush policy, with a title if there are batches. A column for the policy
-    /// would not fit 80 columns.
-    fn by_flush(&self) -> impl Iterator<Item = (Option<String>, Vec<&Level>)> {
-        self.levels.chunk_by(|one, other| one.flush == other.flush).map(|levels| {
-            let first = levels.first().filter(|_| self.has_batches());
-            (first.map(|level| format!("flush {}", level.flush)), by_guarantee(levels))
-        })
-    }
-
-    /// The tables of guarantees and speeds, with their titles. If the speeds do not fit beside the
-    /// guarantees, they get a table of their own.
-    pub(super) fn tables(&self) -> Vec<(Option<String>, Grid)> {
-        let mut tables = Vec::new();
-        for (title, levels) in self.by_flush() {
-            let whole = self.table(&levels, Columns::Both);
-            if whole.render(Paint::PLAIN, "").lines().all(|line| line.len() <= TABLE_COLUMNS) {
-                tables.push((title, whole));
-            } else {
-                tables.push((title, self.table(&levels, Columns::Guarantees)));
-                tables.push((None, self.table(&levels, Columns::Speeds)));
-            }
-        }
-        tables
-    }
-
-    fn table(&self, levels: &[&Level], columns: Columns) -> Grid {
-        let (has_guarantees, has_speeds) =
-            (columns != Columns::Speeds, columns != Columns::Guarantees);
-        // raft-fastlog can lose its vote with the whole log.
-        let has_votes = has_guarantees && !self.is_raft_fastlog;
-        let has_peak = has_speeds && levels.iter().any(|it| it.times_busiest_second.is_some());
-        let mut headings = Level::headings(self.is_raft_fastlog);
-        if has_guarantees {
-            headings.extend(["power cut\ncan lose", "process kill\ncan lose"]);
-        }
-        headings.extend(has_votes.then_some("can vote\ntwice"));
-        headings.extend(has_speeds.then_some(self.speed_heading));
-        headings.extend(has_peak.then_some(">times\nyour peak"));
-        let mut grid = Grid::new(&headings).compact();
-        for level in levels {
-            let mut cells = level.cells(self.is_raft_fastlog);
-            if has_guarantees {
-                let power =
-                    if level.may_not_load { WHOLE_LOG.to_owned() } else { level.power.words() };
-                cells.extend([power, level.kill.words()]);
-            }
-            if has_votes {
-                cells.push(if level.may_vote_twice { "yes" } else { "no" }.to_owned());
-            }
-            if has_speeds {
-                cells.push(words::grouped(level.entries_per_s));
-                cells.extend(level.times_busiest_second.map(advice::times));
-            }
-            grid.row(cells);
-        }
-        grid
-    }
-
-    /// The conclusion, the table, and what could change the decision. With `is_verbose`, also all
-    /// broken guarantees, the rest of the advice, and the notes.
+    /// One screen: the conclusion, the table, and what could change the decision. With `is_verbose`, also
+    /// all broken guarantees, the other tables, the rest of the advice, and the notes.
     pub(crate) fn text(&self, result: &Simulated, paint: Paint, is_verbose: bool) -> String {
-        let wrapped = |text: &str| -> String {
-            words::wrap(text, paint.width).into_iter().map(|line| line + "\n").collect()
-        };
-        let mut text = wrapped(self.conclusion());
+        let mut text = wrapped(self.conclusion(), paint);
         if is_verbose || !self.is_failure_expected {
             text.push_str(&paint.folded(&self.test_result(is_verbose)));
         }
-        let rendered = |(title, table): (Option<String>, Grid)| {
-            let title = title.map(|title| paint.strong(title) + "\n").unwrap_or_default();
-            title + &narrow_table(&table, paint)
+        if self.levels.is_empty() {
+            return text;
+        }
+        let overview = Overview {
+            levels: by_guarantee(&self.levels),
+            experiment: self.experiment.as_ref(),
+            is_raft_fastlog: self.is_raft_fastlog,
         };
-        text.extend(self.tables().into_iter().map(|table| "\n".to_owned() + &rendered(table)));
-        if !self.levels.is_empty() {
-            text.push('\n');
-            text.extend(self.speed_basis.lines().map(wrapped));
-        }
+        text.push_str(&format!("\n{}\n", narrow_table(&overview.losses(), paint)));
+        text.extend(self.cautions.iter().map(|caution| wrapped(caution, paint)));
+        let mut basis = self.experiment().map(|report| report.description()).unwrap_or_default();
+        basis.push(self.speed_basis.clone());
+        text.push_str(&wrapped(&basis.join(" "), paint));
         if is_verbose {
-            text.extend(self.advice.iter().skip(1).map(|advice| wrapped(advice)));
-            text.push('\n');
-            let width = "warning".len();
-            text.extend(self.notes.iter().map(|it| labelled(paint, it.about, width, &it.text)));
-        } else {
-            text.extend(self.cautions.iter().map(|caution| wrapped(caution)));
+            text.push_str(&self.details(&overview, paint));
         }
-        text.push_str(&clusters(result, paint));
-        if let Some(report) = self.experiment() {
-            text.push('\n');
-            text.push_str(&report.text(paint));
+        text + &clusters(result, paint)
+    }
+
+    fn details(&self, overview: &Overview<'_>, paint: Paint) -> String {
+        let speeds = overview.votes_and_speeds(self.speed_heading);
+        let mut text = format!("\n{}", narrow_table(&speeds, paint));
+        text.extend(self.experiment().map(|report| report.details(paint)));
+        for advice in self.further_advice() {
+            text.extend(words::wrap(advice, paint.width).into_iter().map(|line| line + "\n"));
         }
+        text.push('\n');
+        let width = "warning".len();
+        text.extend(self.notes.iter().map(|note| labelled(paint, note.about, width, &note.text)));
         text
+    }
+
+    /// The advice besides the conclusion and the cautions.
+    pub(super) fn further_advice(&self) -> impl Iterator<Item = &String> {
+        self.advice.iter().skip(1).filter(|advice| !self.cautions.contains(advice))
     }
 
     fn test_result(&self, is_verbose: bool) -> String {
@@ -308,17 +249,12 @@ fn verdict(result: &Simulated, setting: &Setting, is_intact: bool) -> String {
     }
 }
 
-fn speed_basis(result: &Simulated, setting: &Setting, disk: &str) -> String {
-    let peak = match (&setting.log, result.workload.busiest_second) {
-        (_, Some(peak)) => format!("Your peak is {} entries/s.\n", words::grouped(peak)),
-        (Some(_), None) => {
-            "Your peak is unknown, because the log has no append times.\n".to_owned()
-        }
-        (None, None) => String::new(),
-    };
+fn speed_basis(result: &Simulated, setting: &Setting, levels: &[Level], disk: &str) -> String {
     let how = if setting.measured.is_some() { "measured on" } else { "estimates for" };
     let writers = words::count(callers(result), "writer", "concurrent writers");
-    format!("{peak}Speeds are {how} {disk}, with {writers}.")
+    let is_exceeded = levels.iter().any(|level| level.times_rate.is_some_and(|times| times < 1.0));
+    let batches = if is_exceeded { "; the experiment used batches" } else { "" };
+    format!("Speeds are {how} {disk}, with {writers}{batches}.")
 }
 
 fn broken_promises(findings: &[Finding]) -> Vec<String> {
@@ -426,20 +362,21 @@ fn advice_for(
     setting: &Setting,
     levels: &[Level],
 ) -> (Vec<String>, Vec<String>) {
-    let (mut cautions, mut details) = (Vec::from_iter(advice::about_speed(levels)), Vec::new());
+    let rate = setting.rate(result);
+    let mut cautions = Vec::from_iter(rate.and_then(|rate| advice::about_speed(levels, rate)));
+    let mut details = Vec::new();
     if is_raft_fastlog(result) {
         let mut precautions = PRECAUTIONS.iter().map(|&sentence| sentence.to_owned());
         cautions.extend(precautions.next());
+        cautions.push(
+            "This is a model of the open-source library, not a test of Dkron Pro.".to_owned(),
+        );
         details.extend(precautions.chain(RISKS.iter().map(|&sentence| sentence.to_owned())));
         return (cautions, details);
     }
-    if levels.iter().any(|level| level.kill_may_lose_vote) {
-        cautions
-            .push("At level -1 with mem-first, even a process kill can lose a vote.".to_owned());
-    }
+    cautions.extend(advice::about_votes(levels).map(str::to_owned));
     let sync_us = measured_wait_us(result, setting, levels).unwrap_or(result.disk.sync_us);
-    let peak = result.workload.busiest_second;
-    details.extend(peak.and_then(|peak| advice::about_load(levels, peak, sync_us)));
+    details.extend(rate.and_then(|rate| advice::about_load(levels, rate, sync_us)));
     if levels.iter().any(|level| level.power.entries.is_none() && level.power.ms.is_some()) {
         details.push(
             "Level 0 can lose the newest entries, up to the age in the table. In the table, \

@@ -4,13 +4,12 @@
 use std::path::Path;
 
 use crate::model::GroupId;
-use crate::simulate::Flushing;
 use crate::simulate::experiment::{
     Crash, ExperimentResult, LoadSummary, ModeRun, RateSource, Recovery,
 };
 use crate::ui::quote::quoted_path;
-use crate::ui::report::simulation::levels::Level;
-use crate::ui::report::simulation::narrow_table;
+use crate::ui::report::simulation::levels::{Level, mode_cells, strategy_words};
+use crate::ui::report::simulation::{narrow_table, wrapped};
 use crate::ui::report::table::Grid;
 use crate::ui::report::{Paint, words};
 
@@ -32,22 +31,23 @@ impl Report<'_> {
         };
         let mut sentences = vec![
             format!(
-                "Experiment: {}/s{source} in each mode, and a crash after {} s.",
+                "The experiment crashed each mode after {1} s at {0}/s{source}.",
                 words::count(load.entries_per_s, "entry", "entries"),
                 seconds(self.result.crash_at_s)
             ),
             origin(load, self.has_log),
         ];
-        sentences.extend(limits(load));
+        sentences.extend(left_out(load));
         sentences
     }
 
     /// The assumption that explains the loss at level -1, and what one crash cannot show.
     pub fn caveats(&self) -> Vec<String> {
-        let mut sentences = vec![format!(
+        let mut sentences = limits(&self.result.load);
+        sentences.push(format!(
             "The kernel writes dirty pages back after {} s. Another crash can lose more.",
             self.result.write_back_after_s
-        )];
+        ));
         if self.is_raft_fastlog {
             let torn = "This power cut tears no write. A torn write can make the log unloadable.";
             sentences.push(torn.to_owned());
@@ -69,10 +69,7 @@ impl Report<'_> {
         let mut grid = Grid::new(&headings).compact();
         for run in &self.result.modes {
             let recovery = run.after(crash);
-            let mut cells = vec![run.durability.to_string()];
-            if !self.is_raft_fastlog {
-                cells.push(strategy(run));
-            }
+            let mut cells = mode_cells(&run.mode, self.is_raft_fastlog);
             let vote = match recovery.vote_survived {
                 Some(true) => "kept",
                 Some(false) => "lost",
@@ -93,10 +90,11 @@ impl Report<'_> {
 
     /// The mode of `run` in a sentence or a title.
     pub fn name(&self, run: &ModeRun) -> String {
+        let level = format!("{} ({})", run.durability, run.mode.durability.as_str());
         if self.is_raft_fastlog {
-            format!("--raft-duration {}", run.durability)
+            format!("--raft-duration {level}")
         } else {
-            format!("level {}, {}", run.durability, strategy(run))
+            format!("level {level}, {}", strategy_words(&run.mode))
         }
     }
 
@@ -114,17 +112,14 @@ impl Report<'_> {
         lines
     }
 
-    pub fn text(&self, paint: Paint) -> String {
-        let wrapped = |sentences: Vec<String>| -> String {
-            let lines = sentences.iter().flat_map(|sentence| words::wrap(sentence, paint.width));
-            lines.map(|line| line + "\n").collect()
-        };
-        let mut text = wrapped(self.description());
+    /// What `-v` adds.
+    pub fn details(&self, paint: Paint) -> String {
+        let mut text = String::new();
         for (title, table) in self.tables() {
             let title = paint.strong(title.unwrap_or_default());
             text.push_str(&format!("\n{title}\n{}", narrow_table(&table, paint)));
         }
-        text + "\n" + &wrapped(self.caveats())
+        text + "\n" + &wrapped(&self.caveats().join(" "), paint)
     }
 
     /// The commands that show what the logs in `dir` have lost. A process kill that lost nothing gets
@@ -192,13 +187,6 @@ pub(super) fn loss(run: &ModeRun, crash: Crash) -> String {
     format!("the {} lost {}", crash.as_str(), parts.join(" and "))
 }
 
-fn strategy(run: &ModeRun) -> String {
-    match run.mode.flushing {
-        Flushing::Immediate => run.strategy.to_owned(),
-        batch => format!("{} {}", run.strategy, batch.short_name()),
-    }
-}
-
 pub(super) fn seconds(seconds: f64) -> String {
     if seconds < 0.01 { "<0.01".to_owned() } else { format!("{seconds:.2}") }
 }
@@ -222,8 +210,8 @@ fn origin(load: &LoadSummary, has_log: bool) -> String {
     format!("{own}. The next {generated} generated.")
 }
 
-/// How the experiment departs from the log, or from its usual course.
-fn limits(load: &LoadSummary) -> Vec<String> {
+/// How the experiment departs from the log.
+fn left_out(load: &LoadSummary) -> Vec<String> {
     let mut sentences = Vec::new();
     if load.groups_left_out > 0 && load.own_entries > 0 {
         let group = load.group.as_deref().map_or(GroupId::Unnamed, GroupId::named);
@@ -237,6 +225,12 @@ fn limits(load: &LoadSummary) -> Vec<String> {
         let count = words::count(load.replaced_payloads, "entry is", "entries are");
         sentences.push(format!("{count} too large, and appended with a generated payload."));
     }
+    sentences
+}
+
+/// How the experiment departs from its usual course.
+fn limits(load: &LoadSummary) -> Vec<String> {
+    let mut sentences = Vec::new();
     if load.is_shortened {
         sentences
             .push("The run is short, because a minute of entries needs too much memory.".into());

@@ -29,6 +29,8 @@ pub(crate) struct Setting {
     /// The modes that get a row although the test does not run them, with their simulated speeds.
     pub untested_modes: Vec<(Mode, u64)>,
     pub experiment: Option<ExperimentResult>,
+    /// The value of `--rate`.
+    pub given_rate: Option<u64>,
     /// Whether only some power cuts were tried, and nothing else.
     pub is_short_run: bool,
     /// Whether raft-fastlog is simulated because of the store, and not because of `--engine`.
@@ -51,6 +53,11 @@ pub(crate) struct Setting {
 }
 
 impl Setting {
+    /// The entries per second that a mode must handle, if that is known. The experiment has the same rate.
+    pub fn rate(&self, result: &Simulated) -> Option<u64> {
+        self.given_rate.or(result.workload.busiest_second)
+    }
+
     /// The size of the entries for which speeds are given.
     pub fn payload_bytes(&self) -> u64 {
         let mean = self.log.as_ref().and_then(|(_, log)| log.mean_payload_bytes);
@@ -181,21 +188,21 @@ pub(super) struct Level {
     pub entries_per_s: u64,
     /// `entries_per_s` divided by the log's busiest second; null if that is not known.
     pub times_busiest_second: Option<f64>,
+    /// `entries_per_s` divided by `--rate`, or else by the log's busiest second; null without either.
+    pub times_rate: Option<f64>,
+    #[serde(skip)]
+    pub mode: Option<Mode>,
 }
 
 impl Level {
     /// The headings of the columns that name a mode. raft-fastlog has only one strategy.
     pub fn headings(is_raft_fastlog: bool) -> Vec<&'static str> {
-        if is_raft_fastlog { vec![">--raft-duration"] } else { vec![">level", "strategy"] }
+        if is_raft_fastlog { vec!["--raft-duration"] } else { vec!["level", "strategy"] }
     }
 
     /// The cells below [`Level::headings`].
     pub fn cells(&self, is_raft_fastlog: bool) -> Vec<String> {
-        let mut cells = vec![self.durability.to_string()];
-        if !is_raft_fastlog {
-            cells.push(self.strategy.to_owned());
-        }
-        cells
+        self.mode.map(|mode| mode_cells(&mode, is_raft_fastlog)).unwrap_or_default()
     }
 
     /// Whether it syncs every entry before it acknowledges it.
@@ -214,7 +221,7 @@ impl Level {
         let entries_per_s =
             measured.unwrap_or_else(|| estimate(mode, &power, &result.disk, setting));
         let may_not_load = is_raft_fastlog(result);
-        let busiest = result.workload.busiest_second;
+        let times = |rate: u64| entries_per_s as f64 / rate.max(1) as f64;
         Level {
             durability: mode.durability,
             strategy: mode.strategy,
@@ -225,8 +232,27 @@ impl Level {
             may_vote_twice: may_vote_twice(mode, result),
             kill_may_lose_vote: mode.promise.vote == AckStage::Accepted.as_str(),
             entries_per_s,
-            times_busiest_second: busiest.map(|peak| entries_per_s as f64 / peak.max(1) as f64),
+            times_busiest_second: result.workload.busiest_second.map(times),
+            times_rate: setting.rate(result).map(times),
+            mode: mode_of(mode),
         }
+    }
+}
+
+/// The cells below [`Level::headings`].
+pub(super) fn mode_cells(mode: &Mode, is_raft_fastlog: bool) -> Vec<String> {
+    let mut cells = vec![format!("{:>2} {}", mode.durability.as_i8(), mode.durability.as_str())];
+    if !is_raft_fastlog {
+        cells.push(strategy_words(mode));
+    }
+    cells
+}
+
+/// The strategy, and the flush policy unless that is `immediate`.
+pub(super) fn strategy_words(mode: &Mode) -> String {
+    match mode.flushing {
+        Flushing::Immediate => mode.order.as_str().to_owned(),
+        batch => format!("{} {}", mode.order.as_str(), batch.short_name()),
     }
 }
 

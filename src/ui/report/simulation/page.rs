@@ -6,8 +6,8 @@ use crate::ui::report::html::{self, escaped};
 use crate::ui::report::simulation::experiment::Report;
 use crate::ui::report::simulation::timeline::timelines;
 use crate::ui::report::simulation::{
-    Answer, Setting, callers_text, charts, fault_table, flush_words, job_table, levels_text,
-    loss_cells, modes_by_guarantee, promise_cell,
+    Answer, Setting, callers_text, charts, cluster_workload, fault_table, flush_words, job_table,
+    levels_text, loss_cells, modes_by_guarantee, promise_cell,
 };
 use crate::ui::report::table::Grid;
 use crate::ui::report::words;
@@ -28,22 +28,31 @@ pub(crate) fn page_with(outcome: &Outcome, answer: &Answer, command: &str) -> St
             body.push_str(&format!("<h2>{title}</h2>\n{content}"));
         }
     };
+    if let Some(report) = answer.experiment() {
+        section(
+            "Timeline of each mode",
+            paragraph(&report.description().join(" ")) + &timelines(&report),
+        );
+    }
     let levels = answer.named_levels();
     if !levels.is_empty() {
-        section("What each mode can lose", charts::losses(&levels, result.disk.sync_us));
+        let mut losses = charts::losses(&levels, result.disk.sync_us);
+        losses.extend(answer.further_advice().map(|advice| paragraph(advice)));
+        section("What each mode can lose", losses);
         section("Speed", paragraph(&answer.speed_basis) + &charts::speeds(&levels));
     }
-    section("Guarantees and advice", guarantees(answer));
     if let Some(report) = answer.experiment() {
         section("One crash in every mode", experiment(&report));
-        section("Timeline of each mode", timelines(&report));
     }
     section("Test results for each mode", mode_table(result));
     section("Device faults, and damage to the closed log", fault_table(result).html());
     section("Other jobs, with a power cut at each file system call", job_table(result).html());
     if result.modes.iter().any(|mode| mode.cluster.is_some()) {
         let text = escaped(&levels_text(result).replace('\n', " "));
-        section("Several nodes", format!("<p>{text}.</p>\n"));
+        section(
+            "Several nodes",
+            paragraph(&cluster_workload(result)) + &format!("<p>{text}.</p>\n"),
+        );
     }
     section("Findings", list(outcome.findings.iter().map(finding)));
     let disk = &result.disk;
@@ -67,10 +76,14 @@ pub(crate) fn page_with(outcome: &Outcome, answer: &Answer, command: &str) -> St
     html::page(&format!("raftlog simulate, seed {}", result.seed), &body)
 }
 
-/// The conclusion and the result of the test.
+/// The advice and the result of the test.
 fn opening(answer: &Answer) -> String {
-    let body = format!("<h1>{}</h1>\n", escaped(answer.conclusion())) + &paragraph(&answer.verdict);
-    body + &list(answer.broken.iter().map(|line| escaped(line)))
+    let mut body =
+        format!("<h1>{}</h1>\n", escaped(answer.conclusion())) + &paragraph(&answer.verdict);
+    body.push_str(&list(answer.broken.iter().map(|line| escaped(line))));
+    body.extend(answer.cautions.iter().map(|caution| paragraph(caution)));
+    body.extend(answer.next.iter().map(|command| format!("<pre>{}</pre>\n", escaped(command))));
+    body
 }
 
 fn tables(tables: Vec<(Option<String>, Grid)>) -> String {
@@ -83,15 +96,7 @@ fn tables(tables: Vec<(Option<String>, Grid)>) -> String {
 }
 
 fn experiment(report: &Report<'_>) -> String {
-    let description = paragraph(&report.description().join(" "));
-    description + &tables(report.tables()) + &paragraph(&report.caveats().join(" "))
-}
-
-fn guarantees(answer: &Answer) -> String {
-    let mut body = tables(answer.tables());
-    body.extend(answer.advice.iter().skip(1).map(|advice| paragraph(advice)));
-    body.extend(answer.next.iter().map(|command| format!("<pre>{}</pre>\n", escaped(command))));
-    body
+    tables(report.tables()) + &paragraph(&report.caveats().join(" "))
 }
 
 fn paragraph(text: &str) -> String {
