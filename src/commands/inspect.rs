@@ -483,6 +483,9 @@ pub(super) fn stream(
             (form, &mut stream),
         );
     }
+    let is_plain_dump =
+        states.is_some() && form == Form::Text && arguments.selection.payload.is_none();
+    let hides_payloads = is_plain_dump && items == Items::Entries(PayloadMode::None);
     let mut about_log = String::new();
     let begun = match &states {
         Some(states) => stream.begin_with_states(&source, states, session.flags.messages.quiet),
@@ -542,9 +545,13 @@ pub(super) fn stream(
             tell(&format!("found while reading: {counts}\n"));
         }
     }
+    let is_read = written.is_ok() && failure.is_none();
     let exit = session.exit_after(written, exit);
     if !session.flags.messages.quiet {
         tell(&notes);
+        if hides_payloads && is_read && shown > 0 {
+            tell("note: to see the payloads, add --payload readable\n");
+        }
         if let Some(states) = states.filter(|_| exit == Exit::Findings) {
             tell(&Step::run(states.verify_command).lines("next:", session.err));
         }

@@ -286,7 +286,7 @@ pub fn payload_mode() -> impl TypedValueParser<Value = PayloadMode> {
             }
             PayloadMode::Auto => {
                 "decoded if raftlog recognises the application, else base64 (text output shows \
-                 JSON and text as such); for etcd only the \
+                 JSON, text, and the text inside binary data); for etcd only the \
                  method, the key and the size of the value; includes the secrets of Consul and \
                  Nomad"
             }

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use crate::support;
 use crate::support::archives::unpack;
+use crate::support::case::Case;
 use crate::support::{raftlog, result_of};
 
 /// The entries of a data directory, with decoded commands.
@@ -210,4 +211,29 @@ fn json_with_a_message_and_a_body_keeps_all_its_fields() {
     let shown =
         support::succeed(&["inspect", support::text(&path), "--entries", "--payload", "readable"]);
     assert!(shown.contains(r#""user":"a""#), "{shown}");
+}
+
+#[test]
+fn text_in_binary_entries_is_shown_and_found() {
+    let case = Case::at("redb/cases/maintenance");
+    for node in ["bincode", "msgpack"] {
+        case.says(&format!("dump {node} --index 12 --payload auto"), 0, &["key12"]);
+        case.says(&format!("dump {node} --index 12 --payload auto --json"), 0, &["data_b64"]);
+        let found = case.out(&format!("dump {node} --grep key12="));
+        assert_eq!(found.lines().filter(|line| line.contains("key12=")).count(), 1, "{found}");
+    }
+    let case = Case::with_two_servers();
+    case.write_log(&[b"\0\0key1\x1b[2J\xff", b"\xff\0a\xfe"]);
+    case.says("dump f.db --payload auto", 0, &["binary ·key1·[2J·\n", "base64:/wBh/g==\n"]);
+}
+
+#[test]
+fn a_dump_has_no_empty_columns_and_leads_to_the_payloads() {
+    let case = Case::at("redb/cases/maintenance");
+    let (table, note) = case.raftlog(0, "dump msgpack --index 12");
+    let headings = table.lines().nth(1).expect("headings").split_whitespace();
+    assert_eq!(Vec::from_iter(headings), ["index", "term", "kind", "size"]);
+    let (_, flag) = note.trim_end().split_once("add ").expect("a note");
+    let (table, note) = case.raftlog(0, &format!("dump msgpack --index 12 {flag}"));
+    assert!(table.contains("key12") && note.is_empty(), "{table}{note}");
 }

@@ -217,7 +217,7 @@ fn automatic_payloads_are_readable_in_text_output() {
     let dump = |more: &str| goes_on(dir.path(), &format!("dump --payload auto {more}"));
     assert!(dump("json-rows.redb").contains(r#"json {"index":1,"term":1,"#));
     assert!(dump("json-rows.redb --json").contains("data_b64"));
-    assert!(dump("healthy.redb").contains("base64:"));
+    assert!(dump("healthy.redb").contains("binary ·"));
 }
 
 #[test]

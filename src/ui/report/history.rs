@@ -6,7 +6,8 @@ use unicode_width::UnicodeWidthChar;
 use crate::inspect::{EntryLine, Headlines, SnapshotLine};
 use crate::store::Store;
 use crate::store::servers::decoders::{Wanted, Write, Written, readable};
-use crate::ui::report::stream::{highlight, remove_empty, short_time};
+use crate::ui::report::payload_text::remove_empty;
+use crate::ui::report::stream::{highlight, short_time};
 use crate::ui::report::table::StreamingTable;
 use crate::ui::report::{Paint, words};
 

@@ -28,6 +28,7 @@ pub mod migration;
 pub mod output;
 pub mod overview;
 mod payload_table;
+mod payload_text;
 pub mod progress;
 pub mod repaired;
 pub(crate) mod rewound;

@@ -1,4 +1,5 @@
-//! The table of `--payload auto`, which leaves as much of each line as possible to the payload.
+//! A table of entries without empty columns. For `--payload auto`, it leaves as much of each line as
+//! possible to the payload.
 //!
 //! The first rows are held back, because they show which columns are empty, how wide the others must
 //! be, and whether there is only one entry.
@@ -17,6 +18,9 @@ const INDENT: &str = "  ";
 pub(super) struct PayloadTable {
     /// The columns before the payload.
     columns: Vec<Column>,
+    /// The heading of the payload, or of another last column with text of any length.
+    last: Option<&'static str>,
+    is_fitted: bool,
     /// `None` until the headings are printed.
     table: Option<StreamingTable>,
     held: Vec<Row>,
@@ -25,6 +29,7 @@ pub(super) struct PayloadTable {
 
 struct Column {
     heading: &'static str,
+    width_min: usize,
     /// The width of its widest cell that is not empty. `None` while the column is left out.
     width: Option<usize>,
 }
@@ -41,20 +46,28 @@ impl Column {
 }
 
 impl PayloadTable {
-    /// `headings` are those of the columns before the payload.
-    pub(super) fn new(headings: &[&'static str], paint: Paint) -> PayloadTable {
-        let columns = headings.iter().map(|&heading| Column { heading, width: None }).collect();
-        PayloadTable { columns, table: None, held: Vec::new(), paint }
+    /// `headings` have their least widths, which is 0 for a last column with text of any length.
+    pub(super) fn new(mut headings: Vec<(&'static str, usize)>, paint: Paint) -> PayloadTable {
+        let last = headings.pop_if(|(_, width)| *width == 0).map(|(heading, _)| heading);
+        let column = |(heading, width_min)| Column { heading, width_min, width: None };
+        let columns = headings.into_iter().map(column).collect();
+        PayloadTable { columns, last, is_fitted: false, table: None, held: Vec::new(), paint }
     }
 
-    /// Adds a row whose last cell is the payload. Returns the lines that can be printed now.
+    /// With the narrowest columns, and payloads that are shortened to the width of a terminal.
+    pub(super) fn fitted(mut self) -> PayloadTable {
+        self.columns.iter_mut().for_each(|column| column.width_min = 0);
+        PayloadTable { is_fitted: true, ..self }
+    }
+
+    /// Adds a row. Returns the lines that can be printed now.
     pub(super) fn row(&mut self, mut cells: Vec<String>) -> String {
-        let payload = cells.pop().unwrap_or_default();
+        let payload = cells.pop_if(|_| self.last.is_some()).unwrap_or_default();
         let mut has_new_column = false;
         for (column, cell) in self.columns.iter_mut().zip(&cells) {
             if !column.is_empty(cell) {
                 has_new_column |= column.width.is_none();
-                column.width = column.width.max(Some(cell.width()));
+                column.width = column.width.max(Some(cell.width().max(column.width_min)));
             }
         }
         let row = Row { cells, payload };
@@ -85,8 +98,8 @@ impl PayloadTable {
     /// Begins a table with the columns that are not empty so far.
     fn headings(&mut self) -> String {
         let shown = self.columns.iter().filter_map(|column| Some((column.heading, column.width?)));
-        let headings = Vec::from_iter(shown.chain([("data", 0)]));
-        self.table.insert(StreamingTable::new(&headings)).header(self.paint)
+        let headings = Vec::from_iter(shown.chain(self.last.map(|heading| (heading, 0))));
+        self.paint.folded(&self.table.insert(StreamingTable::new(&headings)).header(self.paint))
     }
 
     fn lines(&mut self, row: Row, length: Length) -> String {
@@ -99,6 +112,11 @@ impl PayloadTable {
             }
         }
         let mut payload = row.payload;
+        if !self.is_fitted {
+            cells.extend(self.last.map(|_| payload));
+            let line = table.row(&cells);
+            return if self.paint.width.is_some() { self.paint.folded(&line) } else { line };
+        }
         if let Some(line_width) = self.paint.width
             && payload.width() > table.last_column_width(line_width)
         {

@@ -7,11 +7,11 @@ use std::path::Path;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use crate::inspect::{
-    Base64, Checksum, Data, EntryItem, EntryLine, Filter, Headlines, Hex, PayloadMode, PayloadView,
-    RecordItem, RecordLine, SnapshotLine, Status, UtcTime, json_escaped,
+    Checksum, EntryItem, EntryLine, Filter, Headlines, PayloadMode, RecordItem, RecordLine,
+    SnapshotLine, Status, UtcTime, json_escaped,
 };
 use crate::model::{EntryKind, Finding, Findings, Place, Rule, Severity};
 use crate::store::Store;
@@ -22,6 +22,7 @@ use crate::ui::report::hard_states::HardStates;
 use crate::ui::report::history::History;
 use crate::ui::report::output::{Output, Pipe, Stopped, tell};
 use crate::ui::report::payload_table::PayloadTable;
+use crate::ui::report::payload_text::payload_text;
 use crate::ui::report::table::StreamingTable;
 use crate::ui::report::{
     ErrorNote, Exit, Paint, ShownLine, Source, SourceFile, SourceLine, Summary, SummaryLine,
@@ -115,7 +116,7 @@ impl EntryWithRequest {
 /// How items are printed as text.
 struct Text {
     columns: StreamingTable,
-    /// Takes the place of `columns` for `--payload auto`.
+    /// Takes the place of `columns` for `dump` and `--payload auto`.
     payloads: Option<Box<PayloadTable>>,
     items: Items,
     with_group: bool,
@@ -144,16 +145,24 @@ impl Text {
         // for explicitly are printed in full.
         if items == Items::Entries(PayloadMode::Auto) {
             text.fit_to_terminal();
-            let before = headings(Items::Entries(PayloadMode::None), text.of_entry, with_group);
-            let before = Vec::from_iter(before.into_iter().map(|(heading, _)| heading));
-            text.payloads = Some(Box::new(PayloadTable::new(&before, paint)));
+            text.payloads = Some(Box::new(PayloadTable::new(text.headings(), paint).fitted()));
         }
         text
     }
 
+    fn headings(&self) -> Vec<(&'static str, usize)> {
+        let mut headings = headings(self.items, self.of_entry, self.with_group);
+        if self.requests.is_some() {
+            let has_payload = self.items != Items::Entries(PayloadMode::None);
+            headings.insert(headings.len() - usize::from(has_payload), ("request", 0));
+        }
+        headings
+    }
+
     fn with_highlights(&self, data: String) -> String {
         // Shortening would cut through the escape sequences of a highlight.
-        let may_be_shortened = self.payloads.is_some() && self.paint.width.is_some();
+        let may_be_shortened =
+            self.items == Items::Entries(PayloadMode::Auto) && self.paint.width.is_some();
         if self.paint.is_colored() && !may_be_shortened {
             highlight(&data, &self.highlighted, self.paint)
         } else {
@@ -231,10 +240,8 @@ impl Stream {
             *own = Some(requests);
         } else if let Writer::Text(text) = &mut self.writer {
             text.fit_to_terminal();
-            let mut headings = headings(text.items, text.of_entry, text.with_group);
-            let has_payload = text.items != Items::Entries(PayloadMode::None);
-            headings.insert(headings.len() - usize::from(has_payload), ("request", 0));
-            (text.columns, text.requests) = (StreamingTable::new(&headings), Some(requests));
+            text.requests = Some(requests);
+            text.columns = StreamingTable::new(&text.headings());
         }
     }
 
@@ -264,14 +271,17 @@ impl Stream {
         Ok(if flow.is_break() { flow } else { self.output.flush() })
     }
 
-    /// As [`Stream::begin`], with the `states` before the items. CSV has no columns for them, so
-    /// they go to standard error, unless `is_quiet`.
+    /// As [`Stream::begin`], with the `states` before the items, and without empty columns in text. CSV
+    /// has no columns for the states, so they go to standard error, unless `is_quiet`.
     pub(crate) fn begin_with_states(
         &mut self,
         source: &Source,
         states: &HardStates,
         is_quiet: bool,
     ) -> io::Result<ControlFlow<()>> {
+        if let Writer::Text(text @ Text { payloads: None, .. }) = &mut self.writer {
+            text.payloads = Some(Box::new(PayloadTable::new(text.headings(), text.paint)));
+        }
         match &self.writer {
             Writer::Text(Text { paint, .. }) | Writer::History(_, paint) => {
                 let flow = self.output.write(&states.text(*paint));
@@ -593,76 +603,6 @@ pub fn shown_time(time: &str) -> String {
 pub(super) fn short_time(time: UtcTime) -> String {
     let time = shown_time(&time.to_string());
     time.split_once('.').map(|(seconds, _)| format!("{seconds}Z")).unwrap_or(time)
-}
-
-/// A payload that is JSON or printable text, on one line.
-fn plain_text(bytes: &[u8]) -> Option<String> {
-    let text = str::from_utf8(bytes).ok()?;
-    if text.is_empty() || text.chars().any(|it| it.is_control() && !it.is_ascii_whitespace()) {
-        return None;
-    }
-    let shown = words::escaped_except_backslashes(text);
-    let is_json =
-        text.starts_with(['{', '[']) && serde_json::from_str::<serde::de::IgnoredAny>(text).is_ok();
-    Some(if is_json { format!("json {shown}") } else { format!("\"{shown}\"") })
-}
-
-fn payload_text(payload: &PayloadView, mode: PayloadMode) -> String {
-    if let (PayloadMode::Auto, Some(Some(Base64(bytes)))) = (mode, &payload.data_b64)
-        && let Some(text) = plain_text(bytes)
-    {
-        return text;
-    }
-    let hex = |Hex(bytes): &Hex| data_encoding::HEXLOWER.encode(bytes);
-    // Without the label, base64 could be mistaken for text.
-    let base64 = |Base64(bytes): &Base64| format!("base64:{}", data_encoding::BASE64.encode(bytes));
-    let nil = || "nil".to_owned();
-    let data = payload.data.as_ref().map(|data| match data {
-        Data::Text(text) => format!("\"{}\"", words::escaped_except_backslashes(text)),
-        Data::Decoded(value) => {
-            let decoder = payload.decoder.map_or(String::new(), |decoder| format!("{decoder} "));
-            // JSON has already escaped line breaks.
-            decoder + &words::escaped_except_backslashes(&decoded_text(payload.decoder, value))
-        }
-    });
-    let extensions_hex = payload.extensions_hex.as_ref().and_then(Option::as_ref);
-    let extensions_b64 = payload.extensions_b64.as_ref().and_then(Option::as_ref);
-    let parts = [
-        payload.sha256.as_ref().map(hex),
-        data,
-        payload.data_hex.as_ref().map(|data| data.as_ref().map_or_else(nil, hex)),
-        payload.data_b64.as_ref().map(|data| data.as_ref().map_or_else(nil, base64)),
-        extensions_hex.map(|extensions| format!("ext:{}", hex(extensions))),
-        extensions_b64.map(|extensions| format!("ext:{}", base64(extensions))),
-    ];
-    let shown = parts.into_iter().flatten().filter(|part| !part.is_empty());
-    shown.collect::<Vec<_>>().join("  ")
-}
-
-/// Decoded contents as JSON. Empty fields are left out if the server writes them all.
-fn decoded_text(decoder: Option<&str>, value: &Value) -> String {
-    let mut decoders = crate::store::servers::all().filter_map(|server| server.entries.decoder);
-    let writes_all = decoders.any(|it| Some(it.name) == decoder && it.writes_empty_fields);
-    match (writes_all, value["message"].as_str(), value.get("body")) {
-        (true, Some(message), Some(body)) => {
-            let mut body = body.clone();
-            remove_empty(&mut body);
-            format!("{message} {body}")
-        }
-        _ => value.to_string(),
-    }
-}
-
-pub(super) fn remove_empty(value: &mut Value) {
-    let empty = [Value::Null, json!(""), json!([]), json!({})];
-    match value {
-        Value::Array(list) => list.iter_mut().for_each(remove_empty),
-        Value::Object(fields) => {
-            fields.values_mut().for_each(remove_empty);
-            fields.retain(|_, value| !empty.contains(value));
-        }
-        _ => {}
-    }
 }
 
 /// Term, vote and commit index of a record, which are printed after its status.

@@ -37,7 +37,7 @@ fn elements(json: &[u8]) -> Option<Vec<u8>> {
 }
 
 /// Replaces each array of bytes that is text with that text.
-pub(super) fn replace_with_text(value: &mut Value) {
+pub fn replace_with_text(value: &mut Value) {
     replace_below(value, false);
 }
 

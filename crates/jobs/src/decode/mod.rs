@@ -24,6 +24,8 @@ use crate::store::servers::decoders::Decoder;
 
 pub use crate::store::servers::decoders::{RequestType, Values};
 pub use crate::store::servers::{joint_majority, same_servers};
+#[doc(hidden)]
+pub use byte_arrays::replace_with_text;
 pub(crate) use etcd::{IdNotation, JointStep, apply_change, joint_step};
 pub(crate) use search::RawSearch;
 pub(crate) use {

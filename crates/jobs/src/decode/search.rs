@@ -76,9 +76,12 @@ impl RawSearch {
         memchr::memchr(b'\\', rest).is_some() || byte_arrays::all_in(rest).any(may_have_text)
     }
 
-    /// Whether a JSON array of bytes in `payload` has the text. The readable form does not show that
-    /// for an array that is not text, nor for the numbers of one that is.
-    pub(crate) fn is_in_byte_array(&self, program: Option<&Decoder>, payload: &[u8]) -> bool {
+    /// Whether the bytes of an application's `payload`, or a JSON array of bytes in it, have the text.
+    /// The readable form may not show that, for example if it prints these bytes as numbers.
+    pub(crate) fn is_in_raw_bytes(&self, program: Option<&Decoder>, payload: &[u8]) -> bool {
+        if program.is_none() && self.is_verbatim_in(payload) {
+            return true;
+        }
         if may_hold_secrets(program) || !begins_as_json(payload) {
             return false;
         }

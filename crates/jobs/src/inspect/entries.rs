@@ -341,10 +341,10 @@ impl<'v> Stream<'v> {
         }
         let payload = payload.unwrap_or_else(decode);
         let text = self.options.filter.text.as_ref();
-        let is_in_byte_array =
-            |search: &RawSearch| search.is_in_byte_array(decoding.0, entry.payload_bytes());
+        let is_in_raw_bytes =
+            |search: &RawSearch| search.is_in_raw_bytes(decoding.0, entry.payload_bytes());
         let has_text = text.is_none_or(|text| has_text(&payload.data, text))
-            || self.search.as_ref().is_some_and(is_in_byte_array);
+            || self.search.as_ref().is_some_and(is_in_raw_bytes);
         self.streamed.keyless += u64::from(has_text && is_selected.is_none());
         (has_text && is_selected.is_some()).then_some(payload)
     }
