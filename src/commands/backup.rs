@@ -50,7 +50,7 @@ pub struct Backup {
     #[arg(long, hide = true, value_name = "PATH")]
     data_dir: Option<PathBuf>,
     /// The same as DEST
-    #[arg(long, hide = true, value_name = "DEST")]
+    #[arg(short, long, hide = true, value_name = "DEST")]
     out: Option<PathBuf>,
     /// Compression, from 0 (fast) to 9 (small)
     #[arg(long, value_name = "0..9", default_value_t = 6)]
@@ -114,7 +114,7 @@ impl Backup {
         let free = unused_name(session.fs.as_ref(), Path::new("backup"), ".tar.gz");
         let meant = [source, archives.first().map_or(free.as_path(), |path| path.as_path())];
         let mut context = session.context(source);
-        for flag in ["--data-dir", "--out"] {
+        for flag in ["--data-dir", "--out", "-o"] {
             context.arguments = context.arguments_without(Some(flag));
         }
         let command = match (&self.path, &self.dest) {

@@ -20,9 +20,12 @@ use crate::migrate::{Destined, Error, Listed, LossName, Outcome, Plan, RealTarge
 use crate::model::{Durability, GroupId, TimeForm};
 use crate::store::codec::ValueCodec;
 use crate::store::embedded::{KeyRole, NamedKey};
+use crate::store::journal::resolved;
 use crate::store::redb::described::LogLayout;
 use crate::store::redb::{Names, name_pattern_of, schemas};
-use crate::store::{Format, OpenOptions, OpenStore, RedbFormat, RedbSchema, SinkOptions};
+use crate::store::{
+    Format, OpenOptions, OpenStore, RedbFormat, RedbSchema, SinkOptions, unused_name,
+};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::*;
@@ -44,8 +47,8 @@ pub struct Migrate {
     /// Store, data directory or backup; omit it if you use --group-of
     #[arg(value_name = "SRC", required_unless_present = "group_of")]
     pub source: Option<PathBuf>,
-    /// Store to write; it must not exist yet, and is optional with --in-place
-    #[arg(value_name = "DST", required_unless_present_any = ["group_of", "in_place"])]
+    /// Store to write; it must not exist yet, and is optional with --in-place or --dry-run
+    #[arg(value_name = "DST", required_unless_present_any = ["group_of", "in_place", "dry_run"])]
     pub target: Option<PathBuf>,
     #[arg(long, shared = shared_flags::IN_PLACE, conflicts_with_all = ["group_of", "group", "unnamed"])]
     pub in_place: bool,
@@ -61,7 +64,7 @@ pub struct Migrate {
     pub from: Option<Format>,
     /// Format of DST [default for an application's redb log: fastlog]
     ///
-    /// It is required for any other source, and with --in-place or --group-of.
+    /// It is required for any other source, and with --group-of.
     #[arg(long, alias = "to-format", value_name = "FORMAT", value_parser = target_format())]
     #[arg(required_unless_present = "source")]
     pub to: Option<Format>,
@@ -167,12 +170,13 @@ pub fn run(session: &Session, arguments: &Migrate) -> Result<Exit> {
                 session.reach_own_files(node, &open_options(session, arguments), Kind::Refused)?;
             return installing::in_place(&session, arguments, node, answer);
         }
-        let (true, Some(source), Some(target)) =
-            (arguments.group_of.is_empty(), &arguments.source, &arguments.target)
+        let Some(source) = arguments.source.as_ref().filter(|_| arguments.group_of.is_empty())
         else {
             return grouped::migrate(session, arguments, answer);
         };
         let original = open(session, arguments, source, answer)?;
+        let target =
+            &arguments.target.clone().unwrap_or_else(|| assumed_target(arguments, &original));
         let other_tables = arguments.other_tables_to.as_deref();
         copy(
             arguments,
@@ -192,6 +196,31 @@ pub fn run(session: &Session, arguments: &Migrate) -> Result<Exit> {
         });
         Ok(())
     })
+}
+
+/// For a plan without a target: a free name beside the log, so that the space on its disk is checked.
+fn assumed_target(arguments: &Migrate, original: &Original<'_>) -> PathBuf {
+    let fs = original.session.fs.as_ref();
+    let mut log = original.opened.description.store.clone();
+    if original.is_backup {
+        log = PathBuf::from("log");
+    } else if log.file_name().is_none() {
+        log = resolved(fs, &log);
+    }
+    unused_name(fs, &log, &format!(".{}", arguments.format()))
+}
+
+fn step_after_plan(arguments: &Migrate, original: &Original<'_>) -> Step {
+    let context = original.session.context(original.path);
+    if arguments.target.is_some() {
+        context.step_after_plan()
+    } else if original.is_backup {
+        Step::say("to convert the log, replace --dry-run with the path of the copy")
+    } else {
+        Step::say(
+            "to convert the log, replace --dry-run with --in-place, or with the path of a copy",
+        )
+    }
 }
 
 fn open_options(session: &Session, arguments: &Migrate) -> OpenOptions {
@@ -397,7 +426,7 @@ pub fn copy(
     let plan = plan.clone();
     report(session, arguments, listed, None, answer);
     if arguments.target_args.dry_run {
-        answer.next.steps((!arguments.in_place).then(|| session.context(path).step_after_plan()));
+        answer.next.steps((!arguments.in_place).then(|| step_after_plan(arguments, original)));
     } else {
         answer.next.extend(reading_command(
             session,

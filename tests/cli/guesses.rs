@@ -419,3 +419,13 @@ fn the_state_file_of_a_node_leads_to_its_directory() {
         assert_eq!(hint_of_failure(&Case::of(fixture), &typed, code), "backup n1 b.tgz --dry-run");
     }
 }
+
+#[test]
+fn guesses_at_going_back_name_the_right_command() {
+    let case = Case::empty();
+    for typed in ["rollback", "undo", "rollback n1", "undo n1"] {
+        case.prints(2, &format!("raftlog {typed}"), "raftlog revert NODE");
+        case.prints(2, &format!("raftlog {typed}"), "raftlog migrate NODE --to redb --in-place");
+    }
+    case.prints(2, "raftlog restore b.tar.gz n1 --force", "use --in-place");
+}

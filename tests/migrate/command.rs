@@ -10,6 +10,7 @@ use raftlog::store::Format;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
+use crate::support::case::Case;
 use crate::support::stores::{write_large_log, write_store_with_groups};
 use crate::support::{ci_or_deep, quick_or_ci, raftlog, redb, result_of, text, wait_until};
 
@@ -281,4 +282,21 @@ fn a_kind_that_contradicts_its_number_is_a_loss_in_the_plan() {
         let (code, out, err) = result_of(&raftlog(words));
         assert_eq!(code, exit, "{out}{err}");
     }
+}
+
+#[test]
+fn the_log_of_an_application_needs_neither_target_nor_format() {
+    let case = Case::with_two_servers();
+    let sample = crate::support::fixtures().join("rust-app");
+    case.run(0, &format!("mkdir app; cp '{}'/raft.redb app; cp -a app original", sample.display()));
+    case.run(0, "raftlog backup app -o app.tar.gz");
+    for source in ["app", "app/raft.redb", "app.tar.gz", "app --live"] {
+        case.says(&format!("migrate {source} --dry-run"), 0, &["redb -> fastlog"]);
+    }
+    case.run(0, "diff -r app original");
+    for _ in 0..2 {
+        case.run(0, "raftlog migrate app --in-place; raftlog diff app/raft.redb.fastlog original");
+    }
+    case.run(0, "cd app/raft.redb.fastlog; raftlog migrate . --to redb --dry-run");
+    case.prints(2, "raftlog migrate d --in-place", "--to <FORMAT> is required");
 }

@@ -47,10 +47,12 @@ pub(crate) fn hints(error: &mut clap::Error, arguments: &[OsString]) -> Vec<Step
         // This is the tip to pass the flag as a path, after `--`.
         error.remove(Suggested);
         if let Some(meant) = flag_meant(command, error) {
+            note.get_or_insert(format!("the closest flag is --{meant}"));
+        }
+        if note.is_some() {
             // The tip and the usage name a flag that is only spelt alike.
             error.remove(SuggestedArg);
             error.remove(Usage);
-            note.get_or_insert(format!("the closest flag is --{meant}"));
         }
         let common = command.get_arguments().filter(|flag| is_common(flag));
         let flags = Vec::from_iter(common.flat_map(Arg::get_long));

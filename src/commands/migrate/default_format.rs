@@ -16,23 +16,20 @@ pub(super) fn check_arguments(session: &Session, arguments: &Migrate) -> Result<
     if arguments.to.is_some() {
         return Ok(());
     }
-    if arguments.in_place {
-        return Err(required(session, " with --in-place"));
-    }
     if !arguments.group_of.is_empty() {
         return Err(required(session, " with --group-of"));
     }
-    // The parser requires both paths here.
-    let (Some(source), Some(target)) = (&arguments.source, &arguments.target) else {
-        return Ok(());
-    };
+    let Some(source) = &arguments.source else { return Ok(()) };
     if let Ok(Found::Store(found)) =
         recognise(&session.fs, source, &open_options(session, arguments))
     {
-        check_source(session, arguments, &found)?;
+        let may_be_repeated = arguments.in_place && found.format == arguments.format();
+        if !may_be_repeated {
+            check_source(session, arguments, &found)?;
+        }
     }
     // `migrate raft.redb boltdb` and `migrate raft.redb new.redb` do not ask for a FastLog.
-    if let Some(named) = guess::format_in_name(target)
+    if let Some(named) = arguments.target.as_deref().and_then(guess::format_in_name)
         && named != arguments.format()
     {
         return Err(required(session, &format!(", because the name of DST suggests {named}")));

@@ -25,12 +25,15 @@ pub const COMMANDS: Synonyms = &[
 /// Commands that raftlog does not have, an explanation, and the closest command.
 pub const ABSENT: &[(&str, &str, &str)] = &[
     ("prune forget expire", NO_RETENTION, "backup"),
+    ("rollback roll-back undo", WAYS_BACK, "revert"),
     ("import", "only the server can import jobs or keys; restore unpacks a backup", "restore"),
     ("hashkv", "raftlog prints no hash, but compare finds members whose data differs", "compare"),
     ("remove-peer add-peer leave force-leave", NO_MEMBERSHIP, "recover"),
 ];
 /// The words that other tools put before a command.
 pub const COMMAND_GROUPS: &str = "help operator raft snapshot endpoint";
+const WAYS_BACK: &str = "`raftlog revert NODE` undoes the last change in place; to go back from FastLog \
+                         and keep the later writes, use `raftlog migrate NODE --to redb --in-place`";
 const NO_RETENTION: &str =
     "raftlog never deletes backups; its help shows a script that deletes old ones";
 const NO_MEMBERSHIP: &str = "while a cluster has a leader, change its members with the server's \
@@ -90,7 +93,12 @@ pub const NOTES: &[(&str, &str, &str)] = &[
     ("backup", "endpoints http-addr address", "run raftlog on the node, with its data directory"),
     ("backup", "PATH", "backup accepts one source at a time; run it once for each node"),
     ("restore", "name initial", "restore keeps the node's name and members; recover changes them"),
-    ("backup migrate restore repair compact rewind", "force f overwrite", NO_OVERWRITING),
+    (
+        "restore",
+        "force f overwrite",
+        "to replace the files of a stopped node and keep the old ones, use --in-place",
+    ),
+    ("backup migrate repair compact rewind", "force f overwrite", NO_OVERWRITING),
 ];
 const NO_OVERWRITING: &str = "raftlog never overwrites a target: if it exists, choose another name";
 /// Flags that people put before the only path of a command.
