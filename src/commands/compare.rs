@@ -232,6 +232,7 @@ pub fn steps_without_leader(session: &Session, options: Options<'_>) -> Option<V
         | Plan::Choose(_)
         | Plan::Gather(_)
         | Plan::FromStore { .. }
+        | Plan::NewerFile(_)
         | Plan::NeedsBackup => true,
         Plan::Start { .. } | Plan::Restore { .. } | Plan::KeepOnly(_) => false,
     };

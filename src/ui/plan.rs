@@ -2,12 +2,14 @@
 
 use std::path::{Path, PathBuf};
 
-use raftlog_jobs::plan::{Backup, Member, Plan, Planner};
+use raftlog_jobs::plan::{Backup, Member, NewerFile, Plan, Planner};
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use crate::backup::Foreign;
 use crate::compare::nodes::Comparison;
 use crate::model::IndexRange;
+use crate::store::unused_name;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::finding_parts::after_precautions;
 use crate::ui::flags::KnownArgs;
@@ -17,8 +19,9 @@ use crate::ui::quote::quoted_path;
 use crate::ui::report::words;
 use crate::ui::session::Session;
 use crate::ui::step::Step;
-use crate::ui::{later_writes, location, remedy};
+use crate::ui::{errors, later_writes, location, remedy};
 use crate::vfs::FileKind;
+use crate::vfs::os::OsFs;
 
 /// How a cluster with damaged nodes gets a leader again.
 #[derive(Default, Serialize, JsonSchema)]
@@ -46,7 +49,9 @@ impl ClusterPlan {
         let named = |course| ClusterPlan { course, ..ClusterPlan::default() };
         match plan {
             Plan::Repair { .. } | Plan::Revert { .. } => named("repair"),
-            Plan::Restore { .. } => ClusterPlan { has_open_end: true, ..named("restore") },
+            Plan::Restore { .. } | Plan::NewerFile(_) => {
+                ClusterPlan { has_open_end: true, ..named("restore") }
+            }
             Plan::KeepOnly(_) => ClusterPlan { has_open_end: true, ..named("recover") },
             Plan::NeedsBackup => ClusterPlan { has_open_end: true, ..named("restore") },
             Plan::Choose(_) => named("choose"),
@@ -187,6 +192,7 @@ pub fn steps(
             let steps = store.steps.iter().map(|step| Step::say(step).escaped());
             [Step::say(say)].into_iter().chain(steps).collect()
         }
+        Plan::NewerFile(file) => steps_to_use(file, given, flags),
         Plan::NeedsBackup => vec![
             Step::say(
                 "no node can start, and these files are not enough to rebuild one. Do not empty any node, \
@@ -258,6 +264,34 @@ pub fn steps(
             steps.chain(script.as_deref().map(later_writes::reminder)).collect()
         }
     }
+}
+
+fn steps_to_use(file: &NewerFile, given: &[PathBuf], flags: &str) -> Vec<Step> {
+    let mut steps = vec![Step::say(format!(
+        "{} has an intact state up to entry {}, which is more than the nodes can save. If it is from another \
+         cluster, leave it out",
+        words::path(&file.path),
+        file.last
+    ))];
+    let mut others = given.to_vec();
+    others.retain(|path| *path != file.path);
+    let Some(saved) = &file.saved else {
+        let dir = unused_name(&OsFs, Path::new("restored"), "");
+        let restore = format!("raftlog restore {} {}", quoted_path(&file.path), quoted_path(&dir));
+        others.push(dir);
+        steps.push(Step::both("unpack it, although its node is damaged", restore));
+        steps.push(Step::both(
+            "then compare again with that directory",
+            location::command_on_all("compare", &others, flags),
+        ));
+        return steps;
+    };
+    if matches!(saved, Foreign::Snapshot { .. }) {
+        let say = "only a leader can restore it, so first recover the cluster without it, and keep the clients away";
+        steps.push(Step::both(say, location::command_on_all("compare", &others, flags)));
+    }
+    steps.extend(errors::foreign_hints(&file.path, saved).into_iter().map(Step::for_a_person));
+    steps
 }
 
 fn options_of(member: &Member) -> Options<'_> {

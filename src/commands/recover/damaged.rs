@@ -53,7 +53,9 @@ pub(super) fn follow(
         Plan::Start { .. } => {
             "no recovery is needed: the intact nodes can elect a leader".to_owned()
         }
-        Plan::Restore { .. } => "a backup has more entries than a recovery would keep".to_owned(),
+        Plan::Restore { .. } | Plan::NewerFile(_) => {
+            "a backup has more entries than a recovery would keep".to_owned()
+        }
         Plan::KeepOnly(_) => "raftlog cannot use the damaged nodes for a recovery".to_owned(),
         Plan::NeedsBackup => "no node can be rebuilt from the given files".to_owned(),
         Plan::Choose(_) => "the nodes do not share one history".to_owned(),

@@ -17,6 +17,7 @@ use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind};
 use crate::ui::finding_parts;
 use crate::ui::later_writes;
+use crate::ui::location;
 use crate::ui::opening::source_found;
 use crate::ui::options::Options;
 use crate::ui::quote::quoted_path;
@@ -255,6 +256,7 @@ impl<'l> Listing<'l> {
         let worst = self.plans.drain(..).min_by_key(|(severity, _)| Reverse(*severity));
         let steps = self
             .after_stop(worst.filter(|_| is_at_end).unwrap_or_default().1, &self.answer.findings);
+        let to_plan = self.step_to_plan();
         let Listing { session, arguments, answer, sources, .. } = self;
         answer.text = text_of(self.blocks, arguments.paths.len(), session.out);
         if arguments.before_start && !self.forbids_start {
@@ -271,13 +273,26 @@ impl<'l> Listing<'l> {
         if session.flags.output.is_prometheus() {
             answer.text = metrics::text(&self.samples);
         }
-        answer.next.steps(steps.into_iter().chain(self.discard));
+        answer.next.steps(steps.into_iter().chain(to_plan).chain(self.discard));
         answer.next.extend(self.compact.filter(|_| !session.live.live));
         if is_at_end && (session.flags.messages.verbose || !answer.findings.is_sound()) {
             answer.next.explain(&answer.findings);
         }
         answer.sources = sources_of(&arguments.paths, sources);
         answer.result = Some(self.verdicts);
+    }
+
+    /// The steps for one node may wait for a leader, which a cluster with a damaged majority never gets.
+    fn step_to_plan(&self) -> Option<Step> {
+        let paths = &self.arguments.paths;
+        let damaged = self
+            .blocks
+            .iter()
+            .filter(|block| block.is_node && block.status == Status::Damaged)
+            .count();
+        let lacks_majority = damaged > 1 && paths.len() > 1 && damaged * 2 >= paths.len();
+        let say = "if these nodes are one cluster and have no leader, get one plan for all of them";
+        lacks_majority.then(|| Step::both(say, location::command_on_all("compare", paths, "")))
     }
 }
 

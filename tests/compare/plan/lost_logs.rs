@@ -102,3 +102,47 @@ fn a_newer_backup_is_preferred_to_a_store() {
     case.run(0, "raftlog backup n3 b.tar.gz; rm n?/member/wal/*.wal");
     assert_eq!(follow(&case, "n1 n2 n3 b.tar.gz")["keep"], "n3");
 }
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_newer_snapshot_in_the_backup_of_a_damaged_node_is_used() {
+    let case = nomad();
+    case.run(3, "rm n?/server/raft/raft.db; raftlog backup n1 n1.tar.gz");
+    case.run(0, "rm -r n?/server/raft/snapshots/8-199-*");
+    let refusal = case.report(12, "recover n2 n3 n1.tar.gz --write");
+    let [restore, compare] = super::next_commands(&refusal)[..] else { panic!("{refusal}") };
+    case.run(3, restore);
+    assert_keeps_snapshot(&case, &compare.replace("raftlog compare ", ""));
+}
+
+#[test]
+fn a_saved_store_is_offered_only_if_it_is_newer() {
+    let case = Case::at("repair/etcd-snapshots");
+    case.run(0, "rm n?/member/wal/*.wal; cp n3/member/snap/db saved.db");
+    case.says("recover n1 n2 n3 saved.db", 12, &["snapshot restore n3/member/snap/db"]);
+    case.run(0, "truncate -s 20000 n[23]/member/snap/db");
+    case.says("recover n1 n2 n3 saved.db", 12, &["snapshot restore saved.db", "up to entry 166"]);
+}
+
+#[test]
+fn a_log_that_lacks_only_its_last_commit_is_preferred_to_a_store() {
+    let case = Case::at("repair/etcd-snapshots");
+    case.run(0, "rm n[23]/member/wal/*.wal");
+    // From here on, the log has the commit of entry 166, and entry 167.
+    case.zero("n1/member/wal/0000000000000000-0000000000000000.wal", 57_296, 248);
+    assert_eq!(case.json("recover n1 n2 n3")["result"]["keep"], "n1");
+}
+
+#[test]
+fn verify_and_summaries_lead_to_the_plan() {
+    let case = nomad();
+    case.prints(
+        1,
+        "rm n?/server/raft/raft.db; raftlog verify n1 n2 n3",
+        "raftlog compare n1 n2 n3",
+    );
+    for node in ["n1", "n2", "n3"] {
+        case.run(0, &format!("raftlog summary {node} > {node}.json || test -s {node}.json"));
+    }
+    assert_eq!(case.json("compare n1.json n2.json n3.json")["result"]["plan"]["course"], "gather");
+}

@@ -15,8 +15,8 @@ report() {
     printf '%-8s %s\n' "$1" "$2${3:+: $3}"
     case $1 in
     written | deleted) written=$((written + 1)) failed_in_a_row=0; remember "$2" ;;
-    exists | earlier) existing=$((existing + 1)) failed_in_a_row=0 ;;
-    skipped) skipped=$((skipped + 1)) ;;
+    exists) existing=$((existing + 1)) failed_in_a_row=0 ;;
+    skipped | earlier) skipped=$((skipped + 1)) ;;
     check) ;;
     missing) missing=$((missing + 1)) ;;
     *) failed=$((failed + 1)) failed_in_a_row=$((failed_in_a_row + 1)) ;;

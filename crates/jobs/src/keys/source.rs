@@ -26,11 +26,13 @@ struct Checked {
     /// Why its newest keys may be missing or wrong.
     doubts: Vec<String>,
     notes: Vec<String>,
+    /// Whether its state is read although it is damaged.
+    has_damaged_state: bool,
 }
 
 impl From<Input> for Checked {
     fn from(input: Input) -> Checked {
-        Checked { input, doubts: Vec::new(), notes: Vec::new() }
+        Checked { input, doubts: Vec::new(), notes: Vec::new(), has_damaged_state: false }
     }
 }
 
@@ -43,7 +45,7 @@ pub(super) fn open(
 ) -> Result<KeySources, Error> {
     let source = NamedSource::open(fs, clock, path, &request.open, request.live.as_ref(), observer)
         .map_err(rewind::Error::from)?;
-    let Checked { input: own, doubts, mut notes } = open_one(request, source, clock, observer)?;
+    let Checked { input: own, doubts, mut notes, .. } = open_one(request, source, clock, observer)?;
     if let Some(opened) = own.opened()
         && let Err(refusal) = opened.description.refuse_set_aside()
     {
@@ -143,6 +145,21 @@ fn open_one(
     Ok(Checked { doubts: Vec::from_iter(doubt), ..input.into() })
 }
 
+/// The last entry in the newest intact snapshot or store at `path`, whatever has become of the log.
+pub(crate) fn end_of_intact_state(
+    request: &Request,
+    fs: &Arc<dyn Fs>,
+    clock: &dyn Clock,
+    path: &Path,
+    observer: &mut dyn Observer,
+) -> Option<LogIndex> {
+    let source = NamedSource::stopped(fs, path, &request.open);
+    let checked = open_one(request, source, clock, observer)
+        .ok()
+        .filter(|checked| !checked.has_damaged_state)?;
+    checked.input.states.iter().map(State::end).max()
+}
+
 /// Why the log may have had entries after its last one.
 fn doubt_about_end(node: &Input) -> Option<String> {
     let last = node.last();
@@ -177,6 +194,7 @@ fn open_state(
     };
     if let Some(state) = &mut state {
         state.input.lock = lock;
+        state.has_damaged_state = !state.doubts.is_empty();
     }
     Ok(state)
 }

@@ -3,6 +3,7 @@
 
 mod histories;
 mod member;
+mod newer_file;
 mod procedures;
 mod recovery;
 mod survivor;
@@ -21,6 +22,7 @@ use crate::vfs::{Clock, Fs};
 use member::Condition;
 
 pub use member::Member;
+pub use newer_file::NewerFile;
 pub use recovery::Recovery;
 pub use survivor::IntactStore;
 
@@ -70,6 +72,8 @@ pub enum Plan {
         store: IntactStore,
         lost: Option<IndexRange>,
     },
+    /// This file has more than any other plan would keep.
+    NewerFile(Box<NewerFile>),
     /// The damaged nodes do not share one history, for this reason. The operator must choose among them.
     Choose(String),
     /// The damaged nodes of which only these summaries were given are needed here for a salvage.
@@ -198,7 +202,9 @@ impl Planner<'_> {
         let in_salvage =
             salvaged.map(|repaired| repaired.account.voters_max).max().filter(|count| *count > 0);
         let voters = verdict.and_then(|verdict| verdict.voters).or(in_salvage);
-        let voters = voters.and_then(|count| usize::try_from(count).ok()).unwrap_or(members.len());
+        let voters = voters
+            .and_then(|count| usize::try_from(count).ok())
+            .unwrap_or(members.len() + self.summaries.len());
         let is_remote =
             |view: &&NodeView| can_vote(view) && !self.nodes.iter().any(|path| *path == *view.path);
         let is_copy = |view: &NodeView| {
@@ -254,7 +260,9 @@ impl Planner<'_> {
             return Ok((!has_majority && !damaged.is_empty()).then_some(Plan::Gather(damaged)));
         }
         if !has_majority {
-            return self.recover(&cluster, observer);
+            let plan = self.recover(&cluster, observer)?;
+            let newer = self.newer_file(&cluster, plan.as_ref(), observer);
+            return Ok(newer.map(|file| Plan::NewerFile(Box::new(file))).or(plan));
         }
         let mut first = cluster.ready();
         if let Some(comparison) = cluster.comparison {

@@ -137,14 +137,19 @@ impl Planner<'_> {
         let damaged = cluster.members.iter().filter(|member| member.starts_later());
         let stores = damaged.filter_map(|member| self.intact_store(member, observer));
         let store = stores.max_by_key(|store| store.last)?;
-        let intact = views(cluster.comparison).iter().filter(|view| can_vote(view));
-        let other_ends = intact.filter_map(end_of).chain(end);
-        if other_ends.map(|(_, index)| index).max() >= Some(store.last) {
+        // All that a store has applied was committed, but a longer log may end with the entries of a deposed leader.
+        let covers_store = |view: &&NodeView| {
+            // The stored commit index lags by one entry. A new leader would have replaced that entry with an empty one.
+            let committed = view.hard_state.commit.and_then(LogIndex::next).min(view.last_index);
+            committed.max(view.snapshot.as_ref().map(|snapshot| snapshot.index)) >= Some(store.last)
+        };
+        let intact = Vec::from_iter(views(cluster.comparison).iter().filter(|view| can_vote(view)));
+        let salvaged = end.filter(|_| intact.iter().all(|view| end_of(view) != end));
+        if intact.iter().any(covers_store) || salvaged.is_some_and(|(_, last)| last >= store.last) {
             return None;
         }
-        // A store records no term, but all that it has applied was committed.
         let mut newer = related.to_vec();
-        newer.retain(|view| view.last_index >= Some(store.last));
+        newer.retain(covers_store);
         if let Some(restore) = self.restore_beyond(cluster, &newer, end, observer) {
             return Some(restore);
         }
