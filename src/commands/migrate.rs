@@ -160,6 +160,7 @@ fn named_key(text: &str) -> std::result::Result<NamedKey, String> {
 pub fn run(session: &Session, arguments: &Migrate) -> Result<Exit> {
     let mut session = session.with_fs(crate::store::with_strict_reads(&session.fs));
     session.is_rehearsal = arguments.target_args.dry_run;
+    session.named_state.clone_from(&arguments.other_tables_from);
     let session = &session;
     session.run("migrate", |answer| {
         default_format::check_arguments(session, arguments)?;

@@ -61,6 +61,7 @@ impl Session {
         let mut options = live::Options::new(self.scratch_dir());
         options.pause = self.live.pause;
         options.is_rehearsal = self.is_rehearsal;
+        options.state.clone_from(&self.named_state);
         options.patience = options.patience.max(self.flags.lock_timeout);
         self.live.live.then_some(options)
     }

@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 use std::io::{self, IsTerminal, stderr, stdin};
 use std::ops::ControlFlow;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -48,6 +48,8 @@ pub struct Session {
     pub live: LiveArgs,
     /// Whether a live copy serves only to plan what happens once the server is stopped.
     pub is_rehearsal: bool,
+    /// The store of the state machine, which a live copy must include.
+    pub named_state: Option<PathBuf>,
     /// Whether a fastlog and its archive are read as one log.
     pub with_fastlog_archive: bool,
     arguments: Vec<OsString>,
@@ -119,6 +121,7 @@ impl Session {
             flags: StoreArgs::default(),
             live: LiveArgs::default(),
             is_rehearsal: false,
+            named_state: None,
             with_fastlog_archive: false,
             arguments,
             started: now(),

@@ -77,6 +77,9 @@ impl<'c> Catcher<'c> {
         observer: &mut dyn Observer,
     ) -> Result<Catcher<'c>, Error> {
         let mut lister = Lister::new(fs.as_ref(), path, node, is_whole);
+        if let Some(state) = &options.state {
+            lister.add_file(state);
+        }
         let listing = lister.list(clock.wall())?;
         let caught = listing.iter().filter(|(_, (role, _))| *role == Role::Caught);
         let habits = |(path, (_, found)): (&PathBuf, &(_, Metadata))| {

@@ -92,6 +92,19 @@ impl<'f> Lister<'f> {
         }
     }
 
+    /// Also lists the file at `path`, unless it is below one of the roots.
+    pub fn add_file(&mut self, path: &Path) {
+        let Ok(real) = self.fs.canonicalize(path) else { return };
+        let has_file = |root: &PathBuf| {
+            path.starts_with(root)
+                || self.fs.canonicalize(root).is_ok_and(|root| real.starts_with(root))
+        };
+        let is_file = self.fs.metadata(path).is_ok_and(|found| found.kind == FileKind::File);
+        if is_file && !self.roots.iter().any(has_file) {
+            self.roots.push(path.to_owned());
+        }
+    }
+
     pub fn list(&mut self, now: Duration) -> Result<Listing, IoError> {
         let mut listing = Listing::new();
         let mut waiting: Vec<_> = self.roots.iter().map(|root| (root.clone(), 0)).collect();

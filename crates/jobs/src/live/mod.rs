@@ -43,6 +43,7 @@ use crate::live::instant::{Catcher, failure};
 use crate::model::{FaultKind, Finding, IoError, Rule, Severity};
 use crate::node::NodeState;
 use crate::store::node_files::NodeFiles;
+use crate::store::open::app_files::app_files_at;
 use crate::store::open::{Opener, recognise};
 use crate::store::{
     Format, Found, Level, OpenError, OpenOptions, Recognised, StoreError, unwatched,
@@ -67,12 +68,21 @@ pub struct Options {
     /// Whether the space of the copies counts as free, because they are gone when the planned job runs.
     #[doc(hidden)]
     pub is_rehearsal: bool,
+    /// The store of the state machine, if the operator has named it. It is caught together with the log.
+    #[doc(hidden)]
+    pub state: Option<PathBuf>,
 }
 
 impl Options {
     /// Ten seconds of patience, and no pause.
     pub fn new(scratch: PathBuf) -> Options {
-        Options { scratch, pause: None, patience: Duration::from_secs(10), is_rehearsal: false }
+        Options {
+            scratch,
+            pause: None,
+            patience: Duration::from_secs(10),
+            is_rehearsal: false,
+            state: None,
+        }
     }
 }
 
@@ -150,10 +160,14 @@ pub(crate) fn catch_files(
     options: &Options,
     observer: &mut dyn Observer,
 ) -> Result<Arc<dyn Fs>, Error> {
+    let mut options = options.clone();
     // Anything else that is recognised now may be a glimpse of a write.
     let node = match recognise(fs, path, open) {
         Ok(Found::Store(found)) => {
             refuse_format(&found)?;
+            if !is_whole && options.state.is_none() {
+                options.state = recorded_state(fs, &found);
+            }
             Some(NodeFiles::of(fs.as_ref(), &found))
         }
         Ok(Found::Archive(_))
@@ -164,6 +178,7 @@ pub(crate) fn catch_files(
         _ if fs.metadata(path).is_err() => return Ok(Arc::clone(fs)),
         _ => None,
     };
+    let options = &options;
     let mut catcher = Catcher::new((fs, clock), (path, is_whole), node, options, observer)?;
     let mut earlier = None;
     for _ in 0..CATCHES_MAX {
@@ -188,6 +203,15 @@ pub(crate) fn catch_files(
         clock.sleep(STEP);
     }
     Err(catcher.too_busy())
+}
+
+/// The file of the state machine that a check reads beside a FastLog, even if only the log is named.
+fn recorded_state(fs: &Arc<dyn Fs>, found: &Recognised) -> Option<PathBuf> {
+    let is_in_named_directory = found.store != found.path && found.store.starts_with(&found.path);
+    if found.format != Format::FastLog || is_in_named_directory {
+        return None;
+    }
+    app_files_at(fs, &found.store, &found.path)?.state?.path
 }
 
 fn refuse_format(found: &Recognised) -> Result<(), StoreError> {
