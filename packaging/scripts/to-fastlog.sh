@@ -29,20 +29,26 @@ is_in_data() { case $(realpath "$1")/ in "$(realpath "$DATA")"/*) ;; *) return 1
 # The log may be behind a link in DATA, so each directory in its path is checked.
 leads_through_data() { is_in_data "$1" || { [ "$1" != "$(dirname "$1")" ] && leads_through_data "$(dirname "$1")"; }; }
 flags="For the flags --other-tables-to, --redb-layout and --redb-codec, set STATE, LAYOUT and CODEC."
+unfinished="If an earlier run was interrupted after the conversion, start the application, and run: raftlog discard '$LOG' --move-to '$BACKUPS'"
 kib() { du -sk "$@" | awk '{ sum += $1 } END { print sum }'; }
 disk() { df -Pk "$1" | awk -v column="$2" 'NR == 2 { print $column }'; }   # 4: free KiB, 6: mount point
 field() { sed -n "s/.*\"$1\": *\([0-9]*\).*/\1/p" | head -n 1; }
 
+has_copy() { [ -f "$copy/source" ] && [ "$(tail -n +2 "$copy/source")" = "$(realpath "$DATA")" ]; }
+# Without its file `source`, a half-removed copy is never packed.
+remove_copy() { [ -z "$copy" ] || { rm -f "$copy/source"; rm -rf "$copy"; }; }
 pack() {
     [ -e "$archive" ] || lenient on_redb backup --quiet --yes "$DATA" "$archive" --from-copy "$copy"
     echo "backed up to $archive"
 }
+checked=
+check_archive() { checked=$(lenient raftlog verify --json "$archive") || raftlog verify "$archive"; }
 finish() {
     pack
-    checked=$(lenient raftlog verify --json "$archive") || raftlog verify "$archive"
+    [ -n "$checked" ] || check_archive
     echo "converted through index $(printf '%s\n' "$checked" | field last_index)"
     raftlog discard "$LOG" --to "$BACKUPS"
-    rm -rf "$copy"
+    remove_copy
 }
 new_log_bytes() { dry_run ${live:+--live} --json 2> /dev/null | field space_needed_bytes; }
 # A running application (exit 11) is not disturbed: raftlog works on a live copy.
@@ -57,6 +63,7 @@ rehearse() {
         echo "note: no live copy can be made, so the log is checked only after the stop" >&2
         return
     fi
+    [ "$code" -ne 1 ] || flags=     # no flag helps against damage
     if [ "$code" -ne 0 ]; then printf '%s\n' "$plan" >&2; refuse "$code" "$flags"; fi
     free=$(disk "$BACKUPS" 4)
     [ "$free" -lt $((3 * $(kib -H "$DATA" "$LOG"))) ] || return 0
@@ -79,21 +86,23 @@ start_and_finish() {
 }
 # resume LOG: an earlier run has converted the node, but has not finished.
 resume() {
-    code=0; lenient raftlog verify --quiet --alone "$1" > /dev/null 2>&1 || code=$?
-    case $code in 0) ;; 11) START=true ;; *) refuse "$code" "The converted log has a problem: run raftlog verify '$1'" ;; esac
+    code=0; said=$(raftlog verify --alone "$1" 2>&1) || code=$?
+    case $code in 0) ;; 3) printf '%s
+' "$said" >&2 ;; 11) START=true ;; *) refuse "$code" "$said" ;; esac
     start_and_finish
 }
 
 [ -d "$DATA" ] || refuse 10 "DATA is $DATA, which is not a directory."
 [ -e "$LOG" ] || refuse 10 "LOG is $LOG, which does not exist."
 moved=$(raftlog runbook redb-to-fastlog --moved-to "$LOG") || moved=
-if [ -n "$moved" ] && [ -d "$copy" ]; then NEW_LOG=$moved; resume "$NEW_LOG"; fi
-[ "$moved" != "$LOG" ] || refuse 12 "LOG is $LOG, which is already a FastLog."
+if [ -n "$moved" ] && has_copy; then NEW_LOG=$moved; resume "$NEW_LOG"; fi
+[ "$moved" != "$LOG" ] || refuse 12 "LOG is $LOG, which is already a FastLog. $unfinished"
 if [ ! -d "$BACKUPS" ] || [ ! -w "$BACKUPS" ]; then refuse 2 "BACKUPS is $BACKUPS, which is not a writable directory."; fi
 is_in_data "$LOG" || leads_through_data "$(CDPATH='' cd -- "$(dirname "$LOG")" && pwd)" || refuse 10 "LOG is $LOG, which is not in $DATA."
 if is_in_data "$BACKUPS"; then refuse 12 "BACKUPS is $BACKUPS, which is inside $DATA."; fi
-for new in "$archive" ${STATE:+"$STATE"}; do [ ! -e "$new" ] || refuse 12 "$new already exists."; done
+for new in "$archive" ${STATE:+"$STATE"}; do [ ! -e "$new" ] || refuse 12 "$new already exists.${moved:+ $unfinished}"; done
 for line in "$STOP" "$START"; do command -v "${line%% *}" > /dev/null || refuse 2 "There is no such command: $line"; done
+if [ -d "$copy" ] && [ -f "$copy/source" ] && ! has_copy; then refuse 12 "$copy is the copy of another node: finish that node first, or use another BACKUPS."; fi
 rehearse
 if [ -e "$copy" ]; then
     earlier=$(mktemp -d "$BACKUPS/interrupted.XXXXXX")
@@ -103,11 +112,12 @@ fi
 
 $STOP
 lenient on_redb backup --quiet --yes "$DATA" "$archive" --copy-to "$copy"
+[ -d "$copy" ] || check_archive     # a damaged node gets its archive at once
 code=0; migrate || code=$?
 case $code in
 0) ;;
 3) raftlog verify --strict --alone "$NEW_LOG" ;;   # the warning may concern another file
-2 | 11 | 12) rm -rf "$copy" "$archive"; refuse "$code" "$flags" ;;
-*) pack; rm -rf "$copy"; exit "$code" ;;
+2 | 11 | 12) remove_copy; rm -f "$archive"; refuse "$code" "STOP has run: start the previous application again, or repeat this script. $flags" ;;
+*) pack; remove_copy; exit "$code" ;;
 esac
 start_and_finish

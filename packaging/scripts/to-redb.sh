@@ -35,6 +35,7 @@ convert() {
         ${LAYOUT:+--redb-layout "$LAYOUT"} "$@"
 }
 flags="For the flags --other-tables-from, --to-redb-schema and --redb-key, set STATE, SCHEMA and KEYS."
+unfinished="If an earlier run was interrupted after the conversion, start the application, and run: raftlog discard '$NEW_LOG' --move-to '$BACKUPS'"
 kib() { du -sk "$@" | awk '{ sum += $1 } END { print sum }'; }
 disk() { df -Pk "$1" | awk -v column="$2" 'NR == 2 { print $column }'; }   # 4: free KiB, 6: mount point
 field() { sed -n "s/.*\"$1\": *\([0-9]*\).*/\1/p" | head -n 1; }
@@ -44,6 +45,9 @@ choose_archive() {
     [ ! -e "$archive" ] || BACKUPS=$(mktemp -d "$BACKUPS/again.XXXXXX")
     archive=$BACKUPS/node-before-the-way-back.tar.gz
 }
+has_copy() { [ -f "$copy/source" ] && [ "$(tail -n +2 "$copy/source")" = "$(realpath "$DATA")" ]; }
+# Without its file `source`, a half-removed copy is never packed.
+remove_copy() { [ -z "$copy" ] || { rm -f "$copy/source"; rm -rf "$copy"; }; }
 pack() {
     [ -e "$archive" ] || lenient raftlog backup --quiet --yes "$DATA" "$archive" --from-copy "$copy"
     echo "backed up to $archive"
@@ -52,7 +56,7 @@ finish() {
     pack
     raftlog discard "$NEW_LOG" --move-to "$BACKUPS"
     raftlog discard --quiet "$LOG" --move-to "$BACKUPS"      # the file that an import has kept
-    rm -rf "$copy"
+    remove_copy
 }
 new_log_bytes() { convert --dry-run ${live:+--live} --json 2> /dev/null | field space_needed_bytes; }
 # A running application (exit 11) is not disturbed: raftlog works on a live copy.
@@ -67,6 +71,7 @@ rehearse() {
         echo "note: no live copy can be made, so the log is checked only after the stop" >&2
         return
     fi
+    [ "$code" -ne 1 ] || flags=     # no flag helps against damage
     if [ "$code" -ne 0 ]; then printf '%s\n' "$plan" >&2; refuse "$code" "$flags"; fi
     free=$(disk "$BACKUPS" 4)
     [ "$free" -lt $((3 * $(kib -H "$DATA" "$NEW_LOG"))) ] || return 0
@@ -89,19 +94,22 @@ start_and_finish() {
 }
 # resume LOG: an earlier run has converted the node, but has not finished.
 resume() {
-    code=0; lenient raftlog verify --quiet --alone "$1" > /dev/null 2>&1 || code=$?
-    case $code in 0) ;; 11) START=true ;; *) refuse "$code" "The converted log has a problem: run raftlog verify '$1'" ;; esac
+    code=0; said=$(raftlog verify --alone "$1" 2>&1) || code=$?
+    case $code in 0) ;; 3) printf '%s
+' "$said" >&2 ;; 11) START=true ;; *) refuse "$code" "$said" ;; esac
     start_and_finish
 }
 
 [ -d "$DATA" ] || refuse 10 "DATA is $DATA, which is not a directory."
-if [ -d "$copy" ] && [ -z "$moved" ] && [ -f "$LOG" ] && [ ! -d "$NEW_LOG" ]; then NEW_LOG=$LOG; choose_archive; resume "$LOG"; fi
+if has_copy && [ -z "$moved" ] && [ -f "$LOG" ] && [ ! -d "$NEW_LOG" ]; then NEW_LOG=$LOG; choose_archive; resume "$LOG"; fi
 [ -d "$NEW_LOG" ] || [ ! -e "$NEW_LOG.importing" ] || refuse 10 "An import was interrupted: start the new application once."
+[ -e "$NEW_LOG" ] || [ ! -e "$archive" ] || refuse 10 "$NEW_LOG does not exist. $unfinished"
 for old in "$NEW_LOG" ${STATE:+"$STATE"}; do [ -e "$old" ] || refuse 10 "$old does not exist."; done
 if [ ! -d "$BACKUPS" ] || [ ! -w "$BACKUPS" ]; then refuse 2 "BACKUPS is $BACKUPS, which is not a writable directory."; fi
 case $(realpath "$NEW_LOG") in "$(realpath "$DATA")"/*) ;; *) DATA=$NEW_LOG copy='' ;; esac   # the log is on a separate disk
 case $(realpath "$BACKUPS")/ in "$(realpath "$DATA")"/*) refuse 12 "BACKUPS is $BACKUPS, which is inside $DATA." ;; esac
 for line in "$STOP" "$START"; do command -v "${line%% *}" > /dev/null || refuse 2 "There is no such command: $line"; done
+if [ -d "$copy" ] && [ -f "$copy/source" ] && ! has_copy; then refuse 12 "$copy is the copy of another node: finish that node first, or use another BACKUPS."; fi
 rehearse
 if [ -e "$copy" ]; then
     earlier=$(mktemp -d "$BACKUPS/interrupted.XXXXXX")
@@ -115,7 +123,7 @@ lenient raftlog backup --quiet --yes "$DATA" "$archive" ${copy:+--copy-to "$copy
 code=0; convert || code=$?
 case $code in
 0) ;;
-2 | 11 | 12) rm -rf "$copy" "$archive"; refuse "$code" "$flags" ;;
-*) pack; rm -rf "$copy"; exit "$code" ;;
+2 | 11 | 12) remove_copy; rm -f "$archive"; refuse "$code" "STOP has run: start the previous application again, or repeat this script. $flags" ;;
+*) pack; remove_copy; exit "$code" ;;
 esac
 start_and_finish

@@ -66,13 +66,13 @@ pub struct Backup {
     pub exclude: Vec<Exclusion>,
     /// For a short downtime, only copy the node into the new directory DIR, and compare the copy
     ///
-    /// --from-copy writes the archive later. If the node has links, special files or very many
+    /// --from-copy writes the archive later. If the node has damage, links, special files or many
     /// files, or if space is short, the archive is written at once, and DIR is not created.
     #[arg(long, value_name = "DIR", hide_short_help = true)]
     #[arg(conflicts_with_all = ["live", "exclude", "dry_run", "from_copy"])]
     copy_to: Option<PathBuf>,
     /// Pack the copy that --copy-to has made of PATH; the server may be running again
-    #[arg(long, value_name = "DIR", hide_short_help = true, conflicts_with = "live")]
+    #[arg(long, value_name = "DIR", hide_short_help = true, conflicts_with_all = ["live", "exclude"])]
     from_copy: Option<PathBuf>,
     #[command(flatten)]
     pub live: LiveArgs,

@@ -30,7 +30,11 @@ fn node() -> Case {
     fs::copy(fixtures().join("rust-app/raft.redb"), case.path("n/raft.redb")).unwrap();
     case.run(0, "cp -a n original");
     install_client(&case.dir, "raftlog", RAFTLOG);
-    install_client(&case.dir, "stop", "echo STOP >> calls; [ -z \"$NODE\" ] || { kill $NODE; flock n/raft.redb true; }");
+    install_client(
+        &case.dir,
+        "stop",
+        "echo STOP >> calls; [ -z \"$NODE\" ] || { kill $NODE; flock n/raft.redb true; }",
+    );
     install_client(&case.dir, "start", "echo START >> calls; echo later >> n/snapshots/1");
     case
 }
@@ -41,6 +45,14 @@ fn script(before: &str, name: &str) -> String {
         "export PATH=$PWD/bin:$PATH DATA=n LOG=n/raft.redb BACKUPS=backups STOP=stop START=start; : > calls
         {before} sh -c 'echo $$ > pid; exec sh \"$0\"' '{SCRIPTS}/{name}' || exit"
     )
+}
+
+/// Writes to a table of the state machine.
+fn add_order(database: &redb::Database, number: u64) {
+    let transaction = database.begin_write().unwrap();
+    let orders = redb::TableDefinition::<&str, u64>::new("orders");
+    transaction.open_table(orders).unwrap().insert("last", number).unwrap();
+    transaction.commit().unwrap();
 }
 
 fn calls(case: &Case) -> Vec<String> {
@@ -156,15 +168,7 @@ fn the_backup_is_completed_if_the_start_fails() {
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_missing_consent_is_found_while_the_node_runs() {
     let case = node();
-    let database = redb::Database::open(case.path("n/raft.redb")).unwrap();
-    let transaction = database.begin_write().unwrap();
-    transaction
-        .open_table(redb::TableDefinition::<&str, &str>::new("orders"))
-        .unwrap()
-        .insert("a", "b")
-        .unwrap();
-    transaction.commit().unwrap();
-    drop(database);
+    add_order(&redb::Database::open(case.path("n/raft.redb")).unwrap(), 0);
 
     case.prints(12, &script(RUNNING, FORTH), "set STATE");
     assert!(while_stopped(&case).is_empty());
@@ -214,5 +218,67 @@ fn a_strict_conversion_changes_no_log_with_a_warning() {
     case.run(0, "raftlog migrate n --to fastlog --in-place --strict; yes | head -c 300 >> n/raft.redb.fastlog/00000001.seg");
     let refusal = case.report(1, "migrate n --to redb --in-place --strict");
     assert!(case.path("n/raft.redb.fastlog").is_dir());
-    case.run(3, refusal["next"][0]["command"].as_str().unwrap());
+    for step in 0..2 {
+        case.run(3, refusal["next"][step]["command"].as_str().unwrap());
+    }
+}
+
+#[test]
+fn the_copy_is_packed_if_the_data_directory_is_a_link() {
+    let case = node();
+    case.run(0, &script("mkdir disk; mv n disk; ln -s disk/n n;", FORTH));
+    assert_converted(&case);
+    case.run(0, &script("cp -a disk/n converted; DATA=n/", BACK));
+    case.run(0, "raftlog restore backups/node-before-the-way-back.tar.gz restored; diff -r restored converted");
+}
+
+#[test]
+fn a_node_with_a_damaged_state_machine_is_not_converted() {
+    let case = node();
+    case.run(1, &script("head -c 9000 n/raft.redb > n/state.redb;", FORTH));
+    case.run(0, "cmp n/raft.redb original/raft.redb; ! grep START calls");
+}
+
+#[test]
+fn a_copy_is_packed_only_for_its_node_and_only_whole() {
+    let case = node();
+    case.run(
+        0,
+        "SOURCE_DATE_EPOCH=86400 raftlog backup original b.tar.gz --copy-to backups/node.copy",
+    );
+    case.prints(12, "raftlog backup n b.tar.gz --from-copy backups/node.copy", "a copy of");
+    case.prints(12, &script("raftlog migrate n --in-place;", FORTH), "another node");
+    assert!(!calls(&case).contains(&"START".to_owned()));
+
+    let pack = "raftlog backup original b.tar.gz --from-copy backups/node.copy";
+    case.prints(0, &format!("{pack}; tar xOf b.tar.gz MANIFEST.json; rm b.tar.gz"), "1970-01-02");
+    case.prints(12, &format!("rm backups/node.copy/data/snapshots/1; {pack}"), "have changed");
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_resumed_script_does_not_start_a_running_node_again() {
+    let case = node();
+    case.run(137, &script("KILL_AT=--from-copy", FORTH));
+    let running = RUNNING.replace("n/raft.redb", "n/raft.redb.fastlog/anchor.fastlog");
+    case.run(0, &script(&running, FORTH));
+    assert!(!calls(&case).contains(&"START".to_owned()));
+    assert_converted(&case);
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_rollback_is_rehearsed_while_the_state_machine_writes() {
+    let case = node();
+    add_order(&redb::Database::open(case.path("n/raft.redb")).unwrap(), 0);
+    case.run(0, &script("STATE=n/state.redb", FORTH));
+    let state = redb::Database::open(case.path("n/state.redb")).unwrap();
+    let rehearsal = "raftlog migrate n/raft.redb.fastlog --to redb --in-place --other-tables-from n/state.redb --dry-run --live";
+    std::thread::scope(|scope| {
+        let operator = scope.spawn(|| case.run(0, &[rehearsal; 5].join("; ")));
+        for number in (1..).take_while(|_| !operator.is_finished()) {
+            add_order(&state, number);
+            std::thread::sleep(std::time::Duration::from_millis(10));
+        }
+    });
 }

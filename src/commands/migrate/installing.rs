@@ -57,7 +57,9 @@ pub(super) fn in_place(
         let message = format!("{}: the log has warnings; nothing was changed", words::path(path));
         let again =
             Step::both("to convert it nevertheless", session.context(path).without("--strict"));
-        return Err(Failure::new(Kind::Damaged, message).hints([again]));
+        let verify =
+            Step::both("to see what to do about them", session.context(path).on_path("verify"));
+        return Err(Failure::new(Kind::Damaged, message).hints([verify, again]));
     }
     if let Some(file) = &planned.left_in_place {
         answer.next.steps([Step::say(format!(

@@ -56,6 +56,7 @@ mod as_directory;
 mod check;
 mod codec;
 mod content;
+mod copy_record;
 mod dated_name;
 mod digests;
 mod draft;

@@ -16,6 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::archive::Method;
+use crate::backup::copy_record::CopyRecord;
 use crate::backup::digests::{FirstPass, SourceFile};
 use crate::backup::draft::{Draft, directory_line, file_line};
 use crate::backup::ending::method_named;
@@ -144,9 +145,10 @@ impl Request {
         files: &[SourceFile],
         verdict: Verdict,
         provenance: &Provenance,
+        created_unix_s: u64,
     ) -> Result<(Manifest, Additions), Error> {
         let LockedSource { description, list, special, .. } = source;
-        let (path, created_unix_s) = (&description.path, self.options.created_unix_s);
+        let path = &description.path;
         let resolved = fs.canonicalize(path).map_err(io_error("resolve", path))?;
         let has_holes = files.iter().any(|file| file.extents.is_some());
         // `restore --in-place` relies on this id, so it must not be a guess.
@@ -229,7 +231,7 @@ impl Request {
 
 fn pack(
     request: &Request,
-    Prepared { fs: shared, target, mut source, .. }: Prepared,
+    Prepared { fs: shared, target, mut source, created_unix_s, .. }: Prepared,
     path: &Path,
     destination: &mut Destination<'_>,
     examiner: &mut Examiner<'_>,
@@ -246,7 +248,7 @@ fn pack(
         let verdict = source.verdict(&shared, examiner, observer)?;
         let provenance = request.provenance_of(fs, &source, path)?;
         let (manifest, additions) =
-            request.manifest_of(fs, &source, files, verdict, &provenance)?;
+            request.manifest_of(fs, &source, files, verdict, &provenance, created_unix_s)?;
         let mut draft = Draft::new(path, manifest, additions, first_pass)?;
         let mut writer = ArchiveWriter { fs, source: &source, files, method, observer };
         let (name, end) = match (destination, target) {
@@ -319,6 +321,8 @@ pub(super) struct Prepared {
     /// `None` for a stream.
     target: Option<Target>,
     pub source: LockedSource,
+    /// When the node had these files.
+    pub created_unix_s: u64,
     /// See [`Selected::unrelated`].
     unrelated: Vec<PathBuf>,
 }
@@ -332,8 +336,14 @@ pub(super) fn prepare(
     dest: Option<&Path>,
     observer: &mut dyn Observer,
 ) -> Result<Prepared, Stop> {
-    let real = &match from_copy {
-        Some(copy) => plain_copy::in_place_of(disk, path, copy)?,
+    let record =
+        from_copy.as_ref().map(|copy| CopyRecord::read(disk.as_ref(), copy, path)).transpose()?;
+    let copied = from_copy.as_ref().zip(record.as_ref());
+    let is_link = disk.read_link(path.components().as_path()).is_ok();
+    // The copy takes the place of the node, and not that of a link to it.
+    let path = record.as_ref().filter(|_| is_link).map_or(path, |record| &record.source);
+    let real = &match copied {
+        Some((copy, record)) => plain_copy::in_place_of(disk, &record.source, copy)?,
         None => Arc::clone(disk),
     };
     let log: Vec<PathBuf> = match source::describe(real, path, &options.open) {
@@ -384,7 +394,12 @@ pub(super) fn prepare(
     if source.description.is_of_application() {
         source.add_scope(real.as_ref(), selection.excluded_paths(real, path, &source.list)?);
     }
-    Ok(Prepared { fs, target, source, unrelated })
+    let mut created_unix_s = options.created_unix_s;
+    if let Some((copy, record)) = copied {
+        record.check(copy, &source.list)?;
+        created_unix_s = created_unix_s.min(record.created_unix_s);
+    }
+    Ok(Prepared { fs, target, source, created_unix_s, unrelated })
 }
 
 /// Refuses a path that exists, even if it is an empty file.

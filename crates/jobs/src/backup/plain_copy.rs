@@ -1,17 +1,19 @@
 //! Splits a backup in two, so that its server is stopped only for a plain copy. The SHA-256, the compression and
-//! the check of the store take many times as long, and follow while the server runs again.
+//! the check of the entries take many times as long, and follow while the server runs again.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crate::backup::copy_record::CopyRecord;
 use crate::backup::file_list::ListedFile;
 use crate::backup::pack::{Prepared, changed, plan_of, prepare};
 use crate::backup::source::LockedSource;
+use crate::backup::verdict::verdict_at;
 use crate::backup::{Error, Planned, Request, Stop, io_error};
 use crate::change::{self, duplicate};
 use crate::event::Observer;
-use crate::store::StoreError;
 use crate::store::target::{PartialTarget, Target};
+use crate::store::{Level, OpenStore, StoreError};
 use crate::vfs::overlay::Overlay;
 use crate::vfs::{Clock, FileKind, Fs, parent_of};
 
@@ -40,7 +42,8 @@ impl Request {
         copy: &Path,
         observer: &mut dyn Observer,
     ) -> Result<Option<Planned>, Stop> {
-        let prepared = prepare(self, fs, (clock, Some(clock.wall())), path, Some(dest), observer)?;
+        let mut prepared =
+            prepare(self, fs, (clock, Some(clock.wall())), path, Some(dest), observer)?;
         let needed_bytes = prepared
             .source
             .list
@@ -52,16 +55,32 @@ impl Request {
             .is_ok_and(|free| free.is_none_or(|free| free >= needed_bytes));
         if has_room
             && is_plain_directory(fs.as_ref(), &prepared.source)
+            && self.is_sound(&mut prepared, observer)?
             && write(fs, &prepared, copy, observer)?
         {
             return Ok(Some(plan_of(self, prepared, path, Some(dest))?));
         }
         Ok(None)
     }
+
+    /// Checks all that a backup checks, except the entries of the only log. Whatever changes that log reads them.
+    fn is_sound(
+        &self,
+        prepared: &mut Prepared,
+        observer: &mut dyn Observer,
+    ) -> Result<bool, Error> {
+        let level = if prepared.source.logs.is_empty() { Level::Quick } else { Level::Full };
+        let examiner = &mut |opened: OpenStore, observer: &mut dyn Observer| {
+            verdict_at(level, (&opened).into(), self.wording, observer)
+                .map_continue(|verdict| (opened, verdict))
+        };
+        let verdict = prepared.source.verdict(&prepared.fs, examiner, observer)?;
+        Ok(verdict.errors == 0 && verdict.not_judged.is_none())
+    }
 }
 
 /// A file system that shows, at `path`, what [`Request::copy`] has copied from there. Only reads go through it,
-/// so [`Request::run`] uses it for the source alone.
+/// so [`Request::run`] uses it for the source alone. `path` has no symbolic links.
 pub(super) fn in_place_of(
     fs: &Arc<dyn Fs>,
     path: &Path,
@@ -136,6 +155,13 @@ fn write(
         }
     }
     prepared.source.check_unchanged(prepared.fs.as_ref())?;
+    let record = CopyRecord {
+        created_unix_s: prepared.created_unix_s,
+        files: list.files.len() as u64,
+        bytes: list.bytes(),
+        source: fs.canonicalize(root).map_err(io_error("resolve", root))?,
+    };
+    record.write(fs, partial.path())?;
     partial.seal(list.files.len() as u64, list.bytes())?.publish()?;
     Ok(true)
 }

@@ -17,8 +17,17 @@ pub(crate) fn verdict_on(
     wording: Wording,
     observer: &mut dyn Observer,
 ) -> ControlFlow<(), Verdict> {
-    ControlFlow::Continue(match NodeState::read(source, Level::Full, None, None, observer) {
-        Ok(node) => Verdict::of(Level::Full, &node.findings().worded(wording)),
+    verdict_at(Level::Full, source, wording, observer)
+}
+
+pub(super) fn verdict_at(
+    level: Level,
+    source: Input<'_>,
+    wording: Wording,
+    observer: &mut dyn Observer,
+) -> ControlFlow<(), Verdict> {
+    ControlFlow::Continue(match NodeState::read(source, level, None, None, observer) {
+        Ok(node) => Verdict::of(level, &node.findings().worded(wording)),
         Err(StoreError::Stopped) => return ControlFlow::Break(()),
         Err(error) => Verdict::not_judged(&error.to_string()),
     })
