@@ -44,9 +44,9 @@ _raftlog_flags() {
         'ls') flags='-l --long --before --until --revision --base --escaped --live --pause --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'get') flags='--before --until --revision --base --escaped --live --pause --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'verify') flags='--group --unnamed --level --strict --before-start --base --sole-voter --live --pause --alone --reading --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
-        'migrate') flags='--in-place --group-of --from --to --group --unnamed --accept --durability --time-form --dry-run --yes --pause --alone --reading --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --live --allow-loss --other-tables-to --other-tables-from --to-redb-schema --redb-format --redb-key --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
+        'migrate') flags='--in-place --strict --group-of --from --to --group --unnamed --accept --durability --time-form --dry-run --yes --pause --alone --reading --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --live --allow-loss --other-tables-to --other-tables-from --to-redb-schema --redb-format --redb-key --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'compact') flags='--out --in-place --accept --dry-run --yes --pause --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --live --allow-loss --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
-        'backup') flags='--compression --alone --exclude --live --pause --dry-run --yes --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
+        'backup') flags='--compression --alone --exclude --copy-to --from-copy --live --pause --dry-run --yes --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'restore') flags='--in-place --allow-loss --dry-run --yes --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'diff') flags='--group --unnamed --index --ignore --live --pause --alone --reading --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'simulate') flags='--engine --durability --strategy --flush --rate --seed --profile --torn --disk --steps --points --states --no-psow --cluster --without --payload-max --shape --process --dir --no-faults --jobs --report --replay --keep --details --strict --pause --wal-dir --lock-timeout --output --progress -q --quiet -v --verbose --live --json --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
@@ -225,9 +225,11 @@ _raftlog_flag() {
         compact:--redb-file-pattern) kind=text needed=1 ;;
         compact:--color) kind=choice choices='auto always never' needed=1 ;;
         backup:--data-dir) kind=path needed=1 ;;
-        backup:--out) kind=path needed=1 ;;
+        backup:-o | backup:--out) kind=path needed=1 ;;
         backup:--compression) kind=text needed=1 ;;
         backup:--exclude) kind=text needed=1 ;;
+        backup:--copy-to) kind=directory needed=1 ;;
+        backup:--from-copy) kind=directory needed=1 ;;
         backup:--pause) kind=text needed=1 ;;
         backup:--wal-dir) kind=directory needed=1 ;;
         backup:--lock-timeout) kind=text needed=1 ;;

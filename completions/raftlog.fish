@@ -86,7 +86,7 @@ digest\t'the SHA-256'
 hex\t'all bytes in hexadecimal'
 base64\t'all bytes in base64'
 utf8\t'as text, or base64 if it is not text; etcd requests are decoded, with values but without passwords'
-auto\t'decoded if raftlog recognises the application, else base64 (text output shows JSON and text as such); for etcd only the method, the key and the size of the value; includes the secrets of Consul and Nomad'
+auto\t'decoded if raftlog recognises the application, else base64 (text output shows JSON, text, and the text inside binary data); for etcd only the method, the key and the size of the value; includes the secrets of Consul and Nomad'
 readable\t'human-readable: decoded with values, or as text, also in JSON arrays of bytes; without tokens and passwords of Consul, etcd and Nomad'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
@@ -201,7 +201,7 @@ digest\t'the SHA-256'
 hex\t'all bytes in hexadecimal'
 base64\t'all bytes in base64'
 utf8\t'as text, or base64 if it is not text; etcd requests are decoded, with values but without passwords'
-auto\t'decoded if raftlog recognises the application, else base64 (text output shows JSON and text as such); for etcd only the method, the key and the size of the value; includes the secrets of Consul and Nomad'
+auto\t'decoded if raftlog recognises the application, else base64 (text output shows JSON, text, and the text inside binary data); for etcd only the method, the key and the size of the value; includes the secrets of Consul and Nomad'
 readable\t'human-readable: decoded with values, or as text, also in JSON arrays of bytes; without tokens and passwords of Consul, etcd and Nomad'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
@@ -316,7 +316,7 @@ digest\t'the SHA-256'
 hex\t'all bytes in hexadecimal'
 base64\t'all bytes in base64'
 utf8\t'as text, or base64 if it is not text; etcd requests are decoded, with values but without passwords'
-auto\t'decoded if raftlog recognises the application, else base64 (text output shows JSON and text as such); for etcd only the method, the key and the size of the value; includes the secrets of Consul and Nomad'
+auto\t'decoded if raftlog recognises the application, else base64 (text output shows JSON, text, and the text inside binary data); for etcd only the method, the key and the size of the value; includes the secrets of Consul and Nomad'
 readable\t'human-readable: decoded with values, or as text, also in JSON arrays of bytes; without tokens and passwords of Consul, etcd and Nomad'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
@@ -443,7 +443,7 @@ digest\t'the SHA-256'
 hex\t'all bytes in hexadecimal'
 base64\t'all bytes in base64'
 utf8\t'as text, or base64 if it is not text; etcd requests are decoded, with values but without passwords'
-auto\t'decoded if raftlog recognises the application, else base64 (text output shows JSON and text as such); for etcd only the method, the key and the size of the value; includes the secrets of Consul and Nomad'
+auto\t'decoded if raftlog recognises the application, else base64 (text output shows JSON, text, and the text inside binary data); for etcd only the method, the key and the size of the value; includes the secrets of Consul and Nomad'
 readable\t'human-readable: decoded with values, or as text, also in JSON arrays of bytes; without tokens and passwords of Consul, etcd and Nomad'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l redb-layout -d 'Layout file that describes where a redb log stores its terms and vote; `inspect --layout` prints one' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
@@ -1021,6 +1021,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l color -d 'Wh
 always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l in-place -d 'Change the stopped node itself; `raftlog revert` undoes this'
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l strict -d 'With --in-place, change nothing and exit with 1 if the log has a warning'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l dry-run -d 'Check everything and print the plan, but change nothing'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l yes -d 'Replace an interrupted run\'s output'
@@ -1197,6 +1198,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l color -d 'Wh
 always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l in-place -d 'Change the stopped node itself; `raftlog revert` undoes this'
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l strict -d 'With --in-place, change nothing and exit with 1 if the log has a warning'
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l dry-run -d 'Check everything and print the plan, but change nothing'
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l yes -d 'Replace an interrupted run\'s output'
@@ -1315,9 +1317,11 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -s v -l verbose
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l data-dir -d 'The same as PATH' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l out -d 'The same as DEST' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -s o -l out -d 'The same as DEST' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l compression -d 'Compression, from 0 (fast) to 9 (small)' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l exclude -d 'Leave out matching paths, such as alloc or \'*.log\'; may be repeated' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l copy-to -d 'For a short downtime, only copy the node into the new directory DIR, and compare the copy' -r -f -a "(__fish_complete_directories)"
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l from-copy -d 'Pack the copy that --copy-to has made of PATH; the server may be running again' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
@@ -1589,7 +1593,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l durability 
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l strategy -d 'Strategies to test [default: both]' -r -f -a "disk-first\t''
 mem-first\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l flush -d 'Flush policies to test: immediate, batch or batch:ENTRIES,MS' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l rate -d 'Entries per second in the experiment [default: the peak of PATH, or 50]' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l rate -d 'Entries per second, for the advice and the experiment [default: the peak of PATH]' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l seed -d 'Seed for the moment of the crash and for the workload of the test, in hexadecimal' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l profile -d 'What the file system may do with unsynced writes [default: strict-posix]' -r -f -a "strict-posix\t''
 ext4-ordered\t''

@@ -26,7 +26,7 @@ fn a_payload_of_any_size_is_shown_as_text() {
             result_of(&raftlog(["inspect", path, "--entries", "--payload", mode]));
         assert_eq!(code, 0, "{mode}: {err}");
         assert!(out.lines().count() > 400, "{mode}");
-        assert!(out.lines().any(|line| line.len() > 70_000), "{mode}");
+        assert!(out.lines().any(|line| line.len() > usize::from(u16::MAX)), "{mode}");
         // One long payload must not widen the lines of the other entries.
         let entry = out.lines().rfind(|line| line.trim_start().starts_with("400 "));
         assert!(entry.is_some_and(|line| line.len() < 10_000), "{mode}: {entry:?}");
