@@ -294,7 +294,12 @@ fn next_steps(arguments: &Compare, comparison: &Comparison, nodes: &[Given]) -> 
     }
     next.explain(&comparison.outcome.findings);
     // The hints for a path without a log would not help with the cluster.
-    let failures = nodes.iter().filter_map(|node| node.read.as_ref().err());
+    // Those for a saved snapshot would restore it, which only the plan may recommend.
+    let failures = nodes.iter().filter_map(|node| {
+        let failure = node.read.as_ref().err()?;
+        let may_be_snapshot = failure.kind == Kind::Unsupported && node.name.is_file();
+        (!may_be_snapshot).then_some(failure)
+    });
     let failures =
         failures.filter(|failure| failure.kind != Kind::NotFound || failure.advice.is_some());
     for failure in failures.filter(|failure| !matches!(failure.kind, Kind::Io | Kind::Locked)) {

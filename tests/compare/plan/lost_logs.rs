@@ -109,6 +109,7 @@ fn a_newer_snapshot_in_the_backup_of_a_damaged_node_is_used() {
     let case = nomad();
     case.run(3, "rm n?/server/raft/raft.db; raftlog backup n1 n1.tar.gz");
     case.run(0, "rm -r n?/server/raft/snapshots/8-199-*");
+    case.says("recover ../nomad-earlier/n1 n1.tar.gz", 12, &["intact state up to entry 199"]);
     let refusal = case.report(12, "recover n2 n3 n1.tar.gz --write");
     let [restore, compare] = super::next_commands(&refusal)[..] else { panic!("{refusal}") };
     case.run(3, restore);
@@ -118,7 +119,12 @@ fn a_newer_snapshot_in_the_backup_of_a_damaged_node_is_used() {
 #[test]
 fn a_saved_store_is_offered_only_if_it_is_newer() {
     let case = Case::at("repair/etcd-snapshots");
-    case.run(0, "rm n?/member/wal/*.wal; cp n3/member/snap/db saved.db");
+    case.run(0, "cp n3/member/snap/db saved.db");
+    for intact in ["n1", "n1 n2 n3"] {
+        let report = case.json(&format!("compare {intact} saved.db"));
+        assert!(!report["next"].to_string().contains("snapshot restore"), "{report}");
+    }
+    case.run(0, "rm n?/member/wal/*.wal");
     case.says("recover n1 n2 n3 saved.db", 12, &["snapshot restore n3/member/snap/db"]);
     case.run(0, "truncate -s 20000 n[23]/member/snap/db");
     case.says("recover n1 n2 n3 saved.db", 12, &["snapshot restore saved.db", "up to entry 166"]);
@@ -144,5 +150,7 @@ fn verify_and_summaries_lead_to_the_plan() {
     for node in ["n1", "n2", "n3"] {
         case.run(0, &format!("raftlog summary {node} > {node}.json || test -s {node}.json"));
     }
-    assert_eq!(case.json("compare n1.json n2.json n3.json")["result"]["plan"]["course"], "gather");
+    for given in ["n1.json n2.json n3.json", "n1.json n2 n3"] {
+        assert_eq!(case.json(&format!("compare {given}"))["result"]["plan"]["course"], "gather");
+    }
 }

@@ -255,14 +255,11 @@ impl Planner<'_> {
         if cluster.needs_decision() {
             return Ok(None);
         }
-        if !cluster.members.iter().any(Member::starts_later) {
-            let damaged = self.damaged_summaries(cluster.comparison);
-            return Ok((!has_majority && !damaged.is_empty()).then_some(Plan::Gather(damaged)));
-        }
         if !has_majority {
-            let plan = self.recover(&cluster, observer)?;
-            let newer = self.newer_file(&cluster, plan.as_ref(), observer);
-            return Ok(newer.map(|file| Plan::NewerFile(Box::new(file))).or(plan));
+            return self.without_majority(&cluster, observer);
+        }
+        if !cluster.members.iter().any(Member::starts_later) {
+            return Ok(None);
         }
         let mut first = cluster.ready();
         if let Some(comparison) = cluster.comparison {
@@ -270,6 +267,24 @@ impl Planner<'_> {
         }
         cluster.members.retain(Member::starts_later);
         Ok(Some(Plan::Start { first, later: cluster.members }))
+    }
+
+    /// A recovery gives up all other data, so everything that was given is weighed first.
+    fn without_majority(
+        &self,
+        cluster: &Cluster<'_>,
+        observer: &mut dyn Observer,
+    ) -> Result<Option<Plan>, StoreError> {
+        let damaged = self.damaged_summaries(cluster.comparison);
+        if !damaged.is_empty() {
+            return Ok(Some(Plan::Gather(damaged)));
+        }
+        let mut plan = None;
+        if cluster.members.iter().any(Member::starts_later) {
+            plan = self.recover(cluster, observer)?;
+        }
+        let newer = self.newer_file(cluster, plan.as_ref(), observer);
+        Ok(newer.map(|file| Plan::NewerFile(Box::new(file))).or(plan))
     }
 
     /// The summaries of nodes that cannot start, but may have entries that the intact nodes lack.
