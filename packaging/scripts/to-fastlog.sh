@@ -57,6 +57,7 @@ rehearse() {
     [ "$code" -ne 11 ] || live=yes
     if [ -n "$live" ]; then code=0; plan=$(lenient dry_run --live 2>&1) || code=$?; fi
     backup=0; said=$(on_redb backup --dry-run --yes ${live:+--live} "$DATA" "$archive" 2>&1) || backup=$?
+    [ "$backup" -ne 1 ] || refuse 1 "$said"     # such as a change that was interrupted
     if [ "$backup" -eq 12 ]; then printf '%s\n' "$said" >&2; refuse 12 "The backup would fail. $flags"; fi
     # Exit code 14 without a plan concerns the live copy, not the conversion.
     if [ "$code" -eq 11 ] || { [ "$live,$code" = yes,14 ] && [ -z "$(new_log_bytes)" ]; }; then

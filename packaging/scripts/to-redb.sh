@@ -25,7 +25,7 @@ case $* in '') ;; -h | --help) usage; exit 0 ;; *) usage >&2; exit 2 ;; esac
 moved=$(raftlog runbook redb-to-fastlog --moved-to "$LOG")
 NEW_LOG=${NEW_LOG:-${moved:-$LOG.fastlog}} STOP=${STOP:-true} START=${START:-true}
 [ -z "${STATE:-}" ] || REDB_FORMAT=     # a joined file has the format of $STATE
-archive=$BACKUPS/node-before-the-way-back.tar.gz copy=$BACKUPS/node-before-the-way-back.copy
+backed_up=$DATA archive=$BACKUPS/node-before-the-way-back.tar.gz copy=$BACKUPS/node-before-the-way-back.copy
 refuse() { echo "Nothing was changed. $2" >&2; exit "$1"; }
 lenient() { "$@" || { ended=$?; [ "$ended" -eq 3 ] || return "$ended"; }; }   # 3: done, with warnings
 convert() {
@@ -49,7 +49,7 @@ has_copy() { [ -f "$copy/source" ] && [ "$(tail -n +2 "$copy/source")" = "$(real
 # Without its file `source`, a half-removed copy is never packed.
 remove_copy() { [ -z "$copy" ] || { rm -f "$copy/source"; rm -rf "$copy"; }; }
 pack() {
-    [ -e "$archive" ] || lenient raftlog backup --quiet --yes "$DATA" "$archive" --from-copy "$copy"
+    [ -e "$archive" ] || lenient raftlog backup --quiet --yes "$backed_up" "$archive" --from-copy "$copy"
     echo "backed up to $archive"
 }
 finish() {
@@ -64,7 +64,8 @@ rehearse() {
     code=0 live=; plan=$(convert --dry-run 2>&1) || code=$?
     [ "$code" -ne 11 ] || live=yes
     if [ -n "$live" ]; then code=0; plan=$(convert --dry-run --live 2>&1) || code=$?; fi
-    backup=0; said=$(raftlog backup --dry-run --yes ${live:+--live} "$DATA" - 2>&1) || backup=$?
+    backup=0; said=$(raftlog backup --dry-run --yes ${live:+--live} "$backed_up" - 2>&1) || backup=$?
+    [ "$backup" -ne 1 ] || refuse 1 "$said"     # such as a change that was interrupted
     if [ "$backup" -eq 12 ]; then printf '%s\n' "$said" >&2; refuse 12 "The backup would fail. $flags"; fi
     # Exit code 14 without a plan concerns the live copy, not the conversion.
     if [ "$code" -eq 11 ] || { [ "$live,$code" = yes,14 ] && [ -z "$(new_log_bytes)" ]; }; then
@@ -74,9 +75,9 @@ rehearse() {
     [ "$code" -ne 1 ] || flags=     # no flag helps against damage
     if [ "$code" -ne 0 ]; then printf '%s\n' "$plan" >&2; refuse "$code" "$flags"; fi
     free=$(disk "$BACKUPS" 4)
-    [ "$free" -lt $((3 * $(kib -H "$DATA" "$NEW_LOG"))) ] || return 0
+    [ "$free" -lt $((3 * $(kib -H "$backed_up" "$NEW_LOG"))) ] || return 0
     # Only packing shows how large the archive is.
-    needed=$(raftlog backup --quiet ${live:+--live} "$DATA" - 2> /dev/null | wc -c)
+    needed=$(raftlog backup --quiet ${live:+--live} "$backed_up" - 2> /dev/null | wc -c)
     if [ "$(disk "$BACKUPS" 6)" = "$(disk "$NEW_LOG" 6)" ]; then needed=$((needed + $(new_log_bytes) + 0)); fi
     [ "$free" -ge $((needed / 1024)) ] || refuse 14 "BACKUPS needs $((needed / 1024)) KiB, but only $free KiB are free."
 }
@@ -106,8 +107,8 @@ if has_copy && [ -z "$moved" ] && [ -f "$LOG" ] && [ ! -d "$NEW_LOG" ]; then NEW
 [ -e "$NEW_LOG" ] || [ ! -e "$archive" ] || refuse 10 "$NEW_LOG does not exist. $unfinished"
 for old in "$NEW_LOG" ${STATE:+"$STATE"}; do [ -e "$old" ] || refuse 10 "$old does not exist."; done
 if [ ! -d "$BACKUPS" ] || [ ! -w "$BACKUPS" ]; then refuse 2 "BACKUPS is $BACKUPS, which is not a writable directory."; fi
-case $(realpath "$NEW_LOG") in "$(realpath "$DATA")"/*) ;; *) DATA=$NEW_LOG copy='' ;; esac   # the log is on a separate disk
-case $(realpath "$BACKUPS")/ in "$(realpath "$DATA")"/*) refuse 12 "BACKUPS is $BACKUPS, which is inside $DATA." ;; esac
+case $(realpath "$NEW_LOG") in "$(realpath "$DATA")"/*) ;; *) backed_up=$NEW_LOG copy='' ;; esac   # the log is on a separate disk
+case $(realpath "$BACKUPS")/ in "$(realpath "$backed_up")"/*) refuse 12 "BACKUPS is $BACKUPS, which is inside $backed_up." ;; esac
 for line in "$STOP" "$START"; do command -v "${line%% *}" > /dev/null || refuse 2 "There is no such command: $line"; done
 if [ -d "$copy" ] && [ -f "$copy/source" ] && ! has_copy; then refuse 12 "$copy is the copy of another node: finish that node first, or use another BACKUPS."; fi
 rehearse
@@ -119,7 +120,7 @@ fi
 
 $STOP
 choose_archive
-lenient raftlog backup --quiet --yes "$DATA" "$archive" ${copy:+--copy-to "$copy"}
+lenient raftlog backup --quiet --yes "$backed_up" "$archive" ${copy:+--copy-to "$copy"}
 code=0; convert || code=$?
 case $code in
 0) ;;

@@ -282,3 +282,36 @@ fn a_rollback_is_rehearsed_while_the_state_machine_writes() {
         }
     });
 }
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_script_keeps_its_copy_until_an_interrupted_conversion_is_finished() {
+    let case = node();
+    case.run(0, "raftlog backup n unused.tar.gz --copy-to backups/node.copy");
+    if !case.attempt("strace -o /dev/null true").status.success() {
+        return skipped_tests::skip("strace does not work here");
+    }
+    let is_unfinished = |call: u32| {
+        let kill = format!("strace -f -o /dev/null -e inject=/rename:signal=KILL:when={call}");
+        case.run(
+            137,
+            &format!("rm -r n; cp -a original n; {kill} raftlog migrate n --in-place || exit"),
+        );
+        case.json("verify n")["findings"].to_string().contains("R137")
+    };
+    assert!((1..10).any(is_unfinished));
+    case.prints(1, &script("", FORTH), "raftlog repair");
+    assert!(while_stopped(&case).is_empty());
+    case.run(0, &script("raftlog repair n --in-place;", FORTH));
+    assert_converted(&case);
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn the_commands_see_the_data_directory_if_the_log_is_elsewhere() {
+    let case = node();
+    install_client(&case.dir, "start", "test $DATA = n");
+    case.run(0, &script("mkdir disk; NEW_LOG=disk/log", FORTH));
+    case.run(0, &script("", BACK));
+    case.run(0, "raftlog diff n original");
+}
