@@ -276,11 +276,16 @@ impl Planner<'_> {
         observer: &mut dyn Observer,
     ) -> Result<Option<Plan>, StoreError> {
         let damaged = self.damaged_summaries(cluster.comparison);
-        if !damaged.is_empty() {
+        let has_damaged_member = cluster.members.iter().any(Member::starts_later);
+        // A recovery announces the loss of what a summary lists, but one without a log lists nothing.
+        let has_unknown_end = views(cluster.comparison).iter().any(|view| {
+            view.last_index.is_none() && damaged.iter().any(|path| *path == *view.path)
+        });
+        if has_unknown_end || (!damaged.is_empty() && !has_damaged_member) {
             return Ok(Some(Plan::Gather(damaged)));
         }
         let mut plan = None;
-        if cluster.members.iter().any(Member::starts_later) {
+        if has_damaged_member {
             plan = self.recover(cluster, observer)?;
         }
         let newer = self.newer_file(cluster, plan.as_ref(), observer);
