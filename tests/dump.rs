@@ -35,7 +35,13 @@ fn the_hard_state_comes_first_and_the_entries_are_those_of_inspect() {
         let (code, out, err) = run(node, "dump", flags);
         let (first, entries) = out.split_once('\n').expect(&err);
         assert!(first.starts_with("HardState  term 2   vote 127.0.0.1:16868 in term 2"), "{out}");
-        assert_eq!((code, entries), (0, &*run(node, "inspect", &format!("--entries {flags}")).1));
+        let listed = run(node, "inspect", &format!("--entries {flags}")).1;
+        // Only `dump` leaves out the empty column `ext`, which follows the time.
+        let listed = listed
+            .replace("  ext  ", "  ")
+            .replace("Z    0", "Z")
+            .replace(&format!("-{:>28}", 0), "-");
+        assert_eq!((code, entries), (0, &*listed));
     }
 }
 
@@ -136,6 +142,6 @@ fn the_dump_ends_quietly_when_its_reader_leaves() {
 fn a_followed_log_begins_with_its_hard_state() {
     let shell = Case::with_two_servers();
     shell.run(0, "raftlog migrate d f --to fastlog");
-    let printed = shell.run(0, "raftlog dump f --follow --limit 2");
+    let printed = shell.stdout(0, "raftlog dump f --follow --limit 2");
     assert!(printed.starts_with("HardState  term 2") && printed.lines().count() == 4, "{printed}");
 }

@@ -336,7 +336,7 @@ fn every_command_asks_before_it_takes_other_files() {
 
         // The node's own files need no such consent.
         shell.run(0, "rm -r disk/app");
-        let again = format!("raftlog {command} --allow-loss; true");
+        let again = format!("raftlog {command} --allow-loss");
         shell.prints(0, &again, "old files");
     }
 }
@@ -411,7 +411,7 @@ fn a_repair_of_lxd_keeps_its_copy_of_the_database_for_a_revert() {
     unpack_file(&fixtures().join("dqlite/cases/lxd-db-bin-is-newer.tar.gz"), &shell.dir);
     shell.run(0, "mv lxd-db-bin-is-newer/lxd l");
     shell.run(0, "truncate -s -30 l/database/global/*70 && cp -a l/database/global expected");
-    shell.prints(0, "raftlog repair l --in-place --allow-loss; true", "old files");
+    shell.prints(0, "raftlog repair l --in-place --allow-loss", "old files");
     // As the server does when it runs.
     shell.run(0, "cd l/database/global && echo later > db.bin && rm db.bin-wal");
     shell.run(0, "raftlog revert l --allow-loss && diff -r -x .raftlog expected l/database/global");

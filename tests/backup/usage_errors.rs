@@ -307,7 +307,7 @@ fn a_script_learns_the_dated_name_also_if_the_backup_warns() {
     let printed = shell.run(10, "raftlog backup -q d all/");
     let script = format!("a=$({}) && raftlog verify \"$a\"", command_in(&printed, "mkdir "));
     shell.run(0, &script);
-    shell.run(0, "ln -s /nowhere d/link; a=$(raftlog backup -q d all); test $? = 3 -a -f \"$a\"");
+    shell.run(0, "ln -s /nowhere d/link; a=$(raftlog backup -q d all) || code=$?; test $code = 3 -a -f \"$a\"");
     shell.prints(2, "raftlog snapshots all", "raftlog verify all\n");
     for typed in ["verify all", "ls all"] {
         shell.prints(10, &format!("raftlog {typed}"), "raftlog verify all/*\n");

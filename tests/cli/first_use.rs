@@ -100,8 +100,8 @@ fn the_store_of_an_etcd_member_leads_to_the_member() {
         "raftlog inspect etcd34-basic\n",
     );
     shell.run(0, "tar -cf store.tar -C etcd34-basic member/snap/db");
-    let rewind = "raftlog rewind etcd34-basic --before 5 --base store.tar --dry-run; true";
-    shell.prints(0, rewind, "hint: unpack the archive");
+    let rewind = "raftlog rewind etcd34-basic --before 5 --base store.tar --dry-run";
+    shell.prints(10, rewind, "hint: unpack the archive");
 }
 
 #[test]

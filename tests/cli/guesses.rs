@@ -148,7 +148,8 @@ fn a_command_line_that_is_not_rewritten_gets_an_explanation_and_the_help() {
         ("backup -czf t.tgz n1", ".tar.gz"),
         ("backup n1 . --encrypt", "age"),
         ("backup --endpoints a:1 x.db", "data directory"),
-        ("restore t.tgz n1 --force", "never overwrites"),
+        ("backup n1 t.tgz --force", "never overwrites"),
+        ("restore t.tgz n1 --force", "--in-place"),
         ("verify n1 --against=n1", "diff compares"),
     ] {
         case.says(typed, 2, &[explanation, "--help"]);

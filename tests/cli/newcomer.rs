@@ -84,7 +84,7 @@ fn any_other_conversion_needs_a_format() {
     shell.run(0, "raftlog backup dkron-single dkron.tar && raftlog migrate data log");
     let lock = fs::File::open(shell.path("dkron-single/raft/raft.db")).unwrap();
     lock.lock().unwrap();
-    for typed in ["dkron-single new", "dkron.tar new", "data new --in-place"] {
+    for typed in ["dkron-single new", "dkron.tar new", "dkron-single new --in-place"] {
         shell.prints(2, &format!("raftlog migrate {typed}"), "--to");
         assert!(!shell.path("new").exists(), "{typed}");
     }
@@ -155,7 +155,9 @@ fn automatic_payloads_get_the_room_of_empty_columns() {
         assert_eq!(widths, [columns; 3], "{table:#?}");
     }
     // The append times leave no room for the payload in the same line.
-    let Some(table) = table_in_terminal(&shell, 60, "data --last 2 --payload auto") else { return };
+    let Some(table) = table_in_terminal(&shell, 60, "data --index 606..607 --payload auto") else {
+        return;
+    };
     assert_eq!(words(&table[0]), ["index", "term", "kind", "size", "appended", "at", "data"]);
     assert_eq!([&table[2], &table[4]].map(|line| line.chars().count()), [60; 2], "{table:#?}");
 }

@@ -105,7 +105,7 @@ fn the_order_of_starts_counts_only_nodes_that_can_start() {
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn an_error_beside_the_log_hides_no_loss() {
     let case = Case::of("etcd-old-copy");
-    case.run(0, "truncate -s 9000 n3/member/snap/db; raftlog summary n3 > n3.summary");
+    case.run(3, "truncate -s 9000 n3/member/snap/db; raftlog summary n3 > n3.summary");
     for nodes in ["n1 n2 n3", "n1 n2 n3.summary"] {
         assert_eq!(loss(&case, nodes), json!(["mend-first", 43]));
         case.says(&format!("recover {nodes}"), 12, &["n3"]);
@@ -148,7 +148,7 @@ fn a_node_that_does_not_start_with_its_data_may_not_lead() {
     assert_eq!(may_lead(&case, "good"), json!(["good"]));
     for node in ["snap-page", "snap-wal-cut", "snap-db-gone"] {
         assert_eq!(case.start(node)["answer"], "no");
-        case.run(0, &format!("raftlog summary {node} > summary"));
+        case.run(3, &format!("raftlog summary {node} > summary"));
         for given in [node, "summary"] {
             assert_eq!(may_lead(&case, given), json!([]));
             case.says(&format!("compare {given}"), 1, &["R109"]);
@@ -224,7 +224,7 @@ fn a_wrong_id_neither_makes_nor_hides_a_second_history() {
         let result = case.json("compare n3 n1 n2")["result"].take();
         assert_eq!(result["nodes"][0]["no_member_since"], 1, "{result}");
         assert_eq!(result["conflict"]["kind"], kind);
-        let shown = case.stdout(0, "raftlog compare n3 n1 n2");
+        let shown = case.stdout(if kind == "forked" { 1 } else { 3 }, "raftlog compare n3 n1 n2");
         assert!(shown.contains("n3 has an id that no member has"), "{shown}");
     }
     for change in ["sed -i 's/^[^0]/0/;t;s/^0/1/' n2/node-id", "rm n2/node-id"] {
@@ -262,13 +262,20 @@ fn the_order_of_the_arguments_decides_nothing() {
         "rm -f $n/node-id",
         "rm -r $n",
         "find $n -name '*db' -exec truncate -s 9000 {} +",
-        "raftlog summary $n > $n.summary; rm -r $n",
+        "raftlog summary $n > $n.summary || test $? = 3; rm -r $n",
     ];
     let clusters = CLUSTERS.iter().cycle();
     for (seed, name) in (0..crate::support::ci_or_deep(28, 70)).zip(clusters) {
         let (case, mut random) = (Case::of(name), fastrand::Rng::with_seed(seed));
         for _ in 0..2 {
-            case.run(0, &format!("n=n{}; {}", random.u8(1..=3), random.choice(TROUBLES).unwrap()));
+            case.run(
+                0,
+                &format!(
+                    "n=n{}; [ -d $n ] || exit 0; {}",
+                    random.u8(1..=3),
+                    random.choice(TROUBLES).unwrap()
+                ),
+            );
         }
         let answer = |nodes: &[String]| {
             let done = case.attempt(&format!("raftlog compare --json {}", nodes.join(" ")));

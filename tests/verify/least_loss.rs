@@ -46,7 +46,9 @@ fn the_way_without_a_backup_leaves_a_rebuilt_node_alone() {
     let report = case.json("repair etcd --out new");
     case.rebuild("etcd", commands_of(&report["remedy"])[0], "etcd.snap");
     for command in [commands(&report), commands_of(&report["remedy"])].concat() {
-        case.run(0, command);
+        // A stale step may be refused, or lack its backup.
+        let done = case.attempt(command);
+        assert!(matches!(done.status.code(), Some(0 | 10 | 12)), "{command}: {done:?}");
     }
     assert_eq!(case.verdict("etcd"), "yes yes");
 }

@@ -64,9 +64,10 @@ fn the_tables_fit_80_columns() {
         "--engine raft-fastlog --disk 1,1 --cluster",
     ] {
         let small = "--steps 8 --states 1 --points 2 --no-faults --jobs none";
-        let (_, text, err) = run(&format!("simulate {} {small} {flags}", log.display()));
-        // Sentences are wrapped only on a terminal. They have no gaps between columns.
-        let rows = Vec::from_iter(text.lines().filter(|line| line.trim_start().contains("  ")));
+        let (_, text, err) = run(&format!("simulate {} {small} {flags} -v", log.display()));
+        // Notes and some sentences are wrapped only on a terminal. A row has several gaps between columns.
+        let is_row = |line: &&str| line.split("  ").filter(|cell| !cell.is_empty()).count() > 2;
+        let rows = Vec::from_iter(text.lines().filter(is_row));
         assert!(rows.iter().all(|row| row.len() <= 80), "{flags}: {text}");
         assert!(rows.iter().any(|row| row.contains("entries  seconds")), "{flags}: {text}{err}");
     }

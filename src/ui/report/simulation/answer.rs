@@ -369,7 +369,7 @@ fn advice_for(
         let mut precautions = PRECAUTIONS.iter().map(|&sentence| sentence.to_owned());
         cautions.extend(precautions.next());
         cautions.push(
-            "This is a model of the open-source library, not a test of Dkron Pro.".to_owned(),
+            "This is a model of the open-source library, not a test of your server.".to_owned(),
         );
         details.extend(precautions.chain(RISKS.iter().map(|&sentence| sentence.to_owned())));
         return (cautions, details);

@@ -70,6 +70,8 @@ impl Report<'_> {
         for run in &self.result.modes {
             let recovery = run.after(crash);
             let mut cells = mode_cells(&run.mode, self.is_raft_fastlog);
+            // The name of the level would not fit beside a long flush policy.
+            cells[0] = format!("{:>2}", run.durability);
             let vote = match recovery.vote_survived {
                 Some(true) => "kept",
                 Some(false) => "lost",

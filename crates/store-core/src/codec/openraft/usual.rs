@@ -81,7 +81,7 @@ fn after_json_node(text: &[u8]) -> Option<&[u8]> {
 fn binary(
     leader: LeaderIdForm,
     value: &[u8],
-    number: fn(&[u8]) -> Option<(u64, &[u8])>,
+    number: impl Fn(&[u8]) -> Option<(u64, &[u8])>,
     variant: &[u8],
 ) -> Option<ParsedEntry> {
     let (term, rest) = number(value)?;
