@@ -247,9 +247,11 @@ impl Questions for Etcd {
             ),
         };
         // A leader may have acknowledged what it discards.
-        Some(RecoverySteps { drops_uncommitted: true, ..RecoverySteps::new(start, procedures::JOIN) })
+        Some(RecoverySteps {
+            drops_uncommitted: true,
+            ..RecoverySteps::new(start, procedures::JOIN)
+        })
     }
-
 }
 
 fn effect(case: Case<'_>) -> Effect {

@@ -35,9 +35,7 @@ fn after_end(ended: &Ended, record: Record, command: &Command<'_>) -> Option<Rec
             let (changed, entry) = (command.index.0, Some(command.index));
             Some(Record { holder: String::new(), changed, entry, ..record })
         }
-        (Truth::Maybe(doubt), true) => {
-            Some(record.perhaps_deleted(doubt))
-        }
+        (Truth::Maybe(doubt), true) => Some(record.perhaps_deleted(doubt)),
         (Truth::Maybe(doubt), false) => Some(Record { past_doubt: Some(doubt), ..record }),
     }
 }
@@ -161,7 +159,9 @@ impl<'d> Draft<'d> {
         let Draft { keys, command, effects, .. } = self;
         for effect in effects.into_iter().filter(|_| happens != Truth::No) {
             match effect {
-                Effect::Write(key, record) => keys.write(&key, record.on_condition(succeeds), happens)?,
+                Effect::Write(key, record) => {
+                    keys.write(&key, record.on_condition(succeeds), happens)?
+                }
                 Effect::Delete(key) => _ = keys.delete(Span::One(&key), happens)?,
                 Effect::DeleteTree(prefix) => _ = keys.delete(Span::Prefix(&prefix), happens)?,
                 Effect::End(ended) if ended.id == UNKNOWN_SESSION => keys.end_unknown_holder(),

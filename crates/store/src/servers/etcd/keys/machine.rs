@@ -213,7 +213,7 @@ impl Etcd {
         let mut has_changed = Truth::No;
         for Reached { step, is_reached, .. } in steps {
             let condition = can_run.and(is_reached);
-let happens = happens.and(condition);
+            let happens = happens.and(condition);
             has_changed = has_changed.or(match step {
                 Step::Put(put) => self.put(put, happens, condition, command, keys)?,
                 Step::Delete { keys: range, .. } => keys.delete(span_of(range), happens)?,
