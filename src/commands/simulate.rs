@@ -74,7 +74,10 @@ pub struct Simulate {
     #[arg(long, value_name = "POLICY", help_heading = ADVANCED)]
     #[arg(value_parser = policies(Flushing::from_str))]
     pub flush: Option<Policies<Flushing>>,
-    /// Entries per second, for the advice and the experiment [default: the peak of PATH]
+    /// Entries per second, for the advice and the experiment
+    ///
+    /// The default is the peak of PATH, if its entries have append times. Otherwise the advice
+    /// assumes no rate, and the experiment uses 50, or less if the entries are few or large.
     #[arg(long, value_name = "N", value_parser = value_parser!(u64).range(1..=100_000_000))]
     #[arg(conflicts_with_all = ["replay", "process"])]
     pub rate: Option<u64>,

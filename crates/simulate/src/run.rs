@@ -71,6 +71,18 @@ enum Part {
     Job(TargetJob),
 }
 
+impl Part {
+    /// The progress of a running part that has tried `explored` thousandths of its power cuts.
+    fn unfinished_progress(self, explored: u64, will_shrink: bool) -> u64 {
+        let gradual = match self {
+            Part::Mode(_) if will_shrink => PROGRESS_BEFORE_SHRINKING,
+            Part::Mode(_) => PROGRESS_PER_PART - 1,
+            _ => 0,
+        };
+        explored * gradual / PROGRESS_PER_PART
+    }
+}
+
 /// Simulates every mode under every profile. `watch` receives progress events. `row` receives each
 /// mode's result in order, as soon as all earlier modes have finished. If `watch` or
 /// [`Options::stop`] stops the simulation, the outcome holds the results so far and `complete` is
@@ -247,17 +259,12 @@ impl Work<'_> {
     fn do_part_with_progress(&self, part: Part) -> Simulation {
         let will_shrink =
             self.cases == Cases::Described && self.options.engine == Engine::RaftFastlog;
-        let gradual = match part {
-            Part::Mode(_) if will_shrink => PROGRESS_BEFORE_SHRINKING,
-            Part::Mode(_) => PROGRESS_PER_PART - 1,
-            _ => 0,
-        };
         let mut explored = 0;
         let mut added = 0;
         let done = self.do_part(part, &mut |images, share| {
             self.images.fetch_add(images, Ordering::Relaxed);
             explored = PROGRESS_PER_PART.min(explored + share);
-            let reached = explored * gradual / PROGRESS_PER_PART;
+            let reached = part.unfinished_progress(explored, will_shrink);
             self.progress.fetch_add(reached - added, Ordering::Relaxed);
             added = reached;
             self.options.stop.flow()
@@ -368,6 +375,17 @@ mod tests {
         }));
         assert_eq!(at_total.last(), Some(&total));
         assert!(events.0.iter().any(|event| matches!(event, Event::Noted { .. })));
+    }
+
+    #[test]
+    fn progress_of_an_unfinished_part_stays_below_its_total() {
+        for part in parts_of(&Options { faults: true, ..small() }) {
+            // Shrinking is most of the work.
+            for (will_shrink, limit) in [(false, PROGRESS_PER_PART), (true, PROGRESS_PER_PART / 2)]
+            {
+                assert!(part.unfinished_progress(PROGRESS_PER_PART, will_shrink) < limit);
+            }
+        }
     }
 
     #[test]

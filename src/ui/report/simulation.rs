@@ -355,40 +355,50 @@ fn clusters(result: &Simulated, paint: Paint) -> String {
     let modes: Vec<_> =
         result.modes.iter().filter_map(|mode| Some((mode, mode.cluster.as_ref()?))).collect();
     let Some((_, first)) = modes.first() else { return String::new() };
-    let mut grid = Grid::new(&[
-        ">level",
-        "strategy",
-        "flush",
-        ">power\ncuts",
-        ">with\nloss",
-        "committed lost\np50/p99/max",
-        ">vote\nlost",
-    ])
-    .compact();
-    for (mode, cluster) in &modes {
-        grid.row([
-            mode.durability.to_string(),
-            mode.strategy.to_owned(),
-            flush_and_profile(mode, result),
+    let has_profiles = result.profile.contains(',');
+    let mut headings = levels::Level::headings(is_raft_fastlog(result));
+    if has_profiles {
+        headings.push("profile");
+    }
+    headings.extend([">power\ncuts", ">with\nloss", "committed\nlost\np50/p99/max", ">vote\nlost"]);
+    let mut grid = Grid::new(&headings).compact();
+    let mut basis = cluster_workload(result);
+    let mut has_small_batch = false;
+    for (tested, cluster) in &modes {
+        let Some(mode) = levels::mode_of(tested) else { continue };
+        has_small_batch |= mode.flushing == Flushing::SMALL_BATCH;
+        let mut cells = levels::mode_cells(&mode, is_raft_fastlog(result));
+        if has_profiles {
+            cells.push(tested.profile.to_owned());
+        }
+        cells.extend([
             words::grouped(cluster.cuts),
             words::grouped(cluster.cuts_with_loss),
             format!(
-                "{} / {} / {}",
+                "{}/{}/{}",
                 cluster.committed_lost_p50, cluster.committed_lost_p99, cluster.committed_lost_max
             ),
             words::grouped(cluster.double_votes),
         ]);
+        grid.row(cells);
+    }
+    if has_small_batch {
+        basis.push_str(&format!(
+            " The default batch is too large for this workload, so it uses {} (entries,ms).",
+            Flushing::SMALL_BATCH
+        ));
     }
     let title = format!("{} nodes with the same log, one power cut", first.nodes);
-    let workload = wrapped(&cluster_workload(result), paint);
+    let basis = wrapped(&basis, paint);
     let table = narrow_table(&grid, paint);
-    format!("\n{}\n{workload}{table}\n{}\n", paint.strong(title), levels_text(result))
+    let summary = wrapped(&levels_text(result), paint);
+    format!("\n{}\n{basis}{table}\n{summary}", paint.strong(title))
 }
 
 fn cluster_workload(result: &Simulated) -> String {
     format!(
-        "These figures come from the test's small workload of {}, not from the experiment. At a higher \
-         rate, the same power cut loses more entries.",
+        "The nodes ran a generated workload of only {}, whatever your rate is. A busier cluster \
+         loses more entries.",
         words::count(result.workload.ops, "operation", "operations")
     )
 }
@@ -440,7 +450,7 @@ fn levels_text(result: &Simulated) -> String {
         let has_profiles = result.profile.contains(',');
         let profile = if has_profiles { ", under the worst profile" } else { "" };
         return format!(
-            "FastLog, {strategy}{profile}: {cut}.\nDkron's --raft-duration is a setting of another engine. To simulate that engine, run:\n\
+            "FastLog, {strategy}{profile}: {cut}.\nDkron's --raft-duration is a setting of another engine. To simulate it, run:\n\
              raftlog simulate --engine raft-fastlog --cluster"
         );
     }

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{json, run};
+use super::{json, run, unwrapped};
 use crate::support::case::Case;
 use crate::support::{archives, raftlog_in, text};
 
@@ -41,8 +41,9 @@ fn the_rows_do_not_depend_on_the_crashes_that_were_tried() {
     assert_eq!(column(&other, "may_vote_twice"), [true; 3]);
     assert_eq!(column(&other, "may_not_load"), [true; 3]);
     let (_, out, _) = run(&format!("simulate {TINY} --durability -1 --cluster"));
+    let out = unwrapped(&out);
     assert!(out.contains("can lose committed") && out.contains("a node can vote twice"), "{out}");
-    assert!(out.contains("come from the test's small workload"), "{out}");
+    assert!(out.contains("a generated workload of only"), "{out}");
 }
 
 #[test]
@@ -69,6 +70,52 @@ fn the_rows_do_not_depend_on_the_seed_or_the_steps() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn the_advice_says_which_mode_reaches_the_rate_and_which_was_not_tested() {
+    let untested = "Level 1 with disk-first was not tested, and may not reach";
+    for (flags, safest, alternative) in [
+        (
+            "--disk hdd --rate 5000 --durability mid",
+            untested,
+            "Level 0 with disk-first keeps up, but a power cut can",
+        ),
+        (
+            "--disk hdd --rate 5000 --durability 1 --strategy mem-first",
+            untested,
+            "Level 1 with mem-first keeps up, but a power cut or process kill",
+        ),
+        ("--disk hdd --rate 2000000 --durability mid", untested, "No mode in the table reaches"),
+        (
+            "--rate 1000000 --durability 1",
+            "Level 1 with disk-first is too slow",
+            "Level 1 with mem-first batch keeps up, but a power cut or process kill",
+        ),
+    ] {
+        let (_, out, _) = run(&format!("simulate {TINY} {flags}"));
+        assert!(out.lines().count() <= 24 && out.lines().all(|line| line.len() <= 80), "{out}");
+        let out = unwrapped(&out);
+        assert!(out.contains(safest) && out.contains(alternative), "{out}");
+        assert_eq!(out.contains("(not tested here)"), safest == untested, "{out}");
+    }
+}
+
+#[test]
+fn the_cluster_table_names_the_levels_and_fits_80_columns() {
+    let (_, out, _) = run(&format!("simulate {TINY} --rate 1 --cluster 3"));
+    assert!(out.lines().all(|line| line.len() <= 80), "{out}");
+    let (_, cluster) = out.split_once("3 nodes with the same log").expect(&out);
+    assert!(cluster.contains(" 1 high  mem-first batch:8,20"), "{out}");
+    assert!(unwrapped(cluster).contains("so it uses batch:8,20"), "{out}");
+}
+
+#[test]
+fn the_help_names_the_rate_of_a_log_without_a_peak() {
+    let (_, help, _) = run("simulate --help");
+    let help = Vec::from_iter(help.split_whitespace()).join(" ");
+    assert!(help.contains("the experiment uses 50, or less"), "{help}");
+}
+
+#[test]
 fn the_short_help_has_the_flags_of_the_usual_questions() {
     let (_, help, _) = run("simulate -h");
     assert!(help.contains("--engine <") && help.contains("--dir <"), "{help}");
@@ -88,10 +135,10 @@ fn the_busiest_second_is_held_against_every_level() {
     assert_eq!(on_hdd["log"]["is_whole"], true);
     let page = std::fs::read_to_string(page).expect("a page");
     assert!(page.contains("estimates for an HDD") && page.contains("Dkron cannot"), "{page}");
-    for engine in ["fastlog", "raft-fastlog"] {
+    for (engine, mode) in [("fastlog", "Level 0 with disk-first"), ("raft-fastlog", "Level 0")] {
         let slow = &answer(&format!("{node} --disk 20,400000 --engine {engine}"))["advice"];
         let says = |words: &str| slow.to_string().contains(words);
-        assert!(says("too slow") && says("Level 0 with disk-first is fast enough"), "{slow}");
+        assert!(says("too slow") && says(&format!("{mode} keeps up")), "{slow}");
     }
 }
 

@@ -13,7 +13,7 @@ use raftlog::vfs::sim::{Seed, SimFs};
 use raftlog::vfs::{Held, LockError, LockMode, OpenMode, Vfs, VfsFile};
 use serde_json::{Value, json};
 
-use super::{json, run};
+use super::{json, run, unwrapped};
 use crate::support::case::Case;
 use crate::support::{self, raftlog_commands};
 
@@ -110,6 +110,26 @@ fn by_default_the_crash_hits_the_entries_of_the_log() {
         let [high, mid, low] =
             [0, 1, 2].map(|row| number(&modes(&found)[row]["power"]["lost_entries"]));
         assert!(high < mid && mid < low, "{found}");
+    }
+}
+
+#[test]
+fn a_run_that_a_short_log_shortens_says_so() {
+    let flags = format!("{} --durability 0 --strategy disk-first", sample_log());
+    assert_eq!(experiment(&flags)["load"]["is_shortened"], true);
+    assert_eq!(experiment(&format!("{flags} --rate 5"))["load"]["is_shortened"], false);
+    let (_, out, _) = run(&format!("simulate {TINY} {flags} -v"));
+    assert!(unwrapped(&out).contains("because the log has too few entries"), "{out}");
+}
+
+#[test]
+fn the_text_about_kept_logs_fits_80_columns() {
+    let shell = Case::with_two_servers();
+    let flags = "--durability -1 --rate 10 --keep the-logs-after-the-crash -q";
+    let printed = shell.run(0, &format!("raftlog simulate {TINY} {flags}"));
+    assert!(printed.contains("The recovered logs are in"), "{printed}");
+    for line in printed.lines() {
+        assert!(line.len() <= 80 || line.starts_with("  raftlog "), "{printed}");
     }
 }
 

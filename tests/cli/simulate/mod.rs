@@ -25,6 +25,11 @@ fn run(arguments: &str) -> (i32, String, String) {
     result_of(&raftlog(arguments.split_whitespace()))
 }
 
+/// Joins the lines of `text`, so that a sentence is found wherever it was wrapped.
+fn unwrapped(text: &str) -> String {
+    text.replace('\n', " ")
+}
+
 fn json(arguments: &str, expected_code: i32) -> Value {
     let (code, stdout, stderr) = run(&format!("{arguments} --json --quiet"));
     assert_eq!(code, expected_code, "{arguments}: {stderr}");

@@ -81,6 +81,7 @@ fn nodes_whose_log_does_not_load_count_as_a_loss() {
     let (code, stdout, _) =
         run("simulate --engine raft-fastlog --points 10 --images 4 --cluster 3");
     assert_eq!(code, 1);
+    let stdout = super::unwrapped(&stdout);
     assert!(stdout.contains("for Dkron's --raft-duration: when all nodes"), "{stdout}");
     assert!(stdout.contains("and a node can vote twice; level -1"), "{stdout}");
     assert!(stdout.contains("a node cannot start if its log fails to load"), "{stdout}");

@@ -77,8 +77,11 @@ pub struct LoadSummary {
     pub groups_left_out: u64,
     /// Whether some of the newest entries are left out, because of damage or a gap.
     pub has_unreadable_entries: bool,
-    /// Whether the run is shorter than a minute, because a minute of entries needs too much memory.
+    /// Whether the run is shorter than a minute, for lack of memory or of entries in the log.
     pub is_shortened: bool,
+    /// Whether the reason is that the log has too few entries.
+    #[serde(skip)]
+    pub is_shortened_by_log: bool,
 }
 
 /// The entries of the experiment. There is at least one, and their indexes are consecutive.
@@ -113,18 +116,15 @@ impl Load {
         }
         let payload_bytes = newest.mean_bytes();
         let fitting = newest.fitting(wanted);
-        if rate_source == RateSource::Assumed {
-            // An assumed rate is no reason to shorten the run.
-            rate = (fitting / RUN_SECONDS).clamp(1, rate);
-        }
         let mut available = fitting;
         if rate_source != RateSource::Given && !newest.heads.is_empty() {
             available = fitting.min(newest.heads.len() as u64);
         }
         if rate_source == RateSource::Assumed {
-            rate = rate.min((available / RUN_SECONDS).max(SHORT_LOG_RATE_MIN));
+            rate = assumed_rate(fitting, available);
         }
         let longest = available.min(rate.saturating_mul(RUN_SECONDS));
+        let is_shortened = longest < rate.saturating_mul(RUN_SECONDS);
         let mut count = longest - Dice::new(seed).below(longest / 6 + 1);
         if LUCKY_SECONDS.contains(&(count / rate)) {
             count -= rate * (LUCKY_SECONDS.end - LUCKY_SECONDS.start + 1);
@@ -152,7 +152,8 @@ impl Load {
             group: newest.group.name().map(str::to_owned),
             groups_left_out: newest.other_groups,
             has_unreadable_entries: newest.is_damaged,
-            is_shortened: longest == fitting && fitting < rate.saturating_mul(RUN_SECONDS),
+            is_shortened,
+            is_shortened_by_log: is_shortened && available < fitting,
         };
         Ok(Load { group: newest.group, entries, summary })
     }
@@ -187,6 +188,14 @@ impl Load {
         let vote = Vote { term, candidate: Some(Candidate::Id(1)) };
         HardState { term, vote: Some(vote), commit: None }
     }
+}
+
+/// Lowers the usual rate rather than shorten the run. Memory holds `fitting` entries, and there are
+/// `available` entries to append.
+fn assumed_rate(fitting: u64, available: u64) -> u64 {
+    let by_memory = (fitting / RUN_SECONDS).max(1);
+    let by_log = (available / RUN_SECONDS).max(SHORT_LOG_RATE_MIN);
+    USUAL_RATE.min(by_memory).min(by_log)
 }
 
 /// The newest consecutive entries of a log, without their contents.

@@ -2,7 +2,7 @@
 
 use crate::simulate::Check;
 use crate::store::Format;
-use crate::ui::report::simulation::levels::{Level, Setting};
+use crate::ui::report::simulation::levels::{Level, Setting, strategy_words};
 use crate::ui::report::words;
 
 /// Speeds vary from run to run, and load grows. Below this multiple of the rate, a level is tight.
@@ -41,41 +41,59 @@ pub(super) fn about_votes(levels: &[Level]) -> Option<&'static str> {
     }
 }
 
-/// The speed of the safest mode, as a multiple of the rate.
-fn headroom(levels: &[Level]) -> Option<f64> {
-    levels.iter().find(|level| level.is_safest())?.times_rate
+/// The mode of a row, at the start of a sentence. raft-fastlog has no strategies.
+fn name(level: &Level, is_raft_fastlog: bool) -> String {
+    if let Some(mode) = &level.mode
+        && !is_raft_fastlog
+    {
+        return format!("Level {} with {}", level.durability, strategy_words(mode));
+    }
+    format!("Level {}", level.durability)
 }
 
-/// Warns if the safest mode is too slow for `rate`, or nearly so.
-pub(super) fn about_speed(levels: &[Level], rate: u64) -> Option<String> {
+/// Warns if the safest mode is too slow for `rate`, or nearly so, or if its speed is unknown.
+pub(super) fn about_speed(levels: &[Level], rate: u64, is_raft_fastlog: bool) -> Option<String> {
     let rate = rate_words(rate);
-    match headroom(levels)? {
-        ..1.0 => {
-            let keeps_up = levels.iter().find(|level| level.times_rate >= Some(1.0));
-            let other = keeps_up.map(|Level { durability, strategy, .. }| {
-                format!(
-                    " Level {durability} with {strategy} is fast enough, but a power cut can lose \
-                     acknowledged entries."
-                )
-            });
-            Some(format!(
-                "On this disk, level 1 is too slow for {rate}.{}",
-                other.unwrap_or_default()
-            ))
+    let alternative = alternative(levels, is_raft_fastlog);
+    let Some(safest) = levels.iter().find(|level| level.is_safest()) else {
+        if levels.is_empty() {
+            return None;
         }
-        ..COMFORTABLE_TIMES => {
-            Some(format!("On this disk, level 1 handles less than twice {rate}."))
-        }
+        let name = if is_raft_fastlog { "Level 1" } else { "Level 1 with disk-first" };
+        return Some(format!("{name} was not tested, and may not reach {rate}. {alternative}"));
+    };
+    let name = name(safest, is_raft_fastlog);
+    match safest.times_rate? {
+        ..1.0 => Some(format!("{name} is too slow for {rate}. {alternative}")),
+        ..COMFORTABLE_TIMES => Some(format!("{name} handles less than twice {rate}.")),
         _ => None,
     }
 }
 
+/// The first mode that reaches the rate, and which crashes lose entries in it.
+fn alternative(levels: &[Level], is_raft_fastlog: bool) -> String {
+    let Some(level) = levels.iter().find(|level| level.times_rate >= Some(1.0)) else {
+        return "No mode in the table reaches that rate.".to_owned();
+    };
+    let risk = if level.kill.entries != Some(0) {
+        ", but a power cut or process kill can lose entries"
+    } else if level.power.entries != Some(0) {
+        ", but a power cut can lose entries"
+    } else {
+        ""
+    };
+    format!("{} keeps up{risk}.", name(level, is_raft_fastlog))
+}
+
 /// Recommends a mode of FastLog.
 pub(super) fn for_fastlog(levels: &[Level]) -> String {
-    let choice = match headroom(levels) {
+    let has_rate = levels.iter().any(|level| level.times_rate.is_some());
+    let safest = levels.iter().find(|level| level.is_safest());
+    let choice = match safest.and_then(|level| level.times_rate) {
         Some(..1.0) => {
             "Get a faster disk or append in larger batches, and use level 1 with disk-first"
         }
+        None if has_rate => "Use level 1 with disk-first if it is fast enough (not tested here)",
         _ => "Use level 1 with disk-first",
     };
     format!("{choice}: every other mode can lose acknowledged entries.")

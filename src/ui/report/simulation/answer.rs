@@ -10,7 +10,7 @@ use crate::model::{Order, Severity};
 use crate::simulate::experiment::ExperimentResult;
 use crate::simulate::{CALLERS, Check, Finding, LogSample, Outcome, Simulated, Simulation};
 use crate::store::Format;
-use crate::store::raft_fastlog::{PRECAUTIONS, RISKS};
+use crate::store::raft_fastlog::{PRECAUTIONS, RISKS, SIMULATION_CAVEAT};
 use crate::ui::optimisation;
 use crate::ui::report::simulation::levels::{Level, Setting, levels};
 use crate::ui::report::simulation::overview::Overview;
@@ -363,14 +363,13 @@ fn advice_for(
     levels: &[Level],
 ) -> (Vec<String>, Vec<String>) {
     let rate = setting.rate(result);
-    let mut cautions = Vec::from_iter(rate.and_then(|rate| advice::about_speed(levels, rate)));
+    let speed = rate.and_then(|rate| advice::about_speed(levels, rate, is_raft_fastlog(result)));
+    let mut cautions = Vec::from_iter(speed);
     let mut details = Vec::new();
     if is_raft_fastlog(result) {
         let mut precautions = PRECAUTIONS.iter().map(|&sentence| sentence.to_owned());
         cautions.extend(precautions.next());
-        cautions.push(
-            "This is a model of the open-source library, not a test of your server.".to_owned(),
-        );
+        cautions.push(SIMULATION_CAVEAT.to_owned());
         details.extend(precautions.chain(RISKS.iter().map(|&sentence| sentence.to_owned())));
         return (cautions, details);
     }

@@ -129,10 +129,11 @@ impl Report<'_> {
     pub fn commands(&self, dir: &Path) -> String {
         let Some(appended) = &self.result.appended else { return String::new() };
         let appended = quoted_path(&dir.join(appended));
-        let mut text = format!(
-            "\nThe recovered logs are in {}, beside a log with all appended entries.\n",
+        let place = format!(
+            "The recovered logs are in {}, beside a log with all appended entries.",
             words::path(dir)
         );
+        let mut text = format!("\n{}", wrapped(&place, Paint::PLAIN));
         for run in &self.result.modes {
             for crash in Crash::ALL {
                 let recovery = run.after(crash);
@@ -150,10 +151,11 @@ impl Report<'_> {
                 };
                 let first = self.result.load.first_index;
                 let range = run.last_acknowledged.map(|last| format!(" --index {first}..{last}"));
+                let heading = format!("{}: {}", self.name(run), loss(run, crash));
+                text.push_str(&wrapped(&heading, Paint::PLAIN));
+                // A command stays on one line, so that it can be copied.
                 text.push_str(&format!(
-                    "  {}: {}\n    raftlog dump {dumped}\n    raftlog diff {appended} {kept}{}\n",
-                    self.name(run),
-                    loss(run, crash),
+                    "  raftlog dump {dumped}\n  raftlog diff {appended} {kept}{}\n",
                     range.unwrap_or_default(),
                 ));
             }
@@ -233,7 +235,9 @@ fn left_out(load: &LoadSummary) -> Vec<String> {
 /// How the experiment departs from its usual course.
 fn limits(load: &LoadSummary) -> Vec<String> {
     let mut sentences = Vec::new();
-    if load.is_shortened {
+    if load.is_shortened_by_log {
+        sentences.push("The run is short, because the log has too few entries.".into());
+    } else if load.is_shortened {
         sentences
             .push("The run is short, because a minute of entries needs too much memory.".into());
     }

@@ -80,7 +80,7 @@ impl Measured {
     }
 }
 
-fn mode_of(result: &ModeResult) -> Option<Mode> {
+pub(super) fn mode_of(result: &ModeResult) -> Option<Mode> {
     Some(Mode {
         durability: Durability::from_i8(result.durability)?,
         order: Order::ALL.into_iter().find(|order| order.as_str() == result.strategy)?,

@@ -44,6 +44,11 @@ pub const PRECAUTIONS: &[&str] = &[
     "After a power cut, verify the log before the server starts.",
 ];
 
+/// What a simulation of [`RISKS`] does not show.
+#[doc(hidden)]
+pub const SIMULATION_CAVEAT: &str =
+    "This is a model of the open-source library, not a test of your server.";
+
 /// Byte order of the integers under stable keys, such as the current term.
 const ORDER: ByteOrder = ByteOrder::Little;
 
