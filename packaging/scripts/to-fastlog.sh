@@ -101,7 +101,12 @@ if [ -n "$moved" ] && has_copy; then NEW_LOG=$moved; resume "$NEW_LOG"; fi
 if [ ! -d "$BACKUPS" ] || [ ! -w "$BACKUPS" ]; then refuse 2 "BACKUPS is $BACKUPS, which is not a writable directory."; fi
 is_in_data "$LOG" || leads_through_data "$(CDPATH='' cd -- "$(dirname "$LOG")" && pwd)" || refuse 10 "LOG is $LOG, which is not in $DATA."
 if is_in_data "$BACKUPS"; then refuse 12 "BACKUPS is $BACKUPS, which is inside $DATA."; fi
-for new in "$archive" ${STATE:+"$STATE"}; do [ ! -e "$new" ] || refuse 12 "$new already exists.${moved:+ $unfinished}"; done
+for new in "$archive" ${STATE:+"$STATE"}; do
+    [ -e "$new" ] || continue
+    [ -z "$moved" ] || refuse 12 "$new already exists. $unfinished"
+    [ "$new" = "$archive" ] || refuse 12 "$new already exists. STATE must name a new file."
+    refuse 12 "$new already exists. Move that earlier backup elsewhere, or use another BACKUPS."
+done
 for line in "$STOP" "$START"; do command -v "${line%% *}" > /dev/null || refuse 2 "There is no such command: $line"; done
 if [ -d "$copy" ] && [ -f "$copy/source" ] && ! has_copy; then refuse 12 "$copy is the copy of another node: finish that node first, or use another BACKUPS."; fi
 rehearse

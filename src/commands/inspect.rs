@@ -425,6 +425,7 @@ pub(super) fn stream(
 ) -> Result<Exit> {
     let mut options = entry_options(session, &arguments.selection, &arguments.group)?;
     let form = form_of(session.flags.output);
+    options.auto_hides_secrets = form == Form::Text;
     let path = &arguments.path;
     let items = match arguments.records {
         true => Items::Records,

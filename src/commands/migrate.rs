@@ -139,6 +139,11 @@ impl Migrate {
     fn format(&self) -> Format {
         self.to.unwrap_or(Format::FastLog)
     }
+
+    /// Whether this is a plan for the [`assumed_target`], which no command writes.
+    fn has_assumed_target(&self) -> bool {
+        self.target.is_none() && !self.in_place && self.group_of.is_empty() && !self.is_compaction
+    }
 }
 
 fn named_key(text: &str) -> std::result::Result<NamedKey, String> {
@@ -218,8 +223,10 @@ fn step_after_plan(arguments: &Migrate, original: &Original<'_>) -> Step {
     } else if original.is_backup {
         Step::say("to convert the log, replace --dry-run with the path of the copy")
     } else {
+        // A change in place has checks of its own, which this plan has not passed.
         Step::say(
-            "to convert the log, replace --dry-run with --in-place, or with the path of a copy",
+            "to check whether the node can be converted, add --in-place to this dry run; to write \
+             a copy, replace --dry-run with its path",
         )
     }
 }
@@ -521,6 +528,9 @@ fn report(
         ));
     }
     let mut shown = migration.clone();
+    if arguments.has_assumed_target() {
+        "a new log".clone_into(&mut shown.plan.target);
+    }
     shown.plan.notes.extend(migration::rollback_notes(&rollback_gaps, session.out));
     migration.plan.notes.extend(rollback_gaps.iter().map(ToString::to_string));
     migration.plan.notes.extend(vote_warning.map(str::to_owned));

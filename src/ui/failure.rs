@@ -371,6 +371,8 @@ impl Context {
     }
 
     pub fn arguments_without(&self, flag: Option<&str>) -> Vec<OsString> {
+        // The value of a short flag may follow it directly, as in `-oFILE`.
+        let is_short = flag.is_some_and(|flag| matches!(flag.as_bytes(), [b'-', b'a'..=b'z']));
         let mut words = Vec::new();
         let mut arguments = self.arguments.iter();
         while let Some(argument) = arguments.next() {
@@ -379,7 +381,7 @@ impl Context {
                 Some("") => {
                     let _value_of_flag = arguments.next();
                 }
-                Some(value) if value.starts_with('=') => {}
+                Some(value) if is_short || value.starts_with('=') => {}
                 _ => words.push(argument.clone()),
             }
         }

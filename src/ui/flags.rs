@@ -287,8 +287,8 @@ pub fn payload_mode() -> impl TypedValueParser<Value = PayloadMode> {
             PayloadMode::Auto => {
                 "decoded if raftlog recognises the application, else base64 (text output shows \
                  JSON, text, and the text inside binary data); for etcd only the \
-                 method, the key and the size of the value; includes the secrets of Consul and \
-                 Nomad"
+                 method, the key and the size of the value; JSON and CSV may include the secrets \
+                 of Consul and Nomad"
             }
             PayloadMode::Readable => {
                 "human-readable: decoded with values, or as text, also in JSON arrays of bytes; without tokens and passwords of \

@@ -117,7 +117,7 @@ impl<T> Located<T> {
         let is_live = self.live || self.homes.iter().any(|home| home.live);
         let has_backup = self.homes.iter().any(|home| home.kind == "backup" && !home.live);
         let lines = [
-            (is_live, "a server was running, and may have written more since"),
+            (is_live, "read with --live: if a server is running, it may have written more since"),
             (has_backup, "a backup shows its node only if the server has not run since"),
             (
                 !self.cannot_tell.is_empty(),

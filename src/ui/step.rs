@@ -105,6 +105,17 @@ pub fn append_remedy(steps: &mut Vec<Step>, mut more: Vec<Step>) {
     steps.append(&mut more);
 }
 
+/// Adds a `step` unless its command is there already. Text does not repeat the previous sentence.
+pub fn append_alike(steps: &mut Vec<Step>, mut step: Step) {
+    if steps.iter().any(|earlier| earlier.command == step.command) {
+        return;
+    }
+    if steps.last().is_some_and(|previous| previous.say == step.say) {
+        step.in_text = Some(Box::new(Step { say: None, ..step.clone() }));
+    }
+    steps.push(step);
+}
+
 /// The steps that text shows, the best first. `has_problem` says that the operator needs a next step, if
 /// only one that gives more information.
 pub fn shown(steps: &[Step], has_problem: bool, paint: Paint) -> Vec<Step> {

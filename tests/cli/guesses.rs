@@ -428,5 +428,15 @@ fn guesses_at_going_back_name_the_right_command() {
         case.prints(2, &format!("raftlog {typed}"), "raftlog revert NODE");
         case.prints(2, &format!("raftlog {typed}"), "raftlog migrate NODE --to redb --in-place");
     }
+    case.says("rollback", 2, &["hint: `raftlog migrate", "only if the server has not run"]);
+    case.says("undo", 2, &["raftlog rewind"]);
     case.prints(2, "raftlog restore b.tar.gz n1 --force", "use --in-place");
+}
+
+#[test]
+fn a_second_archive_is_dropped_however_its_flag_is_written() {
+    let case = with_node();
+    for flag in ["-o y.tgz", "-o=y.tgz", "-oy.tgz"] {
+        assert_eq!(hint(&case, &format!("backup n1 x.tgz {flag}")), "backup n1 x.tgz");
+    }
 }

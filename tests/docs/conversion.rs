@@ -41,6 +41,8 @@ fn the_script_converts_three_nodes_one_by_one_and_rolls_them_back() {
         }
         assert_eq!(case.stdout(0, "cat calls"), calls);
     }
+    case.prints(12, "sh move.sh fastlog n3", "Move that earlier backup elsewhere");
+    case.run(0, "mv hosts/n3/backups/node.tar.gz .; sh move.sh fastlog n3");
 }
 
 #[test]
@@ -50,4 +52,14 @@ fn the_script_stops_no_further_node_after_a_failure() {
     install_client(&case.dir, "wait-until-healthy", "test ! -s calls");
     case.run(1, "sh move.sh fastlog n3 n2 n1");
     assert_eq!(case.stdout(0, "cat calls"), "n3 stop\nn3 fastlog\n");
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn the_script_stops_no_further_node_after_damage_to_a_new_log() {
+    let case = cluster();
+    let damage = "printf XXXXXXXX | dd of=app/log.redb.fastlog/00000001.seg conv=notrunc";
+    install_client(&case.dir, "start-app", damage);
+    case.prints(1, "sh move.sh fastlog n3 n2 n1", "DAMAGED");
+    assert_eq!(case.stdout(0, "cat calls"), "healthy\nn3 stop\nhealthy\n");
 }

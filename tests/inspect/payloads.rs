@@ -237,3 +237,18 @@ fn a_dump_has_no_empty_columns_and_leads_to_the_payloads() {
     let (table, note) = case.raftlog(0, &format!("dump msgpack --index 12 {flag}"));
     assert!(table.contains("key12") && note.is_empty(), "{table}{note}");
 }
+
+#[test]
+fn the_text_of_auto_hides_secrets_outside_the_data_directory() {
+    const SECRET_ID: &str = "a465b938-b774-ec44-ebdc-7995d6d96d89";
+    let case = Case::of("consul-secure");
+    case.run(0, &format!("cp n1/raft/raft.db bare.db; grep -q {SECRET_ID} bare.db"));
+    case.run(0, "for to in fastlog redb; do raftlog migrate bare.db copy.$to --to $to; done");
+    for log in ["bare.db", "copy.fastlog", "copy.redb"] {
+        for command in ["dump", "dump --index 8", "inspect --entries"] {
+            let shown = case.says(&format!("{command} {log} --payload auto"), 0, &["ACLBootstrap"]);
+            assert!(!shown.contains(SECRET_ID), "{command} {log}");
+        }
+    }
+    case.says("dump bare.db --index 8 --payload auto --json", 0, &["data_b64"]);
+}

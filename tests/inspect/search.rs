@@ -210,6 +210,13 @@ fn tokens_are_never_shown_or_found() {
             assert_eq!(shown[0]["data"]["message"], "JobDeregister", "{shown:?}");
             assert!(!shown[0].to_string().contains("hunter2"), "{shown:?}");
             assert_eq!(find_entries(log, &["--grep", "hunter2"]).0.len(), 0);
+            let [auto, readable] = ["auto", "readable"].map(|mode| {
+                let words = ["dump", text(log), "--index", "59", "--payload", mode];
+                let (_, shown, _) = result_of(&raftlog(words));
+                shown.split_once("JobDeregister").expect("the request").1.to_owned()
+            });
+            assert!(!auto.contains("hunter2"), "{auto}");
+            assert_eq!(auto, readable);
         }
     }
 }

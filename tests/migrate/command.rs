@@ -300,3 +300,34 @@ fn the_log_of_an_application_needs_neither_target_nor_format() {
     case.run(0, "cd app/raft.redb.fastlog; raftlog migrate . --to redb --dry-run");
     case.prints(2, "raftlog migrate d --in-place", "--to <FORMAT> is required");
 }
+
+#[test]
+fn a_plan_without_a_target_names_none_and_leads_to_the_plan_in_place() {
+    let wanted = ["a new log, at most", "add --in-place to this dry run"];
+    let case = Case::beside("4-log-and-sm");
+    case.run(0, "echo kept > n1/log.redb.fastlog");
+    let plan = case.says("migrate n1/log.redb --dry-run", 0, &wanted);
+    assert!(!plan.contains("log.redb.fastlog2"), "{plan}");
+    assert_eq!(case.stdout(0, "cat n1/log.redb.fastlog"), "kept\n");
+    case.says("migrate n2 --in-place", 0, &[]);
+    let plan = case.says("migrate n2 --to redb --dry-run", 0, &wanted);
+    assert!(!plan.contains("fastlog.redb"), "{plan}");
+    Case::of("dkron-single").says("migrate . --to fastlog --dry-run", 0, &wanted);
+}
+
+#[test]
+fn hints_tell_a_conversion_from_its_rollback() {
+    let case = Case::beside("4-log-and-sm");
+    case.says("migrate n1", 2, &["--dry-run prints the plan", "--in-place converts"]);
+    case.run(0, "raftlog migrate n1 --in-place; raftlog discard n1");
+    for typed in ["migrate n1 --in-place", "migrate n1 --dry-run"] {
+        case.says(typed, 2, &["already a FastLog", "rollback", &format!("{typed} --to redb")]);
+    }
+}
+
+#[test]
+fn verify_names_every_converted_node_with_old_files() {
+    let case = Case::beside("4-log-and-sm");
+    case.run(0, "raftlog migrate n1 --in-place; raftlog migrate n3 --in-place");
+    case.says("verify n1 n2 n3", 0, &["raftlog discard n1\n      raftlog discard n3\n"]);
+}

@@ -390,7 +390,9 @@ impl<'c> Guess<'c> {
             self.notes.push(loss.to_owned());
             self.flags.extend(["--allow-loss", "appended-at"].map(str::to_owned));
         }
-        if self.paths.len() == 1 && !self.has("--in-place") {
+        if self.paths.len() == 1 && !self.has("--in-place --dry-run") {
+            let others = "without DST, --dry-run prints the plan, and --in-place converts the node";
+            self.notes.insert(0, others.to_owned());
             let source = Path::new(self.paths.first()?).file_name().unwrap_or("raft".as_ref());
             let name = unused_name(&OsFs, &with_suffix(source.as_ref(), &format!(".{format}")), "");
             self.paths.push(name.to_string_lossy().into_owned());

@@ -29,7 +29,7 @@ use crate::ui::report::status::Status;
 use crate::ui::report::table::detail;
 use crate::ui::report::{Exit, Paint, Source, SourceFile, Sources, StoreVerdict, words};
 use crate::ui::session::{Answer, Session, exit_for_severity};
-use crate::ui::step::{self, Next, Step};
+use crate::ui::step::{self, Next, Step, append_alike};
 use crate::verify::{Problem, Report};
 use crate::vfs::Clock;
 
@@ -58,8 +58,8 @@ pub struct Listing<'l> {
     plans: Vec<(Option<Severity>, Vec<Step>)>,
     /// The command for the first sound store that is worth compacting.
     compact: Option<String>,
-    /// The step for the first sound node that keeps unfinished snapshots or old files.
-    discard: Option<Step>,
+    /// A step for each sound node that keeps unfinished snapshots or old files.
+    discard: Vec<Step>,
     forbids_start: bool,
     /// Whether one of the paths has a result for each of its logs.
     has_several_logs: bool,
@@ -84,7 +84,7 @@ impl<'l> Listing<'l> {
             plans,
             compact,
             blocks: Vec::new(),
-            discard: None,
+            discard: Vec::new(),
             forbids_start,
             has_several_logs: false,
         }
@@ -182,7 +182,9 @@ impl<'l> Listing<'l> {
         let is_tidying = options.assessment.recommended().is_some_and(|it| it.is_tidying);
         let has_remedy = (usual.iter().any(Step::is_main) && !is_tidying)
             || (discard.is_some() && findings.is_sound());
-        self.discard = self.discard.take().or(discard);
+        if let Some(step) = discard {
+            append_alike(&mut self.discard, step);
+        }
         let mut plan = finding_parts::after_precautions(findings, usual);
         let is_changed =
             journal::concerning(session.fs.as_ref(), path).is_ok_and(|it| !it.is_empty());

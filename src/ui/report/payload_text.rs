@@ -8,6 +8,8 @@ use crate::ui::report::words;
 
 /// As for `strings`, this many printable characters in a row are text.
 const TEXT_LETTERS_MIN: usize = 4;
+/// Random bytes are rarely valid UTF-8 throughout, so in such a payload a shorter run is enough.
+const VALID_UTF8_LETTERS_MIN: usize = 2;
 
 /// Random bytes have printable runs too, so the more invalid UTF-8 precedes a run, the longer it must be.
 fn has_text(bytes: &[u8]) -> bool {
@@ -15,7 +17,7 @@ fn has_text(bytes: &[u8]) -> bool {
         text.split(char::is_control).any(|run| run.chars().count() >= letters_min)
     };
     if let Ok(text) = str::from_utf8(bytes) {
-        return has_run(text, TEXT_LETTERS_MIN / 2);
+        return has_run(text, VALID_UTF8_LETTERS_MIN);
     }
     bytes.utf8_chunks().enumerate().any(|(invalid_before, chunk)| {
         has_run(chunk.valid(), TEXT_LETTERS_MIN + invalid_before.max(1).ilog2() as usize)

@@ -2,7 +2,7 @@
 
 use std::ops::ControlFlow;
 
-use crate::decode::{Joiner, RawSearch};
+use crate::decode::{Joiner, RawSearch, hides_passwords};
 use crate::event::{EntryCount, Meter, Observer, Phase};
 use crate::inspect::filter::has_text;
 use crate::inspect::tail::tail_of;
@@ -212,7 +212,8 @@ pub(super) type Decoding = (Option<&'static Decoder>, Dialect);
 /// Chooses how to decode a group's entries. The program comes from the options or, failing that,
 /// from the state of a converted log. If neither names the program, and the entries are to be
 /// searched or shown in readable form, the program is guessed from the requests in the log. The
-/// guess is needed because secrets can only be hidden if the program is known.
+/// guess is needed because secrets can only be hidden if the program is known. If `auto` is to hide
+/// secrets, it uses the guess only for a program that has any.
 pub(super) fn decoding_of(store: &dyn Store, group: &GroupId, options: &EntryQuery) -> Decoding {
     let program = options.server.and_then(|server| server.entries.decoder);
     let decoding_modes = [PayloadMode::Auto, PayloadMode::Utf8, PayloadMode::Readable];
@@ -222,10 +223,13 @@ pub(super) fn decoding_of(store: &dyn Store, group: &GroupId, options: &EntryQue
     let state = store.state(group).unwrap_or_default();
     let of_state = || owner_of_keys(&state).and_then(|server| server.entries.decoder);
     let is_for_people = options.payload == PayloadMode::Readable || options.selects_by_contents();
+    let hides_secrets = options.payload == PayloadMode::Auto && options.auto_hides_secrets;
     let guessed = || {
-        is_for_people
-            .then(|| owner_of_requests(store, group))?
-            .and_then(|server| server.entries.decoder)
+        if !is_for_people && !hides_secrets {
+            return None;
+        }
+        let decoder = owner_of_requests(store, group)?.entries.decoder;
+        decoder.filter(|decoder| is_for_people || decoder.has_secrets)
     };
     (program.or_else(of_state).or_else(guessed), memberships(&state, store.profile()).dialect)
 }
@@ -357,6 +361,15 @@ impl<'v> Stream<'v> {
         Some(Entry::command(entry.index, entry.term, joined.payload.as_ref()?))
     }
 
+    /// Whether the bytes that `auto` passes on undecoded could give away a secret that is to be hidden.
+    fn auto_may_reveal_secret(&self, entry: &Entry) -> bool {
+        let (program, _) = self.decoding;
+        self.options.auto_hides_secrets
+            && program.is_some_and(|decoder| decoder.has_secrets)
+            && !hides_passwords(program)
+            && !entry.payload_bytes().is_empty()
+    }
+
     /// Passes an entry to the visitor, if the options select it.
     pub(super) fn entry(
         &mut self,
@@ -402,6 +415,9 @@ impl<'v> Stream<'v> {
             (PayloadMode::Readable, Some(payload)) => payload,
             (mode @ PayloadMode::Readable, None) => {
                 PayloadView::decoded(whole.as_ref().unwrap_or(&entry), mode, self.decoding)
+            }
+            (PayloadMode::Auto, _) if self.auto_may_reveal_secret(&entry) => {
+                PayloadView::decoded(&entry, PayloadMode::Readable, self.decoding)
             }
             (mode, _) => PayloadView::decoded(&entry, mode, self.decoding),
         };

@@ -109,6 +109,9 @@ pub struct EntryQuery {
     /// Whether each line also has its bytes as in [`PayloadMode::Hex`], for [`Headlines::of_line`].
     #[doc(hidden)]
     pub with_bytes: bool,
+    /// Whether [`PayloadMode::Auto`] hides the same secrets as [`PayloadMode::Readable`].
+    #[doc(hidden)]
+    pub auto_hides_secrets: bool,
     /// How payloads are shown.
     pub payload: PayloadMode,
     /// The program that owns the log, if it is known. It selects the decoder for commands.
@@ -127,6 +130,7 @@ impl Default for EntryQuery {
             limit: None,
             last: None,
             with_bytes: false,
+            auto_hides_secrets: false,
             payload: PayloadMode::None,
             server: None,
         }

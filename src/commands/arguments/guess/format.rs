@@ -37,5 +37,9 @@ pub fn example_for(source: &Path, writable: &[String]) -> (Format, Vec<String>) 
     let format = opened.min_by_key(|format| *format == found.format).unwrap_or(usual);
     let users = stores.iter().map(|it| format!("{} is used {}", it.format, it.opened));
     let risks = RISKS.iter().chain(PRECAUTIONS).filter(|_| format == Format::RaftFastlog);
-    (format, users.chain(risks.map(|&risk| risk.to_owned())).collect())
+    let mut notes: Vec<String> = users.chain(risks.map(|&risk| risk.to_owned())).collect();
+    if (found.format, format) == (Format::FastLog, Format::Redb) {
+        notes.push("the log is already a FastLog; --to redb is the rollback".to_owned());
+    }
+    (format, notes)
 }

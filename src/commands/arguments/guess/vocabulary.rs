@@ -25,15 +25,20 @@ pub const COMMANDS: Synonyms = &[
 /// Commands that raftlog does not have, an explanation, and the closest command.
 pub const ABSENT: &[(&str, &str, &str)] = &[
     ("prune forget expire", NO_RETENTION, "backup"),
-    ("rollback roll-back undo", WAYS_BACK, "revert"),
+    ("rollback roll-back", WAYS_BACK, "migrate"),
+    ("undo", WAYS_TO_UNDO, "revert"),
     ("import", "only the server can import jobs or keys; restore unpacks a backup", "restore"),
     ("hashkv", "raftlog prints no hash, but compare finds members whose data differs", "compare"),
     ("remove-peer add-peer leave force-leave", NO_MEMBERSHIP, "recover"),
 ];
 /// The words that other tools put before a command.
 pub const COMMAND_GROUPS: &str = "help operator raft snapshot endpoint";
-const WAYS_BACK: &str = "`raftlog revert NODE` undoes the last change in place; to go back from FastLog \
-                         and keep the later writes, use `raftlog migrate NODE --to redb --in-place`";
+const WAYS_BACK: &str = "`raftlog migrate NODE --to redb --in-place` goes back from FastLog and keeps \
+                         every write; use `raftlog revert NODE` only if the server has not run \
+                         since the change";
+const WAYS_TO_UNDO: &str = "`raftlog revert NODE` undoes raftlog's last change, if the server has not \
+                            run since; `raftlog rewind` undoes a client's write; \
+                            `raftlog migrate NODE --to redb --in-place` goes back from FastLog";
 const NO_RETENTION: &str =
     "raftlog never deletes backups; its help shows a script that deletes old ones";
 const NO_MEMBERSHIP: &str = "while a cluster has a leader, change its members with the server's \
