@@ -14,6 +14,7 @@ import subprocess
 import sys
 import threading
 import time
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
@@ -36,8 +37,8 @@ class Tests:
     search_seconds: int | None = None
 
 
-def suite(modules: str) -> Tests:
-    return Tests("suite", f"^({modules})")
+def suite(modules: str, level: str = "ci") -> Tests:
+    return Tests("suite", f"^({modules})", level)
 
 
 WRITERS = [suite("jobs::"), suite("ownership::|syncs::")]
@@ -81,6 +82,43 @@ TESTS_BY_PLACE = [
     ("", [*WRITERS, *CONVERSIONS, *CHANGES, *APPLICATIONS, suite("repair::|rewind::")]),
 ]
 
+# A missing sync first meets these few tests, which take seconds. Only if it survives them do those above run.
+SYNC_TESTS_BY_PLACE = [
+    (
+        "crates/fastlog/src/archive",
+        [
+            Tests("raftlog_fastlog", "the_copy_of_an_interrupted_purge"),
+            suite("cli::simulate::promises::jobs_leave_a_complete_target"),
+        ],
+    ),
+    (
+        "crates/fastlog/",
+        [
+            Tests("raftlog_fastlog", "tests::anchors::|a_purge_at_level_0|full_at_level_minus_1|waits_for_three_syncs"),
+            Tests("raftlog_fastlog", "damage_to_the_last_entry|callbacks_are_called_when"),
+            suite("engine::purging::a_power_cut"),
+            Tests("raftlog_simulate", "writes_of_a_killed_process"),
+            Tests("raftlog_fastlog", "tests::torn_tails::|tight_disk::a_power_cut"),
+        ],
+    ),
+    ("crates/embed/src/group", [suite("embedding::adapter::a_closed_group")]),
+    (
+        "crates/embed/",
+        [
+            suite("embedding::own_store::power_cuts::.*is_durable"),
+            suite("embedding::import::after_a_power_cut", level="quick"),
+        ],
+    ),
+    ("crates/jobs/src/change/lease/", [suite("syncs::a_restore_in_place")]),
+    (
+        "crates/jobs/src/change/",
+        [suite("apply::crashes::a_", level="quick"), suite("apply::crashes::every_sync_is_needed")],
+    ),
+    ("crates/jobs/src/compat/compact", [suite("cli::compact::.*is_synced")]),
+    ("crates/jobs/src/(assess|rewind)/|src/", [suite("syncs::|runbook::arguments::.*is_synced")]),
+    ("", [suite("jobs::a_power_cut_leaves"), suite("syncs::|ownership::.*are_synced")]),
+]
+
 
 @dataclass
 class Mutant:
@@ -92,6 +130,11 @@ class Mutant:
 
     def tests(self) -> list[Tests]:
         return next(tests for pattern, tests in TESTS_BY_PLACE if re.match(pattern, self.place))
+
+    def sync_tests(self) -> list[Tests]:
+        if not self.kind.startswith("no sync"):
+            return []
+        return next(tests for pattern, tests in SYNC_TESTS_BY_PLACE if re.match(pattern, self.place))
 
     def rank(self, seed: str) -> bytes:
         """Leaves out the line and the number, so that a seed draws the same mutants after an edit."""
@@ -165,19 +208,23 @@ class Judge:
         with self.searching:
             find_causes(tests, name, mutants, seconds)
 
-    def run_batch(self, batch: list[Mutant]) -> None:
-        steps = [step for mutant in batch for step in enumerate(mutant.tests())]
+    def run_tests(self, batch: list[Mutant], tests_of: Callable[[Mutant], list[Tests]]) -> None:
+        steps = [step for mutant in batch for step in enumerate(tests_of(mutant))]
         steps.sort(key=lambda step: step[0])
         with ThreadPoolExecutor(os.cpu_count()) as pool:
             runs = []
             for tests in dict.fromkeys(tests for _, tests in steps):
-                mutants = [mutant for mutant in batch if tests in mutant.tests()]
+                mutants = [mutant for mutant in batch if tests in tests_of(mutant)]
                 names = [name for name in names_in(tests.program) if re.search(tests.pattern, name)]
                 if not names:
                     sys.exit(f"no test matches {tests}")
                 runs += [pool.submit(self.run_test, tests, name, mutants) for name in names]
             for run in runs:
                 run.result()
+
+    def run_batch(self, batch: list[Mutant]) -> None:
+        self.run_tests(batch, Mutant.sync_tests)
+        self.run_tests(living(batch), Mutant.tests)
         for mutant in living(batch):
             mutant.report()
 

@@ -101,6 +101,25 @@ fn a_full_disk_or_an_error_at_any_call_harms_nothing() {
     });
 }
 
+/// Its staged files are removed, so nobody could finish that change.
+#[test]
+fn a_journal_whose_sync_has_failed_does_not_come_back_after_a_power_cut() {
+    for_each_case(&["patch"], |trial| {
+        let moments = trial.run_well(&trial.start, Command::Execute).moments;
+        let (before_sync, _) =
+            moments.iter().find(|(disk, is_sync)| *is_sync && is_unfinished(disk)).unwrap();
+        let faults = FaultPlan::new().at(before_sync.next_call(), Fault::Fails(Refusal::Eio));
+        let run =
+            trial.run(&trial.start, Command::Execute, Trouble { faults, ..Trouble::default() });
+        assert!(run.outcome.is_err());
+        let mut images = run.end.images(ImageSampling { samples: 128, ..sampling() }).distinct();
+        if images.any(|image| is_unfinished(&image.disk)) {
+            return Err("the journal is back".to_owned());
+        }
+        Ok(())
+    });
+}
+
 /// Leaves out each statement of the executor that makes a sync, and requires that a check then fails.
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]

@@ -1,10 +1,12 @@
 //! Logs that the adapters write are sound, and go back to redb.
 
 use std::path::Path;
+use std::sync::Arc;
 
 use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
 use raft::Storage;
 use raftlog::fastlog::{FastLog, Options};
+use raftlog::vfs::sim::{ImageSampling, Profile, SimClock, SimFs};
 use raftlog_openraft::{
     Bincode, Bincode2, Codec, CodecError, Error, Json, LogStore, Msgpack, MsgpackNamed, Postcard,
 };
@@ -165,10 +167,9 @@ fn a_node_that_has_only_a_snapshot_goes_back() {
 
 #[test]
 fn an_append_and_its_commit_index_cost_one_sync() {
-    use raftlog::vfs::sim::{Profile, SimClock, SimFs};
     // The simulated clock stands still, so the log never counts as idle.
     let (fs, clock) = (SimFs::new(Profile::StrictPosix).into(), SimClock::new().into());
-    let (fs, clock): (std::sync::Arc<SimFs>, std::sync::Arc<SimClock>) = (fs, clock);
+    let (fs, clock): (Arc<SimFs>, Arc<SimClock>) = (fs, clock);
     let mut store =
         block_on(LogStore::<Types, Postcard>::builder("/log").on(fs, clock).open()).unwrap();
     block_on(store.save_vote(&openraft::Vote::new_committed(1, 1))).unwrap();
@@ -186,6 +187,32 @@ fn an_append_and_its_commit_index_cost_one_sync() {
         });
     }
     assert_eq!(store.counters().syncs - before, 50);
+}
+
+#[test]
+fn a_closed_group_survives_a_power_cut_while_its_log_stays_open() {
+    let open = |fs: SimFs| {
+        raftlog_raft_rs::LogStore::builder("/log")
+            .options(|options| {
+                options.level = Some(raftlog_raft_rs::Durability::Low);
+                options.spares = false;
+                options.fill = raftlog::fastlog::Fill::Never;
+            })
+            .on(Arc::new(fs), Arc::new(SimClock::new()))
+            .open_groups()
+            .unwrap()
+    };
+    let fs = SimFs::new(Profile::StrictPosix);
+    let groups = open(fs.clone());
+    let store = groups.create("a").unwrap();
+    store.set_hardstate(&raft::eraftpb::HardState { term: 1, ..Default::default() }).unwrap();
+    store.append(&[raft::eraftpb::Entry { index: 1, term: 1, ..Default::default() }]).unwrap();
+    let has_entry = |disk| open(SimFs::on(disk)).open("a").is_ok_and(|it| it.last_index() == Ok(1));
+    let is_durable =
+        || fs.disk().images(ImageSampling::default()).distinct().all(|image| has_entry(image.disk));
+    assert!(!is_durable());
+    store.close().unwrap();
+    assert!(is_durable());
 }
 
 #[test]

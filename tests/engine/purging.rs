@@ -1,5 +1,10 @@
 //! Tests writes to a FastLog while it purges old segments or creates its next segment in advance.
 
+use std::path::PathBuf;
+
+use raftlog::simulate::copy_file_tree;
+use raftlog::vfs::sim::{Disk, ImageSampling};
+
 use super::*;
 
 /// A purge reads the state of all groups, and then writes it as a record that replaces all earlier
@@ -153,4 +158,46 @@ fn writers_go_on_while_a_purge_reads_entries_and_removes_files() {
         gated.unblock();
         assert!(purge.join().expect("ended").segments > 5);
     });
+}
+
+/// The name and size of each file.
+fn files_on(disk: &Disk) -> Vec<(PathBuf, usize)> {
+    let files = copy_file_tree(disk, Path::new("/")).expect("the root").into_iter();
+    files.filter_map(|(path, bytes)| Some((path, bytes?.len()))).collect()
+}
+
+#[track_caller]
+fn assert_files_are_durable(fs: &SimFs) {
+    let sampling = ImageSampling { exhaustive_max: 64, samples: 16, ..ImageSampling::default() };
+    for image in fs.disk().images(sampling).distinct() {
+        assert_eq!(files_on(&image.disk), files_on(&fs.disk()));
+    }
+}
+
+/// A writer takes a prepared or recycled file as it is, without a sync of the directory.
+#[test]
+fn a_power_cut_undoes_neither_a_prepared_segment_nor_a_purge() {
+    let fs = SimFs::new(Profile::StrictPosix);
+    let log = open_on(Arc::new(fs.clone()), &options());
+    let group = log.create_group(&GroupId::Unnamed).expect("made");
+    for index in 1..=5 {
+        log.write(append(group, &[entry(index, 1000)])).expect("written");
+    }
+    let files_before = files_on(&fs.disk()).len();
+    // Each step prepares one piece.
+    for _ in 0..9 {
+        log.step().expect("stepped");
+    }
+    assert_eq!(files_on(&fs.disk()).len(), files_before + 1);
+    assert_files_are_durable(&fs);
+
+    for index in 6..=60 {
+        log.write(append(group, &[entry(index, 1000)])).expect("written");
+    }
+    let mut batch = Batch::new();
+    let through = LogId { index: LogIndex(50), term: Term(1) };
+    batch.compact(group, through, AppliedAndSynced::through(LogIndex(50)));
+    log.write(batch).expect("written");
+    assert!(log.purge().expect("purged").segments > 1);
+    assert_files_are_durable(&fs);
 }

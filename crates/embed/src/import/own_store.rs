@@ -243,6 +243,8 @@ impl<A: Adapter> Import<A> {
             if self.work == Work::Copy {
                 let fs = self.settings.fs.as_ref();
                 Ownership::of(fs, &self.old)?.apply(fs, &with_suffix(new, IMPORTING))?;
+                // This sync is not needed for safety: the engine synced this directory when it
+                // created the copy, which still has the same name.
                 files.sync_parent(new)?;
             }
             // The state machine goes on with this store, or an export starts from it.
