@@ -11,6 +11,7 @@ mod command_line;
 mod deprecated_names;
 mod features;
 mod guide;
+mod node_record;
 #[allow(unused_imports)]
 mod paths;
 #[allow(unused_imports)]
@@ -18,6 +19,8 @@ mod paths_2f32ddd;
 mod recent_stores;
 mod recorded;
 mod routes;
+#[rustfmt::skip]
+mod signatures_4eb1dda;
 #[rustfmt::skip]
 mod signatures_6641360;
 #[rustfmt::skip]
@@ -30,6 +33,8 @@ mod stores;
 #[macro_use]
 #[rustfmt::skip]
 mod types_6641360;
+#[rustfmt::skip]
+mod types_4eb1dda;
 #[rustfmt::skip]
 mod types_75a4448;
 #[rustfmt::skip]

@@ -1,4 +1,4 @@
-//! Files that releases 0.3.0 to 0.5.0 have written. They must be read as those releases read them.
+//! Files that releases 0.3.0 to 0.6.0 have written. They must be read as those releases read them.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -17,7 +17,10 @@ use super::recorded::{RELEASES, Release, assert_includes};
 use crate::embedding::{Types, block_on, log_id};
 use crate::support::{inspect_entries, names_in, problem_codes};
 
-const RELEASES_WITH_JOURNALS: [&str; 2] = ["0.4.0", "0.5.0"];
+const RELEASES_WITH_JOURNALS: [&str; 3] = ["0.4.0", "0.5.0", "0.6.0"];
+const RELEASES_WITH_LINKS: [&str; 2] = ["0.5.0", "0.6.0"];
+/// The logs that the library of 0.6.0 has written are tested in `routes` and `node_record`.
+const RELEASES_WITH_LIBRARY_LOGS: [&str; 3] = ["0.3.0", "0.4.0", "0.5.0"];
 
 /// The relative path and the content of each file below `dir`, apart from the records of changes.
 fn files_in(dir: &Path) -> Vec<(String, Vec<u8>)> {
@@ -68,7 +71,7 @@ fn converted_logs_have_every_entry() {
 /// The purge of 0.3.0 has written format 2, and that of later releases format 3 with a gap.
 #[test]
 fn a_purged_fastlog_has_every_entry_and_accepts_appends() {
-    for release in RELEASES.map(Release::unpack) {
+    for release in RELEASES_WITH_LIBRARY_LOGS.map(Release::unpack) {
         release.assert_reads_as("purged", "purged");
         let log = FastLog::on_disk(release.path("purged"), &Options::default()).expect("opens");
         assert_eq!(continue_log(log), Vec::from_iter(231..=242), "{release}");
@@ -78,7 +81,7 @@ fn a_purged_fastlog_has_every_entry_and_accepts_appends() {
 
 #[test]
 fn a_tiered_fastlog_is_read_with_its_archive_and_accepts_appends() {
-    for release in RELEASES.map(Release::unpack) {
+    for release in RELEASES_WITH_LIBRARY_LOGS.map(Release::unpack) {
         for name in ["tiered", "tiered-lz4"] {
             let (log, archive) =
                 (release.path(name).join("log"), release.path(name).join("archive"));
@@ -112,7 +115,7 @@ fn rows_of(path: &Path) -> Vec<(String, Vec<u8>)> {
 /// raftlog cannot decode the rows of `opaque`, and `killed-leader` has a restart vote.
 #[test]
 fn logs_of_the_openraft_adapter_roll_back_to_the_same_rows() {
-    for release in RELEASES.map(Release::unpack) {
+    for release in RELEASES_WITH_LIBRARY_LOGS.map(Release::unpack) {
         for name in ["opaque", "killed-leader"] {
             release.assert_reads_as(name, name);
             release.run(0, &format!("migrate {name} {name}.back --to redb"));
@@ -124,7 +127,7 @@ fn logs_of_the_openraft_adapter_roll_back_to_the_same_rows() {
 
 #[test]
 fn a_leader_that_crashed_starts_with_its_restart_vote() {
-    for release in RELEASES.map(Release::unpack) {
+    for release in RELEASES_WITH_LIBRARY_LOGS.map(Release::unpack) {
         block_on(async {
             let path = release.path("killed-leader");
             let mut store = LogStore::<Types, Postcard>::open(path).await.expect("opens");
@@ -154,12 +157,19 @@ fn a_layout_is_read_from_its_file_and_from_a_converted_fastlog() {
 #[test]
 fn backups_are_verified_and_restored() {
     for release in RELEASES.map(Release::unpack) {
-        release.run(0, "verify n1.tar n1.tar.gz n1.tar.zst purged.tar.gz tiered.tar.gz");
+        release.run(0, "verify n1.tar n1.tar.gz n1.tar.zst");
         for ending in ["tar", "tar.gz", "tar.zst"] {
             release.run(0, &format!("restore n1.{ending} from-{ending}.d"));
             assert_same_files(&release, &format!("from-{ending}.d"), "n1");
         }
         release.assert_reads_as("n1.tar.gz", "n1");
+    }
+}
+
+#[test]
+fn backups_of_purged_and_tiered_fastlogs_are_verified_and_restored() {
+    for release in RELEASES_WITH_LIBRARY_LOGS.map(Release::unpack) {
+        release.run(0, "verify purged.tar.gz tiered.tar.gz");
         for name in ["purged", "tiered"] {
             release.run(0, &format!("restore {name}.tar.gz {name}.restored"));
             release.assert_reads_as(&format!("{name}.restored"), name);
@@ -208,35 +218,39 @@ fn an_interrupted_change_is_reverted() {
 
 #[test]
 fn symbolic_links_in_a_backup_are_restored() {
-    let release = Release::unpack("0.5.0");
-    release.run(0, "verify linked.tar.gz");
-    release.run(0, "restore linked.tar.gz linked");
-    let links = [("members", "serf/local.snapshot"), ("serf/id", "../node-id"), ("gossip", "serf")];
-    for (name, target) in links {
-        let link = release.path("linked").join(name);
-        assert_eq!(fs::read_link(&link).expect(name), Path::new(target));
-        fs::remove_file(link).expect("removed");
+    for release in RELEASES_WITH_LINKS.map(Release::unpack) {
+        release.run(0, "verify linked.tar.gz");
+        release.run(0, "restore linked.tar.gz linked");
+        let links =
+            [("members", "serf/local.snapshot"), ("serf/id", "../node-id"), ("gossip", "serf")];
+        for (name, target) in links {
+            let link = release.path("linked").join(name);
+            assert_eq!(fs::read_link(&link).expect(name), Path::new(target));
+            fs::remove_file(link).expect("removed");
+        }
+        assert_same_files(&release, "linked", "n1");
     }
-    assert_same_files(&release, "linked", "n1");
 }
 
 #[test]
 fn a_node_with_the_placeholder_of_raft_wal_is_verified_and_reverted() {
-    let release = Release::unpack_with_links("0.5.0");
-    assert!(release.path("on-wal/raft/raft.db").is_symlink());
-    release.run(0, "verify --strict on-wal");
-    release.assert_reads_as("on-wal", "on-wal");
-    release.run(0, "revert on-wal");
-    assert_same_files(&release, "on-wal", "n1");
+    for release in RELEASES_WITH_LINKS.map(Release::unpack_with_links) {
+        assert!(release.path("on-wal/raft/raft.db").is_symlink());
+        release.run(0, "verify --strict on-wal");
+        release.assert_reads_as("on-wal", "on-wal");
+        release.run(0, "revert on-wal");
+        assert_same_files(&release, "on-wal", "n1");
+    }
 }
 
 #[test]
 fn the_placeholder_of_raft_wal_is_restored_from_a_backup() {
-    let release = Release::unpack("0.5.0");
-    release.run(0, "restore on-wal.tar.gz restored");
-    let target = fs::read_link(release.path("restored/raft/raft.db")).expect("a link");
-    assert_eq!(target, Path::new("raftlog-placeholder/the-log-has-moved-to-wal"));
-    release.assert_reads_as("restored", "on-wal");
+    for release in RELEASES_WITH_LINKS.map(Release::unpack) {
+        release.run(0, "restore on-wal.tar.gz restored");
+        let target = fs::read_link(release.path("restored/raft/raft.db")).expect("a link");
+        assert_eq!(target, Path::new("raftlog-placeholder/the-log-has-moved-to-wal"));
+        release.assert_reads_as("restored", "on-wal");
+    }
 }
 
 /// The application's store is a directory with a log and a file `label`. Of three imported stores,

@@ -5,9 +5,9 @@ use std::{fmt, fs};
 
 use serde_json::Value;
 
-use crate::support::{archives, fixtures, raftlog_in};
+use crate::support::{archives, fixtures, raftlog_in, result_of, shell};
 
-pub const RELEASES: [&str; 3] = ["0.3.0", "0.4.0", "0.5.0"];
+pub const RELEASES: [&str; 4] = ["0.3.0", "0.4.0", "0.5.0", "0.6.0"];
 
 fn archive_of(version: &str) -> PathBuf {
     fixtures().join(format!("released/{version}.tar.gz"))
@@ -57,6 +57,17 @@ impl Release {
         let (found, out, err) = raftlog_in(self.dir(), &Vec::from_iter(command.split(' ')));
         assert_eq!(found, code, "{self}: {command}: {out}{err}");
         out
+    }
+
+    /// Runs a shell command that must exit with `code`, with the current raftlog in its `PATH`.
+    #[track_caller]
+    pub fn shell(&self, code: i32, script: &str) {
+        let binaries = Path::new(env!("CARGO_BIN_EXE_raftlog")).parent().expect("a directory");
+        let path = format!("{}:{}", binaries.display(), std::env::var("PATH").expect("PATH"));
+        let mut command = shell("sh");
+        command.args(["-ec", script]).env("PATH", path).current_dir(self.dir());
+        let (found, out, err) = result_of(&command.output().expect("sh runs"));
+        assert_eq!(found, code, "{self}: {script}: {out}{err}");
     }
 
     /// Checks that `source` has exactly the entries, terms, votes and keys that the release has read

@@ -1,5 +1,5 @@
-//! Nodes that release 0.5.0 has moved to FastLog on each route, or created on FastLog. A command that
-//! succeeded on such a node must still succeed, and leave the same entries and state.
+//! Nodes that releases 0.5.0 and 0.6.0 have moved to FastLog on each route, or created on FastLog. A
+//! command that succeeded on such a node must still succeed, and leave the same entries and state.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -11,31 +11,45 @@ use redb::{ReadableDatabase, ReadableTable, TableDefinition, TableHandle};
 use serde::Deserialize;
 
 use super::recorded::Release;
-use crate::support::{fixtures, quick_or_ci, raftlog_in};
+use crate::support::{ci_or_deep, fixtures, quick_or_ci, raftlog_in};
 
-static NODES: LazyLock<Vec<u8>> = LazyLock::new(|| decompressed("lifecycle-0.5.0.tar.xz"));
-static ANSWERS: LazyLock<Vec<u8>> =
-    LazyLock::new(|| decompressed("answers-lifecycle-0.5.0.tar.xz"));
+/// The nodes of one release and its answers about them, as tar archives.
+struct Recording {
+    version: &'static str,
+    nodes: Vec<u8>,
+    answers: Vec<u8>,
+    /// The level `ci` tests one in this many nodes.
+    ci_step: usize,
+}
 
-/// Commands that 0.5.0 has run in sequence on a fresh copy of a node.
+static RECORDINGS: LazyLock<[Recording; 2]> = LazyLock::new(|| {
+    [("0.5.0", 1), ("0.6.0", 4)].map(|(version, ci_step)| Recording {
+        version,
+        nodes: decompressed(&format!("lifecycle-{version}.tar.xz")),
+        answers: decompressed(&format!("answers-lifecycle-{version}.tar.xz")),
+        ci_step,
+    })
+});
+
+/// Commands that the release has run in sequence on a fresh copy of a node.
 #[derive(Deserialize)]
 struct Procedure {
     /// The arguments and the exit code, which is 0, or 3 after a warning.
     runs: Vec<(String, i32)>,
-    /// The path of each resulting log, and the name of the answer that 0.5.0 has read from it.
+    /// The path of each resulting log, and the name of the answer that the release has read from it.
     logs: BTreeMap<String, String>,
 }
 
-fn decompressed(fixture: &str) -> Vec<u8> {
+pub fn decompressed(fixture: &str) -> Vec<u8> {
     let file = File::open(fixtures().join("released").join(fixture)).expect(fixture);
     let mut bytes = Vec::new();
     liblzma::read::XzDecoder::new(file).read_to_end(&mut bytes).expect("xz");
     bytes
 }
 
-fn node_names() -> Vec<String> {
+fn node_names(answers: &[u8]) -> Vec<String> {
     let mut names = Vec::new();
-    for member in tar::Archive::new(ANSWERS.as_slice()).entries().expect("members") {
+    for member in tar::Archive::new(answers).entries().expect("members") {
         let member = member.expect("a member");
         let path = member.path().expect("a path");
         if let Some(name) = path.to_string_lossy().strip_suffix("/procedures.json") {
@@ -46,7 +60,7 @@ fn node_names() -> Vec<String> {
     names
 }
 
-fn unpack_folder(archive: &[u8], folder: &str, target: &Path) {
+pub fn unpack_folder(archive: &[u8], folder: &str, target: &Path) {
     for member in tar::Archive::new(archive).entries().expect("members") {
         let mut member = member.expect("a member");
         let path = member.path().expect("a path").into_owned();
@@ -56,19 +70,31 @@ fn unpack_folder(archive: &[u8], folder: &str, target: &Path) {
     }
 }
 
-/// Repeats the procedure `name` on the node `sample`, or from the level `ci` on every node on which it
-/// succeeded in 0.5.0. Then calls `check` for each of those nodes.
+/// The nodes of each release that the current level tests. They always include `sample`.
+fn chosen_nodes(sample: &str) -> Vec<(&'static Recording, String)> {
+    let mut chosen = Vec::new();
+    for recording in RECORDINGS.iter() {
+        let names = node_names(&recording.answers);
+        let step = quick_or_ci(names.len(), ci_or_deep(recording.ci_step, 1));
+        let first = names.iter().position(|name| name == sample).expect(sample) % step;
+        chosen.extend(names.into_iter().skip(first).step_by(step).map(|name| (recording, name)));
+    }
+    chosen
+}
+
+/// Repeats the procedure `name` on each chosen node on which it succeeded in that node's release. Then
+/// calls `check` for each of those nodes.
 fn repeat_and_check(name: &str, sample: &str, check: impl Fn(&Release)) {
-    for node in quick_or_ci(vec![sample.to_owned()], node_names()) {
-        let release = Release::empty(&format!("0.5.0, {node}"));
-        unpack_folder(&ANSWERS, &node, release.dir());
+    for (Recording { version, nodes, answers, .. }, node) in chosen_nodes(sample) {
+        let release = Release::empty(&format!("{version}, {node}"));
+        unpack_folder(answers, &node, release.dir());
         let procedures = release.json("procedures.json");
         let Some(procedure) = procedures.get(name) else {
             assert_ne!(node, sample, "the sample has no procedure {name}");
             continue;
         };
         let procedure = Procedure::deserialize(procedure).expect("a procedure");
-        unpack_folder(&NODES, &format!("0.5.0/{node}"), release.dir());
+        unpack_folder(nodes, &format!("{version}/{node}"), release.dir());
         for (command, released_code) in procedure.runs {
             let (code, out, err) = raftlog_in(release.dir(), &Vec::from_iter(command.split(' ')));
             // A warning may disappear, but a new warning would stop a script.
@@ -112,15 +138,17 @@ fn tables_of(path: &Path) -> BTreeMap<String, Rows> {
     tables
 }
 
-/// Also checks that the file `result` has every table that the rollback of 0.5.0 has written,
+/// Checks that the file `result` has every table that the rollback of the release has written,
 /// including those of the state machine.
+pub fn assert_rolled_back(release: &Release, result: &str) {
+    let tables = tables_of(&release.path(result));
+    for (table, rows) in tables_of(&release.path("rollback.redb")) {
+        assert_eq!(tables.get(&table), Some(&rows), "{release}: {table}");
+    }
+}
+
 fn repeat_rollback(name: &str, sample: &str, result: &str) {
-    repeat_and_check(name, sample, |release| {
-        let tables = tables_of(&release.path(result));
-        for (table, rows) in tables_of(&release.path("rollback.redb")) {
-            assert_eq!(tables.get(&table), Some(&rows), "{release}: {table}");
-        }
-    });
+    repeat_and_check(name, sample, |release| assert_rolled_back(release, result));
 }
 
 #[test]
