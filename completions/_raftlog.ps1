@@ -591,7 +591,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
             [CompletionResult]::new('--durability', '--durability', [CompletionResultType]::ParameterName, 'Durability levels to test: -1 (low), 0 (mid), 1 (high) [default: all]')
             [CompletionResult]::new('--strategy', '--strategy', [CompletionResultType]::ParameterName, 'Strategies to test [default: both]')
             [CompletionResult]::new('--flush', '--flush', [CompletionResultType]::ParameterName, 'Flush policies to test: immediate, batch or batch:ENTRIES,MS')
-            [CompletionResult]::new('--rate', '--rate', [CompletionResultType]::ParameterName, 'Entries per second, for the advice and the experiment [default: the peak of PATH]')
+            [CompletionResult]::new('--rate', '--rate', [CompletionResultType]::ParameterName, 'Entries per second, for the advice and the experiment')
             [CompletionResult]::new('--seed', '--seed', [CompletionResultType]::ParameterName, 'Seed for the moment of the crash and for the workload of the test, in hexadecimal')
             [CompletionResult]::new('--profile', '--profile', [CompletionResultType]::ParameterName, 'What the file system may do with unsynced writes [default: strict-posix]')
             [CompletionResult]::new('--torn', '--torn', [CompletionResultType]::ParameterName, 'How a crash may mix two versions of a page')

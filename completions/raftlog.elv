@@ -573,7 +573,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
             cand --durability 'Durability levels to test: -1 (low), 0 (mid), 1 (high) [default: all]'
             cand --strategy 'Strategies to test [default: both]'
             cand --flush 'Flush policies to test: immediate, batch or batch:ENTRIES,MS'
-            cand --rate 'Entries per second, for the advice and the experiment [default: the peak of PATH]'
+            cand --rate 'Entries per second, for the advice and the experiment'
             cand --seed 'Seed for the moment of the crash and for the workload of the test, in hexadecimal'
             cand --profile 'What the file system may do with unsynced writes [default: strict-posix]'
             cand --torn 'How a crash may mix two versions of a page'

@@ -86,7 +86,7 @@ digest\t'the SHA-256'
 hex\t'all bytes in hexadecimal'
 base64\t'all bytes in base64'
 utf8\t'as text, or base64 if it is not text; etcd requests are decoded, with values but without passwords'
-auto\t'decoded if raftlog recognises the application, else base64 (text output shows JSON, text, and the text inside binary data); for etcd only the method, the key and the size of the value; includes the secrets of Consul and Nomad'
+auto\t'decoded if raftlog recognises the application, else base64 (text output shows JSON, text, and the text inside binary data); for etcd only the method, the key and the size of the value; JSON and CSV may include the secrets of Consul and Nomad'
 readable\t'human-readable: decoded with values, or as text, also in JSON arrays of bytes; without tokens and passwords of Consul, etcd and Nomad'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
@@ -201,7 +201,7 @@ digest\t'the SHA-256'
 hex\t'all bytes in hexadecimal'
 base64\t'all bytes in base64'
 utf8\t'as text, or base64 if it is not text; etcd requests are decoded, with values but without passwords'
-auto\t'decoded if raftlog recognises the application, else base64 (text output shows JSON, text, and the text inside binary data); for etcd only the method, the key and the size of the value; includes the secrets of Consul and Nomad'
+auto\t'decoded if raftlog recognises the application, else base64 (text output shows JSON, text, and the text inside binary data); for etcd only the method, the key and the size of the value; JSON and CSV may include the secrets of Consul and Nomad'
 readable\t'human-readable: decoded with values, or as text, also in JSON arrays of bytes; without tokens and passwords of Consul, etcd and Nomad'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
@@ -316,7 +316,7 @@ digest\t'the SHA-256'
 hex\t'all bytes in hexadecimal'
 base64\t'all bytes in base64'
 utf8\t'as text, or base64 if it is not text; etcd requests are decoded, with values but without passwords'
-auto\t'decoded if raftlog recognises the application, else base64 (text output shows JSON, text, and the text inside binary data); for etcd only the method, the key and the size of the value; includes the secrets of Consul and Nomad'
+auto\t'decoded if raftlog recognises the application, else base64 (text output shows JSON, text, and the text inside binary data); for etcd only the method, the key and the size of the value; JSON and CSV may include the secrets of Consul and Nomad'
 readable\t'human-readable: decoded with values, or as text, also in JSON arrays of bytes; without tokens and passwords of Consul, etcd and Nomad'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
@@ -443,7 +443,7 @@ digest\t'the SHA-256'
 hex\t'all bytes in hexadecimal'
 base64\t'all bytes in base64'
 utf8\t'as text, or base64 if it is not text; etcd requests are decoded, with values but without passwords'
-auto\t'decoded if raftlog recognises the application, else base64 (text output shows JSON, text, and the text inside binary data); for etcd only the method, the key and the size of the value; includes the secrets of Consul and Nomad'
+auto\t'decoded if raftlog recognises the application, else base64 (text output shows JSON, text, and the text inside binary data); for etcd only the method, the key and the size of the value; JSON and CSV may include the secrets of Consul and Nomad'
 readable\t'human-readable: decoded with values, or as text, also in JSON arrays of bytes; without tokens and passwords of Consul, etcd and Nomad'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l redb-layout -d 'Layout file that describes where a redb log stores its terms and vote; `inspect --layout` prints one' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
@@ -1593,7 +1593,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l durability 
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l strategy -d 'Strategies to test [default: both]' -r -f -a "disk-first\t''
 mem-first\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l flush -d 'Flush policies to test: immediate, batch or batch:ENTRIES,MS' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l rate -d 'Entries per second, for the advice and the experiment [default: the peak of PATH]' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l rate -d 'Entries per second, for the advice and the experiment' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l seed -d 'Seed for the moment of the crash and for the workload of the test, in hexadecimal' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l profile -d 'What the file system may do with unsynced writes [default: strict-posix]' -r -f -a "strict-posix\t''
 ext4-ordered\t''
