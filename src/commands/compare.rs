@@ -230,6 +230,7 @@ pub fn steps_without_leader(session: &Session, options: Options<'_>) -> Option<V
         Plan::Prepared { .. }
         | Plan::Revert { .. }
         | Plan::Choose(_)
+        | Plan::LeaveOut(_)
         | Plan::Gather(_)
         | Plan::FromStore { .. }
         | Plan::NewerFile(_)

@@ -33,6 +33,7 @@ use crate::ui::session::Session;
 use crate::ui::shared_flags::{self, Shared};
 use crate::ui::step::Step;
 use crate::ui::{location, remedy};
+use crate::vfs::FileKind;
 
 /// The servers whose directories may look like any program's.
 static SERVERS: LazyLock<Vec<Owner>> = LazyLock::new(|| listed(Facts::uses_raft_folder));
@@ -127,6 +128,7 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
         if all_unsupported {
             return Err(refused(&Refusal::UnknownProgram));
         }
+        refuse_file_without_log(session, arguments, &nodes)?;
         let is_repair = |advice: &Advice| matches!(advice.remedy, Remedy::Repair(_));
         if let Some((path, advice)) =
             unopened.iter().find(|(_, advice)| !advice.as_ref().is_some_and(is_repair))
@@ -217,6 +219,25 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
         answer.result = Some(located);
         Ok(())
     })
+}
+
+/// Refuses a file such as a saved snapshot, which is intact although it does not open as a node.
+fn refuse_file_without_log(session: &Session, arguments: &Recover, nodes: &[Given]) -> Result<()> {
+    for node in nodes {
+        let Err(failure) = &node.read else { continue };
+        let is_file =
+            session.fs.metadata(&node.name).is_ok_and(|found| found.kind == FileKind::File);
+        if is_file && failure.kind == Kind::Unsupported && failure.advice.is_none() {
+            let message = format!("{} has no log from which to recover", words::path(&node.name));
+            let group = group_flag(arguments.compare.group.chosen().as_ref());
+            let step = Step::both(
+                "to see the next step for these files",
+                location::command_on_all("compare", &arguments.compare.nodes, &group),
+            );
+            return Err(Failure::new(Kind::Refused, message).hints([step]));
+        }
+    }
+    Ok(())
 }
 
 /// The remedy of the first node that cannot be opened, or else that of the first error.

@@ -54,7 +54,7 @@ impl ClusterPlan {
             }
             Plan::KeepOnly(_) => ClusterPlan { has_open_end: true, ..named("recover") },
             Plan::NeedsBackup => ClusterPlan { has_open_end: true, ..named("restore") },
-            Plan::Choose(_) => named("choose"),
+            Plan::Choose(_) | Plan::LeaveOut(_) => named("choose"),
             Plan::Gather(_) => named("gather"),
             Plan::FromStore { store, lost } => ClusterPlan {
                 keep: Some(text(&store.node)),
@@ -166,7 +166,7 @@ pub fn steps(
         Plan::Start { first, later } => steps_to_start(first, later, comparison),
         Plan::Restore { backup, node, last } => {
             let say = format!(
-                "{} extends to entry {last}, which is more than the nodes can save. If it is from this cluster, restore it into its node. \
+                "{} extends to entry {last}, which is more than the nodes can save. If it is from this cluster, and you have not restored the cluster since, restore it into its node. \
                  That loses every later write",
                 words::path(backup)
             );
@@ -187,7 +187,7 @@ pub fn steps(
                 "these nodes cannot elect a leader. The store of {} is intact and has the most writes, up to entry {}. \
                  A new cluster from that store loses any later entry{known}",
                 words::path(&store.node),
-                store.last
+                store.last()
             );
             let steps = store.steps.iter().map(|step| Step::say(step).escaped());
             [Step::say(say)].into_iter().chain(steps).collect()
@@ -203,6 +203,15 @@ pub fn steps(
                 location::command_on_all("compare", given, &format!(" BACKUP{flags}")),
             ),
         ],
+        Plan::LeaveOut(file) => {
+            let say = format!(
+                "the nodes have later writes than {}, which is from before a restore, or from another cluster. \
+                 Compare again without it",
+                words::path(file)
+            );
+            let others = Vec::from_iter(given.iter().filter(|path| *path != file).cloned());
+            vec![Step::both(say, location::command_on_all("compare", &others, flags))]
+        }
         Plan::Choose(why) => vec![
             Step::say(why).escaped(),
             Step::say(
@@ -269,12 +278,16 @@ pub fn steps(
 fn steps_to_use(file: &NewerFile, given: &[PathBuf], flags: &str) -> Vec<Step> {
     let mut steps = vec![Step::say(format!(
         "{} has an intact state up to entry {}, which is more than the nodes can save. If it is from another \
-         cluster, leave it out",
+         cluster, or if you have restored this cluster since, leave it out: the nodes may then have writes that it lacks",
         words::path(&file.path),
-        file.last
+        file.last()
     ))];
+    if let Some(own_steps) = &file.steps {
+        steps.extend(own_steps.iter().map(|step| Step::say(step).escaped()));
+        return steps;
+    }
     let mut others = given.to_vec();
-    others.retain(|path| *path != file.path);
+    others.retain(|path| *path != file.path && !file.older.contains(path));
     let Some(saved) = &file.saved else {
         let dir = unused_name(&OsFs, Path::new("restored"), "");
         let restore = format!("raftlog restore {} {}", quoted_path(&file.path), quoted_path(&dir));
@@ -286,11 +299,24 @@ fn steps_to_use(file: &NewerFile, given: &[PathBuf], flags: &str) -> Vec<Step> {
         ));
         return steps;
     };
-    if matches!(saved, Foreign::Snapshot { .. }) {
+    let needs_leader = matches!(saved, Foreign::Snapshot { .. });
+    if needs_leader && file.needs_new_cluster {
+        steps.push(Step::say(
+            "only a leader can restore it, and no node can be rebuilt. Move each data directory aside, \
+             start the servers as a new cluster, and keep the clients away",
+        ));
+        if matches!(saved, Foreign::Snapshot { sealed: true, .. }) {
+            steps
+                .push(Step::say("a new cluster has other keys, so add -force to the next command"));
+        }
+    } else if needs_leader {
         let say = "only a leader can restore it, so first recover the cluster without it, and keep the clients away";
         steps.push(Step::both(say, location::command_on_all("compare", &others, flags)));
     }
     steps.extend(errors::foreign_hints(&file.path, saved).into_iter().map(Step::for_a_person));
+    if matches!(saved, Foreign::Tree { .. }) {
+        steps.push(Step::say("then compare again, with the unpacked node instead of the archive"));
+    }
     steps
 }
 

@@ -59,6 +59,9 @@ pub(super) fn follow(
         Plan::KeepOnly(_) => "raftlog cannot use the damaged nodes for a recovery".to_owned(),
         Plan::NeedsBackup => "no node can be rebuilt from the given files".to_owned(),
         Plan::Choose(_) => "the nodes do not share one history".to_owned(),
+        Plan::LeaveOut(file) => {
+            format!("{} does not share the history of the nodes", words::path(file))
+        }
         Plan::Gather(_) => "the summary of a damaged node has no entries to salvage".to_owned(),
         Plan::FromStore { .. } => {
             "only the server's own tools can recover from a store without its log".to_owned()

@@ -154,3 +154,16 @@ fn verify_and_summaries_lead_to_the_plan() {
         assert_eq!(case.json(&format!("compare {given}"))["result"]["plan"]["course"], "gather");
     }
 }
+
+#[test]
+fn a_saved_snapshot_needs_a_new_cluster_if_no_node_can_be_rebuilt() {
+    let case = Case::at("keys/consul-deposed");
+    let saved = Case::at("keys/consul-secure");
+    std::fs::copy(saved.path("base.snap"), case.path("base.snap")).unwrap();
+    case.run(0, "rm leader/raft/raft.db follower/raft/raft.db");
+    case.says(
+        "recover leader follower base.snap",
+        12,
+        &["start the servers as a new cluster", "consul snapshot restore base.snap"],
+    );
+}

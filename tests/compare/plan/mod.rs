@@ -1,6 +1,7 @@
 //! The plan for a cluster with damaged nodes, as `compare`, `recover` and `verify --base` print it.
 
 mod clusters;
+mod deposed;
 mod lost_logs;
 mod properties;
 mod sole_voters;

@@ -33,7 +33,7 @@ pub use crate::store::servers::keys::{Cause, Content, Doubt, Record, Revisions, 
 pub use contents::{LoneState, Share};
 pub use jobs::JobList;
 pub use restore::{Form, LeftOut, Restoration, Restored};
-pub(crate) use source::end_of_intact_state;
+pub(crate) use source::open_intact_state;
 
 /// The moment whose keys are wanted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -145,19 +145,19 @@ fn open_one(
     Ok(Checked { doubts: Vec::from_iter(doubt), ..input.into() })
 }
 
-/// The last entry in the newest intact snapshot or store at `path`, whatever has become of the log.
-pub(crate) fn end_of_intact_state(
+/// Opens `path` for its intact snapshots or its store, whatever has become of the log.
+pub(crate) fn open_intact_state(
     request: &Request,
     fs: &Arc<dyn Fs>,
     clock: &dyn Clock,
     path: &Path,
     observer: &mut dyn Observer,
-) -> Option<LogIndex> {
+) -> Option<Input> {
     let source = NamedSource::stopped(fs, path, &request.open);
     let checked = open_one(request, source, clock, observer)
         .ok()
         .filter(|checked| !checked.has_damaged_state)?;
-    checked.input.states.iter().map(State::end).max()
+    Some(checked.input)
 }
 
 /// Why the log may have had entries after its last one.

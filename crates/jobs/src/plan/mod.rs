@@ -1,11 +1,13 @@
 //! Decides how a cluster with damaged nodes gets a leader again. Each node is assessed with all other
 //! nodes and backups as its bases. `compare`, `recover` and `verify --base` print parts of this plan.
 
+mod extent;
 mod histories;
 mod member;
 mod newer_file;
 mod procedures;
 mod recovery;
+mod restores;
 mod survivor;
 
 use std::path::PathBuf;
@@ -74,6 +76,8 @@ pub enum Plan {
     },
     /// This file has more than any other plan would keep.
     NewerFile(Box<NewerFile>),
+    /// This file is from before a restore, and the nodes have later writes. Plan again without it.
+    LeaveOut(PathBuf),
     /// The damaged nodes do not share one history, for this reason. The operator must choose among them.
     Choose(String),
     /// The damaged nodes of which only these summaries were given are needed here for a salvage.
@@ -284,11 +288,25 @@ impl Planner<'_> {
         if has_unknown_end || (!damaged.is_empty() && !has_damaged_member) {
             return Ok(Some(Plan::Gather(damaged)));
         }
+        let files = self.given_files(cluster);
+        if !has_damaged_member && files.is_empty() {
+            return Ok(None);
+        }
+        let stores =
+            cluster.members.iter().filter_map(|member| self.intact_store(member, observer));
+        let mut stores = Vec::from_iter(stores);
+        stores.sort_by_key(|store| store.end.recency());
+        let store = stores.pop();
+        if let Some(newest) = &store
+            && let Some(plan) = self.separate_histories(newest, &stores, &files, observer)
+        {
+            return Ok(Some(plan));
+        }
         let mut plan = None;
         if has_damaged_member {
-            plan = self.recover(cluster, observer)?;
+            plan = self.recover(cluster, store.as_ref(), observer)?;
         }
-        let newer = self.newer_file(cluster, plan.as_ref(), observer);
+        let newer = self.newer_file(cluster, store.as_ref(), plan.as_ref(), observer);
         Ok(newer.map(|file| Plan::NewerFile(Box::new(file))).or(plan))
     }
 

@@ -12,9 +12,10 @@ use crate::event::Observer;
 use crate::gate::Gate;
 use crate::model::change::Losses;
 use crate::model::{IndexRange, LogIndex, Term};
+use crate::plan::extent::Extent;
 use crate::plan::histories::Histories;
 use crate::plan::member::Condition;
-use crate::plan::survivor::{Survivor, Way, can_salvage_all, salvage};
+use crate::plan::survivor::{IntactStore, Survivor, Way, can_salvage_all, salvage};
 use crate::plan::{
     Backup, Cluster, Member, Plan, Planner, can_vote, is_of_other_cluster, procedures, views,
 };
@@ -46,6 +47,7 @@ pub struct Recovery {
     /// The empty directories among the nodes. Their data may still exist.
     pub(super) blank: Vec<PathBuf>,
     pub(super) way: Way,
+    pub(super) extent: Extent,
     request: assess::Request,
 }
 
@@ -54,13 +56,13 @@ struct Kept<'m> {
     path: PathBuf,
     /// `None` for a node on another machine.
     member: Option<&'m Member>,
-    end: (Term, LogIndex),
+    extent: Extent,
     way: Way,
 }
 
 impl<'m> From<Survivor<'m>> for Kept<'m> {
-    fn from(Survivor { member, end, way }: Survivor<'m>) -> Kept<'m> {
-        Kept { path: member.path.clone(), member: Some(member), end, way }
+    fn from(Survivor { member, extent, way }: Survivor<'m>) -> Kept<'m> {
+        Kept { path: member.path.clone(), member: Some(member), extent, way }
     }
 }
 
@@ -69,8 +71,8 @@ impl Kept<'_> {
     fn on_other_machine(view: &NodeView) -> Option<Self> {
         let is_embedded =
             [Format::Redb, Format::FastLog].iter().any(|format| format.as_str() == view.format);
-        let end = end_of(view).filter(|_| is_embedded)?;
-        Some(Kept { path: PathBuf::from(&view.path), member: None, end, way: Way::Unchanged })
+        let extent = Extent::of(view).filter(|_| is_embedded)?;
+        Some(Kept { path: PathBuf::from(&view.path), member: None, extent, way: Way::Unchanged })
     }
 }
 
@@ -83,19 +85,27 @@ impl Planner<'_> {
     pub(super) fn recover(
         &self,
         cluster: &Cluster<'_>,
+        store: Option<&IntactStore>,
         observer: &mut dyn Observer,
     ) -> Result<Option<Plan>, StoreError> {
         let salvaged = self.with_salvaged_logs(&cluster.members, observer);
-        let related = match self.histories(cluster, &salvaged, observer)? {
+        let mut related = match self.histories(cluster, &salvaged, observer)? {
             Histories::One(related) => related,
             Histories::Several(why) => return Ok(Some(Plan::Choose(why))),
         };
         let survivors = self.survivors(&cluster.members, &salvaged, observer)?;
-        let best = survivors.into_iter().min_by_key(|survivor| Reverse(self.rank(survivor)));
-        let end = best.as_ref().map(|best| best.end);
-        if let Some(plan) = self.recover_from_store(cluster, &related, end, observer) {
+        let extents = Vec::from_iter(survivors.iter().map(|survivor| survivor.extent));
+        // A backup from before a restore may have a later term, although it ends before a node's state.
+        let applied = extents.iter().filter_map(|extent| extent.applied).max();
+        related.retain(|view| end_of(view).map(|(_, last)| last) >= applied);
+        if let Some(store) = store
+            && let Some(plan) =
+                self.recover_from_store(cluster, store, &related, &extents, observer)
+        {
             return Ok(Some(plan));
         }
+        let best = survivors.into_iter().min_by_key(|survivor| Reverse(self.rank(survivor)));
+        let end = best.as_ref().map(|best| best.extent.end);
         if let Some(comparison) = cluster.comparison
             && comparison.is_recovered_by_steps
             && comparison.survivor(None, &[]).is_ok_and(|(_, intact)| end_of(intact) >= end)
@@ -113,7 +123,7 @@ impl Planner<'_> {
             Some(view) => Kept::on_other_machine(view),
             None => best.map(Kept::from),
         };
-        let end = kept.as_ref().map(|kept| kept.end);
+        let end = kept.as_ref().map(|kept| kept.extent.end);
         if let Some(restore) = self.restore_beyond(cluster, &related, end, observer) {
             return Ok(Some(restore));
         }
@@ -126,41 +136,38 @@ impl Planner<'_> {
         Ok((was_tried && are_all_given && cluster.ready().is_empty()).then_some(Plan::NeedsBackup))
     }
 
-    /// The plan if an intact store reaches beyond `end`, and beyond every node that can start.
+    /// The plan if an intact store has writes that neither the `survivors` nor the intact nodes have.
     fn recover_from_store(
         &self,
         cluster: &Cluster<'_>,
+        store: &IntactStore,
         related: &[&NodeView],
-        end: Option<(Term, LogIndex)>,
+        survivors: &[Extent],
         observer: &mut dyn Observer,
     ) -> Option<Plan> {
-        let damaged = cluster.members.iter().filter(|member| member.starts_later());
-        let stores = damaged.filter_map(|member| self.intact_store(member, observer));
-        let store = stores.max_by_key(|store| store.last)?;
-        // All that a store has applied was committed, but a longer log may end with the entries of a deposed leader.
-        let covers_store = |view: &&NodeView| {
-            // The stored commit index lags by one entry. A new leader would have replaced that entry with an empty one.
-            let committed = view.hard_state.commit.and_then(LogIndex::next).min(view.last_index);
-            committed.max(view.snapshot.as_ref().map(|snapshot| snapshot.index)) >= Some(store.last)
-        };
-        let intact = Vec::from_iter(views(cluster.comparison).iter().filter(|view| can_vote(view)));
-        let salvaged = end.filter(|_| intact.iter().all(|view| end_of(view) != end));
-        if intact.iter().any(covers_store) || salvaged.is_some_and(|(_, last)| last >= store.last) {
+        if cluster.ready().contains(&store.node) {
             return None;
         }
+        let end = survivors.iter().map(|extent| extent.end).max();
         let mut newer = related.to_vec();
-        newer.retain(covers_store);
+        newer.retain(|view| Extent::of(view).is_some_and(|extent| extent.covers(store.end)));
+        // The most recent log has all committed entries of the others.
+        let is_in_older_copy = newer.iter().any(|view| end_of(view) <= end);
+        let mut logs = cluster.intact_extents().chain(survivors.iter().copied());
+        if is_in_older_copy || logs.any(|extent| extent.covers(store.end)) {
+            return None;
+        }
         if let Some(restore) = self.restore_beyond(cluster, &newer, end, observer) {
             return Some(restore);
         }
-        let last_known =
-            cluster.members.iter().filter_map(|member| member.last_known(Term(0))).max();
+        let term = store.end.term.unwrap_or_default();
+        let last_known = cluster.members.iter().filter_map(|member| member.last_known(term)).max();
         let lost = store
-            .last
+            .last()
             .next()
             .zip(last_known)
             .and_then(|(first, last)| IndexRange::new(first, last));
-        Some(Plan::FromStore { store, lost })
+        Some(Plan::FromStore { store: store.clone(), lost })
     }
 
     /// The most recent log wins, as in an election. The rest only saves the operator work.
@@ -170,7 +177,7 @@ impl Planner<'_> {
         let is_unchanged = matches!(survivor.way, Way::Unchanged);
         let is_voter = survivor.member.condition != Condition::NoVote;
         (
-            survivor.end,
+            survivor.extent.end,
             is_named,
             is_voter,
             id.is_some(),
@@ -216,6 +223,11 @@ impl Planner<'_> {
 }
 
 impl Cluster<'_> {
+    /// How far the nodes reach that can vote as they are.
+    pub(super) fn intact_extents(&self) -> impl Iterator<Item = Extent> {
+        views(self.comparison).iter().filter(|view| can_vote(view)).filter_map(Extent::of)
+    }
+
     /// Whether the node at `path` may resume as the leader with a log that ends before `end`. The comparison
     /// does not know the entries that only a salvage finds.
     fn may_resume_before(&self, path: &Path, end: (Term, LogIndex)) -> bool {
@@ -300,11 +312,12 @@ impl Member {
 
 impl Recovery {
     fn of(
-        Kept { path: keep, member, end: (last_term, last_index), way }: Kept<'_>,
+        Kept { path: keep, member, extent, way }: Kept<'_>,
         cluster: &Cluster<'_>,
         related: &[&NodeView],
         planner: &Planner<'_>,
     ) -> Recovery {
+        let (last_term, last_index) = extent.end;
         let members = &cluster.members;
         let in_logs = members.iter().filter_map(|other| other.last_known(last_term));
         let in_states = members.iter().filter_map(|other| planner.last_beside_lost_log(other));
@@ -362,6 +375,7 @@ impl Recovery {
             steps: Vec::new(),
             blank: planner.nodes.iter().filter(|path| planner.is_blank(path)).cloned().collect(),
             way,
+            extent,
             request: member.map_or(&planner.request, |member| &member.request).clone(),
         };
         recovery.steps = procedures::after_preparation(

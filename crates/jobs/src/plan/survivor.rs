@@ -6,9 +6,10 @@ use std::sync::Arc;
 use crate::assess::{self, Trial};
 use crate::event::Observer;
 use crate::model::{LogIndex, Term};
+use crate::plan::extent::Extent;
 use crate::plan::{Member, Planner};
 use crate::repair;
-use crate::rewind::input::{Input, Opening};
+use crate::rewind::input::{Input, Opening, StateEnd};
 use crate::rewind::{self, Purpose, Refusal};
 use crate::store::servers::{Recovers, all};
 use crate::store::snapshots::is_hashicorp_format;
@@ -25,18 +26,26 @@ const IN_MEMORY: &str = "/raftlog-survivor";
 /// A node from which the cluster can be recovered.
 pub(super) struct Survivor<'m> {
     pub member: &'m Member,
-    /// The term and the index of the last entry that it keeps.
-    pub end: (Term, LogIndex),
+    /// What it keeps.
+    pub extent: Extent,
     pub way: Way,
 }
 
 /// A store from which only the server's own tools make a cluster.
+#[derive(Clone)]
 pub struct IntactStore {
     pub node: PathBuf,
-    /// The last entry that it has applied.
-    pub last: LogIndex,
+    pub(super) path: PathBuf,
+    pub(super) end: StateEnd,
     /// In sentences.
     pub steps: Vec<String>,
+}
+
+impl IntactStore {
+    /// The last entry that it has applied.
+    pub fn last(&self) -> LogIndex {
+        self.end.index
+    }
 }
 
 pub(super) enum Way {
@@ -86,10 +95,11 @@ fn fits_in_memory(log: &Recognised) -> bool {
     log.files.iter().map(|file| file.size_bytes).fold(0, u64::saturating_add) <= IN_MEMORY_BYTES_MAX
 }
 
-/// The end of a single log without errors.
-fn end_of(report: &Report) -> Option<(Term, LogIndex)> {
+/// The extent of a single log without errors.
+fn extent_of(report: &Report) -> Option<Extent> {
     let [log] = report.node.as_ref()?.logs.as_slice() else { return None };
-    log.recency().filter(|_| report.findings.errors() == 0)
+    let end = log.recency().filter(|_| report.findings.errors() == 0)?;
+    Some(Extent { end, applied: log.applied, commit: log.state.hard.commit })
 }
 
 impl Member {
@@ -144,7 +154,11 @@ impl Planner<'_> {
                 for (report, way) in
                     [(&member.assessment.report, Way::Unchanged), (&report, Way::NewLog)]
                 {
-                    survivors.extend(end_of(report).map(|end| Survivor { member, end, way }));
+                    survivors.extend(extent_of(report).map(|extent| Survivor {
+                        member,
+                        extent,
+                        way,
+                    }));
                 }
             }
             let Some(server) = server else { continue };
@@ -204,9 +218,15 @@ impl Planner<'_> {
             for place in server.operation.keys.into_iter().flat_map(|keys| keys.state_paths) {
                 let store = member.path.join(place);
                 if let Some(steps) = steps_for(self.fs.as_ref(), &store) {
-                    let last =
-                        Input::open(self.fs, self.clock, &store, opening, observer).ok()?.last();
-                    return Some(IntactStore { node: member.path.clone(), last, steps });
+                    let end = Input::open(self.fs, self.clock, &store, opening, observer)
+                        .ok()?
+                        .state_end()?;
+                    return Some(IntactStore {
+                        node: member.path.clone(),
+                        path: store,
+                        end,
+                        steps,
+                    });
                 }
             }
         }
@@ -240,6 +260,11 @@ impl Planner<'_> {
             None => planned.member.ok_or_else(Vec::new),
         };
         let way = Way::Rebuild { sources: Arc::clone(sources), server, id };
-        Ok(Some(Survivor { member, end: (planned.last_term, planned.last_index), way }))
+        let extent = Extent {
+            end: (planned.last_term, planned.last_index),
+            applied: Some(planned.state_index),
+            commit: planned.commit,
+        };
+        Ok(Some(Survivor { member, extent, way }))
     }
 }

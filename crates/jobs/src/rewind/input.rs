@@ -47,10 +47,36 @@ pub(crate) struct State {
     pub files: Option<Files>,
 }
 
+/// How far a snapshot or store has come.
+#[derive(Clone, Copy)]
+pub(crate) struct StateEnd {
+    pub index: LogIndex,
+    /// `None` if the state does not record it.
+    pub term: Option<Term>,
+    /// See [`State::revision`].
+    pub revision: u64,
+}
+
+impl StateEnd {
+    /// Orders the states of one cluster. After a restore, etcd counts its entries anew, but not its revisions.
+    pub fn recency(&self) -> (u64, LogIndex) {
+        (self.revision, self.index)
+    }
+}
+
 impl State {
     /// The last entry whose effect it has. The empty state has none.
     pub fn end(&self) -> LogIndex {
         if self.files.is_some() { self.index } else { LogIndex(0) }
+    }
+
+    /// `None` unless it is a key-value store that can be read.
+    pub fn open_store(&self) -> Option<SavedStore> {
+        let files = self.files.as_ref()?;
+        if !matches!(files.kind, Kind::Store(_) | Kind::SavedStore(_)) {
+            return None;
+        }
+        SavedStore::open(files.fs.as_ref(), &files.path).ok()?
     }
 
     /// Whether it is a file that the server has saved for an operator.
@@ -511,6 +537,20 @@ impl Input {
     pub fn last(&self) -> LogIndex {
         let of_states = self.states.iter().map(|state| state.index).max();
         self.parts.last().map(|part| part.last()).max(of_states).unwrap_or_default()
+    }
+
+    /// Its newest sound snapshot or store.
+    pub fn newest_state(&self) -> Option<&State> {
+        self.states.iter().filter(|state| state.files.is_some()).max_by_key(|state| state.index)
+    }
+
+    /// The end of that state.
+    pub fn state_end(&self) -> Option<StateEnd> {
+        let state = self.newest_state()?;
+        let store = state.open_store();
+        let term = state.term.or_else(|| store.as_ref()?.term().ok()?);
+        let revision = store.and_then(|store| store.revision().ok()).unwrap_or(state.revision);
+        Some(StateEnd { index: state.index, term, revision })
     }
 
     /// The last entry whose write can still be had from it, if only with the server's own tools.

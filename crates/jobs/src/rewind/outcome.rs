@@ -98,6 +98,9 @@ pub struct Rewound {
     hidden: Losses,
     #[serde(skip)]
     pub(crate) last_term: Term,
+    /// The commit index of the log that the node had.
+    #[serde(skip)]
+    pub(crate) commit: Option<LogIndex>,
     /// Whether the node would form a second cluster beside its other voters.
     #[serde(skip)]
     splits_cluster: bool,
@@ -226,6 +229,7 @@ impl Rewound {
             conditions: Vec::new(),
             has_other_voters: plan.has_other_voters(),
             last_term: plan.last_term()?,
+            commit: chain.node.summary().and_then(|log| log.state.hard.commit),
             splits_cluster: plan.has_other_voters()
                 && !plan.keeps_members()
                 && plan.purpose != Purpose::Recovery,

@@ -385,6 +385,15 @@ impl Database {
         })
     }
 
+    /// The value of the row with this `key` in the bucket `key`.
+    pub(super) fn row(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
+        let root = self.tree_of(b"key").map(|(_, root)| root);
+        Walk::new(&self.pages, root).starting_at(key).find_leaf(|leaf| {
+            let row = leaf.elements().find(|row| leaf.slice(&row.key) == key)?;
+            Some(leaf.slice(&row.value).to_vec())
+        })
+    }
+
     /// Whether all rows after `start` can be read, and `holds` for the revision and value of each.
     pub(super) fn all_rows_after(
         &self,

@@ -60,7 +60,7 @@ pub use procedures::{BEFORE_UPGRADE, RESTORE_FILE, START_FROM_COPY};
 pub use read::EtcdWalStore;
 pub(crate) use renamed::{DERIVED_NAMES_MAX, needed_names};
 pub use salvage::{EtcdWalSalvage, store_without_log};
-pub(crate) use salvage::{LoneStore, lone_store};
+pub(crate) use salvage::{LoneStore, lone_store, store_in_file};
 pub use saved::{EtcdctlBackup, read_etcdctl_backup};
 #[doc(hidden)]
 pub use saved::{SavedStore, check_etcdctl_backup};

@@ -529,6 +529,16 @@ pub(crate) fn lone_store(fs: &dyn Fs, path: &Path) -> Result<Option<LoneStore>, 
     }
 }
 
+/// Describes the key-value store at `path`, which may also be a saved one, with its release.
+pub(crate) fn store_in_file(
+    fs: &dyn Fs,
+    path: &Path,
+) -> Result<Option<(DatabaseAheadOfLog, Option<Release>)>, StoreError> {
+    let Ok(database) = db::open_file(fs, path)? else { return Ok(None) };
+    let store = describe_database_ahead(&database, &mut Salvaged::default())?;
+    Ok(Some((store, database.release)))
+}
+
 /// Describes how to use a key-value store that has applied more entries than the log holds. Damage
 /// in that store is recorded as dropped.
 fn describe_database_ahead(

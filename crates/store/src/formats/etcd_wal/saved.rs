@@ -8,9 +8,11 @@ use serde_json::{Map, Value, json};
 use crate::api::StoreError;
 use crate::formats::etcd_wal::db::{Database, open_file};
 use crate::formats::etcd_wal::past::{is_put, may_put};
-use crate::formats::etcd_wal::values::Change;
+use crate::formats::etcd_wal::values::{Change, revision_of};
 use raftlog_model::bytes::{crc32c_resumed, put_bytes, put_number};
-use raftlog_model::{Entry, EntryKind, Fault, LogId, Server, SharedBytes, SnapshotNote, Suffrage};
+use raftlog_model::{
+    Entry, EntryKind, Fault, LogId, Server, SharedBytes, SnapshotNote, Suffrage, Term,
+};
 use raftlog_vfs::Fs;
 
 /// What raftlog reads from a backup made by `etcdctl snapshot save`.
@@ -75,12 +77,36 @@ impl SavedStore {
         self.0.applied.unwrap_or_default()
     }
 
+    /// The term of that entry, which etcd records from 3.5 on.
+    ///
+    /// # Errors
+    /// When it cannot be read.
+    #[doc(hidden)]
+    pub fn term(&self) -> Result<Option<Term>, StoreError> {
+        Ok(self.0.number("meta", "term")?.filter(|term| *term > 0).map(Term))
+    }
+
     /// Its newest revision.
     ///
     /// # Errors
     /// When it cannot be read.
     pub fn revision(&self) -> Result<u64, StoreError> {
         Ok(self.0.newest_revision()?.max(self.0.compacted_revision()?))
+    }
+
+    /// Whether it has another write at the newest revision of `other`. That is unknown, and so false, if it
+    /// has not reached that revision, or has compacted it.
+    ///
+    /// # Errors
+    /// When a store cannot be read.
+    #[doc(hidden)]
+    pub fn has_diverged_from(&self, other: &SavedStore) -> Result<bool, StoreError> {
+        let Some((key, value)) = other.0.newest_row()? else { return Ok(false) };
+        let revision = revision_of(&key).unwrap_or_default();
+        if revision <= self.0.compacted_revision()? || revision > self.0.newest_revision()? {
+            return Ok(false);
+        }
+        Ok(self.0.row(&key)? != Some(value))
     }
 
     /// Whether it ends with a SHA-256, which a member's own store does not.

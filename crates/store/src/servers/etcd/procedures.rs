@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::api::release::Release;
-use crate::formats::etcd_wal::{AFTER_GOING_BACK, Alarm, LoneStore, lone_store};
+use crate::formats::etcd_wal::{AFTER_GOING_BACK, Alarm, LoneStore, lone_store, store_in_file};
 use crate::io::shell::{quoted, quoted_path};
 use crate::servers::etcd::v2_keys::NOT_IN_STORE;
 use raftlog_model::LogIndex;
@@ -150,8 +150,7 @@ pub(super) fn without_log(LoneStore { store, release, .. }: &LoneStore) -> Proce
 
 /// The steps that make a new cluster of the key-value store at `path`. `None` unless it is intact.
 pub(super) fn new_cluster(fs: &dyn Fs, path: &Path) -> Option<Vec<String>> {
-    fs.metadata(path).ok()?;
-    let LoneStore { store, release, .. } = lone_store(fs, parent_of(parent_of(path))).ok()??;
+    let (store, release) = store_in_file(fs, path).ok()??;
     let mut create = format!(
         "create a new cluster with `{} {} --skip-hash-check{} --data-dir NEW`. Add the member's --name and \
          --initial-advertise-peer-urls, and an --initial-cluster with only that member",
