@@ -167,3 +167,15 @@ fn a_saved_snapshot_needs_a_new_cluster_if_no_node_can_be_rebuilt() {
         &["start the servers as a new cluster", "consul snapshot restore base.snap"],
     );
 }
+
+#[test]
+fn a_file_with_other_members_is_not_called_newer() {
+    let case = nomad();
+    let other = Case::of("nomad-deposed");
+    case.run(
+        0,
+        &format!("cp -a '{}' old; rm old/server/raft/raft.db", other.path("current").display()),
+    );
+    case.run(0, "rm -r n[23]/server/raft/raft.db n[23]/server/raft/snapshots/*");
+    case.says("recover old n2 n3 b.tar.gz", 12, &["b.tar.gz has other members than the nodes"]);
+}

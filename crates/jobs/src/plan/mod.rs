@@ -306,8 +306,15 @@ impl Planner<'_> {
         if has_damaged_member {
             plan = self.recover(cluster, store.as_ref(), observer)?;
         }
-        let newer = self.newer_file(cluster, store.as_ref(), plan.as_ref(), observer);
-        Ok(newer.map(|file| Plan::NewerFile(Box::new(file))).or(plan))
+        if let Some(file) = self.newer_file(cluster, store.as_ref(), plan.as_ref(), observer) {
+            plan = Some(Plan::NewerFile(Box::new(file)));
+        }
+        let to_restore = match &plan {
+            Some(Plan::NewerFile(file)) => &file.path,
+            Some(Plan::Restore { backup, .. }) => backup,
+            _ => return Ok(plan),
+        };
+        Ok(self.choice_after_rebuild(to_restore, &cluster.members, observer).or(plan))
     }
 
     /// The summaries of nodes that cannot start, but may have entries that the intact nodes lack.

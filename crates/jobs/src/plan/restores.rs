@@ -3,11 +3,12 @@
 //! A restored etcd may keep its ids, but counts its entries and terms anew, so these do not show which side
 //! is newer. Its revisions go on, and the rows of a store show where two histories part.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use crate::event::Observer;
-use crate::plan::{IntactStore, Plan, Planner};
-use crate::rewind::input::StateEnd;
+use crate::plan::{IntactStore, Member, Plan, Planner};
+use crate::rewind::input::{State, StateEnd};
 use crate::store::etcd_wal::SavedStore;
 
 /// An entry raises the revision by one at most, so only a restore lets `later` gain more.
@@ -25,6 +26,22 @@ fn choice_after_restore(later: &Path, earlier: &Path) -> Plan {
     ))
 }
 
+/// The plan if two of the named `stores` have different writes at one revision.
+fn choice_after_rollback(stores: &[(&Path, SavedStore)]) -> Option<Plan> {
+    for (name, store) in stores {
+        for (other_name, other) in stores {
+            if store.has_diverged_from(other).unwrap_or(false) {
+                return Some(Plan::Choose(format!(
+                    "{} and {} each have writes that the other lacks, as after the restore of an older snapshot",
+                    name.display(),
+                    other_name.display()
+                )));
+            }
+        }
+    }
+    None
+}
+
 impl Planner<'_> {
     /// The plan if the `newest` store of the nodes, their `others` and the `files` do not have one history.
     pub(super) fn separate_histories(
@@ -37,29 +54,47 @@ impl Planner<'_> {
         if let Some(old) = others.iter().find(|other| is_restore_between(other.end, newest.end)) {
             return Some(choice_after_restore(&newest.node, &old.node));
         }
-        files.iter().find_map(|path| self.separate_file(path, newest, observer))
+        let files =
+            Vec::from_iter(files.iter().filter_map(|path| self.open_intact_state(path, observer)));
+        let mut stores = Vec::new();
+        for file in &files {
+            let store = file.newest_state().and_then(State::open_store);
+            let Some((store, end)) = store.zip(file.state_end()) else { continue };
+            if is_restore_between(end, newest.end) {
+                return Some(Plan::LeaveOut(file.name.clone()));
+            }
+            if is_restore_between(newest.end, end) {
+                return Some(choice_after_restore(&file.name, &newest.node));
+            }
+            stores.push((file.name.as_path(), store));
+        }
+        if let Ok(Some(store)) = SavedStore::open(self.fs.as_ref(), &newest.path) {
+            stores.push((newest.node.as_path(), store));
+        }
+        choice_after_rollback(&stores)
     }
 
-    fn separate_file(
+    /// The plan instead of restoring `file`, if its state has none of the members in the states of the nodes.
+    /// A cluster that was set up anew for a restore has new ids.
+    pub(super) fn choice_after_rebuild(
         &self,
-        path: &Path,
-        store: &IntactStore,
+        file: &Path,
+        nodes: &[Member],
         observer: &mut dyn Observer,
     ) -> Option<Plan> {
-        let file = self.open_intact_state(path, observer)?;
-        let store_of_file = file.newest_state()?.open_store()?;
-        let end = file.state_end()?;
-        if is_restore_between(end, store.end) {
-            return Some(Plan::LeaveOut(path.to_owned()));
+        let mut ids_in = |path: &Path| {
+            let states =
+                self.open_intact_state(path, observer).into_iter().flat_map(|input| input.states);
+            BTreeSet::from_iter(states.flat_map(|state| state.members).map(|server| server.id))
+        };
+        let of_file = ids_in(file);
+        let of_nodes = BTreeSet::from_iter(nodes.iter().flat_map(|node| ids_in(&node.path)));
+        if of_file.is_empty() || of_nodes.is_empty() || !of_file.is_disjoint(&of_nodes) {
+            return None;
         }
-        let own = SavedStore::open(self.fs.as_ref(), &store.path).ok()??;
-        let name = path.display();
-        let node = store.node.display();
-        if store_of_file.has_diverged_from(&own).ok()? {
-            return Some(Plan::Choose(format!(
-                "{name} and {node} each have writes that the other lacks, as after the restore of an older snapshot"
-            )));
-        }
-        is_restore_between(store.end, end).then(|| choice_after_restore(path, &store.node))
+        Some(Plan::Choose(format!(
+            "{} has other members than the nodes: it is from another cluster, or from before this one was set up anew",
+            file.display()
+        )))
     }
 }
