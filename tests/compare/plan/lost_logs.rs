@@ -177,5 +177,6 @@ fn a_file_with_other_members_is_not_called_newer() {
         &format!("cp -a '{}' old; rm old/server/raft/raft.db", other.path("current").display()),
     );
     case.run(0, "rm -r n[23]/server/raft/raft.db n[23]/server/raft/snapshots/*");
-    case.says("recover old n2 n3 b.tar.gz", 12, &["b.tar.gz has other members than the nodes"]);
+    case.run(3, "rm n1/server/raft/raft.db; raftlog backup n1 n1.tar.gz");
+    case.says("recover old n2 n3 n1.tar.gz", 12, &["n1.tar.gz has other members than the nodes"]);
 }
