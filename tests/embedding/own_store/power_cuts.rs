@@ -76,6 +76,8 @@ fn each_step_is_durable_before_a_store_is_renamed_and_at_the_end() {
         node.run_on_old_store(&FIRST);
         let import = |_: &SimFs| node.raft_rs().import_from(OLD, |path| node.store(&path))?.close();
         let mut moments = moments_of_job(&fs, &import).unwrap();
+        // A lost swap of two equal stores would not show.
+        node.run_on_fastlog(&[SECOND]);
         moments.extend(moments_of_job(&fs, &|_| node.roll_back()).unwrap());
         moments.retain(|moment| {
             let call = &moment.before;
