@@ -60,6 +60,7 @@ pub struct Compared {
 }
 
 pub fn run(session: &Session, arguments: &Compare) -> Result<Exit> {
+    let session = &session.watching_reads();
     session.run("compare", |answer| {
         let Compared { mut comparison, mut nodes } =
             open_and_compare(session, arguments, &mut answer.sources, Kind::NotFound)?;
@@ -218,6 +219,7 @@ pub fn steps_without_leader(session: &Session, options: Options<'_>) -> Option<V
     if request.bases.is_empty() || !assessment.needs_leader() {
         return None;
     }
+    let session = &session.watching_reads();
     let nodes = [&[path.to_owned()], request.bases.as_slice()].concat();
     let arguments = Compare { nodes, group: GroupArgs::default(), store: session.flags.clone() };
     let mut compared =

@@ -79,6 +79,7 @@ fn address(text: &str) -> Result<Address, String> {
 }
 
 pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
+    let session = &session.watching_reads();
     session.run("recover", |answer| {
         let ids: BTreeSet<&String> = arguments.address.iter().map(|(id, _)| id).collect();
         if ids.len() < arguments.address.len() {

@@ -9,7 +9,7 @@ use serde::Serialize;
 use crate::backup::Foreign;
 use crate::compare::nodes::Comparison;
 use crate::model::IndexRange;
-use crate::store::unused_name;
+use crate::store::{StoreError, unused_name};
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::finding_parts::after_precautions;
 use crate::ui::flags::KnownArgs;
@@ -22,6 +22,10 @@ use crate::ui::step::Step;
 use crate::ui::{errors, later_writes, location, remedy};
 use crate::vfs::FileKind;
 use crate::vfs::os::OsFs;
+
+const UNREADABLE_FILE: &str = "this file may have the newest data, so raftlog plans no recovery without \
+    it. If the error recurs, copy the file with a tool that skips bad sectors, such as ddrescue, and put \
+    the copy in its place. Or leave that node out, which gives up its data";
 
 /// How a cluster with damaged nodes gets a leader again.
 #[derive(Default, Serialize, JsonSchema)]
@@ -110,6 +114,7 @@ impl Session {
         let subjects = &Vec::from_iter(names.iter().map(|name| &**name).zip(subjects));
         let mut planner = Planner {
             fs: &self.fs,
+            failed_reads: &self.failed_reads,
             clock: &self.clock,
             request,
             nodes: Vec::new(),
@@ -142,6 +147,11 @@ impl Session {
             (Ok(plan), None) => {
                 Ok(plan.filter(|plan| are_all_known || matches!(plan, Plan::Repair { .. })))
             }
+            (Err(_), None) if !are_all_known => Ok(None),
+            (Err(StoreError::Io(error)), None) => {
+                Err(errors::for_io(&error, &self.context(&error.path)).hint(UNREADABLE_FILE))
+            }
+            (Err(error), None) => Err(errors::for_store(error, &self.context(Path::new("")))),
             (_, exit) => Err(Failure::cancelled(exit)),
         }
     }
@@ -216,7 +226,7 @@ pub fn steps(
             Step::say(why).escaped(),
             Step::say(
                 "keep all nodes stopped, back up each of them, and compare again with only the nodes \
-                 whose history you want to keep",
+                 and files whose history you want to keep",
             ),
         ],
         Plan::Gather(summaries) => {

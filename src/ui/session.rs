@@ -15,7 +15,7 @@ use crate::model::remedy::Advice;
 use crate::model::{Finding, Findings, IoError, Severity};
 use crate::store::target::missing_owner;
 use crate::store::target::partial_of;
-use crate::store::{OpenOptions, StoreError};
+use crate::store::{FailedReads, OpenOptions, StoreError};
 use crate::ui::failure::{Context, Failure, Kind, Result};
 use crate::ui::flags::{LiveArgs, OutputArgs, OutputFormat, ReadingArgs, StoreArgs};
 use crate::ui::grammar::{Grammar, Prints};
@@ -36,6 +36,8 @@ use crate::vfs::{Clock, Fs, Owner};
 #[derive(Clone)]
 pub struct Session {
     pub fs: Arc<dyn Fs>,
+    /// Is filled only after [`Session::watching_reads`].
+    pub failed_reads: FailedReads,
     pub clock: OsClock,
     pub interruption: Interruption,
     /// Colours and width for standard output.
@@ -114,6 +116,7 @@ impl Session {
     pub fn new(arguments: Vec<OsString>, color: Color) -> Session {
         Session {
             fs: Arc::new(OsFs),
+            failed_reads: FailedReads::default(),
             clock: OsClock,
             interruption: Interruption::default(),
             out: Paint::of(Stream::Stdout, color),
@@ -144,6 +147,11 @@ impl Session {
 
     pub fn with_fs(&self, fs: Arc<dyn Fs>) -> Session {
         Session { fs, ..self.clone() }
+    }
+
+    /// For a command that plans for a cluster, and must not take an unreadable file for a lost one.
+    pub fn watching_reads(&self) -> Session {
+        self.with_fs(self.failed_reads.watch(&self.fs))
     }
 
     pub fn open_options(&self) -> OpenOptions {

@@ -60,7 +60,7 @@ pub use io::prefetch as ahead;
 #[doc(hidden)]
 pub use io::shell::{quoted, quoted_path, shell_command, unused_name, with_suffix};
 #[doc(hidden)]
-pub use io::strict_reads::with_strict_reads;
+pub use io::strict_reads::{FailedReads, with_strict_reads};
 #[doc(hidden)]
 pub use open::detect;
 #[doc(no_inline)]

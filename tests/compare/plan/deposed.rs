@@ -1,6 +1,6 @@
 //! A higher index does not make a log or a store the newest.
 
-use super::{follow, next_commands};
+use super::{etcd_log, follow, next_commands, truncate_before};
 use crate::support::case::Case;
 
 /// A store records its term from 3.5 on.
@@ -18,11 +18,24 @@ fn a_store_is_preferred_to_the_log_of_a_deposed_leader() {
         let case = etcd(release);
         case.run(0, "rm n[23]/member/wal/*; raftlog backup n1 n1.tar.gz");
         case.says("recover n1 n2 n3 n1.tar.gz", 12, &["snapshot restore n3/member/snap/db"]);
-        case.edit("n1/member/wal/0000000000000000-0000000000000000.wal", |log| {
+        case.edit(&etcd_log("n1"), |log| {
             let last_write = log.windows(6).rposition(|bytes| bytes == b"never/").unwrap();
             log[last_write - 300..][..64].fill(0x55);
         });
         case.says("recover n1 n2 n3", 12, &["snapshot restore n3/member/snap/db"]);
+    }
+}
+
+#[test]
+fn a_store_ahead_of_its_log_is_not_continued_with_the_entries_of_a_deposed_leader() {
+    for release in RELEASES {
+        let case = etcd(release);
+        case.run(0, "rm n3/member/wal/*");
+        truncate_before(&case, &etcd_log("n2"), "early/2");
+        assert_eq!(follow(&case, "n1 n2 n3")["keep"], "n2");
+        let keys = case.stdout(0, "raftlog ls n2");
+        let prefixes = Vec::from_iter(keys.lines().filter_map(|key| Some(key.split_once('/')?.0)));
+        assert_eq!(prefixes, [["early"; 10], ["late"; 10]].concat(), "{release}");
     }
 }
 

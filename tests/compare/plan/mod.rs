@@ -2,6 +2,8 @@
 
 mod clusters;
 mod deposed;
+mod failed_reads;
+mod later_terms;
 mod lost_logs;
 mod properties;
 mod sole_voters;
@@ -70,6 +72,23 @@ fn last_index(case: &Case, node: &str) -> u64 {
 
 fn truncate(case: &Case, file: &str, len: usize) {
     case.edit(file, |bytes| bytes.truncate(len));
+}
+
+/// Truncates `file` where `text` first occurs in it.
+fn truncate_before(case: &Case, file: &str, text: &str) {
+    case.edit(file, |bytes| {
+        let at = bytes.windows(text.len()).position(|found| found == text.as_bytes());
+        bytes.truncate(at.unwrap());
+    });
+}
+
+fn etcd_log(node: &str) -> String {
+    format!("{node}/member/wal/0000000000000000-0000000000000000.wal")
+}
+
+/// The node that leads after the steps that [`follow`] has returned.
+fn leader(result: &Value) -> &str {
+    result["keep"].as_str().or(result["groups"][0]["may_lead"][0].as_str()).unwrap()
 }
 
 fn next_commands(report: &Value) -> Vec<&str> {

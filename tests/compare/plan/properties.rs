@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use fastrand::Rng;
 use serde_json::Value;
 
-use super::{PAGE, follow, last_index, next_commands, rescue, truncate};
+use super::{PAGE, follow, last_index, leader, next_commands, rescue, truncate};
 use crate::support::case::Case;
 use crate::support::{ci_or_deep, used_len};
 
@@ -74,10 +74,6 @@ fn last_provable(case: &Case) -> u64 {
         intact.extend((first..=last).filter(|index| !holes.iter().any(|hole| is_in(hole, *index))));
     }
     (1..=LAST_WRITE).take_while(|index| intact.contains(index)).last().unwrap_or(0)
-}
-
-fn leader(result: &Value) -> &str {
-    result["keep"].as_str().or(result["groups"][0]["may_lead"][0].as_str()).unwrap()
 }
 
 #[test]

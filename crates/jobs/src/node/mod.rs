@@ -19,6 +19,7 @@ pub(crate) mod resuming;
 mod snapshots;
 mod start;
 pub(crate) mod tail;
+mod terms;
 mod times;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -39,6 +40,7 @@ pub(crate) use reader::Reader;
 pub use resuming::notes_on_old_leader;
 pub(crate) use snapshots::{changed_values, check_snapshots};
 pub(crate) use start::LOST_ID;
+pub(crate) use terms::Terms;
 
 #[doc(hidden)]
 pub use crate::compat::node::*;

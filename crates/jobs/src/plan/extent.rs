@@ -1,48 +1,153 @@
 //! Decides whether a log has every write of a snapshot or store.
 //!
 //! All that a state has applied was committed. A longer log may still lack these writes, because it may
-//! end with the entries of a deposed leader.
+//! end with the entries of a deposed leader. So may a log that ends in a later term, as in figure 8 of the
+//! Raft paper. Only the term of the state's last entry decides.
+
+use std::collections::BTreeMap;
+use std::path::Path;
 
 use crate::compare::nodes::NodeView;
 use crate::model::{LogIndex, Term};
+use crate::node::Terms;
 use crate::plan::recovery::end_of;
+use crate::plan::{Cluster, IntactStore, Planner, can_vote, views};
 use crate::rewind::input::StateEnd;
+use crate::store::StoreError;
 
 /// How far a log reaches, together with its own state.
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 pub(super) struct Extent {
     /// The term and the index of the last entry.
     pub end: (Term, LogIndex),
-    /// The last entry in its own snapshot or store.
-    pub applied: Option<LogIndex>,
+    /// Its newest snapshot or store.
+    pub state: Option<StateEnd>,
+    /// The last entry that was removed from the beginning of the log, and so was committed.
+    pub compacted: Option<LogIndex>,
     /// The stored commit index.
     pub commit: Option<LogIndex>,
+    pub terms: Terms,
 }
 
 impl Extent {
-    pub fn of(view: &NodeView) -> Option<Extent> {
-        let applied = view.snapshot.as_ref().map(|snapshot| snapshot.index);
-        Some(Extent { end: end_of(view)?, applied, commit: view.hard_state.commit })
-    }
-
     pub fn of_state(state: StateEnd) -> Extent {
         let end = (state.term.unwrap_or_default(), state.index);
-        Extent { end, applied: Some(state.index), commit: None }
+        Extent { end, state: Some(state), compacted: None, commit: None, terms: Terms::default() }
     }
 
-    pub fn covers(&self, state: StateEnd) -> bool {
-        let (last_term, last_index) = self.end;
+    /// Whether its own files prove that it has the writes of `state`.
+    fn covers(&self, state: StateEnd) -> bool {
+        let (_, last_index) = self.end;
         if last_index < state.index {
             return false;
         }
         // A cluster into which the state was restored may have lower terms.
-        if self.applied >= Some(state.index) {
+        let applied = self.state.map(|own| own.index).max(self.compacted);
+        if applied >= Some(state.index) {
             return true;
         }
         match state.term {
-            Some(term) => last_term >= term,
-            // The stored commit index lags by one entry. A new leader would have replaced that entry with an empty one.
-            None => self.commit.and_then(LogIndex::next) >= Some(state.index),
+            Some(term) => self.terms.at(state.index) == Some(term),
+            None => self.has_committed(state.index),
         }
+    }
+
+    /// The stored commit index lags by one entry. If that entry continues the term of the committed one,
+    /// only a new leader can have replaced it, and the first entry of a leader is empty.
+    fn has_committed(&self, index: LogIndex) -> bool {
+        let Some(commit) = self.commit else { return false };
+        if commit >= index {
+            return true;
+        }
+        let term = self.terms.at(index);
+        commit.next() == Some(index) && term.is_some() && term == self.terms.at(commit)
+    }
+
+    /// The latest term that an entry or its state records.
+    fn latest_term(&self) -> Option<Term> {
+        self.terms.last().max(self.state.and_then(|state| state.term))
+    }
+}
+
+/// The writes of an intact snapshot or store, which a recovery must keep.
+pub(super) struct AppliedWrites {
+    state: StateEnd,
+    /// The term of the last one, according to the state or else to a log that has committed it.
+    term: Option<Term>,
+}
+
+impl AppliedWrites {
+    pub fn of<'e>(state: StateEnd, logs: impl Iterator<Item = &'e Extent>) -> AppliedWrites {
+        let covering = logs.filter(|log| log.covers(state));
+        let term_in_logs = covering.filter_map(|log| log.terms.at(state.index)).max();
+        AppliedWrites { state, term: state.term.or(term_in_logs) }
+    }
+
+    pub fn are_in(&self, log: &Extent) -> bool {
+        log.covers(self.state) || log.covers(StateEnd { term: self.term, ..self.state })
+    }
+
+    /// Whether `log` has gone on in a later term without them. Its leader may have been deposed, or may have
+    /// led a cluster that was recovered or restored, and has acknowledged other writes.
+    pub fn are_bypassed_by(&self, log: &Extent) -> bool {
+        self.term.is_some() && log.latest_term() > self.term && !self.are_in(log)
+    }
+}
+
+/// The extents of the given logs that open without a salvage.
+pub(super) struct Extents<'c> {
+    by_path: BTreeMap<&'c Path, Extent>,
+    /// The nodes that can vote as they are.
+    intact: Vec<&'c Path>,
+}
+
+impl<'c> Extents<'c> {
+    pub fn at(&self, path: impl AsRef<Path>) -> Option<&Extent> {
+        self.by_path.get(path.as_ref())
+    }
+
+    pub fn all(&self) -> impl Iterator<Item = &Extent> {
+        self.by_path.values()
+    }
+
+    pub fn intact(&self) -> impl Iterator<Item = (&'c Path, &Extent)> {
+        self.intact.iter().filter_map(|path| Some((*path, self.at(path)?)))
+    }
+}
+
+impl Planner<'_> {
+    /// `store` is the newest one of the nodes.
+    pub(super) fn extents<'c>(
+        &self,
+        cluster: &Cluster<'c>,
+        store: Option<&IntactStore>,
+    ) -> Result<Extents<'c>, StoreError> {
+        let voters = views(cluster.comparison).iter().filter(|view| can_vote(view));
+        let intact = Vec::from_iter(voters.map(|view| Path::new(&view.path)));
+        let mut by_path = BTreeMap::new();
+        for view in cluster.given {
+            let path = Path::new(&view.path);
+            let Some(mut extent) = self.extent_of_view(view)? else { continue };
+            if let Some(store) = store.filter(|store| store.node == path && intact.contains(&path))
+            {
+                extent.state = Some(store.end);
+            }
+            by_path.insert(path, extent);
+        }
+        Ok(Extents { by_path, intact })
+    }
+
+    fn extent_of_view(&self, view: &NodeView) -> Result<Option<Extent>, StoreError> {
+        let subject = self.subjects.iter().find(|(name, _)| *name == view.path);
+        let (Some(end), Some((_, Ok(subject)))) = (end_of(view), subject) else { return Ok(None) };
+        let state =
+            view.snapshot.as_ref().map(|known| StateEnd::of_snapshot(known.index, known.term));
+        Ok(Some(Extent {
+            end,
+            state,
+            compacted: view.first_index.and_then(LogIndex::previous),
+            commit: view.hard_state.commit,
+            terms: subject.terms(&view.group)?,
+        }))
     }
 }

@@ -1,6 +1,7 @@
 //! Checks that the nodes and backups of a recovery have one history. The first comparison cannot do that
 //! for logs that open only after a salvage.
 
+use std::path::Path;
 use std::sync::Arc;
 
 use crate::compare::nodes::{Compared, Comparison, NodeView};
@@ -28,18 +29,11 @@ impl Planner<'_> {
         salvaged: &Arc<dyn Fs>,
         observer: &mut dyn Observer,
     ) -> Result<Histories<'c>, StoreError> {
-        let options = &self.request.check.open;
         let mut stores = Vec::new();
         for path in cluster.members.iter().map(|member| &member.path) {
-            match watching(observer, |watch| {
-                OpenStore::open(salvaged, self.clock, path, options, watch)
-            }) {
-                Ok(store) => stores.push((path.to_string_lossy(), store)),
-                Err(error) if matches!(error.other(), Some(StoreError::Stopped)) => {
-                    return Err(StoreError::Stopped);
-                }
-                // Such a node cannot be kept.
-                Err(_) => {}
+            // A node whose log does not open cannot be kept.
+            if let Some(store) = self.open_log(salvaged, path, observer)? {
+                stores.push((path.to_string_lossy(), store));
             }
         }
         let nodes = stores.iter().map(|(name, store)| (&**name, Ok(Compared::Store(store.into()))));
@@ -59,6 +53,21 @@ impl Planner<'_> {
             }
         }
         Ok(Histories::One(related))
+    }
+
+    pub(super) fn open_log(
+        &self,
+        fs: &Arc<dyn Fs>,
+        path: &Path,
+        observer: &mut dyn Observer,
+    ) -> Result<Option<OpenStore>, StoreError> {
+        let options = &self.request.check.open;
+        match watching(observer, |watch| OpenStore::open(fs, self.clock, path, options, watch)) {
+            Err(error) if matches!(error.other(), Some(StoreError::Stopped)) => {
+                Err(StoreError::Stopped)
+            }
+            opened => Ok(opened.ok()),
+        }
     }
 }
 

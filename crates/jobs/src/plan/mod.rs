@@ -5,6 +5,7 @@ mod extent;
 mod histories;
 mod member;
 mod newer_file;
+mod newest_state;
 mod procedures;
 mod recovery;
 mod restores;
@@ -19,7 +20,7 @@ use crate::compare::nodes::{
 };
 use crate::event::Observer;
 use crate::model::{Finding, IndexRange, LogIndex, Order, Rule, Severity, Term};
-use crate::store::StoreError;
+use crate::store::{FailedReads, StoreError};
 use crate::vfs::{Clock, Fs};
 use member::Condition;
 
@@ -31,6 +32,8 @@ pub use survivor::IntactStore;
 /// The files that the operator has given. No server is running on them.
 pub struct Planner<'p> {
     pub fs: &'p Arc<dyn Fs>,
+    /// Watches `fs` and the `subjects`.
+    pub failed_reads: &'p FailedReads,
     pub clock: &'p dyn Clock,
     /// How the nodes are read. Its `member` is the id of the node to keep.
     pub request: assess::Request,
@@ -127,7 +130,7 @@ impl Planner<'_> {
     /// `None` if the comparison has all the steps, or if the operator must first choose among the nodes.
     ///
     /// # Errors
-    /// If the observer stops the job.
+    /// If the observer stops the job, or if a read has failed and no majority can start.
     pub fn plan(
         &self,
         mut comparison: Option<&mut Comparison>,
@@ -260,7 +263,10 @@ impl Planner<'_> {
             return Ok(None);
         }
         if !has_majority {
-            return self.without_majority(&cluster, observer);
+            let plan = self.without_majority(&cluster, observer)?;
+            // A file that could not be read may be the newest.
+            self.failed_reads.check()?;
+            return Ok(plan);
         }
         if !cluster.members.iter().any(Member::starts_later) {
             return Ok(None);
@@ -298,23 +304,18 @@ impl Planner<'_> {
         stores.sort_by_key(|store| store.end.recency());
         let store = stores.pop();
         if let Some(newest) = &store
-            && let Some(plan) = self.separate_histories(newest, &stores, &files, observer)
+            && let Some(plan) = self.separate_histories(newest, &stores, &files, observer)?
         {
             return Ok(Some(plan));
         }
+        let extents = self.extents(cluster, store.as_ref())?;
         let mut plan = None;
         if has_damaged_member {
-            plan = self.recover(cluster, store.as_ref(), observer)?;
+            plan = self.recover(cluster, store.as_ref(), &extents, observer)?;
         }
-        if let Some(file) = self.newer_file(cluster, store.as_ref(), plan.as_ref(), observer) {
-            plan = Some(Plan::NewerFile(Box::new(file)));
-        }
-        let to_restore = match &plan {
-            Some(Plan::NewerFile(file)) => &file.path,
-            Some(Plan::Restore { backup, .. }) => backup,
-            _ => return Ok(plan),
-        };
-        Ok(self.choice_after_rebuild(to_restore, &cluster.members, observer).or(plan))
+        plan = self.with_newer_file(plan, cluster, store.as_ref(), &extents, observer);
+        let Some(Plan::Restore { backup, .. }) = &plan else { return Ok(plan) };
+        Ok(self.choice_after_rebuild(backup, &cluster.members, observer).or(plan))
     }
 
     /// The summaries of nodes that cannot start, but may have entries that the intact nodes lack.

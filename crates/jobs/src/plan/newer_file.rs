@@ -6,7 +6,8 @@ use crate::backup::Foreign;
 use crate::event::Observer;
 use crate::keys::{self, Selection};
 use crate::model::LogIndex;
-use crate::plan::extent::Extent;
+use crate::plan::extent::{AppliedWrites, Extent, Extents};
+use crate::plan::newest_state::choice_after_bypass;
 use crate::plan::{Cluster, IntactStore, Plan, Planner, is_of_other_cluster};
 use crate::rewind::input::{Input, StateEnd};
 use crate::store::Level;
@@ -32,38 +33,71 @@ impl NewerFile {
     }
 }
 
+/// The node or backup from which `plan` recovers the cluster. Without a plan, the comparison chooses the node.
+fn kept_by(
+    plan: Option<&Plan>,
+    cluster: &Cluster<'_>,
+    extents: &Extents<'_>,
+) -> Option<(PathBuf, Extent)> {
+    let mut intact = Vec::from_iter(extents.intact());
+    match plan {
+        Some(Plan::Recover(recovery)) => {
+            return Some((recovery.keep.clone(), recovery.extent.clone()));
+        }
+        Some(Plan::Restore { backup, .. }) => {
+            return Some((backup.clone(), extents.at(backup)?.clone()));
+        }
+        Some(Plan::FromStore { store, .. }) => {
+            return Some((store.node.clone(), Extent::of_state(store.end)));
+        }
+        Some(Plan::KeepOnly(nodes)) => {
+            intact.retain(|(path, _)| nodes.iter().any(|node| node == path));
+        }
+        _ => {}
+    }
+    let chosen = cluster.comparison.and_then(|found| found.survivor(None, &[]).ok());
+    let is_chosen = |path: &Path| chosen.is_some_and(|(_, view)| *path == *view.path);
+    let (path, log) = intact.into_iter().max_by_key(|(path, log)| (is_chosen(path), log.end))?;
+    Some((path.to_owned(), log.clone()))
+}
+
 impl Planner<'_> {
-    pub(super) fn newer_file(
+    /// Replaces `plan` if a given file has writes that it would not keep. `store` is the newest one of the nodes.
+    pub(super) fn with_newer_file(
         &self,
+        plan: Option<Plan>,
         cluster: &Cluster<'_>,
         store: Option<&IntactStore>,
-        plan: Option<&Plan>,
+        extents: &Extents<'_>,
         observer: &mut dyn Observer,
-    ) -> Option<NewerFile> {
-        let kept = match plan {
-            Some(Plan::Choose(_)) => return None,
-            Some(Plan::Recover(recovery)) => vec![recovery.extent],
-            Some(Plan::Restore { backup, .. }) => {
-                let view = cluster.given.iter().find(|view| *backup == *view.path);
-                Vec::from_iter(view.and_then(Extent::of))
-            }
-            Some(Plan::FromStore { store, .. }) => vec![Extent::of_state(store.end)],
-            _ => cluster.intact_extents().collect(),
-        };
+    ) -> Option<Plan> {
+        if let Some(Plan::Choose(_)) = plan {
+            return plan;
+        }
+        let kept = kept_by(plan.as_ref(), cluster, extents);
         let given = self.given_files(cluster).into_iter();
         let mut files = Vec::from_iter(given.filter_map(|path| self.examine_file(path, observer)));
-        let is_kept = |end: StateEnd| {
+        let writes_of = |file: &NewerFile| AppliedWrites::of(file.end, extents.all());
+        let is_kept = |file: &NewerFile| {
             // The plan has already considered the newest store.
-            let is_in_store = store.is_some_and(|store| store.end.recency() >= end.recency());
-            is_in_store || kept.iter().any(|extent| extent.covers(end))
+            let is_in_store = store.is_some_and(|store| store.end.recency() >= file.end.recency());
+            is_in_store || kept.as_ref().is_some_and(|(_, log)| writes_of(file).are_in(log))
         };
         files.sort_by_key(|file| file.end.recency());
-        let position = files.iter().rposition(|file| !is_kept(file.end))?;
+        let Some(position) = files.iter().rposition(|file| !is_kept(file)) else { return plan };
         let mut newest = files.remove(position);
+        if let Some(choice) = self.choice_after_rebuild(&newest.path, &cluster.members, observer) {
+            return Some(choice);
+        }
+        if let Some((path, log)) = &kept
+            && writes_of(&newest).are_bypassed_by(log)
+        {
+            return Some(choice_after_bypass(path, &newest.path));
+        }
         files.retain(|file| matches!(file.saved, Some(Foreign::Snapshot { .. })));
         newest.older = files.into_iter().map(|file| file.path).collect();
-        newest.needs_new_cluster = kept.is_empty();
-        Some(newest)
+        newest.needs_new_cluster = kept.is_none();
+        Some(Plan::NewerFile(Box::new(newest)))
     }
 
     /// The backups and saved snapshots, without those of another cluster.

@@ -12,13 +12,12 @@ use crate::event::Observer;
 use crate::gate::Gate;
 use crate::model::change::Losses;
 use crate::model::{IndexRange, LogIndex, Term};
-use crate::plan::extent::Extent;
+use crate::plan::extent::{Extent, Extents};
 use crate::plan::histories::Histories;
 use crate::plan::member::Condition;
+use crate::plan::newest_state::NewestState;
 use crate::plan::survivor::{IntactStore, Survivor, Way, can_salvage_all, salvage};
-use crate::plan::{
-    Backup, Cluster, Member, Plan, Planner, can_vote, is_of_other_cluster, procedures, views,
-};
+use crate::plan::{Backup, Cluster, Member, Plan, Planner, is_of_other_cluster, procedures};
 use crate::rewind::Purpose;
 use crate::store::target::Target;
 use crate::store::{Format, StoreError};
@@ -68,10 +67,10 @@ impl<'m> From<Survivor<'m>> for Kept<'m> {
 
 impl Kept<'_> {
     /// Only an application's node needs no preparation, and so can be kept without its files.
-    fn on_other_machine(view: &NodeView) -> Option<Self> {
+    fn on_other_machine(view: &NodeView, extents: &Extents<'_>) -> Option<Self> {
         let is_embedded =
             [Format::Redb, Format::FastLog].iter().any(|format| format.as_str() == view.format);
-        let extent = Extent::of(view).filter(|_| is_embedded)?;
+        let extent = extents.at(&view.path).filter(|_| is_embedded)?.clone();
         Some(Kept { path: PathBuf::from(&view.path), member: None, extent, way: Way::Unchanged })
     }
 }
@@ -82,92 +81,67 @@ pub(super) fn end_of(view: &NodeView) -> Option<(Term, LogIndex)> {
 }
 
 impl Planner<'_> {
+    /// `store` is the newest one of the nodes.
     pub(super) fn recover(
         &self,
         cluster: &Cluster<'_>,
         store: Option<&IntactStore>,
+        extents: &Extents<'_>,
         observer: &mut dyn Observer,
     ) -> Result<Option<Plan>, StoreError> {
         let salvaged = self.with_salvaged_logs(&cluster.members, observer);
-        let mut related = match self.histories(cluster, &salvaged, observer)? {
+        let related = match self.histories(cluster, &salvaged, observer)? {
             Histories::One(related) => related,
             Histories::Several(why) => return Ok(Some(Plan::Choose(why))),
         };
-        let survivors = self.survivors(&cluster.members, &salvaged, observer)?;
-        let extents = Vec::from_iter(survivors.iter().map(|survivor| survivor.extent));
-        // A backup from before a restore may have a later term, although it ends before a node's state.
-        let applied = extents.iter().filter_map(|extent| extent.applied).max();
-        related.retain(|view| end_of(view).map(|(_, last)| last) >= applied);
-        if let Some(store) = store
-            && let Some(plan) =
-                self.recover_from_store(cluster, store, &related, &extents, observer)
-        {
-            return Ok(Some(plan));
+        let mut survivors = self.survivors(&cluster.members, &salvaged, observer)?;
+        let has_usable_log = !survivors.is_empty() || !cluster.remote.is_empty();
+        let newest = NewestState::of(store, &survivors, extents);
+        if let Some(choice) = newest.choice_of_history(&survivors, extents) {
+            return Ok(Some(choice));
         }
+        survivors.retain(|survivor| newest.is_in(Some(&survivor.extent)));
+        let has_newest = |view: &NodeView| newest.is_in(extents.at(&view.path));
         let best = survivors.into_iter().min_by_key(|survivor| Reverse(self.rank(survivor)));
         let end = best.as_ref().map(|best| best.extent.end);
         if let Some(comparison) = cluster.comparison
             && comparison.is_recovered_by_steps
-            && comparison.survivor(None, &[]).is_ok_and(|(_, intact)| end_of(intact) >= end)
+            && let Ok((_, intact)) = comparison.survivor(None, &[])
+            && end_of(intact) >= end
+            && has_newest(intact)
             && cluster.paths(Condition::Waiting).is_empty()
         {
             return Ok(None);
         }
         let has_steps = cluster.comparison.is_some_and(|found| found.is_recovered_by_steps);
-        let ahead = cluster.remote.iter().filter(|view| end_of(view) > end);
+        let ahead = cluster.remote.iter().filter(|view| end_of(view) > end && has_newest(view));
         let remote = ahead.max_by_key(|view| end_of(view));
-        if has_steps && (best.is_none() || remote.is_some()) && !cluster.ready().is_empty() {
-            return Ok(Some(Plan::KeepOnly(cluster.ready())));
+        let mut ready = cluster.ready();
+        ready.retain(|path| newest.is_in(extents.at(path)));
+        if has_steps && (best.is_none() || remote.is_some()) && !ready.is_empty() {
+            return Ok(Some(Plan::KeepOnly(ready)));
         }
         let kept = match remote {
-            Some(view) => Kept::on_other_machine(view),
+            Some(view) => Kept::on_other_machine(view, extents),
             None => best.map(Kept::from),
         };
         let end = kept.as_ref().map(|kept| kept.extent.end);
-        if let Some(restore) = self.restore_beyond(cluster, &related, end, observer) {
+        // A backup from before a restore may have a later term, although it lacks a node's state.
+        let mut newer = related.clone();
+        newer.retain(|view| end_of(view) > end && has_newest(view));
+        if let Some(restore) = self.restore_newest(cluster, &newer, has_usable_log, observer) {
             return Ok(Some(restore));
         }
         if let Some(kept) = kept {
             return Ok(Some(Plan::Recover(Box::new(Recovery::of(kept, cluster, &related, self)))));
         }
+        if let Some(store) = store {
+            return Ok(Some(cluster.plan_from_store(store)));
+        }
         // Other servers have their own ways to recover, which raftlog cannot try.
         let was_tried = can_salvage_all(&cluster.members);
         let are_all_given = cluster.members.len() >= cluster.voters;
         Ok((was_tried && are_all_given && cluster.ready().is_empty()).then_some(Plan::NeedsBackup))
-    }
-
-    /// The plan if an intact store has writes that neither the `survivors` nor the intact nodes have.
-    fn recover_from_store(
-        &self,
-        cluster: &Cluster<'_>,
-        store: &IntactStore,
-        related: &[&NodeView],
-        survivors: &[Extent],
-        observer: &mut dyn Observer,
-    ) -> Option<Plan> {
-        if cluster.ready().contains(&store.node) {
-            return None;
-        }
-        let end = survivors.iter().map(|extent| extent.end).max();
-        let mut newer = related.to_vec();
-        newer.retain(|view| Extent::of(view).is_some_and(|extent| extent.covers(store.end)));
-        // The most recent log has all committed entries of the others.
-        let is_in_older_copy = newer.iter().any(|view| end_of(view) <= end);
-        let mut logs = cluster.intact_extents().chain(survivors.iter().copied());
-        if is_in_older_copy || logs.any(|extent| extent.covers(store.end)) {
-            return None;
-        }
-        if let Some(restore) = self.restore_beyond(cluster, &newer, end, observer) {
-            return Some(restore);
-        }
-        let term = store.end.term.unwrap_or_default();
-        let last_known = cluster.members.iter().filter_map(|member| member.last_known(term)).max();
-        let lost = store
-            .last()
-            .next()
-            .zip(last_known)
-            .and_then(|(first, last)| IndexRange::new(first, last));
-        Some(Plan::FromStore { store: store.clone(), lost })
     }
 
     /// The most recent log wins, as in an election. The rest only saves the operator work.
@@ -186,22 +160,23 @@ impl Planner<'_> {
         )
     }
 
-    /// The restore of the newest intact backup, if that reaches beyond `end`.
-    fn restore_beyond(
+    /// The restore of the newest intact backup among the `candidates`. Only a usable log shows how many
+    /// voters the cluster has.
+    fn restore_newest(
         &self,
         cluster: &Cluster<'_>,
-        related: &[&NodeView],
-        end: Option<(Term, LogIndex)>,
+        candidates: &[&NodeView],
+        has_usable_log: bool,
         observer: &mut dyn Observer,
     ) -> Option<Plan> {
         let usable = self.backups.iter().filter_map(|backup| {
-            let view = related.iter().find(|view| backup.path == *view.path)?;
-            let reached = end_of(view).filter(|reached| Some(*reached) > end)?;
+            let view = candidates.iter().find(|view| backup.path == *view.path)?;
+            let reached = end_of(view)?;
             let report = self.request.check.run(self.fs, self.clock, &backup.path, observer);
             // Without common entries, only the members can show another cluster.
             let members =
                 report.node.as_ref().and_then(|node| node.logs.first()?.membership.as_ref());
-            if end.is_some()
+            if has_usable_log
                 && members.is_some_and(|members| members.voter_count() != cluster.voters)
             {
                 return None;
@@ -223,9 +198,16 @@ impl Planner<'_> {
 }
 
 impl Cluster<'_> {
-    /// How far the nodes reach that can vote as they are.
-    pub(super) fn intact_extents(&self) -> impl Iterator<Item = Extent> {
-        views(self.comparison).iter().filter(|view| can_vote(view)).filter_map(Extent::of)
+    /// The plan if no log has the writes of `store`.
+    fn plan_from_store(&self, store: &IntactStore) -> Plan {
+        let term = store.end.term.unwrap_or_default();
+        let last_known = self.members.iter().filter_map(|member| member.last_known(term)).max();
+        let lost = store
+            .last()
+            .next()
+            .zip(last_known)
+            .and_then(|(first, last)| IndexRange::new(first, last));
+        Plan::FromStore { store: store.clone(), lost }
     }
 
     /// Whether the node at `path` may resume as the leader with a log that ends before `end`. The comparison

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use crate::event::Observer;
 use crate::plan::{IntactStore, Member, Plan, Planner};
 use crate::rewind::input::{State, StateEnd};
+use crate::store::StoreError;
 use crate::store::etcd_wal::SavedStore;
 
 /// An entry raises the revision by one at most, so only a restore lets `later` gain more.
@@ -27,19 +28,19 @@ fn choice_after_restore(later: &Path, earlier: &Path) -> Plan {
 }
 
 /// The plan if two of the named `stores` have different writes at one revision.
-fn choice_after_rollback(stores: &[(&Path, SavedStore)]) -> Option<Plan> {
+fn choice_after_rollback(stores: &[(&Path, SavedStore)]) -> Result<Option<Plan>, StoreError> {
     for (name, store) in stores {
         for (other_name, other) in stores {
-            if store.has_diverged_from(other).unwrap_or(false) {
-                return Some(Plan::Choose(format!(
+            if store.has_diverged_from(other)? {
+                return Ok(Some(Plan::Choose(format!(
                     "{} and {} each have writes that the other lacks, as after the restore of an older snapshot",
                     name.display(),
                     other_name.display()
-                )));
+                ))));
             }
         }
     }
-    None
+    Ok(None)
 }
 
 impl Planner<'_> {
@@ -50,9 +51,9 @@ impl Planner<'_> {
         others: &[IntactStore],
         files: &[&PathBuf],
         observer: &mut dyn Observer,
-    ) -> Option<Plan> {
+    ) -> Result<Option<Plan>, StoreError> {
         if let Some(old) = others.iter().find(|other| is_restore_between(other.end, newest.end)) {
-            return Some(choice_after_restore(&newest.node, &old.node));
+            return Ok(Some(choice_after_restore(&newest.node, &old.node)));
         }
         let files =
             Vec::from_iter(files.iter().filter_map(|path| self.open_intact_state(path, observer)));
@@ -61,14 +62,14 @@ impl Planner<'_> {
             let store = file.newest_state().and_then(State::open_store);
             let Some((store, end)) = store.zip(file.state_end()) else { continue };
             if is_restore_between(end, newest.end) {
-                return Some(Plan::LeaveOut(file.name.clone()));
+                return Ok(Some(Plan::LeaveOut(file.name.clone())));
             }
             if is_restore_between(newest.end, end) {
-                return Some(choice_after_restore(&file.name, &newest.node));
+                return Ok(Some(choice_after_restore(&file.name, &newest.node)));
             }
             stores.push((file.name.as_path(), store));
         }
-        if let Ok(Some(store)) = SavedStore::open(self.fs.as_ref(), &newest.path) {
+        if let Some(store) = SavedStore::open(self.fs.as_ref(), &newest.path)? {
             stores.push((newest.node.as_path(), store));
         }
         choice_after_rollback(&stores)

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use crate::assess::{self, Trial};
 use crate::event::Observer;
 use crate::model::{LogIndex, Term};
+use crate::node::Terms;
 use crate::plan::extent::Extent;
 use crate::plan::{Member, Planner};
 use crate::repair;
@@ -95,13 +96,6 @@ fn fits_in_memory(log: &Recognised) -> bool {
     log.files.iter().map(|file| file.size_bytes).fold(0, u64::saturating_add) <= IN_MEMORY_BYTES_MAX
 }
 
-/// The extent of a single log without errors.
-fn extent_of(report: &Report) -> Option<Extent> {
-    let [log] = report.node.as_ref()?.logs.as_slice() else { return None };
-    let end = log.recency().filter(|_| report.findings.errors() == 0)?;
-    Some(Extent { end, applied: log.applied, commit: log.state.hard.commit })
-}
-
 impl Member {
     pub(super) fn description(&self) -> Option<&Recognised> {
         let of_trial = self.assessment.trial.as_ref().map(|trial| &trial.description);
@@ -151,14 +145,11 @@ impl Planner<'_> {
         for member in members {
             if member.is_embedded() {
                 let report = member.request.check.run(salvaged, self.clock, &member.path, observer);
-                for (report, way) in
-                    [(&member.assessment.report, Way::Unchanged), (&report, Way::NewLog)]
-                {
-                    survivors.extend(extent_of(report).map(|extent| Survivor {
-                        member,
-                        extent,
-                        way,
-                    }));
+                let unchanged = (&member.assessment.report, self.fs, Way::Unchanged);
+                for (report, fs, way) in [unchanged, (&report, salvaged, Way::NewLog)] {
+                    if let Some(extent) = self.extent_of_member(member, report, fs, observer)? {
+                        survivors.push(Survivor { member, extent, way });
+                    }
                 }
             }
             let Some(server) = server else { continue };
@@ -172,6 +163,32 @@ impl Planner<'_> {
             }
         }
         Ok(survivors)
+    }
+
+    /// The extent of `member` in `fs`, if its `report` shows a single log without errors.
+    fn extent_of_member(
+        &self,
+        member: &Member,
+        report: &Report,
+        fs: &Arc<dyn Fs>,
+        observer: &mut dyn Observer,
+    ) -> Result<Option<Extent>, StoreError> {
+        let Some([log]) = report.node.as_ref().map(|node| node.logs.as_slice()) else {
+            return Ok(None);
+        };
+        let Some(end) = log.recency().filter(|_| report.findings.errors() == 0) else {
+            return Ok(None);
+        };
+        let Some(opened) = self.open_log(fs, &member.path, observer)? else { return Ok(None) };
+        let states = [log.state.snapshot_id(), log.state.compacted].into_iter().flatten();
+        let newest = states.max_by_key(|id| id.index);
+        Ok(Some(Extent {
+            end,
+            state: newest.map(|id| StateEnd::of_snapshot(id.index, id.term)),
+            compacted: log.first.and_then(|first| first.index.previous()),
+            commit: log.state.hard.commit,
+            terms: Terms::read(opened.store.as_ref(), &log.group)?,
+        }))
     }
 
     /// Salvages the log of `member` into `written`, and puts the result in its place in `shown`. `None` if
@@ -262,8 +279,10 @@ impl Planner<'_> {
         let way = Way::Rebuild { sources: Arc::clone(sources), server, id };
         let extent = Extent {
             end: (planned.last_term, planned.last_index),
-            applied: Some(planned.state_index),
+            state: planned.newest_state,
+            compacted: None,
             commit: planned.commit,
+            terms: planned.terms,
         };
         Ok(Some(Survivor { member, extent, way }))
     }

@@ -11,7 +11,7 @@ use crate::model::{Code, IndexRange, Rule, Severity};
 use crate::model::{
     Entry, EntryKind, Finding, GroupId, HeadRun, LogIndex, LogState, Server, SnapshotNote, Term,
 };
-use crate::node::{Log, NodeState, check_snapshots, watching};
+use crate::node::{Log, NodeState, Terms, check_snapshots, watching};
 use crate::rewind::flawed::Flawed;
 use crate::rewind::indexes::next;
 use crate::rewind::{Error, Refusal, saved};
@@ -48,7 +48,7 @@ pub(crate) struct State {
 }
 
 /// How far a snapshot or store has come.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) struct StateEnd {
     pub index: LogIndex,
     /// `None` if the state does not record it.
@@ -58,6 +58,10 @@ pub(crate) struct StateEnd {
 }
 
 impl StateEnd {
+    pub fn of_snapshot(index: LogIndex, term: Term) -> StateEnd {
+        StateEnd { index, term: Some(term), revision: 0 }
+    }
+
     /// Orders the states of one cluster. After a restore, etcd counts its entries anew, but not its revisions.
     pub fn recency(&self) -> (u64, LogIndex) {
         (self.revision, self.index)
@@ -148,6 +152,7 @@ pub(crate) struct Input {
     pub saved: Option<SavedForm>,
     /// The parts of the log that have no hole.
     pub parts: Vec<IndexRange>,
+    pub terms: Terms,
     /// `None` if raftlog cannot judge the requests of its server.
     pub entry_check: Option<EntryCheck>,
     /// The entries in `parts` whose requests are not sound.
@@ -188,6 +193,7 @@ impl Input {
             recorded_owners: BTreeMap::new(),
             entry_check: None,
             flawed: Flawed::default(),
+            terms: Terms::default(),
             log,
             saved,
             parts,
@@ -287,7 +293,7 @@ impl Input {
                 let store = store.ok_or_else(|| Refusal::Foreign { base: path.clone(), why })?;
                 (
                     LogIndex(store.applied()),
-                    None,
+                    store.term()?,
                     store.members().to_vec(),
                     Kind::SavedStore(Box::new(store)),
                 )
@@ -338,6 +344,7 @@ impl Input {
                 Err(error) => return Err(error.into()),
             }
         }
+        self.reject_store_of_other_term();
         self.add_store_past_hole()?;
         // Such a server reads its log only after its state has unsealed it.
         let needs_state =
@@ -361,6 +368,7 @@ impl Input {
         let continued = self.parts.pop_if(|part| part.last().next() == Some(first));
         self.parts.extend(IndexRange::new(continued.unwrap_or(range).first(), range.last()));
         self.parts.drain(..self.parts.len().saturating_sub(PARTS_MAX));
+        self.terms.add(range, run.term);
         if run.kind == EntryKind::ConfChange {
             let room = CHANGES_MAX.saturating_sub(self.changes.len());
             self.changes.extend((first.0..=range.last().0).map(LogIndex).take(room));
@@ -406,15 +414,35 @@ impl Input {
         let is_sound = self.state_fault.is_none();
         self.is_state_intact = doubts().all(|it| it.code == Rule::STATE_MISMATCH);
         if let Some(index) = self.applied.filter(|applied| is_sound && *applied >= needs_after) {
+            let store = SavedStore::open(self.fs.as_ref(), &path)?;
+            let term = store.map(|store| store.term()).transpose()?.flatten();
             let (members, files) =
                 (opened.store.applied_members(), Some(self.files(path, Kind::Store(snapshot))));
             let revision = node.state.map_or(0, |mark| mark.revision);
-            self.states.push(State { revision, index, needs_after, term: None, members, files });
+            self.states.push(State { revision, index, needs_after, term, members, files });
         } else if let Some(index) = self.applied {
             let files = Some(self.files(path, Kind::InPlace));
             self.damaged_states.push(State { index, files, ..State::default() });
         }
         Ok(())
+    }
+
+    /// A store does not continue a log that has another term at the store's last entry. A salvage that has
+    /// taken entries from a deposed leader gives such a log.
+    fn reject_store_of_other_term(&mut self) {
+        let Some(State { index, term: Some(term), files: Some(files), .. }) = self.states.last()
+        else {
+            return;
+        };
+        let Some(in_log) = self.terms.at(*index) else { return };
+        if in_log == *term || !matches!(files.kind, Kind::Store(_)) {
+            return;
+        }
+        self.state_fault = Some(format!(
+            "the store has applied entry {index} of term {term}, but that entry has term {in_log} in the log"
+        ));
+        self.is_state_intact = false;
+        self.damaged_states.extend(self.states.pop());
     }
 
     /// A store in its place needs every entry since its snapshot. If the log has lost some that the
@@ -451,9 +479,10 @@ impl Input {
     fn add_store_as_saved(&mut self, path: PathBuf, index: LogIndex) -> Result<(), StoreError> {
         let Some(store) = SavedStore::open(self.fs.as_ref(), &path)? else { return Ok(()) };
         let revision = store.revision()?;
+        let term = store.term()?;
         let members = store.members().to_vec();
         let files = Some(self.files(path, Kind::SavedStore(Box::new(store))));
-        self.states.push(State { revision, index, needs_after: index, term: None, members, files });
+        self.states.push(State { revision, index, needs_after: index, term, members, files });
         Ok(())
     }
 

@@ -14,8 +14,10 @@ use crate::model::remedy::ProcedureStep;
 use crate::model::{
     EntryKind, Finding, Findings, IndexRange, IoError, LogIndex, Rule, Severity, Term,
 };
+use crate::node::Terms;
 use crate::rewind::chunks::JOINED_BYTES_MAX;
 use crate::rewind::indexes::after;
+use crate::rewind::input::StateEnd;
 use crate::rewind::{BeyondLog, Plan, Purpose, Warning, warnings};
 use crate::store::servers::decoders::Headline;
 use crate::store::servers::{listed, names};
@@ -98,6 +100,10 @@ pub struct Rewound {
     hidden: Losses,
     #[serde(skip)]
     pub(crate) last_term: Term,
+    #[serde(skip)]
+    pub(crate) terms: Terms,
+    #[serde(skip)]
+    pub(crate) newest_state: Option<StateEnd>,
     /// The commit index of the log that the node had.
     #[serde(skip)]
     pub(crate) commit: Option<LogIndex>,
@@ -229,6 +235,8 @@ impl Rewound {
             conditions: Vec::new(),
             has_other_voters: plan.has_other_voters(),
             last_term: plan.last_term()?,
+            terms: plan.terms(),
+            newest_state: plan.newest_state(),
             commit: chain.node.summary().and_then(|log| log.state.hard.commit),
             splits_cluster: plan.has_other_voters()
                 && !plan.keeps_members()

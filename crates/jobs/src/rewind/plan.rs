@@ -4,9 +4,10 @@ use crate::event::{EntryCount, Meter, Observer, Phase};
 use crate::model::{
     Entry, EntryKind, Finding, GroupId, IndexRange, LogId, LogIndex, LogState, Rule, Term,
 };
+use crate::node::Terms;
 use crate::rewind::chain::Chain;
 use crate::rewind::indexes::{after, next, previous};
-use crate::rewind::input::{Input, State};
+use crate::rewind::input::{Input, State, StateEnd};
 use crate::rewind::{
     Cut, Error, Purpose, Refusal, Request, chunks, own_layout, procedures, replay, skip, until,
 };
@@ -229,6 +230,25 @@ impl<'p> Plan<'p> {
 
     fn kept_range(&self) -> Option<IndexRange> {
         after(self.after, self.last)
+    }
+
+    /// The terms of the entries of the new log.
+    pub fn terms(&self) -> Terms {
+        let mut runs = Vec::new();
+        for link in &self.chain.links {
+            if let Some(kept) = self.kept_range().and_then(|kept| kept.intersection(link.range)) {
+                runs.extend(link.input.terms.within(kept));
+            }
+        }
+        Terms::from_iter(runs)
+    }
+
+    /// The newest snapshot or store whose writes the new node has. It may start from an older one.
+    pub fn newest_state(&self) -> Option<StateEnd> {
+        let states = self.node().states.iter().chain([self.state]);
+        let reached = states.filter(|state| state.files.is_some() && state.index <= self.last);
+        let State { index, term, revision, .. } = *reached.max_by_key(|state| state.index)?;
+        Some(StateEnd { index, term, revision })
     }
 
     pub fn count(&self) -> EntryCount {

@@ -2,7 +2,8 @@
 //!
 //! Many questions about a node have "no" as an answer, such as whether a file is a placeholder, or has a
 //! vote. If a read fails once, that answer is wrong, and the target would be compared with the same wrong
-//! expectation. Here every later read fails too, so the job ends at the comparison at the latest.
+//! expectation. So in a conversion every later read fails too, and the job ends at the comparison at the
+//! latest. Other jobs ask whether a read has failed.
 
 use std::fs::File;
 use std::io::{self, ErrorKind};
@@ -10,6 +11,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
+use raftlog_model::IoError;
 use raftlog_vfs::{
     Birth, Fs, Held, Holder, LockError, LockMode, LockState, Memo, Metadata, OpenDir, OpenMode,
     Owner, Vfs, VfsFile, Writers,
@@ -17,18 +19,51 @@ use raftlog_vfs::{
 
 /// Wraps `fs` for one conversion. A job that works around damage, such as a repair, must not use it.
 pub fn with_strict_reads(fs: &Arc<dyn Fs>) -> Arc<dyn Fs> {
-    Arc::new(StrictFs { below: Arc::clone(fs), first_failure: Arc::default() })
+    let watch = Watch { failed: FailedReads::default(), fails_later_reads: true };
+    Arc::new(StrictFs { below: Arc::clone(fs), watch })
+}
+
+/// Remembers the first failed read, for a job that can often do without one of its files.
+#[derive(Clone, Default)]
+pub struct FailedReads(Arc<OnceLock<IoError>>);
+
+impl FailedReads {
+    /// Wraps `fs`. Later reads still succeed, so the job must call [`FailedReads::check`].
+    pub fn watch(&self, fs: &Arc<dyn Fs>) -> Arc<dyn Fs> {
+        let watch = Watch { failed: self.clone(), fails_later_reads: false };
+        Arc::new(StrictFs { below: Arc::clone(fs), watch })
+    }
+
+    /// # Errors
+    /// If a read has failed.
+    pub fn check(&self) -> Result<(), IoError> {
+        let Some(first) = self.0.get() else { return Ok(()) };
+        Err(IoError { path: first.path.clone(), source: copy_of(&first.source), ..*first })
+    }
+}
+
+fn copy_of(error: &io::Error) -> io::Error {
+    match error.raw_os_error() {
+        Some(number) => io::Error::from_raw_os_error(number),
+        None => io::Error::new(error.kind(), error.to_string()),
+    }
+}
+
+#[derive(Clone)]
+struct Watch {
+    failed: FailedReads,
+    fails_later_reads: bool,
 }
 
 struct StrictFs {
     below: Arc<dyn Fs>,
-    first_failure: Arc<OnceLock<String>>,
+    watch: Watch,
 }
 
 struct StrictFile {
     below: Box<dyn VfsFile>,
     path: PathBuf,
-    first_failure: Arc<OnceLock<String>>,
+    watch: Watch,
 }
 
 macro_rules! delegate {
@@ -41,15 +76,18 @@ macro_rules! delegate {
 
 impl VfsFile for StrictFile {
     fn read_at(&self, offset: u64, buf: &mut [u8]) -> io::Result<usize> {
-        if let Some(failure) = self.first_failure.get() {
-            return Err(io::Error::other(failure.clone()));
+        let first_failure = &self.watch.failed.0;
+        if self.watch.fails_later_reads
+            && let Some(IoError { path, source, .. }) = first_failure.get()
+        {
+            let path = path.display();
+            return Err(io::Error::other(format!("an earlier read of {path} failed: {source}")));
         }
         self.below.read_at(offset, buf).inspect_err(|error| {
             // These answer a question about the path, or about an offset from a damaged file.
             if !matches!(error.kind(), ErrorKind::IsADirectory | ErrorKind::InvalidInput) {
-                let path = self.path.display();
-                self.first_failure
-                    .get_or_init(|| format!("an earlier read of {path} failed: {error}"));
+                first_failure
+                    .get_or_init(|| IoError::new("read", &self.path, copy_of(error)).at(offset));
             }
         })
     }
@@ -77,8 +115,7 @@ impl VfsFile for StrictFile {
 impl Vfs for StrictFs {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Box<dyn VfsFile>> {
         let below = self.below.open(path, mode)?;
-        let first_failure = Arc::clone(&self.first_failure);
-        Ok(Box::new(StrictFile { below, path: path.to_owned(), first_failure }))
+        Ok(Box::new(StrictFile { below, path: path.to_owned(), watch: self.watch.clone() }))
     }
 
     delegate! {

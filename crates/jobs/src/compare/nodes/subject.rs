@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use crate::compare::summary::{Summarized, Summary, Traits};
 use crate::event::Observer;
 use crate::model::{GroupId, IndexRange, LogIndex, Term};
-use crate::node::NodeState;
+use crate::node::{NodeState, Terms};
 use crate::store::journal::{self, GroupEnd, Status};
 use crate::store::{Input, Level, Recognised, StoreError};
 use crate::vfs::Fs;
@@ -73,6 +73,18 @@ impl<'s> Compared<'s> {
 
     pub(crate) fn open_log(self) -> Option<Input<'s>> {
         self.origin().ok()?.store()
+    }
+
+    /// The terms of its entries in `group`.
+    pub(crate) fn terms(self, group: &GroupId) -> Result<Terms, StoreError> {
+        match self.origin() {
+            Ok(Origin::Store(source)) => Terms::read(source.store, group),
+            Ok(Origin::Summary(_, read)) => {
+                let outline = read.outlines.get(group);
+                Ok(outline.iter().flat_map(|outline| &outline.runs).copied().collect())
+            }
+            Err(_) => Ok(Terms::default()),
+        }
     }
 
     pub(super) fn origin(self) -> Result<Origin<'s>, &'s str> {
