@@ -106,7 +106,7 @@ SYNC_TESTS_BY_PLACE = [
         "crates/embed/",
         [
             suite("embedding::own_store::power_cuts::.*is_durable"),
-            suite("embedding::import::after_a_power_cut", level="quick"),
+            suite("embedding::import::(after_a_power_cut|a_start_after_a_killed)", level="quick"),
         ],
     ),
     ("crates/jobs/src/change/lease/", [suite("syncs::a_restore_in_place")]),

@@ -182,6 +182,48 @@ fn file_on(fs: &SimFs, path: &str) -> Option<Vec<u8>> {
     Some(bytes)
 }
 
+fn disk_with(path: &Path, bytes: &[u8]) -> SimFs {
+    let fs = SimFs::new(Profile::StrictPosix);
+    let dir = path.parent().unwrap();
+    if let Some(root) = dir.parent() {
+        fs.create_dir(dir).unwrap();
+        fs.sync_dir(root).unwrap();
+    }
+    let file = fs.open(path, OpenMode::CreateNew).unwrap();
+    file.write_at(0, bytes).unwrap();
+    file.sync().unwrap();
+    fs.sync_dir(dir).unwrap();
+    fs
+}
+
+#[test]
+fn a_start_after_a_killed_import_makes_the_placeholder_durable() {
+    // No sync of the FastLog's directory covers this one.
+    const OLD: &str = "/old/log.redb";
+    let nodes = unpacked("1-shared-file");
+    let fs = disk_with(Path::new(OLD), &fs::read(nodes.path().join("n1/log.redb")).unwrap());
+    let start = |fs: &SimFs| {
+        let builder = Store::builder("/log.fastlog").redb_schema("zlayer").import_redb(OLD);
+        let builder = builder.other_tables_to("/sm.redb").options(|options| {
+            options.spares = false;
+            options.fill = raftlog::fastlog::Fill::Never;
+        });
+        block_on(builder.on(Arc::new(fs.clone()), Arc::new(SimClock::new())).open()).map(drop)
+    };
+    let has_moved = |fs: &SimFs| placeholder::moved_to(&file_on(fs, OLD).unwrap()).is_some();
+    let moments = moments_of_job(&fs, &start).unwrap();
+    let mut killed = moments.into_iter().map(|moment| SimFs::on(moment.disk));
+    let just_after_swap = killed.find(has_moved).unwrap();
+    start(&just_after_swap).unwrap();
+    let disk = just_after_swap.disk();
+    let mut images = disk.images(ImageSampling::default());
+    let mut choice = Choice::default();
+    for number in (0..images.len()).map(ImageNo) {
+        images.choose(number, &mut choice);
+        assert!(has_moved(&SimFs::on(images.build(&choice))), "{number:?}");
+    }
+}
+
 #[test]
 fn after_a_power_cut_at_any_moment_only_one_program_can_start_and_it_has_everything() {
     let nodes = unpacked("1-shared-file");
@@ -194,13 +236,7 @@ fn after_a_power_cut_at_any_moment_only_one_program_can_start_and_it_has_everyth
         });
         block_on(builder.on(Arc::new(fs.clone()), Arc::new(SimClock::new())).open())
     };
-    let fs = SimFs::new(Profile::StrictPosix);
-    let file = fs.open(Path::new("/log.redb"), OpenMode::CreateNew).unwrap();
-    file.write_at(0, &old)
-        .and_then(|()| file.sync())
-        .and_then(|()| fs.sync_dir(Path::new("/")))
-        .unwrap();
-    drop(file);
+    let fs = disk_with(Path::new("/log.redb"), &old);
     let moments = moments_of_job(&fs, &|fs| start(fs).map(drop)).unwrap();
     let (mut seen, mut on_redb, mut on_fastlog) = (HashSet::new(), 0, 0);
     for moment in &moments {

@@ -38,6 +38,9 @@ pub(crate) fn take_over(settings: &Settings, old: &Path) -> Result<(), Error> {
     }
     if state == OldLog::Placeholder {
         files.refuse_other_log(old, new)?;
+        // An import may have been killed just after step 2. If a power cut then brought the old log
+        // back, the old program would start without the writes that follow.
+        files.sync_parent(old)?;
     }
     if state != OldLog::Missing {
         for path in settings.other_tables.as_deref().into_iter().chain([new]) {
