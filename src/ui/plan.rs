@@ -9,7 +9,7 @@ use serde::Serialize;
 use crate::backup::Foreign;
 use crate::compare::nodes::Comparison;
 use crate::model::IndexRange;
-use crate::store::{StoreError, unused_name};
+use crate::store::unused_name;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::finding_parts::after_precautions;
 use crate::ui::flags::KnownArgs;
@@ -147,8 +147,7 @@ impl Session {
             (Ok(plan), None) => {
                 Ok(plan.filter(|plan| are_all_known || matches!(plan, Plan::Repair { .. })))
             }
-            (Err(_), None) if !are_all_known => Ok(None),
-            (Err(StoreError::Io(error)), None) => {
+            (Err(_), None) if let Err(error) = self.failed_reads.check() => {
                 Err(errors::for_io(&error, &self.context(&error.path)).hint(UNREADABLE_FILE))
             }
             (Err(error), None) => Err(errors::for_store(error, &self.context(Path::new("")))),

@@ -39,6 +39,19 @@ fn a_store_ahead_of_its_log_is_not_continued_with_the_entries_of_a_deposed_leade
     }
 }
 
+/// A follower may apply the entries of a new leader before they have replaced its own in the log.
+#[test]
+fn a_store_counts_beside_the_entries_that_it_has_replaced() {
+    let case = etcd("3.5");
+    case.run(
+        0,
+        "cp n2/member/snap/db n1/member/snap/db; rm n[23]/member/wal/* n[23]/member/snap/db",
+    );
+    case.prints(0, "raftlog ls n1 || [ $? = 3 ]", "late/10");
+    assert_eq!(follow(&case, "n1 n2 n3")["last_index"], 31);
+    case.prints(0, "raftlog ls n1", "late/10");
+}
+
 #[test]
 fn a_saved_store_is_preferred_to_the_log_of_a_deposed_leader() {
     for release in RELEASES {

@@ -29,9 +29,8 @@ fn exit_codes(case: &Case, file: &str, given: &[&str]) -> Option<Vec<i32>> {
             unaffected_in_a_row = 0;
             continue;
         }
-        let plan = &report["result"]["plan"];
-        assert!(plan.is_null() || *plan == usual["result"]["plan"], "read {nth}: {plan}");
-        unaffected_in_a_row += usize::from(!plan.is_null());
+        assert_eq!(report["result"]["plan"], usual["result"]["plan"], "read {nth}");
+        unaffected_in_a_row += 1;
         if unaffected_in_a_row == 3 {
             break;
         }

@@ -5,10 +5,13 @@ use std::collections::BTreeSet;
 use openraft::{CommittedLeaderId, EmptyNode, EntryPayload, LogId, Membership, Vote};
 use redb2::{Database, TableDefinition};
 
-use super::{etcd_log, follow, leader, truncate, truncate_before};
+use super::{assert_needs_choice, etcd_log, follow, leader, truncate, truncate_before};
 use crate::support::case::Case;
 
 openraft::declare_raft_types!(Types: D = String, R = (), Node = EmptyNode, SnapshotData = std::io::Cursor<Vec<u8>>);
+
+/// Where entry 15 ends in the log of `n1`.
+const END_OF_TERM_2: usize = 1_884;
 
 /// Entry 15 of term 2 writes `carried/1`, and is the last one in the stores of `n1` and `n3`, and in
 /// `saved.db`. `n2` has other entries 15 and 16, of term 3, and the commit index 14.
@@ -17,10 +20,8 @@ fn figure_8() -> Case {
 }
 
 #[track_caller]
-fn assert_needs_choice(case: &Case, given: &str, state: &str, log: &str) {
-    assert_eq!(case.json(&format!("compare {given}"))["result"]["plan"]["course"], "choose");
-    let reason = format!("{state} has committed writes that {log} lacks");
-    case.says(&format!("recover {given} --write --allow-loss entries"), 12, &[&reason]);
+fn assert_is_bypassed(case: &Case, given: &str, state: &str, log: &str) {
+    assert_needs_choice(case, given, &format!("{state} has committed writes that {log} lacks"));
 }
 
 #[test]
@@ -44,11 +45,20 @@ fn the_log_that_is_kept_has_the_writes_of_the_store() {
 fn a_log_with_the_committed_entry_shows_that_another_has_bypassed_it() {
     let case = figure_8();
     case.run(0, "rm n3/member/wal/*");
-    // Entry 15 ends here, and the first entry of term 4 follows.
-    truncate(&case, &etcd_log("n1"), 1_884);
-    assert_needs_choice(&case, "n1 n2 n3", "n3", "n2");
+    truncate(&case, &etcd_log("n1"), END_OF_TERM_2);
+    assert_is_bypassed(&case, "n1 n2 n3", "n3", "n2");
     assert_eq!(follow(&case, "n1 n3")["keep"], "n1");
     case.prints(0, "raftlog ls n1", "carried/1");
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn the_store_in_an_intact_backup_counts() {
+    let case = figure_8();
+    truncate(&case, &etcd_log("n1"), END_OF_TERM_2);
+    case.run(0, "raftlog backup n1 n1.tar.gz || [ $? = 3 ]");
+    case.run(0, "rm n[13]/member/wal/* n[13]/member/snap/db");
+    assert_is_bypassed(&case, "n1 n2 n3 n1.tar.gz", "n1.tar.gz", "n2");
 }
 
 #[test]
@@ -76,11 +86,11 @@ fn nomad_with_snapshot_of(term: u64) -> Case {
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_snapshot_is_compared_with_the_term_at_its_index() {
     let case = nomad_with_snapshot_of(7);
-    assert_needs_choice(&case, "n1 n2 n3", "n3", "n2");
+    assert_is_bypassed(&case, "n1 n2 n3", "n3", "n2");
     case.run(0, "raftlog summary n2 > n2.json");
-    assert_needs_choice(&case, "n1 n2.json n3", "n3", "n2.json");
+    assert_is_bypassed(&case, "n1 n2.json n3", "n3", "n2.json");
     case.run(3, "raftlog backup n3 n3.tar.gz");
-    assert_needs_choice(&case, "n2 n3.tar.gz", "n3.tar.gz", "n2");
+    assert_is_bypassed(&case, "n2 n3.tar.gz", "n3.tar.gz", "n2");
 
     let case = nomad_with_snapshot_of(8);
     assert_eq!(case.json("recover n1 n2 n3")["result"]["last_index"], 219);
@@ -127,7 +137,7 @@ fn the_purged_entries_of_an_application_count_as_a_state() {
             case
         };
         let all = "n1 n2 n3 n4 n5";
-        assert_needs_choice(&cluster(&[0, 2, 2, 3, 3, 3, 3]), all, "n1", "n2");
+        assert_is_bypassed(&cluster(&[0, 2, 2, 3, 3, 3, 3]), all, "n1", "n2");
         assert_eq!(follow(&cluster(&[0, 2, 2, 2, 2, 3, 3]), all)["keep"], "n2");
     }
 }

@@ -5,6 +5,7 @@ mod deposed;
 mod failed_reads;
 mod later_terms;
 mod lost_logs;
+mod parted_histories;
 mod properties;
 mod sole_voters;
 
@@ -59,6 +60,12 @@ fn follow(case: &Case, given: &str) -> Value {
         }
         seen.push(commands);
     }
+}
+
+#[track_caller]
+fn assert_needs_choice(case: &Case, given: &str, reason: &str) {
+    assert_eq!(case.json(&format!("compare {given}"))["result"]["plan"]["course"], "choose");
+    case.says(&format!("recover {given} --write --allow-loss entries"), 12, &[reason]);
 }
 
 /// The script that the first change of `node` has saved.

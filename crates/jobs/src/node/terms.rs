@@ -54,6 +54,17 @@ impl Terms {
         self.0.back().map(|(_, term)| *term)
     }
 
+    /// The last entry that cannot be of one history with a committed entry at `index` of `term`.
+    pub fn last_replaced_by(&self, index: LogIndex, term: Term) -> Option<LogIndex> {
+        // Entries of an earlier term may be followed by those of the leader that has sent a snapshot.
+        let has_later_term_there = self.at(index) > Some(term);
+        let is_replaced = |(run, own): &&(IndexRange, Term)| {
+            run.last() >= index && (*own < term || has_later_term_there)
+        };
+        let (run, _) = self.0.iter().rfind(is_replaced)?;
+        Some(run.last())
+    }
+
     pub fn within(&self, range: IndexRange) -> impl Iterator<Item = (IndexRange, Term)> {
         self.0.iter().filter_map(move |(run, term)| Some((run.intersection(range)?, *term)))
     }

@@ -7,16 +7,16 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use crate::compare::nodes::NodeView;
+use crate::compare::nodes::{Compared, NodeView};
 use crate::model::{LogIndex, Term};
-use crate::node::Terms;
+use crate::node::{Membership, Terms};
 use crate::plan::recovery::end_of;
 use crate::plan::{Cluster, IntactStore, Planner, can_vote, views};
 use crate::rewind::input::StateEnd;
 use crate::store::StoreError;
 
 /// How far a log reaches, together with its own state.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(super) struct Extent {
     /// The term and the index of the last entry.
     pub end: (Term, LogIndex),
@@ -27,18 +27,24 @@ pub(super) struct Extent {
     /// The stored commit index.
     pub commit: Option<LogIndex>,
     pub terms: Terms,
+    /// Its newest membership.
+    pub members: Option<Membership>,
 }
 
 impl Extent {
     pub fn of_state(state: StateEnd) -> Extent {
         let end = (state.term.unwrap_or_default(), state.index);
-        Extent { end, state: Some(state), compacted: None, commit: None, terms: Terms::default() }
+        Extent { end, state: Some(state), ..Extent::default() }
+    }
+
+    pub fn last(&self) -> LogIndex {
+        let (_, index) = self.end;
+        index
     }
 
     /// Whether its own files prove that it has the writes of `state`.
     fn covers(&self, state: StateEnd) -> bool {
-        let (_, last_index) = self.end;
-        if last_index < state.index {
+        if self.last() < state.index {
             return false;
         }
         // A cluster into which the state was restored may have lower terms.
@@ -127,7 +133,7 @@ impl Planner<'_> {
         let mut by_path = BTreeMap::new();
         for view in cluster.given {
             let path = Path::new(&view.path);
-            let Some(mut extent) = self.extent_of_view(view)? else { continue };
+            let Some(mut extent) = self.extent_of_view(view, cluster)? else { continue };
             if let Some(store) = store.filter(|store| store.node == path && intact.contains(&path))
             {
                 extent.state = Some(store.end);
@@ -137,12 +143,23 @@ impl Planner<'_> {
         Ok(Extents { by_path, intact })
     }
 
-    fn extent_of_view(&self, view: &NodeView) -> Result<Option<Extent>, StoreError> {
+    fn extent_of_view(
+        &self,
+        view: &NodeView,
+        cluster: &Cluster<'_>,
+    ) -> Result<Option<Extent>, StoreError> {
         let subject = self.subjects.iter().find(|(name, _)| *name == view.path);
         let (Some(end), Some((_, Ok(subject)))) = (end_of(view), subject) else { return Ok(None) };
         let state =
             view.snapshot.as_ref().map(|known| StateEnd::of_snapshot(known.index, known.term));
+        let node = if let Compared::Summary(summary) = subject {
+            summary.node_state().ok().map(|(node, _)| node)
+        } else {
+            let member = cluster.members.iter().find(|member| member.path == *view.path);
+            member.and_then(|member| member.assessment.report.node.as_ref())
+        };
         Ok(Some(Extent {
+            members: node.and_then(|node| node.log(&view.group)?.membership.clone()),
             end,
             state,
             compacted: view.first_index.and_then(LogIndex::previous),

@@ -9,9 +9,10 @@ mod newest_state;
 mod procedures;
 mod recovery;
 mod restores;
+mod states;
 mod survivor;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::assess;
@@ -23,6 +24,7 @@ use crate::model::{Finding, IndexRange, LogIndex, Order, Rule, Severity, Term};
 use crate::store::{FailedReads, StoreError};
 use crate::vfs::{Clock, Fs};
 use member::Condition;
+use states::IntactState;
 
 pub use member::Member;
 pub use newer_file::NewerFile;
@@ -124,6 +126,8 @@ struct Cluster<'c> {
     voters: usize,
     /// The summaries and backups that stand for usable voters on other machines.
     remote: Vec<&'c NodeView>,
+    /// Whether a damaged node has committed writes that all ready voters lack.
+    are_voters_outdated: bool,
 }
 
 impl Planner<'_> {
@@ -147,7 +151,9 @@ impl Planner<'_> {
         if is_sound && !self.nodes.iter().any(|path| self.waits_for_leader(path, observer)) {
             return Ok(None);
         }
-        let cluster = self.assess_all(of_voters, views(comparison.as_deref()), observer)?;
+        let mut cluster = self.assess_all(of_voters, views(comparison.as_deref()), observer)?;
+        let ahead = self.state_ahead_of_majority(&cluster, cluster.damaged(), observer)?;
+        cluster.are_voters_outdated = ahead.is_some();
         let has_majority = cluster.has_majority();
         let waiting = cluster.paths(Condition::Waiting);
         let plan = self.choose(cluster, observer)?;
@@ -155,6 +161,9 @@ impl Planner<'_> {
             for path in waiting {
                 keep_out_of_election(comparison, &path.to_string_lossy());
             }
+        }
+        if let (Some(state), Some(comparison)) = (ahead, &mut comparison) {
+            state.report_outdated_voters(comparison);
         }
         if has_majority
             && let Some(comparison) = comparison
@@ -225,7 +234,58 @@ impl Planner<'_> {
             .filter(|view| !is_copy(view))
             .take(voters.saturating_sub(members.len()))
             .collect();
-        Ok(Cluster { members, comparison, given, voters, remote })
+        Ok(Cluster { members, comparison, given, voters, remote, are_voters_outdated: false })
+    }
+
+    /// The newest state at one of the `paths` whose writes the cluster would lose if its majority started.
+    fn state_ahead_of_majority(
+        &self,
+        cluster: &Cluster<'_>,
+        paths: Vec<&PathBuf>,
+        observer: &mut dyn Observer,
+    ) -> Result<Option<IntactState>, StoreError> {
+        let ready = cluster.ready();
+        // The server of a live copy may have received the entries a moment later.
+        let has_live_voter = self.subjects.iter().any(|(name, subject)| {
+            subject.is_ok_and(Compared::is_live) && ready.iter().any(|path| path == Path::new(name))
+        });
+        if !cluster.has_majority() || has_live_voter || cluster.needs_decision() {
+            return Ok(None);
+        }
+        let states = self.intact_states(paths, observer);
+        if states.is_empty() {
+            return Ok(None);
+        }
+        Ok(states::ahead_of_voters(states, cluster, &self.extents(cluster, None)?))
+    }
+
+    /// The plan if the majority must not simply start, because of the state in a damaged node or in a file.
+    fn instead_of_start(
+        &self,
+        cluster: &Cluster<'_>,
+        observer: &mut dyn Observer,
+    ) -> Result<Option<Plan>, StoreError> {
+        let states = self.intact_states(cluster.damaged(), observer);
+        if !states.is_empty() {
+            let extents = self.extents(cluster, None)?;
+            if let Some((path, log)) = newer_file::kept_by(None, cluster, &extents)
+                && let Some(choice) = states::choice_of_history(&states, &path, &log, &extents)
+            {
+                return Ok(Some(choice));
+            }
+        }
+        // The comparison has already considered each file with a log.
+        let mut files = self.given_files(cluster);
+        files.retain(|path| {
+            cluster.given.iter().all(|view| **path != *view.path || view.left_out.is_some())
+        });
+        if self.state_ahead_of_majority(cluster, files, observer)?.is_none() {
+            return Ok(None);
+        }
+        let plan = self.without_majority(cluster, observer)?;
+        Ok(plan.filter(|plan| {
+            matches!(plan, Plan::NewerFile(_) | Plan::LeaveOut(_) | Plan::Choose(_))
+        }))
     }
 
     fn choose(
@@ -234,6 +294,12 @@ impl Planner<'_> {
         observer: &mut dyn Observer,
     ) -> Result<Option<Plan>, StoreError> {
         let has_majority = cluster.has_majority();
+        if has_majority
+            && !cluster.needs_decision()
+            && let Some(plan) = self.instead_of_start(&cluster, observer)?
+        {
+            return Ok(Some(plan));
+        }
         // Committed entries that are at risk come first.
         let has_safe_order =
             has_majority && cluster.comparison.is_some_and(|found| found.lost_commit().is_some());
@@ -313,7 +379,14 @@ impl Planner<'_> {
         if has_damaged_member {
             plan = self.recover(cluster, store.as_ref(), &extents, observer)?;
         }
+        let kept = newer_file::kept_by(plan.as_ref(), cluster, &extents);
         plan = self.with_newer_file(plan, cluster, store.as_ref(), &extents, observer);
+        if let Some((path, log)) = kept
+            && !matches!(plan, Some(Plan::Choose(_)))
+        {
+            let states = self.intact_states(cluster.damaged().into_iter().chain(files), observer);
+            plan = states::choice_of_history(&states, &path, &log, &extents).or(plan);
+        }
         let Some(Plan::Restore { backup, .. }) = &plan else { return Ok(plan) };
         Ok(self.choice_after_rebuild(backup, &cluster.members, observer).or(plan))
     }
@@ -338,6 +411,11 @@ impl Cluster<'_> {
         members.map(|member| member.path.clone()).collect()
     }
 
+    fn damaged(&self) -> Vec<&PathBuf> {
+        let members = self.members.iter().filter(|member| member.starts_later());
+        members.map(|member| &member.path).collect()
+    }
+
     /// The voters that can start as they are.
     fn ready(&self) -> Vec<PathBuf> {
         let mut ready = self.paths(Condition::Ready);
@@ -351,7 +429,7 @@ impl Cluster<'_> {
 
     fn has_majority(&self) -> bool {
         let can_elect = self.comparison.is_some_and(|found| found.can_elect() != Some(false));
-        can_elect && self.ready().len() >= self.majority()
+        can_elect && !self.are_voters_outdated && self.ready().len() >= self.majority()
     }
 
     /// Whether the nodes may not be one cluster with one history, or a node has steps of its own.

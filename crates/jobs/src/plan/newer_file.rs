@@ -7,7 +7,6 @@ use crate::event::Observer;
 use crate::keys::{self, Selection};
 use crate::model::LogIndex;
 use crate::plan::extent::{AppliedWrites, Extent, Extents};
-use crate::plan::newest_state::choice_after_bypass;
 use crate::plan::{Cluster, IntactStore, Plan, Planner, is_of_other_cluster};
 use crate::rewind::input::{Input, StateEnd};
 use crate::store::Level;
@@ -34,7 +33,7 @@ impl NewerFile {
 }
 
 /// The node or backup from which `plan` recovers the cluster. Without a plan, the comparison chooses the node.
-fn kept_by(
+pub(super) fn kept_by(
     plan: Option<&Plan>,
     cluster: &Cluster<'_>,
     extents: &Extents<'_>,
@@ -77,22 +76,17 @@ impl Planner<'_> {
         let kept = kept_by(plan.as_ref(), cluster, extents);
         let given = self.given_files(cluster).into_iter();
         let mut files = Vec::from_iter(given.filter_map(|path| self.examine_file(path, observer)));
-        let writes_of = |file: &NewerFile| AppliedWrites::of(file.end, extents.all());
         let is_kept = |file: &NewerFile| {
             // The plan has already considered the newest store.
             let is_in_store = store.is_some_and(|store| store.end.recency() >= file.end.recency());
-            is_in_store || kept.as_ref().is_some_and(|(_, log)| writes_of(file).are_in(log))
+            let writes = AppliedWrites::of(file.end, extents.all());
+            is_in_store || kept.as_ref().is_some_and(|(_, log)| writes.are_in(log))
         };
         files.sort_by_key(|file| file.end.recency());
         let Some(position) = files.iter().rposition(|file| !is_kept(file)) else { return plan };
         let mut newest = files.remove(position);
         if let Some(choice) = self.choice_after_rebuild(&newest.path, &cluster.members, observer) {
             return Some(choice);
-        }
-        if let Some((path, log)) = &kept
-            && writes_of(&newest).are_bypassed_by(log)
-        {
-            return Some(choice_after_bypass(path, &newest.path));
         }
         files.retain(|file| matches!(file.saved, Some(Foreign::Snapshot { .. })));
         newest.older = files.into_iter().map(|file| file.path).collect();

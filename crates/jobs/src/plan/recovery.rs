@@ -12,6 +12,7 @@ use crate::event::Observer;
 use crate::gate::Gate;
 use crate::model::change::Losses;
 use crate::model::{IndexRange, LogIndex, Term};
+use crate::node::Log;
 use crate::plan::extent::{Extent, Extents};
 use crate::plan::histories::Histories;
 use crate::plan::member::Condition;
@@ -45,6 +46,8 @@ pub struct Recovery {
     later_writes: Option<(PathBuf, Vec<PathBuf>)>,
     /// The empty directories among the nodes. Their data may still exist.
     pub(super) blank: Vec<PathBuf>,
+    /// Whether the kept node loses the end of its own log, even if that was never committed.
+    shortens_log: bool,
     pub(super) way: Way,
     pub(super) extent: Extent,
     request: assess::Request,
@@ -97,27 +100,30 @@ impl Planner<'_> {
         let mut survivors = self.survivors(&cluster.members, &salvaged, observer)?;
         let has_usable_log = !survivors.is_empty() || !cluster.remote.is_empty();
         let newest = NewestState::of(store, &survivors, extents);
-        if let Some(choice) = newest.choice_of_history(&survivors, extents) {
-            return Ok(Some(choice));
+        if let Some(newest) = &newest {
+            if let Some(choice) = newest.choice_of_history(&survivors, extents) {
+                return Ok(Some(choice));
+            }
+            survivors.retain(|survivor| newest.writes.are_in(&survivor.extent));
         }
-        survivors.retain(|survivor| newest.is_in(Some(&survivor.extent)));
-        let has_newest = |view: &NodeView| newest.is_in(extents.at(&view.path));
+        let has_newest_at = |path: &Path| match &newest {
+            Some(newest) => extents.at(path).is_some_and(|log| newest.writes.are_in(log)),
+            None => true,
+        };
+        let has_newest = |view: &NodeView| has_newest_at(Path::new(&view.path));
         let best = survivors.into_iter().min_by_key(|survivor| Reverse(self.rank(survivor)));
         let end = best.as_ref().map(|best| best.extent.end);
-        if let Some(comparison) = cluster.comparison
-            && comparison.is_recovered_by_steps
-            && let Ok((_, intact)) = comparison.survivor(None, &[])
-            && end_of(intact) >= end
-            && has_newest(intact)
-            && cluster.paths(Condition::Waiting).is_empty()
-        {
+        let has_steps = cluster.comparison.is_some_and(|found| found.is_recovered_by_steps);
+        let chosen = cluster.comparison.and_then(|found| found.survivor(None, &[]).ok());
+        let is_intact_node_best =
+            chosen.is_some_and(|(_, view)| end_of(view) >= end && has_newest(view));
+        if has_steps && is_intact_node_best && cluster.paths(Condition::Waiting).is_empty() {
             return Ok(None);
         }
-        let has_steps = cluster.comparison.is_some_and(|found| found.is_recovered_by_steps);
         let ahead = cluster.remote.iter().filter(|view| end_of(view) > end && has_newest(view));
         let remote = ahead.max_by_key(|view| end_of(view));
         let mut ready = cluster.ready();
-        ready.retain(|path| newest.is_in(extents.at(path)));
+        ready.retain(|path| has_newest_at(path));
         if has_steps && (best.is_none() || remote.is_some()) && !ready.is_empty() {
             return Ok(Some(Plan::KeepOnly(ready)));
         }
@@ -245,15 +251,19 @@ impl Member {
         }
     }
 
-    /// The term and the index of the last entry that can be read without a salvage.
+    /// What can be read without a salvage.
+    fn log(&self) -> Option<&Log> {
+        self.assessment.report.node.as_ref()?.logs.first()
+    }
+
+    /// The term and the index of the last entry of that log.
     fn end(&self) -> Option<(Term, LogIndex)> {
-        self.assessment.report.node.as_ref()?.logs.first()?.recency()
+        self.log()?.recency()
     }
 
     /// The last entry of which its files know, unless a leader of `term` has replaced the end of its log.
     pub(super) fn last_known(&self, term: Term) -> Option<LogIndex> {
-        let log = self.assessment.report.node.as_ref().and_then(|node| node.logs.first());
-        let committed = log.and_then(|log| log.state.hard.commit.max(log.applied));
+        let committed = self.log().and_then(|log| log.state.hard.commit.max(log.applied));
         let end = self.end();
         if self.has_known_end() && end.is_some_and(|(last_term, _)| last_term < term) {
             return committed;
@@ -314,10 +324,21 @@ impl Recovery {
             .and_then(|(first, last)| IndexRange::new(first, last));
         let missing_voters = cluster.voters.saturating_sub(members.len() + cluster.remote.len());
         let known_ends = members.iter().filter(|other| other.has_known_end()).count();
+        // The ends of a majority prove nothing if the kept state shows that they are old copies.
+        let with_known_end = members.iter().filter(|other| other.has_known_end());
+        let remote_ends = cluster.remote.iter().map(|view| end_of(view));
+        let longest = with_known_end
+            .map(Member::end)
+            .chain(remote_ends)
+            .flatten()
+            .map(|(_, last)| last)
+            .max();
+        let is_majority_known = known_ends + cluster.remote.len() >= cluster.majority()
+            && longest >= extent.state.map(|state| state.index);
         // The later entries of a deposed leader were never committed.
         let has_later_writes = |other: &&Member| {
             has_writes_after(&other.assessment.report, last_index)
-                && other.end().is_some_and(|(term, _)| term >= last_term)
+                && other.log().and_then(Log::last_term).is_some_and(|term| term >= last_term)
         };
         let source_of_later_writes =
             members.iter().filter(has_later_writes).max_by_key(|other| other.end());
@@ -340,13 +361,13 @@ impl Recovery {
             first.extend(emptied.iter().cloned());
             first.truncate(cluster.majority());
         }
+        let own_last = member.and_then(Member::log).and_then(|log| log.last);
         let mut recovery = Recovery {
             keep,
             last_index,
             last_term,
             lost,
-            has_open_end: known_ends < members.len()
-                && known_ends + cluster.remote.len() < cluster.majority(),
+            has_open_end: known_ends < members.len() && !is_majority_known,
             missing_voters,
             is_avoidable: missing_voters > 0
                 && cluster.ready().len() + missing_voters >= cluster.majority(),
@@ -356,6 +377,7 @@ impl Recovery {
                 .map(|source| (source.path.clone(), source.readable_bases(cluster))),
             steps: Vec::new(),
             blank: planner.nodes.iter().filter(|path| planner.is_blank(path)).cloned().collect(),
+            shortens_log: own_last.is_some_and(|id| id.index > last_index),
             way,
             extent,
             request: member.map_or(&planner.request, |member| &member.request).clone(),
@@ -403,7 +425,8 @@ impl Recovery {
 
     /// What the operator must allow.
     pub fn consent(&self) -> Losses {
-        if self.lost.is_some() || !self.blank.is_empty() { Losses::ENTRIES } else { Losses::NONE }
+        let may_lose_entries = self.lost.is_some() || self.shortens_log || !self.blank.is_empty();
+        if may_lose_entries { Losses::ENTRIES } else { Losses::NONE }
     }
 
     /// Why the id of the kept node is not certain. With a wrong id, the node would never become leader.

@@ -33,7 +33,7 @@ fn choice_after_rollback(stores: &[(&Path, SavedStore)]) -> Result<Option<Plan>,
         for (other_name, other) in stores {
             if store.has_diverged_from(other)? {
                 return Ok(Some(Plan::Choose(format!(
-                    "{} and {} each have writes that the other lacks, as after the restore of an older snapshot",
+                    "{} and {} each have writes that the other lacks, as after a recovery, or the restore of an older snapshot",
                     name.display(),
                     other_name.display()
                 ))));
@@ -69,8 +69,10 @@ impl Planner<'_> {
             }
             stores.push((file.name.as_path(), store));
         }
-        if let Some(store) = SavedStore::open(self.fs.as_ref(), &newest.path)? {
-            stores.push((newest.node.as_path(), store));
+        for IntactStore { node, path, .. } in others.iter().chain([newest]) {
+            if let Some(store) = SavedStore::open(self.fs.as_ref(), path)? {
+                stores.push((node.as_path(), store));
+            }
         }
         choice_after_rollback(&stores)
     }

@@ -187,6 +187,7 @@ impl Planner<'_> {
             state: newest.map(|id| StateEnd::of_snapshot(id.index, id.term)),
             compacted: log.first.and_then(|first| first.index.previous()),
             commit: log.state.hard.commit,
+            members: log.membership.clone(),
             terms: Terms::read(opened.store.as_ref(), &log.group)?,
         }))
     }
@@ -283,6 +284,7 @@ impl Planner<'_> {
             compacted: None,
             commit: planned.commit,
             terms: planned.terms,
+            members: planned.members,
         };
         Ok(Some(Survivor { member, extent, way }))
     }

@@ -33,8 +33,12 @@ impl Request {
         scratch: &Scratch,
         observer: &mut dyn Observer,
     ) -> Result<Vec<Input>, Error> {
-        let open = |base: &std::path::PathBuf| {
-            Input::open(&scratch.fs, clock, base, self.opening(), observer)
+        let open = |path: &std::path::PathBuf| {
+            let mut base = Input::open(&scratch.fs, clock, path, self.opening(), observer)?;
+            if self.purpose == Purpose::Recovery {
+                base.drop_replaced_entries()?;
+            }
+            Ok(base)
         };
         let opened = self.bases.iter().map(open);
         if self.purpose == Purpose::Undo {

@@ -13,7 +13,7 @@ use crate::model::{
 };
 use crate::node::{Log, NodeState, Terms, check_snapshots, watching};
 use crate::rewind::flawed::Flawed;
-use crate::rewind::indexes::next;
+use crate::rewind::indexes::{after, next, previous};
 use crate::rewind::{Error, Refusal, saved};
 use crate::source::{NamedSource, Unpacked};
 use crate::store::etcd_wal::SavedStore;
@@ -344,7 +344,6 @@ impl Input {
                 Err(error) => return Err(error.into()),
             }
         }
-        self.reject_store_of_other_term();
         self.add_store_past_hole()?;
         // Such a server reads its log only after its state has unsealed it.
         let needs_state =
@@ -427,24 +426,6 @@ impl Input {
         Ok(())
     }
 
-    /// A store does not continue a log that has another term at the store's last entry. A salvage that has
-    /// taken entries from a deposed leader gives such a log.
-    fn reject_store_of_other_term(&mut self) {
-        let Some(State { index, term: Some(term), files: Some(files), .. }) = self.states.last()
-        else {
-            return;
-        };
-        let Some(in_log) = self.terms.at(*index) else { return };
-        if in_log == *term || !matches!(files.kind, Kind::Store(_)) {
-            return;
-        }
-        self.state_fault = Some(format!(
-            "the store has applied entry {index} of term {term}, but that entry has term {in_log} in the log"
-        ));
-        self.is_state_intact = false;
-        self.damaged_states.extend(self.states.pop());
-    }
-
     /// A store in its place needs every entry since its snapshot. If the log has lost some that the
     /// store has applied, the store still serves as a saved one does, which needs only the later ones.
     fn add_store_past_hole(&mut self) -> Result<(), StoreError> {
@@ -466,6 +447,24 @@ impl Input {
             }
             _ => Ok(()),
         }
+    }
+
+    /// Drops the entries that its newest state shows to be those of a deposed leader. Such a leader keeps
+    /// them when it receives a snapshot, and a salvage may have taken them from one. The log does not show
+    /// where they begin, so the earlier entries are dropped too. The state has all that were committed.
+    pub fn drop_replaced_entries(&mut self) -> Result<(), StoreError> {
+        let Some(State { index, term: Some(term), files: Some(files), .. }) = self.newest_state()
+        else {
+            return Ok(());
+        };
+        let Some(last_replaced) = self.terms.last_replaced_by(*index, *term) else { return Ok(()) };
+        let index = *index;
+        let store = matches!(files.kind, Kind::Store(_)).then(|| files.path.clone());
+        let rest =
+            |part: &IndexRange| after(last_replaced.max(previous(part.first())), part.last());
+        self.parts = self.parts.iter().filter_map(rest).collect();
+        // In its place, a store would need the dropped entries.
+        store.map_or(Ok(()), |path| self.add_store_as_saved(path, index))
     }
 
     /// Lets a node that has lost its state file begin with the empty state: see [`super::replayed_state`].

@@ -195,6 +195,7 @@ impl Request {
         }
         if self.purpose == Purpose::Recovery {
             own.add_store_ahead_of_log()?;
+            own.drop_replaced_entries()?;
         }
         let server =
             own.server().filter(|it| it.operation.undo.is_some()).ok_or(Error::OtherServer)?;

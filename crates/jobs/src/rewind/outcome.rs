@@ -14,7 +14,7 @@ use crate::model::remedy::ProcedureStep;
 use crate::model::{
     EntryKind, Finding, Findings, IndexRange, IoError, LogIndex, Rule, Severity, Term,
 };
-use crate::node::Terms;
+use crate::node::{Membership, Terms};
 use crate::rewind::chunks::JOINED_BYTES_MAX;
 use crate::rewind::indexes::after;
 use crate::rewind::input::StateEnd;
@@ -104,6 +104,9 @@ pub struct Rewound {
     pub(crate) terms: Terms,
     #[serde(skip)]
     pub(crate) newest_state: Option<StateEnd>,
+    /// The newest membership in the sources.
+    #[serde(skip)]
+    pub(crate) members: Option<Membership>,
     /// The commit index of the log that the node had.
     #[serde(skip)]
     pub(crate) commit: Option<LogIndex>,
@@ -237,6 +240,7 @@ impl Rewound {
             last_term: plan.last_term()?,
             terms: plan.terms(),
             newest_state: plan.newest_state(),
+            members: chain.log_with_members().and_then(|log| log.membership.clone()),
             commit: chain.node.summary().and_then(|log| log.state.hard.commit),
             splits_cluster: plan.has_other_voters()
                 && !plan.keeps_members()

@@ -58,6 +58,9 @@ fn meaning(comparison: &Comparison) -> String {
         Concern::ResumingLeader => {
             "the replicas can diverge if the old leader starts before the others have elected a new one".to_owned()
         }
+        Concern::LostCommit if comparison.safe_start().is_none() => {
+            "committed entries will be lost if these nodes elect a leader".to_owned()
+        }
         Concern::LostCommit => {
             "committed entries will be lost unless the nodes start in the right order".to_owned()
         }

@@ -52,7 +52,7 @@ pub(crate) struct Entrant<'s> {
 }
 
 impl<'s> Compared<'s> {
-    pub(super) fn is_live(self) -> bool {
+    pub(crate) fn is_live(self) -> bool {
         matches!(
             self,
             Compared::Live(_)
