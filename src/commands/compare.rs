@@ -204,9 +204,10 @@ pub fn open_and_compare(
 /// The failure if none of the `nodes` can be opened.
 pub fn none_opened(nodes: Vec<Given>) -> Box<Failure> {
     let failures = nodes.into_iter().filter_map(|node| Some((node.name, node.read.err()?)));
-    // A mistyped path is reported first, wherever it stands.
-    let first =
-        failures.min_by_key(|(name, failure)| (failure.kind != Kind::NotFound, name.clone()));
+    // A mistyped path is reported first, wherever it stands, and a saved snapshot last.
+    let first = failures.min_by_key(|(name, failure)| {
+        (failure.kind != Kind::NotFound, failure.kind == Kind::Unsupported, name.clone())
+    });
     match first {
         Some((_, failure)) => failure,
         None => Failure::new(Kind::Usage, "no node was given"),

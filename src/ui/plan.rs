@@ -193,7 +193,7 @@ pub fn steps(
             let known =
                 lost.map(|lost| format!(", including {}", lost.words())).unwrap_or_default();
             let say = format!(
-                "these nodes cannot elect a leader. The store of {} is intact and has the most writes, up to entry {}. \
+                "keep all nodes stopped. The store of {} is intact and has the most writes, up to entry {}. \
                  A new cluster from that store loses any later entry{known}",
                 words::path(&store.node),
                 store.last()

@@ -36,6 +36,7 @@ fn a_store_ahead_of_its_log_is_not_continued_with_the_entries_of_a_deposed_leade
         let keys = case.stdout(0, "raftlog ls n2");
         let prefixes = Vec::from_iter(keys.lines().filter_map(|key| Some(key.split_once('/')?.0)));
         assert_eq!(prefixes, [["early"; 10], ["late"; 10]].concat(), "{release}");
+        assert!(!case.path("n2/.raftlog/1/later-writes.sh").exists(), "{release}");
     }
 }
 
@@ -50,6 +51,16 @@ fn a_store_counts_beside_the_entries_that_it_has_replaced() {
     case.prints(0, "raftlog ls n1 || [ $? = 3 ]", "late/10");
     assert_eq!(follow(&case, "n1 n2 n3")["last_index"], 31);
     case.prints(0, "raftlog ls n1", "late/10");
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_store_is_preferred_to_the_summary_of_a_deposed_leader() {
+    for release in RELEASES {
+        let case = etcd(release);
+        case.run(0, "rm n[23]/member/wal/*; raftlog summary n1 > n1.json");
+        case.says("recover n1.json n2 n3", 12, &["snapshot restore n3/member/snap/db"]);
+    }
 }
 
 #[test]

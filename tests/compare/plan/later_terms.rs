@@ -69,6 +69,17 @@ fn an_intact_log_of_the_last_leader_needs_no_choice() {
     assert_eq!(leader(&result), "n1");
 }
 
+/// `n1` has campaigned alone, so its term is later than that of its last entry, 214. It has lost its store.
+/// The store of `n2` has applied entry 109, records no term, and is ahead of its truncated log.
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_store_without_a_term_does_not_outrank_a_longer_log_with_its_writes() {
+    let case = Case::at("repair/parted-histories").below("etcd-lone-candidate");
+    let result = follow(&case, "n1 n2");
+    assert_eq!(result["last_index"], 214);
+    assert_eq!(result["lost"], serde_json::json!([]));
+}
+
 /// `n2` has the entries 137 to 219 of term 8, and a snapshot at 194. Of `n3`, only the snapshots are left.
 fn nomad_with_snapshot_of(term: u64) -> Case {
     let case = Case::at("mixed/cases/healthy-clusters").below("nomad");
@@ -94,6 +105,16 @@ fn a_snapshot_is_compared_with_the_term_at_its_index() {
 
     let case = nomad_with_snapshot_of(8);
     assert_eq!(case.json("recover n1 n2 n3")["result"]["last_index"], 219);
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_log_that_has_bypassed_its_own_snapshot_is_dropped_with_consent() {
+    let case = nomad_with_snapshot_of(7);
+    case.run(0, "cp n2/server/raft/raft.db n3/server/raft");
+    let result = follow(&case, "n1 n3");
+    assert_eq!(result["last_index"], 199);
+    assert_eq!(result["lost"], serde_json::json!([{"first": 200, "last": 219}]));
 }
 
 /// Writes the log of one of five voters on openraft. The entries up to `purged` were removed.

@@ -161,6 +161,7 @@ fn a_saved_snapshot_needs_a_new_cluster_if_no_node_can_be_rebuilt() {
     let saved = Case::at("keys/consul-secure");
     std::fs::copy(saved.path("base.snap"), case.path("base.snap")).unwrap();
     case.run(0, "rm leader/raft/raft.db follower/raft/raft.db");
+    assert_eq!(case.json("compare base.snap leader follower")["error"]["kind"], "damaged");
     case.says(
         "recover leader follower base.snap",
         12,

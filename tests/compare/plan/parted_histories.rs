@@ -2,9 +2,12 @@
 
 use serde_json::json;
 
-use super::{assert_needs_choice, follow, next_commands, run};
+use super::{assert_needs_choice, etcd_log, follow, next_commands, run};
 use crate::support::case::Case;
 use crate::support::problem_codes;
+
+/// Where the first record of term 3 begins in the log of `n2` in `etcd-deposed/3.4`.
+const END_OF_TERM_2: usize = 2_520;
 
 fn case(folder: &str) -> Case {
     Case::at("repair/parted-histories").below(folder)
@@ -46,6 +49,26 @@ fn a_majority_of_old_copies_does_not_start_without_a_newer_store() {
     case.says("recover n1 n3 saved.db", 12, &["snapshot restore saved.db", "up to entry 248"]);
 }
 
+/// The log of the deposed leader `n1` is longer than the store of `n3`, which records no term.
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_deposed_leader_and_an_old_copy_do_not_start_without_a_newer_store() {
+    let case = Case::at("repair/etcd-deposed").below("3.4");
+    case.run(0, "rm n3/member/wal/*; cp n1/member/snap/db n2/member/snap/db");
+    case.zero(&etcd_log("n2"), END_OF_TERM_2, 4096);
+    assert_is_at_risk(&case, "n1 n2 n3", "n3");
+    case.says("recover n1 n2 late.db", 12, &["snapshot restore late.db"]);
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_summary_without_a_log_leaves_the_state_unknown() {
+    let case = case("consul-old-majority");
+    case.run(0, "raftlog summary n1 > n1.json || test -s n1.json");
+    assert_eq!(problem_codes(&case.report(4, "compare n1.json n2 n3")), ["R128"]);
+    case.says("compare n1.json n2 n3", 4, &["has not checked for a snapshot or store"]);
+}
+
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_live_copy_may_lack_the_newest_entries() {
@@ -74,6 +97,8 @@ fn a_dropped_member_does_not_replace_the_recovered_cluster() {
     let consul = case("consul-recovered");
     assert_needs_choice(&consul, "n1 n3", "n1 and n3 have different members at entry 130");
     assert_needs_choice(&consul, "later.snap n3", "later.snap and n3 have different members");
+    let majority = case("consul-dropped-majority");
+    assert_needs_choice(&majority, "n1 n2 n3", "have different members at entry 20");
 
     let etcd = case("etcd-recovered");
     assert_needs_choice(&etcd, "n1 n2", "each have writes that the other lacks");

@@ -9,7 +9,7 @@ use std::path::Path;
 
 use crate::compare::nodes::{Compared, NodeView};
 use crate::model::{LogIndex, Term};
-use crate::node::{Membership, Terms};
+use crate::node::{Log, Membership, Terms};
 use crate::plan::recovery::end_of;
 use crate::plan::{Cluster, IntactStore, Planner, can_vote, views};
 use crate::rewind::input::StateEnd;
@@ -18,7 +18,7 @@ use crate::store::StoreError;
 /// How far a log reaches, together with its own state.
 #[derive(Clone, Default)]
 pub(super) struct Extent {
-    /// The term and the index of the last entry.
+    /// The term and the index of the last entry. An unknown term is 0, so that it wins no comparison.
     pub end: (Term, LogIndex),
     /// Its newest snapshot or store.
     pub state: Option<StateEnd>,
@@ -27,14 +27,19 @@ pub(super) struct Extent {
     /// The stored commit index.
     pub commit: Option<LogIndex>,
     pub terms: Terms,
-    /// Its newest membership.
-    pub members: Option<Membership>,
+    /// Newest first.
+    pub memberships: Vec<Membership>,
 }
 
 impl Extent {
     pub fn of_state(state: StateEnd) -> Extent {
         let end = (state.term.unwrap_or_default(), state.index);
         Extent { end, state: Some(state), ..Extent::default() }
+    }
+
+    pub fn last_term(&self) -> Option<Term> {
+        let (term, _) = self.end;
+        (term != Term::default()).then_some(term)
     }
 
     pub fn last(&self) -> LogIndex {
@@ -87,6 +92,13 @@ impl AppliedWrites {
         let covering = logs.filter(|log| log.covers(state));
         let term_in_logs = covering.filter_map(|log| log.terms.at(state.index)).max();
         AppliedWrites { state, term: state.term.or(term_in_logs) }
+    }
+
+    /// Supplies the term that `log` may lack if it ends with these writes.
+    pub fn supply_term(&self, log: &mut Extent) {
+        if let Some(term) = self.term.filter(|_| log.last() == self.state.index) {
+            log.end = log.end.max((term, self.state.index));
+        }
     }
 
     pub fn are_in(&self, log: &Extent) -> bool {
@@ -148,8 +160,8 @@ impl Planner<'_> {
         view: &NodeView,
         cluster: &Cluster<'_>,
     ) -> Result<Option<Extent>, StoreError> {
-        let subject = self.subjects.iter().find(|(name, _)| *name == view.path);
-        let (Some(end), Some((_, Ok(subject)))) = (end_of(view), subject) else { return Ok(None) };
+        let subject = self.subject(Path::new(&view.path));
+        let (Some(end), Some(subject)) = (end_of(view), subject) else { return Ok(None) };
         let state =
             view.snapshot.as_ref().map(|known| StateEnd::of_snapshot(known.index, known.term));
         let node = if let Compared::Summary(summary) = subject {
@@ -158,8 +170,9 @@ impl Planner<'_> {
             let member = cluster.members.iter().find(|member| member.path == *view.path);
             member.and_then(|member| member.assessment.report.node.as_ref())
         };
+        let log = node.and_then(|node| node.log(&view.group));
         Ok(Some(Extent {
-            members: node.and_then(|node| node.log(&view.group)?.membership.clone()),
+            memberships: log.map(Log::memberships).unwrap_or_default(),
             end,
             state,
             compacted: view.first_index.and_then(LogIndex::previous),

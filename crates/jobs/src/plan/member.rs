@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::assess::{self, Assessment, Kind, LaterWrites};
 use crate::change::{Node, place_of_log};
-use crate::compare::nodes::{Comparison, NodeView, WhyNotKind};
+use crate::compare::nodes::{Compared, Comparison, NodeView, WhyNotKind};
 use crate::event::Observer;
 use crate::gate;
 use crate::model::remedy::Loss;
@@ -185,8 +185,7 @@ impl Planner<'_> {
         is_wanted: impl Fn(&Recorded) -> bool,
         observer: &mut dyn Observer,
     ) -> Option<(Recorded, bool)> {
-        let subject = self.subjects.iter().find(|(name, _)| Path::new(name) == path);
-        let log = subject.and_then(|(_, subject)| subject.ok()?.open_log());
+        let log = self.subject(path).and_then(Compared::open_log);
         let node = Node::with_log(self.fs, path, &self.request.check.open, log).ok()?;
         let change = node.last_change().filter(|change| is_wanted(change))?;
         let state = self.request.check.run(self.fs, self.clock, path, observer).node?;

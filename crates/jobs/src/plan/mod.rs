@@ -3,6 +3,7 @@
 
 mod extent;
 mod histories;
+mod majority;
 mod member;
 mod newer_file;
 mod newest_state;
@@ -23,8 +24,8 @@ use crate::event::Observer;
 use crate::model::{Finding, IndexRange, LogIndex, Order, Rule, Severity, Term};
 use crate::store::{FailedReads, StoreError};
 use crate::vfs::{Clock, Fs};
+use majority::Objection;
 use member::Condition;
-use states::IntactState;
 
 pub use member::Member;
 pub use newer_file::NewerFile;
@@ -152,18 +153,29 @@ impl Planner<'_> {
             return Ok(None);
         }
         let mut cluster = self.assess_all(of_voters, views(comparison.as_deref()), observer)?;
-        let ahead = self.state_ahead_of_majority(&cluster, cluster.damaged(), observer)?;
-        cluster.are_voters_outdated = ahead.is_some();
+        let objection = self.objection_to_start(&cluster, observer)?;
+        cluster.are_voters_outdated = matches!(objection, Some(Objection::Outdated { .. }));
         let has_majority = cluster.has_majority();
+        let unexamined = self.unexamined_state(&cluster).filter(|_| has_majority);
         let waiting = cluster.paths(Condition::Waiting);
-        let plan = self.choose(cluster, observer)?;
+        let plan = match objection {
+            Some(Objection::Plan(plan)) => Some(plan),
+            Some(Objection::Outdated { node, last }) => {
+                let plan = self.choose(cluster, observer)?;
+                if let Some(comparison) = &mut comparison {
+                    majority::report_outdated_voters(comparison, &node, last);
+                }
+                plan
+            }
+            None => self.choose(cluster, observer)?,
+        };
         if !has_majority && let Some(comparison) = &mut comparison {
             for path in waiting {
                 keep_out_of_election(comparison, &path.to_string_lossy());
             }
         }
-        if let (Some(state), Some(comparison)) = (ahead, &mut comparison) {
-            state.report_outdated_voters(comparison);
+        if let Some(comparison) = &mut comparison {
+            comparison.outcome.findings.extend(unexamined);
         }
         if has_majority
             && let Some(comparison) = comparison
@@ -237,55 +249,10 @@ impl Planner<'_> {
         Ok(Cluster { members, comparison, given, voters, remote, are_voters_outdated: false })
     }
 
-    /// The newest state at one of the `paths` whose writes the cluster would lose if its majority started.
-    fn state_ahead_of_majority(
-        &self,
-        cluster: &Cluster<'_>,
-        paths: Vec<&PathBuf>,
-        observer: &mut dyn Observer,
-    ) -> Result<Option<IntactState>, StoreError> {
-        let ready = cluster.ready();
-        // The server of a live copy may have received the entries a moment later.
-        let has_live_voter = self.subjects.iter().any(|(name, subject)| {
-            subject.is_ok_and(Compared::is_live) && ready.iter().any(|path| path == Path::new(name))
-        });
-        if !cluster.has_majority() || has_live_voter || cluster.needs_decision() {
-            return Ok(None);
-        }
-        let states = self.intact_states(paths, observer);
-        if states.is_empty() {
-            return Ok(None);
-        }
-        Ok(states::ahead_of_voters(states, cluster, &self.extents(cluster, None)?))
-    }
-
-    /// The plan if the majority must not simply start, because of the state in a damaged node or in a file.
-    fn instead_of_start(
-        &self,
-        cluster: &Cluster<'_>,
-        observer: &mut dyn Observer,
-    ) -> Result<Option<Plan>, StoreError> {
-        let states = self.intact_states(cluster.damaged(), observer);
-        if !states.is_empty() {
-            let extents = self.extents(cluster, None)?;
-            if let Some((path, log)) = newer_file::kept_by(None, cluster, &extents)
-                && let Some(choice) = states::choice_of_history(&states, &path, &log, &extents)
-            {
-                return Ok(Some(choice));
-            }
-        }
-        // The comparison has already considered each file with a log.
-        let mut files = self.given_files(cluster);
-        files.retain(|path| {
-            cluster.given.iter().all(|view| **path != *view.path || view.left_out.is_some())
-        });
-        if self.state_ahead_of_majority(cluster, files, observer)?.is_none() {
-            return Ok(None);
-        }
-        let plan = self.without_majority(cluster, observer)?;
-        Ok(plan.filter(|plan| {
-            matches!(plan, Plan::NewerFile(_) | Plan::LeaveOut(_) | Plan::Choose(_))
-        }))
+    /// What was compared of the node or file at `path`.
+    fn subject(&self, path: &Path) -> Option<Compared<'_>> {
+        let (_, subject) = self.subjects.iter().find(|(name, _)| Path::new(name) == path)?;
+        subject.ok()
     }
 
     fn choose(
@@ -294,12 +261,6 @@ impl Planner<'_> {
         observer: &mut dyn Observer,
     ) -> Result<Option<Plan>, StoreError> {
         let has_majority = cluster.has_majority();
-        if has_majority
-            && !cluster.needs_decision()
-            && let Some(plan) = self.instead_of_start(&cluster, observer)?
-        {
-            return Ok(Some(plan));
-        }
         // Committed entries that are at risk come first.
         let has_safe_order =
             has_majority && cluster.comparison.is_some_and(|found| found.lost_commit().is_some());
@@ -354,9 +315,7 @@ impl Planner<'_> {
         let damaged = self.damaged_summaries(cluster.comparison);
         let has_damaged_member = cluster.members.iter().any(Member::starts_later);
         // A recovery announces the loss of what a summary lists, but one without a log lists nothing.
-        let has_unknown_end = views(cluster.comparison).iter().any(|view| {
-            view.last_index.is_none() && damaged.iter().any(|path| *path == *view.path)
-        });
+        let has_unknown_end = self.summary_without_log(cluster).is_some();
         if has_unknown_end || (!damaged.is_empty() && !has_damaged_member) {
             return Ok(Some(Plan::Gather(damaged)));
         }
@@ -389,6 +348,13 @@ impl Planner<'_> {
         }
         let Some(Plan::Restore { backup, .. }) = &plan else { return Ok(plan) };
         Ok(self.choice_after_rebuild(backup, &cluster.members, observer).or(plan))
+    }
+
+    fn summary_without_log<'c>(&self, cluster: &Cluster<'c>) -> Option<&'c NodeView> {
+        let damaged = self.damaged_summaries(cluster.comparison);
+        views(cluster.comparison).iter().find(|view| {
+            view.last_index.is_none() && damaged.iter().any(|path| *path == *view.path)
+        })
     }
 
     /// The summaries of nodes that cannot start, but may have entries that the intact nodes lack.

@@ -105,6 +105,9 @@ impl Planner<'_> {
                 return Ok(Some(choice));
             }
             survivors.retain(|survivor| newest.writes.are_in(&survivor.extent));
+            for survivor in &mut survivors {
+                newest.writes.supply_term(&mut survivor.extent);
+            }
         }
         let has_newest_at = |path: &Path| match &newest {
             Some(newest) => extents.at(path).is_some_and(|log| newest.writes.are_in(log)),
@@ -261,6 +264,15 @@ impl Member {
         self.log()?.recency()
     }
 
+    /// Whether its later entries follow the end of `kept`. Those of a deposed leader were never committed.
+    fn continues(&self, kept: &Extent) -> bool {
+        let Some(log) = self.log() else { return false };
+        match kept.last_term() {
+            Some(term) => log.last_term() >= Some(term),
+            None => log.state.hard.commit >= Some(kept.last()),
+        }
+    }
+
     /// The last entry of which its files know, unless a leader of `term` has replaced the end of its log.
     pub(super) fn last_known(&self, term: Term) -> Option<LogIndex> {
         let committed = self.log().and_then(|log| log.state.hard.commit.max(log.applied));
@@ -309,14 +321,16 @@ impl Recovery {
         related: &[&NodeView],
         planner: &Planner<'_>,
     ) -> Recovery {
-        let (last_term, last_index) = extent.end;
+        let (known_term, last_index) = extent.end;
+        let last_term =
+            if let Way::Rebuild { last_term, .. } = way { last_term } else { known_term };
         let members = &cluster.members;
-        let in_logs = members.iter().filter_map(|other| other.last_known(last_term));
+        let in_logs = members.iter().filter_map(|other| other.last_known(known_term));
         let in_states = members.iter().filter_map(|other| planner.last_beside_lost_log(other));
         let in_summaries_and_backups = related
             .iter()
             .filter_map(|view| end_of(view))
-            .filter_map(|(term, index)| (term >= last_term).then_some(index));
+            .filter_map(|(term, index)| (term >= known_term).then_some(index));
         let last_known = in_logs.chain(in_states).chain(in_summaries_and_backups).max();
         let lost = last_index
             .next()
@@ -335,10 +349,8 @@ impl Recovery {
             .max();
         let is_majority_known = known_ends + cluster.remote.len() >= cluster.majority()
             && longest >= extent.state.map(|state| state.index);
-        // The later entries of a deposed leader were never committed.
         let has_later_writes = |other: &&Member| {
-            has_writes_after(&other.assessment.report, last_index)
-                && other.log().and_then(Log::last_term).is_some_and(|term| term >= last_term)
+            has_writes_after(&other.assessment.report, last_index) && other.continues(&extent)
         };
         let source_of_later_writes =
             members.iter().filter(has_later_writes).max_by_key(|other| other.end());

@@ -1,64 +1,40 @@
-//! Compares the intact snapshots and stores with the logs that would lead the cluster. A comparison of
-//! the logs cannot see a state whose own log is lost.
+//! Reads the intact snapshots and stores, and checks that they are of one history with the log that would lead.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use crate::compare::nodes::Comparison;
 use crate::event::Observer;
-use crate::model::{Finding, Rule};
 use crate::plan::extent::{AppliedWrites, Extent, Extents};
-use crate::plan::{Cluster, Plan, Planner};
+use crate::plan::{Plan, Planner};
 use crate::rewind::input::StateEnd;
+use crate::store::etcd_wal::SavedStore;
 
 /// The newest intact snapshot or store of a node or a file.
 pub(super) struct IntactState {
     /// The node or the file.
     pub path: PathBuf,
-    end: StateEnd,
+    pub end: StateEnd,
+    /// `None` for a snapshot.
+    pub store: Option<SavedStore>,
     /// Empty if it does not record them.
     member_ids: BTreeSet<String>,
 }
 
 impl IntactState {
-    /// Whether it is certain that none of the `logs` has its writes.
-    fn is_ahead_of(&self, logs: &[&Extent]) -> bool {
-        let writes = AppliedWrites::of(self.end, logs.iter().copied());
-        // Without a term, a log may have the entries although its commit index has not reached them.
-        let may_have_writes = |log: &Extent| match self.end.term {
-            Some(_) => writes.are_in(log),
-            None => log.last() >= self.end.index,
-        };
-        !logs.iter().any(|log| may_have_writes(log))
-    }
-
     /// Whether it lacks a member that `log` has at its last entry. A recovery removes members without an
     /// entry, and both sides may then reach the same indexes and terms.
     fn lacks_member_of(&self, log: &Extent) -> bool {
-        let Some(members) = &log.members else { return false };
-        let is_comparable = (members.since.index..=log.last()).contains(&self.end.index);
-        is_comparable
-            && !self.member_ids.is_empty()
-            && members.servers.iter().any(|server| !self.member_ids.contains(&server.id))
-    }
-
-    /// Reports that the voters of `comparison`, which all lack its writes, must not elect a leader.
-    pub fn report_outdated_voters(&self, comparison: &mut Comparison) {
-        let cluster = &mut comparison.outcome.cluster;
-        for verdict in &mut cluster.groups {
-            verdict.may_lead.clear();
-            verdict.most_complete.clear();
+        let index = self.end.index;
+        if self.member_ids.is_empty() || log.last() < index {
+            return false;
         }
-        for view in &mut cluster.nodes {
-            view.may_lead = view.may_lead.and(Some(false));
-        }
-        let path = self.path.display();
-        let last = self.end.index;
-        let found = format!(
-            "{path} has an intact state with the committed entries up to {last}, which no intact voter has. \
-             These voters are old copies, or have lost writes"
-        );
-        comparison.outcome.findings.extend([Finding::note(Rule::LOST_COMMIT, found)]);
+        let in_effect = log.memberships.iter().find(|members| members.since.index <= index);
+        let (Some(then), Some(newest)) = (in_effect, log.memberships.first()) else { return false };
+        // A compaction may hide the removal of a member, so only those count that are still members.
+        let has_stayed = |id: &String| newest.servers.iter().any(|server| server.id == *id);
+        then.servers
+            .iter()
+            .any(|server| has_stayed(&server.id) && !self.member_ids.contains(&server.id))
     }
 }
 
@@ -102,18 +78,6 @@ pub(super) fn choice_after_bypass(log: &Path, state: &Path) -> Plan {
     ))
 }
 
-/// The newest of the `states` whose writes none of the ready voters has.
-pub(super) fn ahead_of_voters(
-    states: Vec<IntactState>,
-    cluster: &Cluster<'_>,
-    extents: &Extents<'_>,
-) -> Option<IntactState> {
-    let ready = cluster.ready();
-    let logs: Vec<&Extent> = ready.iter().map(|path| extents.at(path)).collect::<Option<_>>()?;
-    let ahead = states.into_iter().filter(|state| state.is_ahead_of(&logs));
-    ahead.max_by_key(|state| state.end.recency())
-}
-
 impl Planner<'_> {
     pub(super) fn intact_states<'p>(
         &self,
@@ -125,11 +89,12 @@ impl Planner<'_> {
 
     fn intact_state(&self, path: &Path, observer: &mut dyn Observer) -> Option<IntactState> {
         let input = self.open_intact_state(path, observer)?;
-        let members = &input.newest_state()?.members;
+        let state = input.newest_state()?;
         Some(IntactState {
             path: path.to_owned(),
             end: input.state_end()?,
-            member_ids: members.iter().map(|server| server.id.clone()).collect(),
+            store: state.open_store(),
+            member_ids: state.members.iter().map(|server| server.id.clone()).collect(),
         })
     }
 }

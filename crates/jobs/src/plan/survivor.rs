@@ -60,6 +60,8 @@ pub(super) enum Way {
         server: Owner,
         /// Its id, or else the ids that it may have.
         id: Result<String, Vec<String>>,
+        /// The term with which its new log ends. If no file records the true one, this is an upper bound.
+        last_term: Term,
     },
 }
 
@@ -187,7 +189,7 @@ impl Planner<'_> {
             state: newest.map(|id| StateEnd::of_snapshot(id.index, id.term)),
             compacted: log.first.and_then(|first| first.index.previous()),
             commit: log.state.hard.commit,
-            members: log.membership.clone(),
+            memberships: log.memberships(),
             terms: Terms::read(opened.store.as_ref(), &log.group)?,
         }))
     }
@@ -277,14 +279,15 @@ impl Planner<'_> {
             Some(ids) => self.request.member.clone().filter(|id| ids.contains(id)).ok_or(ids),
             None => planned.member.ok_or_else(Vec::new),
         };
-        let way = Way::Rebuild { sources: Arc::clone(sources), server, id };
+        let way =
+            Way::Rebuild { sources: Arc::clone(sources), server, id, last_term: planned.last_term };
         let extent = Extent {
-            end: (planned.last_term, planned.last_index),
+            end: (planned.recorded_last_term.unwrap_or_default(), planned.last_index),
             state: planned.newest_state,
             compacted: None,
             commit: planned.commit,
             terms: planned.terms,
-            members: planned.members,
+            memberships: planned.memberships,
         };
         Ok(Some(Survivor { member, extent, way }))
     }

@@ -274,15 +274,20 @@ pub(super) fn contradiction(
     Ok(has_other_term.then_some("its last entry has a different term"))
 }
 
+/// The entries that are searched for the last write of a state that ends at `index`.
+pub(crate) fn entries_before_state(index: LogIndex) -> Option<IndexRange> {
+    after(LogIndex(index.0.saturating_sub(PROBED_ENTRIES)), index)
+}
+
 /// A weaker test than a replay, for a node that has no state to compare with.
 pub(super) fn last_write_differs(
     chain: &Chain<'_>,
     state: &State,
 ) -> Result<Option<&'static str>, Error> {
     let last = chain.entry(state.index)?;
-    let probed_after = LogIndex(state.index.0.saturating_sub(PROBED_ENTRIES));
-    let earlier =
-        chain.entries(after(chain.complete_after(state.index).max(probed_after), state.index));
+    let without_hole = after(chain.complete_after(state.index), state.index);
+    let probed = entries_before_state(state.index).zip(without_hole);
+    let earlier = chain.entries(probed.and_then(|(probed, present)| probed.intersection(present)));
     Ok(match &state.files {
         Some(Files { kind: Kind::SavedStore(store), .. }) => store
             .contradicts(earlier)?

@@ -14,7 +14,7 @@ use crate::model::remedy::ProcedureStep;
 use crate::model::{
     EntryKind, Finding, Findings, IndexRange, IoError, LogIndex, Rule, Severity, Term,
 };
-use crate::node::{Membership, Terms};
+use crate::node::{Log, Membership, Terms};
 use crate::rewind::chunks::JOINED_BYTES_MAX;
 use crate::rewind::indexes::after;
 use crate::rewind::input::StateEnd;
@@ -100,13 +100,16 @@ pub struct Rewound {
     hidden: Losses,
     #[serde(skip)]
     pub(crate) last_term: Term,
+    /// `None` if `last_term` is only an upper bound.
+    #[serde(skip)]
+    pub(crate) recorded_last_term: Option<Term>,
     #[serde(skip)]
     pub(crate) terms: Terms,
     #[serde(skip)]
     pub(crate) newest_state: Option<StateEnd>,
-    /// The newest membership in the sources.
+    /// The memberships in the sources, newest first.
     #[serde(skip)]
-    pub(crate) members: Option<Membership>,
+    pub(crate) memberships: Vec<Membership>,
     /// The commit index of the log that the node had.
     #[serde(skip)]
     pub(crate) commit: Option<LogIndex>,
@@ -238,9 +241,10 @@ impl Rewound {
             conditions: Vec::new(),
             has_other_voters: plan.has_other_voters(),
             last_term: plan.last_term()?,
+            recorded_last_term: plan.recorded_last_term()?,
             terms: plan.terms(),
             newest_state: plan.newest_state(),
-            members: chain.log_with_members().and_then(|log| log.membership.clone()),
+            memberships: chain.log_with_members().map(Log::memberships).unwrap_or_default(),
             commit: chain.node.summary().and_then(|log| log.state.hard.commit),
             splits_cluster: plan.has_other_voters()
                 && !plan.keeps_members()

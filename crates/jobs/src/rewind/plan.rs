@@ -137,12 +137,17 @@ impl<'p> Plan<'p> {
         self.skipped.is_some() || self.purpose == Purpose::Member
     }
 
+    /// The term of the last entry that is kept, if that entry or the state records it.
+    pub fn recorded_last_term(&self) -> Result<Option<Term>, StoreError> {
+        let of_entry = self.chain.entry(self.last)?.map(|entry| entry.term);
+        Ok(of_entry.or(self.state.term))
+    }
+
     /// The term of the last entry that is kept, or else the latest term that can have written it.
     pub fn last_term(&self) -> Result<Term, StoreError> {
-        let of_entry = self.chain.entry(self.last)?.map(|entry| entry.term);
         let inputs = self.chain.agreeing.iter().copied().chain([self.node()]);
         let latest = inputs.filter_map(|input| input.summary()?.state.hard.term).max();
-        Ok(of_entry.or(self.state.term).or(latest).unwrap_or_default())
+        Ok(self.recorded_last_term()?.or(latest).unwrap_or_default())
     }
 
     /// The ids, the term and the vote of the new node. A recovery replaces a term that was lost.

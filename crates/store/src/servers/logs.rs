@@ -66,6 +66,13 @@ impl Log {
         self.membership.as_ref().or(self.earlier.first())
     }
 
+    /// All known memberships, newest first. Empty if the newest one is unknown.
+    #[doc(hidden)]
+    pub fn memberships(&self) -> Vec<Membership> {
+        let Some(newest) = &self.membership else { return Vec::new() };
+        [newest].into_iter().chain(&self.earlier).cloned().collect()
+    }
+
     /// Whether the node with the id `own_id` is the sole voter of this group.
     pub fn voters(&self, own_id: Option<&str>) -> Voters {
         let Some(membership) = &self.membership else { return Voters::Unknown };
