@@ -96,6 +96,18 @@ fn the_newest_intact_store_of_etcd_is_offered() {
     }
 }
 
+/// `n1` has no store, and a hole near entry 172 of 478. The store of `n3` has applied entry 370.
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_store_without_its_log_bridges_the_hole_in_another_log() {
+    let case = Case::at("repair/parted-histories").below("etcd-hole-and-store");
+    case.run(0, "cp -a n3 before");
+    let result = follow(&case, "n1 n3");
+    assert_eq!(result["last_index"], 478);
+    assert_eq!(case.start("n1")["starts"], "yes");
+    case.run(0, "diff -r n3 before");
+}
+
 #[test]
 fn a_newer_backup_is_preferred_to_a_store() {
     let case = Case::at("repair/etcd-snapshots");

@@ -97,7 +97,7 @@ impl Planner<'_> {
             Histories::One(related) => related,
             Histories::Several(why) => return Ok(Some(Plan::Choose(why))),
         };
-        let mut survivors = self.survivors(&cluster.members, &salvaged, observer)?;
+        let mut survivors = self.survivors(&cluster.members, &salvaged, store, observer)?;
         let has_usable_log = !survivors.is_empty() || !cluster.remote.is_empty();
         let newest = NewestState::of(store, &survivors, extents);
         if let Some(newest) = &newest {
@@ -478,8 +478,9 @@ impl Recovery {
         let replace_partial = false;
         let result = lease.scratch(dry_run)?;
         let target = Target::check(Arc::clone(fs), &result, replace_partial)?;
-        if let Way::Rebuild { sources, .. } = &self.way {
-            let request = self.request.rewind(Purpose::Recovery, self.last_index);
+        if let Way::Rebuild { sources, store, .. } = &self.way {
+            let mut request = self.request.rewind(Purpose::Recovery, self.last_index);
+            request.bases.extend(store.clone());
             request.rewind(sources, clock, path, Some((fs, target)), observer)?;
         } else {
             salvage(&self.request, fs, clock, path, target, observer)?;

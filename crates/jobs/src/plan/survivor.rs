@@ -57,6 +57,8 @@ pub(super) enum Way {
     /// It is rebuilt from these files as the sole voter.
     Rebuild {
         sources: Arc<dyn Fs>,
+        /// The store of another node, as a further base.
+        store: Option<PathBuf>,
         server: Owner,
         /// Its id, or else the ids that it may have.
         id: Result<String, Vec<String>>,
@@ -140,6 +142,7 @@ impl Planner<'_> {
         &self,
         members: &'m [Member],
         salvaged: &Arc<dyn Fs>,
+        newest_store: Option<&IntactStore>,
         observer: &mut dyn Observer,
     ) -> Result<Vec<Survivor<'m>>, StoreError> {
         let server = server_with_rebuild(members);
@@ -155,14 +158,34 @@ impl Planner<'_> {
                 }
             }
             let Some(server) = server else { continue };
-            survivors.extend(self.rebuilt(member, server, salvaged, observer)?);
+            let mut sources = vec![salvaged];
             // A salvage may stop at a hole that a state covers.
             if member
                 .description()
                 .is_some_and(|found| !repair::may_misread_near_damage(found.format))
             {
-                survivors.extend(self.rebuilt(member, server, self.fs, observer)?);
+                sources.push(self.fs);
             }
+            let mut rebuilt = Vec::new();
+            for fs in &sources {
+                rebuilt.extend(self.rebuilt(member, server, fs, None, observer)?);
+            }
+            // A node supplies its store to others only with a log that reaches it, so it is tried alone too.
+            let reached = rebuilt.iter().map(|survivor| survivor.extent.last()).max();
+            if let Some(store) = newest_store.filter(|store| store.node != member.path)
+                && member.last_known(Term(0)) > reached.max(Some(store.last()))
+            {
+                for fs in &sources {
+                    rebuilt.extend(self.rebuilt(
+                        member,
+                        server,
+                        fs,
+                        Some(&store.path),
+                        observer,
+                    )?);
+                }
+            }
+            survivors.append(&mut rebuilt);
         }
         Ok(survivors)
     }
@@ -258,9 +281,11 @@ impl Planner<'_> {
         member: &'m Member,
         server: Owner,
         sources: &Arc<dyn Fs>,
+        store: Option<&PathBuf>,
         observer: &mut dyn Observer,
     ) -> Result<Option<Survivor<'m>>, StoreError> {
         let mut request = member.request.rewind(Purpose::Recovery, LogIndex(0));
+        request.bases.extend(store.cloned());
         request.member = None;
         let mut planned = request.dry_run(sources, self.clock, &member.path, observer);
         let mut possible_ids = None;
@@ -279,8 +304,13 @@ impl Planner<'_> {
             Some(ids) => self.request.member.clone().filter(|id| ids.contains(id)).ok_or(ids),
             None => planned.member.ok_or_else(Vec::new),
         };
-        let way =
-            Way::Rebuild { sources: Arc::clone(sources), server, id, last_term: planned.last_term };
+        let way = Way::Rebuild {
+            sources: Arc::clone(sources),
+            store: store.cloned(),
+            server,
+            id,
+            last_term: planned.last_term,
+        };
         let extent = Extent {
             end: (planned.recorded_last_term.unwrap_or_default(), planned.last_index),
             state: planned.newest_state,
