@@ -34,6 +34,14 @@ jobs:
       - run: cargo test --locked
       - run: RAFTLOG_TESTS=ci cargo test --locked --package raftlog-openraft --test domain
 
+  slow:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - run: bash .ci/deep slow
+
   samples:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
@@ -53,7 +61,7 @@ jobs:
 
   packages:
     if: github.ref_type == 'tag'
-    needs: [check, plain, samples, engine]
+    needs: [check, plain, slow, samples, engine]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
