@@ -222,6 +222,8 @@ fn text_in_binary_entries_is_shown_and_found() {
         let found = case.out(&format!("dump {node} --grep key12="));
         assert_eq!(found.lines().filter(|line| line.contains("key12=")).count(), 1, "{found}");
     }
+    let sample = Case::empty().below(support::fixtures().join("rust-app"));
+    sample.says("dump raft.redb --last 1 --payload auto", 0, &["orders/0343"]);
     let case = Case::with_two_servers();
     case.write_log(&[b"\0\0key1\x1b[2J\xff", b"\xff\0a\xfe"]);
     case.says("dump f.db --payload auto", 0, &["binary ·key1·[2J·\n", "base64:/wBh/g==\n"]);
@@ -236,6 +238,34 @@ fn a_dump_has_no_empty_columns_and_leads_to_the_payloads() {
     let (_, flag) = note.trim_end().split_once("add ").expect("a note");
     let (table, note) = case.raftlog(0, &format!("dump msgpack --index 12 {flag}"));
     assert!(table.contains("key12") && note.is_empty(), "{table}{note}");
+}
+
+#[test]
+fn any_usual_request_identifies_a_bare_log_of_consul_and_so_hides_its_secrets() {
+    const SECRET: &str = "deadbeef";
+    let case = Case::at("boltdb/cases/consul-requests");
+    assert!(!case.out("dump bare.db --payload readable --json").contains(SECRET));
+    let entries = support::inspect_entries(&case.path("bare.db"), &["--payload", "base64"], &[0]);
+    let mut by_type = BTreeMap::new();
+    for entry in entries.iter().filter(|entry| entry["kind"] == "command") {
+        let encoded = entry["data_b64"].as_str().expect("a payload");
+        let request = data_encoding::BASE64.decode(encoded.as_bytes()).expect("base64");
+        by_type.insert(request[0], request);
+    }
+    assert_eq!(by_type.len(), 22);
+    let token_set = &by_type[&17];
+    for (kind, request) in &by_type {
+        // Only the first commands of a log are asked who wrote it.
+        let mut requests = vec![request.as_slice(); 64];
+        requests.push(token_set);
+        case.write_log(&requests);
+        let shown = case.says("dump f.db --payload auto --last 2", 0, &["ACLTokenSet"]);
+        assert!(!shown.contains(SECRET), "type {kind}: {shown}");
+    }
+    case.says(&format!("dump f.db --grep {SECRET}"), 0, &["no entry matches"]);
+    // An application may have the same fields under other types.
+    case.write_log(&[b"\x01\x81\xa5Roles\xa6editor"]);
+    case.says("dump f.db --grep editor", 0, &["Roles"]);
 }
 
 #[test]

@@ -27,13 +27,17 @@ pub fn owner_of_commands(source: &dyn LogSource, group: &GroupId) -> Option<Owne
 /// contain secret tokens, which can only be hidden if the server is known. A token must be hidden even
 /// if all other entries are damaged, so one matching command is enough.
 pub fn owner_of_requests(source: &dyn LogSource, group: &GroupId) -> Option<Owner> {
-    let has_own_field = |server: &Owner| Commands { source, group }.has_request_of(server);
-    all().find(has_own_field).or_else(|| {
-        let commands = Commands { source, group };
-        let (server, claim) = Owner::of(Observation::Commands(commands))?;
-        let proof = server.entries.decoder.and_then(|decoder| decoder.is_unmistakable);
-        (!claim.is_weak || proof.is_some_and(|proof| commands.any(proof))).then_some(server)
-    })
+    let commands = Commands { source, group };
+    if let Some(server) = all().find(|server| commands.has_request_of(server)) {
+        return Some(server);
+    }
+    let has_secrets =
+        |server: &Owner| server.entries.decoder.is_some_and(|decoder| decoder.has_secrets);
+    if let Some(server) = all().filter(has_secrets).find(|server| commands.has_proof_of(server)) {
+        return Some(server);
+    }
+    let (server, claim) = Owner::of(Observation::Commands(commands))?;
+    (!claim.is_weak || commands.has_proof_of(&server)).then_some(server)
 }
 
 /// Whether the commands may be those of a known server, wherever the log lies.
@@ -64,6 +68,12 @@ impl<'s> Commands<'s> {
     pub(super) fn has_request_of(self, server: &Facts) -> bool {
         let field = server.entries.request_field;
         field.is_some_and(|field| self.any(|payload| is_request_with(payload, field)))
+    }
+
+    /// Whether one of them can only be a command of `server`.
+    fn has_proof_of(self, server: &Facts) -> bool {
+        let proof = server.entries.decoder.and_then(|decoder| decoder.is_unmistakable);
+        proof.is_some_and(|proof| self.any(proof))
     }
 
     fn read(self) -> impl Iterator<Item = Located> {

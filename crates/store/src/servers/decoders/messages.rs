@@ -20,8 +20,9 @@ const SECRET_SUFFIXES: [&str; 8] = [
     "PrivateKey",
     "SigningKey",
 ];
-/// Fields with exactly these names hold secrets too: request tokens and service passwords.
-const SECRET_NAMES: [&str; 2] = ["Token", "Password"];
+/// Fields with exactly these names hold secrets too: request tokens, service passwords, and the token
+/// with which Consul logs in to Kubernetes.
+const SECRET_NAMES: [&str; 3] = ["Token", "Password", "ServiceAccountJWT"];
 
 /// The type of a command, and whether the [`IGNORABLE`] bit is set.
 pub(super) fn kind(payload: &[u8]) -> Option<(u8, bool)> {

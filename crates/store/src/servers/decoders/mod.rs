@@ -4,6 +4,7 @@
 //! OpenBao, a command is a list of operations, each with its own type.
 
 mod chunks;
+mod consul;
 mod dgraph;
 mod dkron;
 mod etcd;
@@ -162,6 +163,7 @@ pub(super) static CONSUL: Decoder = Decoder {
     writes_empty_fields: true,
     has_secrets: true,
     is_broken: Some(|it| messages::is_broken(names::consul, it)),
+    is_unmistakable: Some(consul::has_field_of_its_type),
     is_known_type: Some(|kind| names::consul(kind).is_some() || kind >= 64),
     ..Decoder::new(
         "consul",
