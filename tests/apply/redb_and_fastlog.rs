@@ -37,6 +37,22 @@ fn a_revert_asks_before_it_removes_a_newer_fastlog_beside_an_old_copy() {
 }
 
 #[test]
+fn a_restore_from_before_a_conversion_offers_the_rollback_that_keeps_the_later_writes() {
+    let shell = with_redb();
+    shell.run(0, "raftlog backup v b.tar && raftlog migrate v --in-place");
+    shell.run(0, "rm -r v/*.fastlog && raftlog migrate later.db v/raft.redb.fastlog --to fastlog");
+    shell.run(0, "cp -a v damaged");
+    let (restore, rollback) = ("raftlog restore b.tar", "raftlog migrate v --to redb --in-place");
+    shell.prints(12, &format!("{restore} v --in-place"), rollback);
+    shell.run(0, &format!("{rollback} && raftlog diff later.db v"));
+    shell.run(0, "printf XXXXXXXX | dd of=damaged/raft.redb.fastlog/00000001.seg conv=notrunc");
+    for node in ["v", "damaged"] {
+        let refusal = shell.run(12, &format!("{restore} {node} --in-place"));
+        assert!(!refusal.contains("convert the log back"), "{refusal}");
+    }
+}
+
+#[test]
 fn a_longer_log_in_a_backup_does_not_make_up_for_the_other() {
     let shell = with_redb();
     shell.run(

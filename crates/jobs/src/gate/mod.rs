@@ -64,6 +64,23 @@ pub struct Judged {
     logs_at_risk: Vec<PathBuf>,
 }
 
+impl Judged {
+    /// Whether the node has, or the change touches, a log that is not among `current`.
+    fn has_logs_besides(&self, fs: &dyn Fs, current: &NodeLogs) -> bool {
+        let is_own =
+            |log: &PathBuf| current.paths.iter().any(|own| resolved(fs, own) == resolved(fs, log));
+        let beside = current.read.iter().flat_map(|log| &log.node.other_logs);
+        !beside.chain(&self.logs_at_risk).all(is_own)
+    }
+
+    /// The format of the older log that the change installs, if the node's only log has another.
+    fn format_to_convert_back(&self, fs: &dyn Fs, current: &NodeLogs) -> Option<Format> {
+        let [only] = current.read.as_slice() else { return None };
+        let older = self.change.new_log.as_ref()?.format;
+        (only.format() != older && !self.has_logs_besides(fs, current)).then_some(older)
+    }
+}
+
 /// Why a change has not passed.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -164,6 +181,7 @@ impl Gate<'_> {
             _ => Ok(()),
         };
         check_format(server)?;
+        let is_backup = matches!(change.lineage, Lineage::Backup { .. });
         let mut judged = Judged {
             change: change.clone(),
             forgone: Forgone::default(),
@@ -208,6 +226,9 @@ impl Gate<'_> {
                 judged.forgone = self.by_contents(node, change, &before, &after, observer)?;
                 let conditions = procedures::for_older_files(&before, after.furthest(), &judged);
                 judged.change.conditions.extend(conditions);
+                if is_backup && !judged.forgone.is_node_damaged {
+                    judged.converts_back = judged.format_to_convert_back(self.fs.as_ref(), &before);
+                }
             }
         } else if change.goal == Goal::Starts
             && let Some(log) = &change.new_log
@@ -217,7 +238,6 @@ impl Gate<'_> {
         judged.forgone.other_files.clone_from(&change.other_files);
         judged.change.losses = change.losses.and(judged.forgone.losses());
         // An empty disk loses nothing to a backup, but the clients may have seen later writes.
-        let is_backup = matches!(change.lineage, Lineage::Backup { .. });
         let losses = if is_backup { Losses::ALL } else { judged.change.losses };
         procedures::end_with_step_of(server, losses, &mut judged.change.conditions);
         Ok(judged)

@@ -210,14 +210,8 @@ impl Gate<'_> {
             && !now.has_only_copy()
             && now.read.len() == now.paths.len()
             && now.read.iter().all(|it| it.node.findings().errors() == 0);
-        let is_own =
-            |log: &PathBuf| now.paths.iter().any(|own| resolved(fs, own) == resolved(fs, log));
-        let beside = now.read.iter().flat_map(|log| &log.node.other_logs);
-        let has_other_logs = !beside.chain(&judged.logs_at_risk).all(is_own);
-        if let ([only], Some(old)) = (now.read.as_slice(), &judged.change.new_log) {
-            judged.converts_back =
-                (only.format() != old.format && !has_other_logs).then_some(old.format);
-        }
+        let has_other_logs = judged.has_logs_besides(fs, &now);
+        judged.converts_back = judged.format_to_convert_back(fs, &now);
         let reached = position(now.read.iter().map(|it| &it.node));
         let is_only_opened = is_read
             && !has_other_logs
