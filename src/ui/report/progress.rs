@@ -4,7 +4,7 @@ use std::io::IsTerminal;
 use std::time::Duration;
 
 use clap::ValueEnum;
-use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use indicatif::{HumanDuration, ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 use crate::event::{Event, Phase};
 use crate::ui::report::output::tell;
@@ -97,7 +97,12 @@ impl<'c> Progress<'c> {
         match self.mode {
             Mode::Auto if elapsed >= BAR_AFTER => {
                 let bar = self.bar.get_or_insert_with(|| bar(phase, share.map(|(_, total)| total)));
-                bar.set_message(amounts(phase, bytes, entries, elapsed));
+                let mut message = amounts(phase, bytes, entries, elapsed);
+                // The bar's own estimate takes all the work before it appeared for that of one instant.
+                if let Some(left) = share.and_then(|share| time_left(share, elapsed)) {
+                    message += &format!("   {:#} left", HumanDuration(left));
+                }
+                bar.set_message(message);
                 bar.set_position(share.map_or(0, |(done, _)| done));
             }
             Mode::Plain if now >= self.next_line => {
@@ -121,7 +126,7 @@ fn bar(phase: Phase, total: Option<u64>) -> ProgressBar {
     let bar = ProgressBar::with_draw_target(total, ProgressDrawTarget::stderr());
     // The bar fills the rest of the line, so that a narrow terminal never wraps it.
     let template = match total {
-        Some(_) => "{prefix:<12} {wide_bar} {msg}   {eta} left",
+        Some(_) => "{prefix:<12} {wide_bar} {msg}",
         None => "{prefix:<12} {spinner} {wide_msg}",
     };
     if let Ok(style) = ProgressStyle::with_template(template) {
@@ -151,16 +156,23 @@ fn amounts(phase: Phase, bytes: u64, entries: u64, elapsed: Duration) -> String 
 
 /// A progress line for plain mode. `share` is the finished amount and the total.
 fn plain_line(phase: Phase, share: Option<(u64, u64)>, amounts: &str, elapsed: Duration) -> String {
-    let share = share.map(|(done, total)| (u128::from(done.min(total)), u128::from(total)));
-    let percent = share.map_or(String::new(), |(done, total)| format!(" {} %", done * 100 / total));
-    let duration = |ms: u128| words::duration(u64::try_from(ms).unwrap_or(u64::MAX));
-    let time = match share {
-        Some((done, total)) if done > 0 => {
-            format!("about {} left", duration(elapsed.as_millis() * (total - done) / done))
-        }
-        _ => format!("{} so far", duration(elapsed.as_millis())),
+    let percent = share.map_or(String::new(), |(done, total)| {
+        format!(" {} %", u128::from(done.min(total)) * 100 / u128::from(total))
+    });
+    let in_words =
+        |time: Duration| words::duration(u64::try_from(time.as_millis()).unwrap_or(u64::MAX));
+    let time = match share.and_then(|share| time_left(share, elapsed)) {
+        Some(left) => format!("about {} left", in_words(left)),
+        None => format!("{} so far", in_words(elapsed)),
     };
     format!("{}{percent}   {amounts}   {time}\n", phase.as_str())
+}
+
+/// How long the rest takes at the mean speed so far. `None` until something is done.
+fn time_left((done, total): (u64, u64), elapsed: Duration) -> Option<Duration> {
+    let rest = u128::from(total.saturating_sub(done));
+    let milliseconds = elapsed.as_millis().saturating_mul(rest).checked_div(u128::from(done))?;
+    Some(Duration::from_millis(u64::try_from(milliseconds).unwrap_or(u64::MAX)))
 }
 
 #[cfg(test)]
@@ -197,6 +209,23 @@ mod tests {
         progress.on(&Event::Advanced { phase, bytes: 20, entries: 2 });
         assert_eq!(progress.next_line, Duration::from_secs(21), "a line was printed");
         assert!(progress.bar.is_none());
+    }
+
+    #[test]
+    fn the_time_left_in_a_bar_includes_the_time_before_it_appeared() {
+        let now = std::cell::Cell::new(Duration::ZERO);
+        let clock = || now.get();
+        let shows_notes = true;
+        let mut progress = Progress::new(Mode::Plain, shows_notes, &clock);
+        // The tests have no terminal.
+        progress.mode = Mode::Auto;
+        let phase = Phase::Simulating;
+        progress.on(&Event::Started { phase, total_bytes: Some(100), total_entries: None });
+        for (seconds, bytes, message) in [(1, 0, ""), (4, 25, "   12s left")] {
+            now.set(Duration::from_secs(seconds));
+            progress.on(&Event::Advanced { phase, bytes, entries: 0 });
+            assert_eq!(progress.bar.as_ref().expect("a bar").message(), message);
+        }
     }
 
     #[test]
