@@ -200,14 +200,15 @@ impl Rows {
             cells.push(mode.profile.to_owned());
         }
         cells.extend([mode.strategy.to_owned(), flush_words(mode)]);
-        cells.extend(loss_cells(mode, self.may_not_load, self.sync_us));
+        cells.extend(observed_cells(mode));
+        cells.push(levels::power_loss_words(mode, self.may_not_load, self.sync_us));
         cells.extend([format!("{} of {groups}", mode.groups_hit), promise_cell(mode)]);
         self.columns.row(&cells)
     }
 }
 
-/// The cells for points, images, recovered images, lost entries, loss window and promised limit.
-fn loss_cells(mode: &ModeResult, may_not_load: bool, sync_us: u64) -> [String; 6] {
+/// The cells for points, images, recovered images, lost entries and loss window.
+fn observed_cells(mode: &ModeResult) -> [String; 5] {
     let lost = &mode.lost;
     [
         words::grouped(mode.points_enumerated),
@@ -215,7 +216,6 @@ fn loss_cells(mode: &ModeResult, may_not_load: bool, sync_us: u64) -> [String; 6
         words::grouped(mode.recovered_ok),
         format!("{} / {} / {} / {}", lost.min, lost.p50, lost.p99, lost.max),
         words::grouped(mode.window_ms.max),
-        levels::power_loss_words(mode, may_not_load, sync_us),
     ]
 }
 

@@ -100,6 +100,21 @@ fn the_advice_says_which_mode_reaches_the_rate_and_which_was_not_tested() {
 }
 
 #[test]
+fn a_rate_near_or_above_the_speed_of_the_safest_mode_is_explained() {
+    // That mode appends 960 entries per second on this disk.
+    for (rate, is_tight, is_exceeded) in
+        [(400, false, false), (600, true, false), (1000, false, true)]
+    {
+        let mode = "--durability 1 --strategy disk-first";
+        let (_, out, _) = run(&format!("simulate {TINY} {mode} --disk hdd --rate {rate}"));
+        let out = unwrapped(&out);
+        assert_eq!(out.contains("handles less than twice"), is_tight, "{out}");
+        assert_eq!(out.contains("is too slow"), is_exceeded, "{out}");
+        assert_eq!(out.contains("the experiment batches to keep up"), is_exceeded, "{out}");
+    }
+}
+
+#[test]
 fn the_cluster_table_names_the_levels_and_fits_80_columns() {
     let (_, out, _) = run(&format!("simulate {TINY} --rate 1 --cluster 3"));
     assert!(out.lines().all(|line| line.len() <= 80), "{out}");
@@ -139,6 +154,7 @@ fn the_busiest_second_is_held_against_every_level() {
         let slow = &answer(&format!("{node} --disk 20,400000 --engine {engine}"))["advice"];
         let says = |words: &str| slow.to_string().contains(words);
         assert!(says("too slow") && says(&format!("{mode} keeps up")), "{slow}");
+        assert_eq!(says("BoltDB also syncs every write"), engine == "raft-fastlog", "{slow}");
     }
 }
 

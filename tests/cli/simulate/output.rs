@@ -187,12 +187,15 @@ fn a_report_begins_with_the_timelines_and_orders_the_modes_by_guarantee() {
         let page = std::fs::read_to_string(path).expect("a page");
         assert_eq!(page.find("<h2>"), Some(page.find("<h2>Timeline").expect("timelines")));
         let (_, page) = page.split_once("<h2>What each mode can lose").expect("a section");
+        let (_, results) = page.split_once("<h2>Test results").expect("a section");
+        assert!(results.contains(">0 (mid)<") && !results.contains(">can lose<"), "{results}");
         let [losses, speeds] = [1, 2].map(|at| {
             let chart = page.split("<svg").nth(at).and_then(|rest| rest.split("</svg>").next());
             chart.expect("a chart").to_owned()
         });
         for chart in [&losses, &speeds] {
-            let names = [1, 0, -1].map(|it| ["disk", "mem"].map(|to| format!(">level {it}, {to}")));
+            let names = ["1 (high)", "0 (mid)", "-1 (low)"]
+                .map(|level| ["disk", "mem"].map(|first| format!(">level {level}, {first}")));
             let places = names.as_flattened().iter().map(|name| chart.find(name).expect(name));
             assert!(places.is_sorted(), "{chart}");
         }

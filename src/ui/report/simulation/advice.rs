@@ -64,6 +64,10 @@ pub(super) fn about_speed(levels: &[Level], rate: u64, is_raft_fastlog: bool) ->
     };
     let name = name(safest, is_raft_fastlog);
     match safest.times_rate? {
+        ..1.0 if is_raft_fastlog => Some(format!(
+            "{name} is too slow for {rate}, and BoltDB also syncs every write: get a faster disk. \
+             {alternative}"
+        )),
         ..1.0 => Some(format!("{name} is too slow for {rate}. {alternative}")),
         ..COMFORTABLE_TIMES => Some(format!("{name} handles less than twice {rate}.")),
         _ => None,

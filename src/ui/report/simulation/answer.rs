@@ -12,7 +12,7 @@ use crate::simulate::{CALLERS, Check, Finding, LogSample, Outcome, Simulated, Si
 use crate::store::Format;
 use crate::store::raft_fastlog::{PRECAUTIONS, RISKS, SIMULATION_CAVEAT};
 use crate::ui::optimisation;
-use crate::ui::report::simulation::levels::{Level, Setting, levels};
+use crate::ui::report::simulation::levels::{Level, Setting, level_words, levels};
 use crate::ui::report::simulation::overview::Overview;
 use crate::ui::report::simulation::{
     advice, clusters, experiment, is_raft_fastlog, narrow_table, wrapped,
@@ -127,6 +127,7 @@ impl Answer {
     /// All rows with their names, the one with the strongest guarantee first.
     pub(super) fn named_levels(&self) -> Vec<(String, &Level)> {
         let name = |Level { durability, strategy, flush, .. }: &Level| {
+            let durability = level_words(*durability);
             if self.is_raft_fastlog {
                 format!("--raft-duration {durability}")
             } else if flush == "immediate" {
@@ -253,7 +254,7 @@ fn speed_basis(result: &Simulated, setting: &Setting, levels: &[Level], disk: &s
     let how = if setting.measured.is_some() { "measured on" } else { "estimates for" };
     let writers = words::count(callers(result), "writer", "concurrent writers");
     let is_exceeded = levels.iter().any(|level| level.times_rate.is_some_and(|times| times < 1.0));
-    let batches = if is_exceeded { "; the experiment used batches" } else { "" };
+    let batches = if is_exceeded { "; the experiment batches to keep up" } else { "" };
     format!("Speeds are {how} {disk}, with {writers}{batches}.")
 }
 

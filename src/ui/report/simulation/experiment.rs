@@ -8,7 +8,7 @@ use crate::simulate::experiment::{
     Crash, ExperimentResult, LoadSummary, ModeRun, RateSource, Recovery,
 };
 use crate::ui::quote::quoted_path;
-use crate::ui::report::simulation::levels::{Level, mode_cells, strategy_words};
+use crate::ui::report::simulation::levels::{Level, level_words, mode_cells, strategy_words};
 use crate::ui::report::simulation::{narrow_table, wrapped};
 use crate::ui::report::table::Grid;
 use crate::ui::report::{Paint, words};
@@ -92,7 +92,7 @@ impl Report<'_> {
 
     /// The mode of `run` in a sentence or a title.
     pub fn name(&self, run: &ModeRun) -> String {
-        let level = format!("{} ({})", run.durability, run.mode.durability.as_str());
+        let level = level_words(run.durability);
         if self.is_raft_fastlog {
             format!("--raft-duration {level}")
         } else {

@@ -248,6 +248,14 @@ pub(super) fn mode_cells(mode: &Mode, is_raft_fastlog: bool) -> Vec<String> {
     cells
 }
 
+/// A level with its name, as in `0 (mid)`.
+pub(super) fn level_words(level: i8) -> String {
+    match Durability::from_i8(level) {
+        Some(durability) => format!("{level} ({})", durability.as_str()),
+        None => level.to_string(),
+    }
+}
+
 /// The strategy, and the flush policy unless that is `immediate`.
 pub(super) fn strategy_words(mode: &Mode) -> String {
     match mode.flushing {

@@ -4,10 +4,11 @@ use crate::model::Severity;
 use crate::simulate::{Finding, Outcome, Simulated};
 use crate::ui::report::html::{self, escaped};
 use crate::ui::report::simulation::experiment::Report;
+use crate::ui::report::simulation::levels::level_words;
 use crate::ui::report::simulation::timeline::timelines;
 use crate::ui::report::simulation::{
     Answer, Setting, callers_text, charts, cluster_workload, fault_table, flush_words, job_table,
-    levels_text, loss_cells, modes_by_guarantee, promise_cell,
+    levels_text, modes_by_guarantee, observed_cells, promise_cell,
 };
 use crate::ui::report::table::Grid;
 use crate::ui::report::words;
@@ -118,15 +119,14 @@ fn mode_table(result: &Simulated) -> String {
         ">states\nrecovered",
         "entries lost:\nmin / p50 / p99 / max",
         ">oldest\nloss, ms",
-        "can lose",
         ">groups\naffected",
         ">entries/s,\nsimulated",
         "guarantee\nkept",
     ]);
     for mode in modes_by_guarantee(result) {
         let name = format!("{} {}", mode.strategy, flush_words(mode));
-        let mut cells = vec![mode.durability.to_string(), name, mode.profile.to_owned()];
-        cells.extend(loss_cells(mode, super::is_raft_fastlog(result), result.disk.sync_us));
+        let mut cells = vec![level_words(mode.durability), name, mode.profile.to_owned()];
+        cells.extend(observed_cells(mode));
         let speed = super::speed_words(mode, "");
         cells.extend([mode.groups_hit.to_string(), speed, promise_cell(mode)]);
         let promise_column = cells.len() - 1;
