@@ -47,6 +47,28 @@ fn the_script_converts_three_nodes_one_by_one_and_rolls_them_back() {
 
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_state_machine_in_the_file_of_the_log_is_split_off_and_merged_again() {
+    let case = cluster();
+    case.run(0, "rm -r n1 hosts/n1/app");
+    archives::unpack("1-shared-file", case.path("").as_path());
+    case.run(0, "cp -a n1 hosts/n1/app; cp -a n1 by-hand");
+    case.prints(12, "sh move.sh fastlog n1", "STATE");
+    assert_eq!(case.stdout(0, "cat calls"), "healthy\n");
+    case.run(0, "sed -i 's|DATA=app|STATE=app/state.redb &|' move.sh");
+    case.run(0, "sh move.sh fastlog n1; test -s hosts/n1/app/state.redb; sh move.sh redb n1");
+    case.run(0, "raftlog migrate by-hand --in-place --other-tables-to by-hand/state.redb");
+    case.run(
+        0,
+        "raftlog migrate by-hand --to redb --in-place --other-tables-from by-hand/state.redb",
+    );
+    for node in ["hosts/n1/app", "by-hand"] {
+        case.run(0, &format!("raftlog diff n1 {node}; test ! -e {node}/state.redb"));
+        case.says(&format!("migrate {node} --dry-run"), 12, &["state_machine (1 row"]);
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_script_stops_no_further_node_after_a_failure() {
     let case = cluster();
     install_client(&case.dir, "wait-until-healthy", "test ! -s calls");
