@@ -369,7 +369,8 @@ fn advice_for(
     let mut details = Vec::new();
     if is_raft_fastlog(result) {
         let mut precautions = PRECAUTIONS.iter().map(|&sentence| sentence.to_owned());
-        cautions.extend(precautions.next());
+        // The general advice comes before the warning that the rate is too high for it.
+        cautions.splice(..0, precautions.next());
         cautions.push(SIMULATION_CAVEAT.to_owned());
         details.extend(precautions.chain(RISKS.iter().map(|&sentence| sentence.to_owned())));
         return (cautions, details);
