@@ -268,6 +268,31 @@ fn any_usual_request_identifies_a_bare_log_of_consul_and_so_hides_its_secrets() 
     case.says("dump f.db --grep editor", 0, &["Roles"]);
 }
 
+/// The requests are shortened from those of Consul 1.7 and Nomad.
+#[test]
+fn legacy_tokens_encryption_keys_and_passwords_of_jobs_are_hidden() {
+    let case = Case::empty();
+    let requests: [(&[u8], &str); 3] = [
+        (b"\x04\x82\xa3ACL\x82\xa2ID\xa6s3cr3t\xa4Name\xa2ci\xaaDatacenter\xa3dc1", "\"ci\""),
+        (
+            b"\x3e\x82\xa9AuthToken\xa0\xabWrappedKeys\x91\x81\xb0KeyEncryptionKey\xa6s3cr3t",
+            "WrappedKeys",
+        ),
+        (
+            b"\x04\x82\xa9AuthToken\xa0\xa4auth\x82\xa8password\xa6s3cr3t\xa8username\xa2me",
+            "\"me\"",
+        ),
+    ];
+    for (request, kept) in requests {
+        case.write_log(&[request]);
+        for flags in ["--payload auto", "--payload readable"] {
+            let shown = case.says(&format!("dump f.db {flags}"), 0, &[kept, "(not shown)"]);
+            assert!(!shown.contains("s3cr3t"), "{shown}");
+        }
+        case.says("dump f.db --grep s3cr3t", 0, &["no entry matches"]);
+    }
+}
+
 #[test]
 fn the_text_of_auto_hides_secrets_outside_the_data_directory() {
     const SECRET_ID: &str = "a465b938-b774-ec44-ebdc-7995d6d96d89";

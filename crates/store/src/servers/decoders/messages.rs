@@ -10,7 +10,7 @@ use crate::servers::decoders::{is_protobuf, msgpack};
 const IGNORABLE: u8 = 0x80;
 
 /// Fields whose names end with one of these words hold secrets.
-const SECRET_SUFFIXES: [&str; 8] = [
+const SECRET_SUFFIXES: [&str; 9] = [
     "AuthToken",
     "ConsulToken",
     "VaultToken",
@@ -19,10 +19,13 @@ const SECRET_SUFFIXES: [&str; 8] = [
     "Secrets",
     "PrivateKey",
     "SigningKey",
+    "KeyEncryptionKey",
 ];
-/// Fields with exactly these names hold secrets too: request tokens, service passwords, and the token
-/// with which Consul logs in to Kubernetes.
-const SECRET_NAMES: [&str; 3] = ["Token", "Password", "ServiceAccountJWT"];
+/// Fields with exactly these names hold secrets too: request tokens, and the token with which Consul
+/// logs in to Kubernetes.
+const SECRET_NAMES: [&str; 2] = ["Token", "ServiceAccountJWT"];
+/// The field for a token of Consul's legacy ACL system. The token's id is its secret.
+const LEGACY_TOKEN: &str = "ACL";
 
 /// The type of a command, and whether the [`IGNORABLE`] bit is set.
 pub(super) fn kind(payload: &[u8]) -> Option<(u8, bool)> {
@@ -57,17 +60,31 @@ pub(super) fn is_broken(name: fn(u8) -> Option<&'static str>, payload: &[u8]) ->
         && !is_protobuf(body)
 }
 
+fn is_secret(name: &str) -> bool {
+    // A job's author chooses the case in the settings of a driver and in the environment.
+    let is_password = name.to_ascii_lowercase().ends_with("password");
+    let has_secret_suffix = SECRET_SUFFIXES.iter().any(|suffix| name.ends_with(suffix));
+    is_password || has_secret_suffix || SECRET_NAMES.contains(&name)
+}
+
+fn hide(secret: &mut Value) {
+    if !secret.is_null() && *secret != json!("") {
+        *secret = "(not shown)".into();
+    }
+}
+
 /// Replaces secrets with "(not shown)".
 pub(in crate::servers) fn hide_secrets(value: &mut Value) {
     match value {
         Value::Array(list) => list.iter_mut().for_each(hide_secrets),
         Value::Object(fields) => {
             for (name, value) in fields {
-                let is_secret = SECRET_SUFFIXES.iter().any(|suffix| name.ends_with(suffix))
-                    || SECRET_NAMES.contains(&name.as_str());
-                let is_empty = matches!(value, Value::Null) || *value == json!("");
-                if is_secret && !is_empty {
-                    *value = "(not shown)".into();
+                if is_secret(name) {
+                    hide(value);
+                } else if name == LEGACY_TOKEN
+                    && let Some(id) = value.get_mut("ID")
+                {
+                    hide(id);
                 } else {
                     hide_secrets(value);
                 }
