@@ -30,7 +30,9 @@ pub(super) fn has_field_of_its_type(payload: &[u8]) -> bool {
     let Some((_, field)) = FIELDS.iter().find(|(name, _)| Some(*name) == own_type) else {
         return false;
     };
-    payload.windows(1 + field.len()).any(|encoded| {
-        usize::from(encoded[0]) == SHORT_STRING + field.len() && encoded.ends_with(field.as_bytes())
+    let marker = SHORT_STRING + field.len();
+    payload.windows(1 + field.len()).any(|encoded| match encoded {
+        [first, name @ ..] => usize::from(*first) == marker && name == field.as_bytes(),
+        [] => false,
     })
 }
