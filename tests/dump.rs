@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::support::case::Case;
 use crate::support::schema::assert_fits;
-use crate::support::{raftlog, redb, result_of, text};
+use crate::support::{raftlog, raftlog_path, redb, result_of, text};
 
 fn run(store: &str, command: &str, flags: &str) -> (i32, String, String) {
     result_of(&raftlog([command, store].into_iter().chain(flags.split_whitespace())))
@@ -125,7 +125,7 @@ fn a_backup_and_a_running_server_can_be_dumped() {
 
 #[test]
 fn the_dump_ends_quietly_when_its_reader_leaves() {
-    let mut child = Command::new(env!("CARGO_BIN_EXE_raftlog"))
+    let mut child = Command::new(raftlog_path())
         .args(["dump", text(&redb("redb-basic", "synth")), "--payload", "hex"])
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())

@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::support::{has_open, raftlog, redb, result_of, wait_until};
+use crate::support::{has_open, raftlog, raftlog_path, redb, result_of, wait_until};
 
 /// Asserts that each command that reads a store refuses `path`, and names the process that holds
 /// the lock: the test itself.
@@ -81,7 +81,7 @@ fn raftlog_does_not_advise_stopping_a_server_that_has_a_deleted_file_open() {
 fn waiting_for_a_lock_ends_when_it_is_released() {
     let (_dir, path, _target) = copy("redb-basic", "compacted");
     let database = redb::Database::open(&path).expect("redb opens it");
-    let mut waiting = std::process::Command::new(env!("CARGO_BIN_EXE_raftlog"))
+    let mut waiting = std::process::Command::new(raftlog_path())
         .args(["verify", "--lock-timeout", "60s"])
         .arg(&path)
         .stdout(std::process::Stdio::piped())

@@ -17,7 +17,7 @@ use raftlog::vfs::os::{OsClock, OsFs};
 
 use crate::support::etcd::{BASIC, SNAP, frames, segment, unpack, wal, write_sparse};
 use crate::support::raft_wal::{TWO_SEGMENTS, shortened_copy, unpacked};
-use crate::support::{self, ci_or_deep};
+use crate::support::{self, ci_or_deep, raftlog_path};
 
 /// The most resident memory that a command may use, whatever the size of the log.
 const RESIDENT_MAX_KIB: u64 = 100 << 10;
@@ -45,7 +45,7 @@ fn measure(arguments: &[&str], target: &Path) -> (i32, u64) {
 fn measure_once(arguments: &[&str]) -> (i32, u64) {
     let limited = format!("ulimit -v {ADDRESS_SPACE_MAX_KIB} && exec \"$0\" \"$@\"");
     let mut child = Command::new("sh")
-        .args(["-c", &limited, env!("CARGO_BIN_EXE_raftlog")])
+        .args(["-c", &limited, raftlog_path()])
         .args(arguments)
         .stdin(Stdio::null())
         .stdout(Stdio::null())

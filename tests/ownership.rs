@@ -11,9 +11,8 @@ use std::process::{Command, Stdio};
 
 use crate::support;
 use crate::support::case::Case;
-use crate::support::{result_of, strace};
+use crate::support::{raftlog_path, result_of, strace};
 
-const RAFTLOG: &str = env!("CARGO_BIN_EXE_raftlog");
 /// The server's uid and gid.
 const SERVER: (u32, u32) = (12_345, 54_321);
 
@@ -46,7 +45,7 @@ fn owner_and_mode(path: &Path) -> (u32, u32, u32) {
 }
 
 fn run(dir: &Path, arguments: &[&str]) -> (i32, String, String) {
-    let mut command = Command::new(RAFTLOG);
+    let mut command = Command::new(raftlog_path());
     result_of(&command.args(arguments).current_dir(dir).stdin(Stdio::null()).output().unwrap())
 }
 
@@ -100,7 +99,7 @@ fn an_archive_is_not_readable_by_a_group_that_cannot_read_the_source() {
         return;
     }
     let dir = temp_with_node();
-    let script = ["-c", "umask 022; exec \"$0\" backup node a.tgz", RAFTLOG];
+    let script = ["-c", "umask 022; exec \"$0\" backup node a.tgz", raftlog_path()];
     let output = Command::new("sh").args(script).current_dir(dir.path()).output().unwrap();
     assert!(output.status.success(), "{output:?}");
     assert_eq!(owner_and_mode(&dir.path().join("a.tgz")).2, 0o600);

@@ -26,7 +26,7 @@ use crate::support::raft_engine::{DUMPED, batches, dumped, inspected, unpacked};
 use crate::support::stores::write_large_log;
 use crate::support::{
     advice, ci_or_deep, fixtures, inspect_entries, migrate, peak_kib, printed_by, raftlog,
-    result_of, rocksdb, run_json, text,
+    raftlog_path, result_of, rocksdb, run_json, text,
 };
 
 /// The length of a log file's header.
@@ -184,7 +184,7 @@ fn a_store_of_many_regions_is_read_with_little_memory() {
         sink.append(&entries).expect("written");
     }
     sink.seal().expect("sealed").publish().expect("published");
-    let mut verify = Command::new(env!("CARGO_BIN_EXE_raftlog"));
+    let mut verify = Command::new(raftlog_path());
     let mut verify = verify.args(["verify", "--quiet", text(&path)]).spawn().expect("runs");
     let peak = peak_kib(&mut verify);
     assert!(verify.wait().expect("ended").success());

@@ -17,7 +17,7 @@ use crate::support::codes::{
 use crate::support::raft_fastlog::{ALL, dumped, inspected, named, unpacked};
 use crate::support::{
     archives, bolt, expect_exit, inspect_records, is_tested, json, migrate_with_warnings,
-    quick_or_ci, result_of, run_json, succeed, text,
+    quick_or_ci, raftlog_path, result_of, run_json, succeed, text,
 };
 
 /// Index and message of all findings with this code.
@@ -517,7 +517,7 @@ fn the_in_use_error_names_the_server_rather_than_its_child() {
     let output = std::process::Command::new("unshare")
         .args(["--user", "--map-root-user", "--pid", "--fork", "--mount-proc"])
         .args(["sh", "-c", script, "sh", text(&path)])
-        .env("RAFTLOG", env!("CARGO_BIN_EXE_raftlog"))
+        .env("RAFTLOG", raftlog_path())
         .output();
     let done = output.ok().map(|output| result_of(&output));
     match done.filter(|(code, _, err)| *code != 99 && !err.contains("unshare")) {

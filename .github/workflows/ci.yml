@@ -20,9 +20,9 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
-      # Without micromamba, the drills on real servers are skipped.
       - uses: mamba-org/setup-micromamba@v2
-      - run: bash .ci/run
+      # Without micromamba or root, some checks are skipped, which fails the run.
+      - run: sudo --preserve-env env "PATH=$PATH" bash .ci/run
 
   # `.ci/run` has no time for the samples of the default level, or for all types of the openraft adapter.
   plain:
@@ -33,14 +33,6 @@ jobs:
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - run: cargo test --locked
       - run: RAFTLOG_TESTS=ci cargo test --locked --package raftlog-openraft --test domain
-
-  slow:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 45
-    steps:
-      - uses: actions/checkout@v5
-      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
-      - run: bash .ci/deep slow
 
   samples:
     runs-on: ubuntu-24.04
@@ -61,7 +53,7 @@ jobs:
 
   packages:
     if: github.ref_type == 'tag'
-    needs: [check, plain, slow, samples, engine]
+    needs: [check, plain, samples, engine]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 
 use raftlog::vfs::sim::{CallNo, Disk, Fault, FaultPlan, ImageSampling, Refusal, Seed};
 
-use crate::support::{Level, ci_or_deep, level, quick_or_ci};
+use crate::support::{Level, ci_or_deep, level, quick_or_ci, seeded_sample};
 use cases::CASES;
 use machine::Syncs;
 use trial::{Command, Trial, Trouble, Verdict, flushed, is_unfinished};
@@ -86,7 +86,9 @@ fn a_full_disk_or_an_error_at_any_call_harms_nothing() {
     for_each_case(&["write over a file"], |trial| {
         for (command, disk) in commands(trial) {
             let calls = trial.run_well(&disk, command).moments.len() as u64;
-            for (first, (fault, count)) in (0..calls).flat_map(|call| faults.map(|it| (call, it))) {
+            let failures = (0..calls).flat_map(|call| faults.map(|fault| (call, fault)));
+            // The level `quick` has only one small case.
+            for (first, (fault, count)) in seeded_sample(quick_or_ci(usize::MAX, 60), failures) {
                 let failing = (first..first + count).map(CallNo);
                 let faults = failing.fold(FaultPlan::new(), |plan, call| plan.at(call, fault));
                 let run = trial.run(&disk, command, Trouble { faults, ..Trouble::default() });

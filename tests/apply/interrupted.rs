@@ -1,7 +1,7 @@
 //! The real binary is killed or interrupted in the middle of a change.
 
 use crate::apply::{Machine, commands};
-use crate::support::{problem_codes, raftlog_commands, run_printed};
+use crate::support::{problem_codes, raftlog_commands, raftlog_path, run_printed};
 
 /// `command` with `fault` at the `nth` call of `calls`. Returns its exit code, or `None` without strace.
 fn run_with(
@@ -15,7 +15,7 @@ fn run_with(
     }
     let strace =
         format!("strace -f -o /dev/null -e trace={calls} -e inject={calls}:{fault}:when={nth}");
-    let binary = format!("{strace} '{}'", env!("CARGO_BIN_EXE_raftlog"));
+    let binary = format!("{strace} '{}'", raftlog_path());
     Some(run_printed(&machine.dir, &(command.replacen("raftlog", &binary, 1) + "; exit $?")).0)
 }
 

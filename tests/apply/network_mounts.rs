@@ -2,7 +2,7 @@
 //! bindfs, which uses FUSE, stands in for them.
 
 use crate::apply::Machine;
-use crate::support::run_printed;
+use crate::support::{raftlog_path, run_printed};
 
 /// Runs `script` with the directory `back` mounted at `mnt` by the process `$server`.
 fn with_bindfs(machine: &Machine, script: &str) {
@@ -10,7 +10,7 @@ fn with_bindfs(machine: &Machine, script: &str) {
     if run_printed(&machine.dir, probe).0 != 0 {
         return skipped_tests::skip("bindfs is not installed, or this user may not mount it");
     }
-    let binary = env!("CARGO_BIN_EXE_raftlog");
+    let binary = raftlog_path();
     let script = format!(
         "raftlog() {{ timeout -s KILL 60 '{binary}' \"$@\"; }}
          bindfs -f --no-allow-other -o attr_timeout=0 back mnt & server=$!

@@ -4,6 +4,7 @@
 use std::os::unix::fs::MetadataExt;
 
 use crate::apply::Machine;
+use crate::support::raftlog_path;
 
 const SKIP: &str = "raftlog rewind node --skip 16 --in-place --allow-loss";
 const SHOWS_SKIP: &str = "raftlog inspect node --entries --index 16 | grep -q noop";
@@ -66,7 +67,7 @@ fn with_mounts(machine: &Machine, script: &str) -> bool {
         skipped_tests::skip("this user may not mount a file system");
         return false;
     }
-    let binary = env!("CARGO_BIN_EXE_raftlog");
+    let binary = raftlog_path();
     std::fs::write(machine.path("script"), format!("raftlog() {{ '{binary}' \"$@\"; }}\n{script}"))
         .unwrap();
     machine.run(0, "unshare -rm sh -ex script");

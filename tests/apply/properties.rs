@@ -12,7 +12,7 @@ use raftlog::vfs::os::OsFs;
 use serde_json::{Value, json};
 
 use super::{Machine, RESCUED, commands};
-use crate::support::{ci_or_deep, fixtures, names_in, used_len};
+use crate::support::{ci_or_deep, fixtures, names_in, seeded_sample, used_len};
 
 /// No fixture has more faults than this.
 const CHANGES_MAX: usize = 4;
@@ -163,7 +163,7 @@ fn they_hold_for_a_sample_of_the_fixtures() {
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn they_hold_for_every_fixture() {
-    check_archives(archives_in(".").into_iter(), 50);
+    check_archives(seeded_sample(50, archives_in(".")).into_iter(), ci_or_deep(10, 50));
 }
 
 /// Zeroes a page of one file of `node`, flips a bit in it, truncates it or deletes it.

@@ -6,10 +6,8 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use crate::support::{
-    self, names_in, raftlog, raftlog_in, random_bytes, result_of, temp_with_node,
+    self, names_in, raftlog, raftlog_in, raftlog_path, random_bytes, result_of, temp_with_node,
 };
-
-const RAFTLOG: &str = env!("CARGO_BIN_EXE_raftlog");
 
 fn assert_same_tree(a: &Path, b: &Path) {
     let differing = Command::new("diff").arg("-r").arg(a).arg(b).output().unwrap();
@@ -35,8 +33,11 @@ fn a_script_backs_up_verifies_and_restores() {
         diff -r node again
         \"$0\" backup node - | \"$0\" restore - by-stream
         diff -r node by-stream";
-    let output =
-        Command::new("bash").args(["-c", script, RAFTLOG]).current_dir(&dir).output().unwrap();
+    let output = Command::new("bash")
+        .args(["-c", script, raftlog_path()])
+        .current_dir(&dir)
+        .output()
+        .unwrap();
     assert!(output.status.success(), "{output:?}");
     assert_eq!(names_in(dir.path()), ["again", "by-stream", "node", "node.tar.gz"]);
 }
@@ -93,7 +94,7 @@ fn equal_time_and_source_give_equal_archives() {
     let archives: Vec<Vec<u8>> = ["a", "b"]
         .iter()
         .map(|name| {
-            let done = Command::new(RAFTLOG)
+            let done = Command::new(raftlog_path())
                 .args(["backup", "node", name])
                 .current_dir(&dir)
                 .env("SOURCE_DATE_EPOCH", "1700000000")
@@ -169,8 +170,11 @@ fn a_backup_to_a_closed_pipe_fails() {
     // A pipe cannot hold a MiB, so the backup has to wait for its reader.
     fs::write(dir.path().join("node/noise"), random_bytes(1 << 20)).unwrap();
     let script = "\"$0\" backup node - 2>err | head -c 10 >/dev/null; exit ${PIPESTATUS[0]}";
-    let output =
-        Command::new("bash").args(["-c", script, RAFTLOG]).current_dir(&dir).output().unwrap();
+    let output = Command::new("bash")
+        .args(["-c", script, raftlog_path()])
+        .current_dir(&dir)
+        .output()
+        .unwrap();
     assert_eq!(output.status.code(), Some(14), "{output:?}");
     let err = fs::read_to_string(dir.path().join("err")).unwrap();
     assert!(
@@ -187,7 +191,7 @@ fn a_verdict_keeps_its_exit_code_if_the_pipe_is_closed() {
     for (store, expected) in [(damaged, 1), (dir.path().join("node"), 0)] {
         let (reader, writer) = std::io::pipe().unwrap();
         drop(reader);
-        let mut verify = Command::new(RAFTLOG);
+        let mut verify = Command::new(raftlog_path());
         let output = verify.arg("verify").arg(store).stdout(writer).output().unwrap();
         assert_eq!(output.status.code(), Some(expected), "{output:?}");
         assert!(output.stderr.is_empty(), "{output:?}");
@@ -232,7 +236,7 @@ fn the_printed_commands_save_entries_from_a_truncated_archive() {
     let (code, _, err) = raftlog_in(dir.path(), &["restore", "a.tgz", "new"]);
     assert_eq!(code, 1, "{err}");
     let commands = crate::support::command_after(&err, "recover the data that is still readable");
-    let binary = Path::new(RAFTLOG).parent().unwrap();
+    let binary = Path::new(raftlog_path()).parent().unwrap();
     let path = format!("{}:{}", binary.display(), std::env::var("PATH").unwrap());
     let mut shell = Command::new("sh");
     let shell = shell.args(["-c", commands]).env("PATH", path).current_dir(dir.path());
@@ -409,7 +413,7 @@ fn an_interrupted_backup_leaves_no_archive() {
     let dir = temp_with_node();
     fs::write(dir.path().join("node/noise"), random_bytes(16 << 20)).unwrap();
     for (signal, expected) in [("INT", 130), ("TERM", 143)] {
-        let mut running = Command::new(RAFTLOG)
+        let mut running = Command::new(raftlog_path())
             .args(["backup", "node", "x", "--compression", "9"])
             .current_dir(&dir)
             .stderr(Stdio::piped())
@@ -436,7 +440,7 @@ fn backing_up_an_unreadable_store_does_not_hold_a_descriptor_per_file() {
     }
     let script = r#"ulimit -n 64; exec "$0" backup blobs a.tgz"#;
     let mut command = Command::new("sh");
-    command.args(["-c", script, RAFTLOG]).current_dir(dir.path());
+    command.args(["-c", script, raftlog_path()]).current_dir(dir.path());
     let output = command.output().unwrap();
     assert!(dir.path().join("a.tgz").exists(), "{output:?}");
 }

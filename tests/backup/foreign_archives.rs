@@ -6,9 +6,7 @@ use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt};
 use std::path::Path;
 use std::process::Command;
 
-use crate::support::{self, raftlog_in, result_of, temp_with_node};
-
-const RAFTLOG: &str = env!("CARGO_BIN_EXE_raftlog");
+use crate::support::{self, raftlog_in, raftlog_path, result_of, temp_with_node};
 
 fn shell(dir: &Path, script: &str) {
     let output = Command::new("bash").args(["-euc", script]).current_dir(dir).output().unwrap();
@@ -361,7 +359,8 @@ fn snapshots_saved_by_etcdctl_are_verified_by_their_hash() {
         ("copied", 3, "--skip-hash-check"),
     ] {
         let input = fs::File::open(dir.path().join(name)).unwrap();
-        let output = Command::new(RAFTLOG).args(["verify", "-"]).stdin(input).output().unwrap();
+        let output =
+            Command::new(raftlog_path()).args(["verify", "-"]).stdin(input).output().unwrap();
         let (code, out, err) = result_of(&output);
         let printed = out + &err;
         assert_eq!(code, expected, "{name}: {printed}");

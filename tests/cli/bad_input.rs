@@ -11,7 +11,7 @@ use std::process::Command;
 use serde_json::Value;
 
 use crate::support::case::Case;
-use crate::support::{archives, copied_binary, raftlog, redb, result_of, text};
+use crate::support::{archives, copied_binary, raftlog, raftlog_path, redb, result_of, text};
 
 impl Case {
     fn create(&self, name: &str, bytes: &[u8]) -> PathBuf {
@@ -285,7 +285,7 @@ fn a_full_disk_exits_with_14_and_leaves_nothing_behind() {
         // A file size limit makes a write fail partway through, as a full disk does.
         let script = format!(
             "trap '' XFSZ; ulimit -f 64; exec {} migrate {} {} --to {to}",
-            env!("CARGO_BIN_EXE_raftlog"),
+            raftlog_path(),
             source.display(),
             target.display()
         );

@@ -11,7 +11,7 @@ use std::process::{Command, Stdio};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
-use crate::support::{self, names_in, raftlog, result_of};
+use crate::support::{self, names_in, raftlog, raftlog_path, result_of};
 
 /// Options for the shortest measurement.
 const SHORT: &str = "--seconds 0.01 --rounds 1";
@@ -314,7 +314,7 @@ fn a_million_empty_entries_fit_in_64_mib() {
 
 /// Starts one round of workload A for `engines`, without waiting for it to end.
 fn start_bench(temp: &BenchDir, engines: &str, seconds: &str) -> std::process::Child {
-    Command::new(env!("CARGO_BIN_EXE_raftlog"))
+    Command::new(raftlog_path())
         .args(["bench", "--workload", "A", "--engine", engines, "--value-size", "128"])
         .args(["--seconds", seconds, "--rounds", "1", "--json", "--dir"])
         .arg(temp.path())

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use crate::support::{archives, fixtures, raftlog_commands, raftlog_in, text};
+use crate::support::{archives, fixtures, raftlog_commands, raftlog_in, raftlog_path, text};
 
 fn with_stores(names: &[&str]) -> tempfile::TempDir {
     let temp = tempfile::tempdir().expect("directory");
@@ -51,7 +51,7 @@ fn nothing_is_suggested_that_has_nothing_to_find() {
 fn an_entry_takes_one_line_of_80_columns_and_a_healthy_store_two() {
     let temp = with_stores(&["dkron-single", "node-file"]);
     std::fs::copy(fixtures().join("dkron/raft.redb"), temp.path().join("raft.redb")).expect("copy");
-    let raftlog = text(Path::new(env!("CARGO_BIN_EXE_raftlog")));
+    let raftlog = text(Path::new(raftlog_path()));
     for (command, lines_max) in [
         ("inspect dkron-single --entries --index ~3", 4),
         ("verify dkron-single", 2),

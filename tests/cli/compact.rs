@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 
 use crate::support::redb_builder::{openraft_json, write_redb_format_2};
 use crate::support::{
-    archives, fixtures, raftlog, raftlog_commands, result_of, run_as_printed, run_json, strace,
-    succeed, text,
+    archives, fixtures, raftlog, raftlog_commands, raftlog_path, result_of, run_as_printed,
+    run_json, strace, succeed, text,
 };
 
 /// Unpacks OpenBao's data directory, whose log uses 16 MiB for 64 entries. Returns the enclosing
@@ -190,7 +190,7 @@ fn run_with_tmpfs(dir: &Path, size: &str, script: &str) -> Option<(i32, String, 
     let arguments = ["--user", "--map-root-user", "--mount", "sh", "-c", &script, "sh", text(dir)];
     let output = std::process::Command::new("unshare")
         .args(arguments)
-        .env("RAFTLOG", env!("CARGO_BIN_EXE_raftlog"))
+        .env("RAFTLOG", raftlog_path())
         .output();
     let done = output.ok().map(|output| result_of(&output));
     done.filter(|(code, _, err)| *code != 99 && !err.contains("unshare"))

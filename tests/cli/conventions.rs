@@ -10,10 +10,10 @@ use std::process::{Command, Stdio};
 use serde_json::Value;
 
 use crate::support;
-use crate::support::{raftlog, redb, result_of};
+use crate::support::{raftlog, raftlog_path, redb, result_of};
 
 fn binary() -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_raftlog"));
+    let mut command = Command::new(raftlog_path());
     command.env_remove("NO_COLOR").env_remove("CLICOLOR_FORCE").env_remove("RUST_BACKTRACE");
     command
 }
@@ -350,7 +350,7 @@ fn hints_can_be_pasted_for_any_path() {
         assert!(!text.contains('\u{1b}'), "{text:?}");
         let pasted = Command::new("bash")
             .arg("-c")
-            .arg(hint.replacen("raftlog", env!("CARGO_BIN_EXE_raftlog"), 1))
+            .arg(hint.replacen("raftlog", raftlog_path(), 1))
             .output()
             .expect("bash");
         assert_eq!(pasted.status.code(), Some(0), "{hint}: {pasted:?}");

@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::support::case::Case;
 use crate::support::lock::{ServerLock, wait_for_starting_children};
 use crate::support::schema::assert_fits;
-use crate::support::{copy_tree, names_in, result_of};
+use crate::support::{copy_tree, names_in, raftlog_path, result_of};
 
 const OK: i32 = 0;
 const USAGE: i32 = 2;
@@ -80,7 +80,7 @@ impl Site {
 
     /// Runs `line` with the backup on standard input, and removes its target `new`.
     fn run(&self, line: &str) -> Ran {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_raftlog"));
+        let mut command = Command::new(raftlog_path());
         let backup = File::open(self.0.dir.join("b.tar")).unwrap();
         command.args(line.split(' ')).current_dir(&self.0.dir).stdin(Stdio::from(backup));
         wait_for_starting_children();
@@ -398,7 +398,7 @@ fn running_nodes_and_piped_backups_are_compared() {
     let script = "for n in n1 n2 n3; do \"$0\" backup -q $n $n.tar; done; \
                   \"$0\" compare <(cat n1.tar) <(cat n2.tar) - --json < n3.tar";
     let mut shell = Command::new("bash");
-    shell.args(["-c", script, env!("CARGO_BIN_EXE_raftlog")]).current_dir(&case.dir);
+    shell.args(["-c", script, raftlog_path()]).current_dir(&case.dir);
     let piped: Value = serde_json::from_slice(&shell.output().unwrap().stdout).unwrap();
     let lock = |node| ServerLock::on(case.dir.join(node).join("raft/raft.db"));
     let _servers = ["n1", "n2", "n3"].map(lock);

@@ -10,7 +10,7 @@ use raftlog::fastlog::{FastLog, Options};
 use raftlog::model::Durability;
 
 use crate::support::case::Case;
-use crate::support::{fixtures, names_in};
+use crate::support::{fixtures, names_in, raftlog_path};
 
 /// A directory with the node `n1`.
 pub(crate) fn with_node() -> Case {
@@ -37,7 +37,7 @@ fn hint_of_failure(case: &Case, typed: &str, code: i32) -> String {
 #[track_caller]
 fn follow(case: &Case, arguments: &str) {
     let mut shell = Command::new("sh");
-    shell.args(["-c", &format!("\"$0\" {arguments}"), env!("CARGO_BIN_EXE_raftlog")]);
+    shell.args(["-c", &format!("\"$0\" {arguments}"), raftlog_path()]);
     let output = shell.current_dir(&case.dir).output().unwrap();
     assert!(output.status.success(), "{arguments}: {output:?}");
 }

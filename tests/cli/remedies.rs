@@ -6,7 +6,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use crate::support::{archives, paste, raftlog_in, without_label};
+use crate::support::{archives, paste, raftlog_in, raftlog_path, without_label};
 
 fn json_in(dir: &Path, arguments: &[&str]) -> Value {
     let (_, out, err) = raftlog_in(dir, &[arguments, &["--json"]].concat());
@@ -161,10 +161,7 @@ fn at_80_columns_no_command_breaks_a_word() {
     for trouble in ["true", LOST, MOVED, WIPED] {
         let temp = nodes(trouble);
         for command in commands {
-            let line = format!(
-                "stty cols 80; '{}' {command} --color never",
-                env!("CARGO_BIN_EXE_raftlog")
-            );
+            let line = format!("stty cols 80; '{}' {command} --color never", raftlog_path());
             fs::write(temp.path().join("run"), line).unwrap();
             let mut script = Command::new("script");
             let shown =

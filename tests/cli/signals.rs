@@ -10,10 +10,10 @@ use std::time::Duration;
 use raftlog::store::Format;
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::support::{self, names_in};
+use crate::support::{self, names_in, raftlog_path};
 
 fn start(arguments: &[&Path]) -> Child {
-    Command::new(env!("CARGO_BIN_EXE_raftlog"))
+    Command::new(raftlog_path())
         .args(arguments)
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
@@ -173,7 +173,7 @@ fn hitting_the_file_size_limit_leaves_no_partial_target() {
     let log = support::fixtures().join("dkron/raft.redb");
     let script = "ulimit -f 20 && exec \"$0\" migrate \"$1\" new.db --to boltdb";
     let mut shell = Command::new("sh");
-    let shell = shell.args(["-c", script, env!("CARGO_BIN_EXE_raftlog")]).arg(log);
+    let shell = shell.args(["-c", script, raftlog_path()]).arg(log);
     let output = shell.current_dir(dir.path()).output().expect("sh");
     let err = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(14), "{err}");

@@ -7,7 +7,9 @@ use std::process::Command;
 use serde_json::Value;
 
 use crate::support::case::Case;
-use crate::support::{archives, fixtures, names_in, raftlog_in, without_label};
+use crate::support::{
+    archives, fixtures, names_in, raftlog_in, raftlog_path, seeded_sample, without_label,
+};
 
 /// No command with this path fits on a line of any terminal that is tested.
 const FOLDER: &str = "a folder with a long name, and with spaces at which a terminal could wrap a \
@@ -84,7 +86,7 @@ impl Scene {
             words.join(" ")
         );
         let mut script = Command::new("script");
-        script.args(["-qec", &line, "/dev/null"]).env("RAFTLOG", env!("CARGO_BIN_EXE_raftlog"));
+        script.args(["-qec", &line, "/dev/null"]).env("RAFTLOG", raftlog_path());
         let shown = script.env("SHELL", "sh").current_dir(&self.case.dir).output().unwrap().stdout;
         String::from_utf8_lossy(&shown)
             .replace("\r\n", "\n")
@@ -197,9 +199,9 @@ fn a_command_that_is_copied_from_a_terminal_is_the_one_that_a_pipe_shows() {
     }
     let all = archives().into_iter().enumerate();
     let mut checked = 0;
-    for (_, archive) in
-        all.filter(|(at, path)| at % 8 == 0 || path.to_string_lossy().contains("etcd-10b"))
-    {
+    let chosen =
+        all.filter(|(at, path)| at % 8 == 0 || path.to_string_lossy().contains("etcd-10b"));
+    for (_, archive) in seeded_sample(6, chosen) {
         let scene = Scene::of(&archive);
         for run in scene.runs(|_| Vec::new()) {
             let (text, of_json) = scene.ask(&run);

@@ -13,7 +13,7 @@ use crate::support::archives::unpack;
 use crate::support::etcd::{BASIC, INSTALLED, OVERWRITE};
 use crate::support::etcd_builder::{WalBuilder, bytes, numbers, write_snap};
 use crate::support::stores::write_bolt_log;
-use crate::support::{advice, raftlog, result_of, text};
+use crate::support::{advice, raftlog, raftlog_path, result_of, text};
 
 /// hashicorp/raft's suffrage values, for `support::stores::write_server`.
 const VOTER: u8 = 0;
@@ -248,7 +248,7 @@ fn memory_does_not_grow_with_the_logs() {
         support::stores::write_large_log(Format::FastLog, node, entries, payload_bytes);
     }
     let size = entries * payload_bytes as u64;
-    let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_raftlog"));
+    let mut command = std::process::Command::new(raftlog_path());
     command.arg("compare").args(&nodes).stdout(std::process::Stdio::null());
     let mut child = command.spawn().expect("the binary runs");
     let peak = support::peak_kib(&mut child) << 10;

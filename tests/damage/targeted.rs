@@ -17,7 +17,8 @@ use super::{
 };
 use crate::support::etcd::{self, frames};
 use crate::support::{
-    bolt, ci_or_deep, quick_or_ci, raft_wal, raftlog, redb, result_of, rocksdb, share_of_time, text,
+    bolt, ci_or_deep, quick_or_ci, raft_wal, raftlog, raftlog_path, redb, result_of, rocksdb,
+    share_of_time, text,
 };
 
 const PAGE: usize = 4096;
@@ -344,7 +345,7 @@ fn an_etcd_log_full_of_damage_needs_little_memory() {
         for words in [vec!["verify"], vec!["inspect", "--records", "--format", "csv"]] {
             let output = Command::new("sh")
                 .args(["-c", "ulimit -v 300000 && exec \"$0\" \"$@\""])
-                .arg(env!("CARGO_BIN_EXE_raftlog"))
+                .arg(raftlog_path())
                 .args(&words)
                 .arg(dir.path())
                 .output()

@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use crate::support::archives::unpack;
 use crate::support::codes::{DAMAGE, GAP_AFTER_SNAPSHOT};
-use crate::support::etcd;
+use crate::support::{etcd, raftlog_path};
 use crate::support::{migrate, raftlog, result_of, run_json, text};
 
 /// The warning that Vault cannot start while raftlog has its log locked.
@@ -141,7 +141,7 @@ fn following_a_large_vault_log_prints_no_lock_warning() {
     segment.set_len(257 << 20).expect("a large file");
     let (_, _, err) = result_of(&raftlog(["verify", text(&dir)]));
     assert!(err.contains(LOCK_WARNING), "{err}");
-    let mut follower = Command::new(env!("CARGO_BIN_EXE_raftlog"))
+    let mut follower = Command::new(raftlog_path())
         .args(["inspect", text(&dir), "--entries", "--follow", "--index", "1.."])
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())

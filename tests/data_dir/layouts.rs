@@ -8,7 +8,9 @@ use serde_json::Value;
 
 use crate::support::archives::unpack;
 use crate::support::codes::{LEFTOVER, SERVER_REFUSES, UNKNOWN_MEMBERS};
-use crate::support::{copy_tree, problem_codes, raftlog, redb, result_of, run_json, text};
+use crate::support::{
+    copy_tree, problem_codes, raftlog, raftlog_path, redb, result_of, run_json, text,
+};
 
 /// Unpacks a fixture and returns the path of `dir` in it.
 fn unpack_dir(temp: &Path, fixture: &str, dir: &str) -> PathBuf {
@@ -72,7 +74,7 @@ fn inspect_names_the_product_the_node_and_who_opens_the_log() {
 
 /// Runs a command with `dir` as the current directory. Returns its exit code and its JSON.
 fn run_in(dir: &Path, arguments: &[&str]) -> (i32, Value) {
-    let run = std::process::Command::new(env!("CARGO_BIN_EXE_raftlog"))
+    let run = std::process::Command::new(raftlog_path())
         .args(arguments)
         .arg("--json")
         .current_dir(dir)

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::docs::readme::page;
-use crate::support::{archives, fixtures, result_of};
+use crate::support::{archives, fixtures, raftlog_path, result_of};
 
 const PAGES: [&str; 8] =
     ["README", "backup", "clusters", "inspect", "keys", "migrate", "repair", "undo"];
@@ -54,7 +54,7 @@ fn zero_page(path: &Path, page: usize) {
 
 /// A shell that runs `script` in `dir`, with the built `raftlog` in its path.
 pub fn shell(script: &str, dir: &Path) -> Command {
-    let binary = Path::new(env!("CARGO_BIN_EXE_raftlog")).parent().expect("a directory");
+    let binary = Path::new(raftlog_path()).parent().expect("a directory");
     let path = format!("{}:{}", binary.display(), std::env::var("PATH").unwrap_or_default());
     let mut shell = crate::support::shell("sh");
     shell.args(["-c", script]).current_dir(dir).env("PATH", path);

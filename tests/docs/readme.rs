@@ -13,7 +13,7 @@ use raftlog::store::open::{reads, target_profile};
 use raftlog::store::{Format, Product, SinkOptions};
 
 use crate::support;
-use crate::support::result_of;
+use crate::support::{raftlog_path, result_of};
 
 pub const TO_FASTLOG: &str = "packaging/scripts/to-fastlog.sh";
 pub const TO_REDB: &str = "packaging/scripts/to-redb.sh";
@@ -34,7 +34,7 @@ pub fn blocks(name: &str, language: &str) -> Vec<String> {
 
 /// Runs a script from the docs, with the environment variables that the reader is told to set.
 fn run_script(script: &str, data: &Path, backups: &Path) -> Output {
-    let binary = Path::new(env!("CARGO_BIN_EXE_raftlog"));
+    let binary = Path::new(raftlog_path());
     let path = format!(
         "{}:{}",
         binary.parent().expect("a directory").display(),
@@ -145,7 +145,7 @@ fn the_first_command_runs_on_the_bundled_fixture() {
 
     // This test may already run under cargo, so use the built binary instead of `cargo run ... --`.
     let temp = tempfile::tempdir().expect("temporary directory");
-    let binary = env!("CARGO_BIN_EXE_raftlog");
+    let binary = raftlog_path();
     let arguments =
         commands[0].strip_prefix("$ cargo run --locked -- ").expect("one short command");
     let run = |flags: &str| {

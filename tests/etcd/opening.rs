@@ -16,7 +16,7 @@ use crate::support::etcd::{
 };
 use crate::support::etcd_builder::{WalBuilder, write_snap};
 use crate::support::etcd_records::{ENTRY, HEAD, STATE};
-use crate::support::{json, raftlog, result_of, stdout_of, text};
+use crate::support::{json, raftlog, raftlog_path, result_of, stdout_of, text};
 
 #[test]
 fn the_data_dir_the_member_dir_and_the_wal_dir_open_the_same_store() {
@@ -90,7 +90,7 @@ fn a_log_with_more_segments_than_the_open_file_limit_is_read() {
         let name = format!("{sequence:016x}-{index:016x}.wal");
         fs::write(wal.join(name), segment(&mut crc, &[HEAD, records].concat())).expect("written");
     }
-    let program = Path::new(env!("CARGO_BIN_EXE_raftlog"));
+    let program = Path::new(raftlog_path());
     let run_with_100_files = |arguments: &[&str]| {
         let mut command = std::process::Command::new("sh");
         command.args(["-c", "ulimit -n 100 && exec \"$0\" \"$@\"", text(program)]);
@@ -130,7 +130,7 @@ fn opening_a_large_log_can_be_interrupted() {
     {
         // Try several delays, so that one signal arrives while the log is being read.
         let was_stopped = (0..12).any(|delay| {
-            let mut program = Command::new(env!("CARGO_BIN_EXE_raftlog"));
+            let mut program = Command::new(raftlog_path());
             program.args([command, text(&data)]);
             if command == "repair" {
                 program.args(["--out", text(&temp.path().join("out"))]);

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::support::case::Case;
 use crate::support::etcd_builder::{WalBuilder, bytes, numbers};
-use crate::support::{paste, result_of};
+use crate::support::{paste, raftlog_path, result_of};
 
 /// The rows without their heading, with one space between words.
 fn rows(out: &str) -> Vec<String> {
@@ -129,7 +129,7 @@ fn a_history_fits_a_terminal_of_80_columns() {
         return skipped_tests::skip("`script` is needed for a terminal");
     }
     let scene = Case::of("nomad-bolt");
-    let raftlog = env!("CARGO_BIN_EXE_raftlog");
+    let raftlog = raftlog_path();
     let line = format!(
         "script -qec \"stty cols 80; '{raftlog}' inspect . --key web-5 -q --color never\" /dev/null"
     );

@@ -9,17 +9,15 @@ use std::process::Command;
 use raftlog::model::{Entry, LogIndex, Term};
 
 use crate::docs::readme::{blocks, markdown_in};
-use crate::support::result_of;
 use crate::support::stores::write_bolt_entries;
-
-const RAFTLOG: &str = env!("CARGO_BIN_EXE_raftlog");
+use crate::support::{raftlog_path, result_of};
 
 /// Runs `script` in each shell that is installed. It must succeed, and print the same in all.
 fn run_in_shells(dir: &Path, script: &str) {
     let mut first = None;
     for shell in ["dash", "bash", "zsh"] {
         let mut command = Command::new(shell);
-        command.args(["-ec", script]).current_dir(dir).env("RAFTLOG", RAFTLOG);
+        command.args(["-ec", script]).current_dir(dir).env("RAFTLOG", raftlog_path());
         let Ok(output) = command.output() else {
             skipped_tests::skip(&format!("there is no {shell} here"));
             continue;
@@ -38,7 +36,8 @@ fn the_next_command_runs_whatever_a_file_is_called() {
         let temp = tempfile::tempdir().unwrap();
         let entry = Entry::command(LogIndex(1), Term(1), b"x");
         write_bolt_entries(&temp.path().join(name), &[entry], None);
-        let output = Command::new(RAFTLOG).arg("inspect").arg(name).current_dir(&temp).output();
+        let output =
+            Command::new(raftlog_path()).arg("inspect").arg(name).current_dir(&temp).output();
         let (_, _, err) = result_of(&output.unwrap());
         let next = err.lines().find_map(|line| line.strip_prefix("next: ")).unwrap();
         run_in_shells(temp.path(), &format!("raftlog() {{ \"$RAFTLOG\" \"$@\" -q; }}\n{next}"));

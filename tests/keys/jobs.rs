@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::support::case::Case;
-use crate::support::run_printed;
+use crate::support::{raftlog_path, run_printed};
 
 fn names(jobs: &Value) -> Vec<&str> {
     jobs.as_array().unwrap().iter().map(|it| it["name"].as_str().unwrap()).collect()
@@ -120,7 +120,7 @@ fn a_long_listing_has_a_header_in_a_terminal() {
     if run_printed(&files.dir, "script -qec true /dev/null").0 != 0 {
         return skipped_tests::skip("`script` is needed for a terminal");
     }
-    let list = format!("{} ls node -l --progress never", env!("CARGO_BIN_EXE_raftlog"));
+    let list = format!("{} ls node -l --progress never", raftlog_path());
     let shown = run_printed(&files.dir, &format!("script -qec '{list}' /dev/null")).1;
     assert_eq!(shown.split_whitespace().take(3).collect::<Vec<_>>(), ["bytes", "index", "key"]);
 }

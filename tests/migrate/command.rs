@@ -12,7 +12,9 @@ use serde_json::Value;
 
 use crate::support::case::Case;
 use crate::support::stores::{write_large_log, write_store_with_groups};
-use crate::support::{ci_or_deep, quick_or_ci, raftlog, redb, result_of, text, wait_until};
+use crate::support::{
+    ci_or_deep, quick_or_ci, raftlog, raftlog_path, redb, result_of, text, wait_until,
+};
 
 fn json(arguments: &[&str]) -> Value {
     let output = raftlog(arguments);
@@ -151,7 +153,7 @@ fn a_target_that_does_not_read_back_as_written_is_set_aside() {
     let (source, target) = (dir.path().join("raft.redb"), dir.path().join("raft.fl"));
     write_large_log(Format::Redb, &source, 1_000, 16 << 10);
     let before = fs::read(&source).expect("the source");
-    let mut migrating = Command::new(env!("CARGO_BIN_EXE_raftlog"));
+    let mut migrating = Command::new(raftlog_path());
     migrating.args(["migrate", text(&source), text(&target), "--to", "fastlog"]);
     let child = migrating.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("starts");
     let segment = dir.path().join("raft.fl.partial/00000001.seg");
@@ -202,7 +204,7 @@ fn a_mount_point_is_refused_before_anything_is_copied() {
     for flags in [&[][..], &["--dry-run"]] {
         let output = Command::new("unshare")
             .args(["--user", "--map-root-user", "--mount", "sh", "-c", script, "sh", text(&target)])
-            .args([env!("CARGO_BIN_EXE_raftlog"), "migrate"])
+            .args([raftlog_path(), "migrate"])
             .arg(redb("redb-twins", "twin-dkron-single"))
             .args([text(&target), "--to", "fastlog"])
             .args(flags)

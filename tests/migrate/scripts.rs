@@ -4,7 +4,7 @@ use std::fs;
 
 use crate::keys::install_client;
 use crate::support::case::Case;
-use crate::support::{fixtures, names_in};
+use crate::support::{fixtures, names_in, raftlog_path};
 
 const SCRIPTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/packaging/scripts");
 const FORTH: &str = "to-fastlog.sh";
@@ -14,11 +14,10 @@ const RUNNING: &str = "exec 9<> n/raft.redb; flock 9; sleep 600 >&- 2>&- & exec 
     export NODE=$!; trap 'kill $NODE 2> /dev/null || true; wait' EXIT;";
 
 /// Records each call of raftlog in `calls`. The script is killed before the call that contains `$KILL_AT`.
-const RAFTLOG: &str = concat!(
-    r#"echo "$*" >> calls; case $* in *"${KILL_AT-never}"*) kill -9 "$(cat pid)"; exit ;; esac; exec '"#,
-    env!("CARGO_BIN_EXE_raftlog"),
-    r#"' "$@""#
-);
+fn recording_raftlog() -> String {
+    let record = r#"echo "$*" >> calls; case $* in *"${KILL_AT-never}"*) kill -9 "$(cat pid)"; exit ;; esac"#;
+    format!(r#"{record}; exec '{}' "$@""#, raftlog_path())
+}
 
 /// The node `n`, and its unchanged copy `original`.
 fn node() -> Case {
@@ -29,7 +28,7 @@ fn node() -> Case {
     );
     fs::copy(fixtures().join("rust-app/raft.redb"), case.path("n/raft.redb")).unwrap();
     case.run(0, "cp -a n original");
-    install_client(&case.dir, "raftlog", RAFTLOG);
+    install_client(&case.dir, "raftlog", &recording_raftlog());
     install_client(
         &case.dir,
         "stop",

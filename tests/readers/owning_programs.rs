@@ -9,7 +9,7 @@ use sha2::{Digest, Sha256};
 
 use crate::support::raft_engine as engine;
 use crate::support::rocksdb::{self, JRAFT};
-use crate::support::{archives, inspect_entries, names_in, raftlog_in, text};
+use crate::support::{archives, inspect_entries, names_in, raftlog_in, raftlog_path, text};
 
 fn unpacked(name: &str) -> tempfile::TempDir {
     let temp = tempfile::tempdir().unwrap();
@@ -164,7 +164,7 @@ fn a_reader_keeps_out_a_server_that_locks_with_fcntl() {
         let file = fs::OpenOptions::new().write(true).open(&lock).unwrap();
         fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive)
     };
-    let mut reader = Command::new(env!("CARGO_BIN_EXE_raftlog"));
+    let mut reader = Command::new(raftlog_path());
     reader.args(["inspect", "--entries", "--payload", "hex", "range-deletion-hides-tail"]);
     let reader = reader.current_dir(temp.path()).stdout(std::process::Stdio::piped());
     let mut reader = reader.spawn().unwrap();

@@ -4,7 +4,7 @@ use std::fmt;
 use std::path::Path;
 use std::process::Stdio;
 
-use crate::support::result_of;
+use crate::support::{raftlog_path, result_of};
 
 /// The commands that were run, and what they printed.
 #[derive(Default)]
@@ -33,7 +33,7 @@ impl Trail {
     fn run(&mut self, dir: &Path, command: &str, codes: &[i32]) -> (i32, String) {
         let is_new = !self.commands.iter().any(|earlier| earlier == command);
         assert!(is_new && self.commands.len() < 8, "the hints make no progress\n{self}");
-        let binaries = Path::new(env!("CARGO_BIN_EXE_raftlog")).parent().unwrap();
+        let binaries = Path::new(raftlog_path()).parent().unwrap();
         let path = format!("{}:{}", binaries.display(), std::env::var("PATH").unwrap());
         let mut shell = crate::support::shell("sh");
         shell.args(["-c", command]).current_dir(dir).env("PATH", path).stdin(Stdio::null());

@@ -13,7 +13,7 @@ use super::rules::{FASTLOG, SOURCE, goes_on, logs_in_fastlog, named};
 use super::samples::Sample;
 use super::tables::Contents;
 use crate::support::archives::unpack;
-use crate::support::{raftlog_in, result_of};
+use crate::support::{raftlog_in, raftlog_path, result_of};
 
 const LAYOUT: &str = include_str!("layouts/unixwal.toml");
 
@@ -100,7 +100,7 @@ fn the_scripts_take_a_layout_there_and_back() {
     ["data", "backups"].iter().for_each(|name| fs::create_dir(dir.join(name)).unwrap());
     fs::rename(dir.join(SOURCE), dir.join("data/raft.redb")).unwrap();
     fs::write(dir.join("raft.layout"), LAYOUT).unwrap();
-    let binaries = Path::new(env!("CARGO_BIN_EXE_raftlog")).parent().unwrap();
+    let binaries = Path::new(raftlog_path()).parent().unwrap();
     for script in ["to-fastlog.sh", "to-redb.sh"] {
         let mut shell = crate::support::shell("sh");
         shell.arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("packaging/scripts").join(script));

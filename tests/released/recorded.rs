@@ -5,7 +5,7 @@ use std::{fmt, fs};
 
 use serde_json::Value;
 
-use crate::support::{archives, fixtures, raftlog_in, result_of, shell};
+use crate::support::{archives, fixtures, raftlog_in, raftlog_path, result_of, shell};
 
 pub const RELEASES: [&str; 4] = ["0.3.0", "0.4.0", "0.5.0", "0.6.0"];
 
@@ -62,7 +62,7 @@ impl Release {
     /// Runs a shell command that must exit with `code`, with the current raftlog in its `PATH`.
     #[track_caller]
     pub fn shell(&self, code: i32, script: &str) {
-        let binaries = Path::new(env!("CARGO_BIN_EXE_raftlog")).parent().expect("a directory");
+        let binaries = Path::new(raftlog_path()).parent().expect("a directory");
         let path = format!("{}:{}", binaries.display(), std::env::var("PATH").expect("PATH"));
         let mut command = shell("sh");
         command.args(["-ec", script]).env("PATH", path).current_dir(self.dir());

@@ -13,7 +13,9 @@ use crate::support::etcd_records::{
     ENTRY, HEAD, SNAPSHOT_MARKER, STATE, damage, entry, first_segment, state,
     write_log_with_snapshot,
 };
-use crate::support::{advice, findings, inspect_entries, json, result_of, stdout_of, text};
+use crate::support::{
+    advice, findings, inspect_entries, json, raftlog_path, result_of, stdout_of, text,
+};
 
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
@@ -60,7 +62,7 @@ fn repair_copies_the_sound_prefix_and_reports_what_it_dropped() {
     stdout_of(0, &["verify", text(&out("middle"))]);
     assert!(contents(&log) == before, "the source is only read");
     // If the target does not fit on the disk, no partial output is left behind.
-    let program = Path::new(env!("CARGO_BIN_EXE_raftlog"));
+    let program = Path::new(raftlog_path());
     let limited = std::process::Command::new("sh")
         .args(["-c", "trap '' XFSZ; ulimit -f 64; exec \"$0\" \"$@\""])
         .args([program, Path::new("repair"), &unpacked(TORN), Path::new("--out"), &out("full")])

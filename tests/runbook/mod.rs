@@ -24,7 +24,7 @@ use std::path::{Path, PathBuf};
 use crate::support;
 use crate::support::archives::unpack;
 use crate::support::etcd::contents;
-use crate::support::{raftlog, redb, result_of, run_json, text};
+use crate::support::{raftlog, raftlog_path, redb, result_of, run_json, text};
 
 /// The steps that a script runs when it is given no arguments.
 const STEPS: [&str; 8] =
@@ -96,7 +96,7 @@ impl Cluster {
         shim("sleep", "#!/bin/sh\n");
         for name in ["raftlog", "mv", "ln", "mkdir", "sync"] {
             let run = match name {
-                "raftlog" => format!("'{}' \"$@\"", env!("CARGO_BIN_EXE_raftlog")),
+                "raftlog" => format!("'{}' \"$@\"", raftlog_path()),
                 "sync" => "true".to_owned(),
                 other => format!("env PATH='{real}' {other} \"$@\""),
             };
@@ -259,8 +259,7 @@ impl Cluster {
             return None;
         }
         let shim = self.temp.path().join("shims/raftlog");
-        let (plain, program) =
-            (fs::read_to_string(&shim).expect("shim"), env!("CARGO_BIN_EXE_raftlog"));
+        let (plain, program) = (fs::read_to_string(&shim).expect("shim"), raftlog_path());
         let strace = format!("exec strace -f -o /dev/null -e inject={fault} '{program}' \"$@\"");
         let first =
             format!("#!/bin/sh\ncase $* in *'--part {part} --with-name=n1 '*) {strace} ;; esac\n");

@@ -13,7 +13,7 @@ use redb2::{ReadableTable, TableDefinition, TableHandle};
 
 use super::{Cluster, Failing, NODES, released_script};
 use crate::support::archives::unpack;
-use crate::support::{self, ci_or_deep, migrate, names_in, result_of, succeed, text};
+use crate::support::{self, ci_or_deep, migrate, names_in, raftlog_path, result_of, succeed, text};
 
 const NAME: &str = "redb-to-fastlog";
 const LOG: (&str, &str) = ("LOG", "log.redb");
@@ -104,7 +104,7 @@ impl Nodes {
         };
         let (data, backups) = (self.cluster.data("n1"), self.cluster.temp.path().join("backups"));
         fs::create_dir_all(&backups).expect("directory");
-        let raftlog = format!("raftlog() {{ '{}' \"$@\"; }}", env!("CARGO_BIN_EXE_raftlog"));
+        let raftlog = format!("raftlog() {{ '{}' \"$@\"; }}", raftlog_path());
         let value = |name: &str, value: &str| match name {
             "SCHEMA" => value.into(),
             _ => data.join(value),

@@ -6,7 +6,7 @@ use std::process::{Command, Output};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::support::{self, archives, fixtures, raftlog_in, result_of};
+use crate::support::{self, archives, fixtures, raftlog_in, raftlog_path, result_of};
 
 /// A temporary directory, usually with a fixture in it.
 pub struct Case {
@@ -65,7 +65,7 @@ impl Case {
 
     /// A shell that finds `raftlog`, and stops at the first command that fails.
     pub fn command(&self, script: &str) -> Command {
-        let binaries = Path::new(env!("CARGO_BIN_EXE_raftlog")).parent().unwrap().display();
+        let binaries = Path::new(raftlog_path()).parent().unwrap().display();
         let mut command = support::shell(self.shell);
         command.args(["-ec", script]).current_dir(&self.dir);
         command.env("PATH", format!("{binaries}:{}", std::env::var("PATH").unwrap()));

@@ -20,7 +20,7 @@ use raftlog::vfs::{Clock, Fs};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
-use super::result_of;
+use super::{raftlog_path, result_of};
 
 /// A process that follows a store.
 pub struct Following {
@@ -31,7 +31,7 @@ pub struct Following {
 
 impl Following {
     pub fn start(path: &Path, options: &[&str]) -> Following {
-        let mut child = Command::new(env!("CARGO_BIN_EXE_raftlog"))
+        let mut child = Command::new(raftlog_path())
             .args(["inspect", "--entries", "--follow", "--format", "jsonl"])
             .args(options)
             .arg(path)

@@ -5,8 +5,8 @@ use std::fs;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{LazyLock, Mutex};
 
 /// The archives of redb files, by their names in `fixtures/redb/`.
 pub const REDB_ARCHIVES: [&str; 9] = [
@@ -45,12 +45,20 @@ pub mod sparse;
 pub mod stores;
 pub mod strace;
 
+/// The binary under test: the one that Cargo has built, or the absolute path in `RAFTLOG_TEST_BINARY`.
+/// Its file must be named `raftlog`, because scripts find it through `PATH`.
+pub fn raftlog_path() -> &'static str {
+    static CHOSEN: LazyLock<Option<String>> =
+        LazyLock::new(|| std::env::var("RAFTLOG_TEST_BINARY").ok());
+    CHOSEN.as_deref().unwrap_or(env!("CARGO_BIN_EXE_raftlog"))
+}
+
 /// Copies the binary into `directory`, where another user may run it. It runs `cp` to do so: if
 /// this process wrote the copy, a child forked by another test could inherit the descriptor, and a
 /// file that is open for writing cannot be executed.
 pub fn copied_binary(directory: &Path) -> PathBuf {
     let binary = directory.join("raftlog");
-    let copied = Command::new("cp").arg(env!("CARGO_BIN_EXE_raftlog")).arg(&binary).status();
+    let copied = Command::new("cp").arg(raftlog_path()).arg(&binary).status();
     assert!(copied.expect("cp").success());
     binary
 }
@@ -99,6 +107,19 @@ pub fn ci_or_deep<T>(ci: T, deep: T) -> T {
     if level() == Level::Deep { deep } else { ci }
 }
 
+/// All `inputs` at the level `deep`, and otherwise `count` of them, in their order. The seed is that of
+/// the property tests.
+pub fn seeded_sample<T>(count: usize, inputs: impl IntoIterator<Item = T>) -> Vec<T> {
+    let mut numbered = Vec::from_iter(inputs.into_iter().enumerate());
+    if level() < Level::Deep {
+        let seed = std::env::var("PROPTEST_RNG_SEED").map_or(Ok(1), |seed| seed.parse());
+        fastrand::Rng::with_seed(seed.expect("a number as the seed")).shuffle(&mut numbered);
+        numbered.truncate(count);
+        numbered.sort_by_key(|(position, _)| *position);
+    }
+    numbered.into_iter().map(|(_, input)| input).collect()
+}
+
 /// Returns a function that tells whether time is left for one of `parts` equal parts of a test, which
 /// begins now. Without `SECONDS_MAX`, and below the level `deep`, there always is.
 pub fn share_of_time(parts: usize) -> impl Fn() -> bool {
@@ -143,7 +164,7 @@ pub fn shell(name: &str) -> Command {
 /// Runs a raftlog command as it was printed, in a shell. Returns the exit code, stdout and stderr.
 pub fn run_as_printed(line: &str) -> (i32, String, String) {
     let script = format!("raftlog() {{ \"$0\" \"$@\"; }}\n{line}");
-    let output = shell("sh").args(["-c", &script, env!("CARGO_BIN_EXE_raftlog")]).output();
+    let output = shell("sh").args(["-c", &script, raftlog_path()]).output();
     result_of(&output.expect("sh runs"))
 }
 
@@ -211,12 +232,12 @@ where
     I: IntoIterator<Item = S>,
     S: AsRef<std::ffi::OsStr>,
 {
-    run(Command::new(env!("CARGO_BIN_EXE_raftlog")).args(arguments))
+    run(Command::new(raftlog_path()).args(arguments))
 }
 
 /// Runs the real binary in the directory `dir`. Returns exit code, stdout and stderr.
 pub fn raftlog_in(dir: &Path, arguments: &[&str]) -> (i32, String, String) {
-    result_of(&run(Command::new(env!("CARGO_BIN_EXE_raftlog")).args(arguments).current_dir(dir)))
+    result_of(&run(Command::new(raftlog_path()).args(arguments).current_dir(dir)))
 }
 
 fn run(command: &mut Command) -> Output {
@@ -448,7 +469,7 @@ pub fn command_after<'p>(printed: &'p str, words: &str) -> &'p str {
 
 /// Runs a printed command in `dir`, as an operator does who pastes it into a shell.
 pub fn paste(dir: &Path, command: &str) -> Output {
-    let script = format!("raftlog() {{ '{}' \"$@\"; }}; {command}", env!("CARGO_BIN_EXE_raftlog"));
+    let script = format!("raftlog() {{ '{}' \"$@\"; }}; {command}", raftlog_path());
     shell("sh").args(["-c", &script]).current_dir(dir).output().expect("a shell")
 }
 

@@ -2,6 +2,7 @@
 //! syncs in the CLI code, which always uses the real disk, and syncs after an ownership change.
 #![allow(clippy::print_stdout)]
 
+use crate::support::raftlog_path;
 use std::fs;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
@@ -16,7 +17,7 @@ pub fn calls(dir: &Path, arguments: &[&str]) -> Option<Vec<String>> {
     let trace = tempfile::NamedTempFile::new().expect("a file");
     let mut strace = Command::new("strace");
     strace.args(["-f", "-y", "-e", "trace=/^(pwrite|fsync|fdatasync|fchmod|rename)", "-o"]);
-    strace.arg(trace.path()).arg(env!("CARGO_BIN_EXE_raftlog")).args(arguments);
+    strace.arg(trace.path()).arg(raftlog_path()).args(arguments);
     let output = strace.current_dir(dir).stdin(Stdio::null()).output().expect("strace runs");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let trace = fs::read_to_string(trace.path()).expect("the trace");
@@ -36,7 +37,7 @@ pub fn with_failing_call(call: &str, path: &Path, nth: u32, arguments: &[&str]) 
     }
     let mut strace = Command::new("strace");
     strace.args(["-f", "-o", "/dev/null", "-e", &format!("inject={call}:error=EIO:when={nth}")]);
-    strace.arg("-P").arg(path).arg(env!("CARGO_BIN_EXE_raftlog")).args(arguments);
+    strace.arg("-P").arg(path).arg(raftlog_path()).args(arguments);
     Some(strace.stdin(Stdio::null()).output().expect("strace runs"))
 }
 
@@ -49,7 +50,7 @@ pub fn bytes_read_from(path: &Path, arguments: &[&str]) -> Option<u64> {
     let trace = tempfile::NamedTempFile::new().expect("a file");
     let mut strace = Command::new("strace");
     strace.args(["-f", "-s", "0", "-e", "trace=read,pread64", "-o"]).arg(trace.path());
-    strace.arg("-P").arg(path).arg(env!("CARGO_BIN_EXE_raftlog")).args(arguments);
+    strace.arg("-P").arg(path).arg(raftlog_path()).args(arguments);
     let output = strace.stdin(Stdio::null()).output().expect("strace runs");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let trace = fs::read_to_string(trace.path()).expect("the trace");

@@ -5,6 +5,7 @@ use std::fs;
 use serde_json::{Value, json};
 
 use crate::support::case::Case;
+use crate::support::raftlog_path;
 
 #[test]
 fn young_vault_nodes_with_their_own_first_entries_are_one_cluster() {
@@ -77,7 +78,7 @@ fn a_tail_that_a_later_leader_replaced_is_no_loss() {
     let node = fs::read_dir(&case.dir).unwrap().next().unwrap().unwrap().path();
     let script = case.says("runbook vault-wal --nodes n", 0, &[]);
     fs::write(case.dir.join("switch.sh"), script).unwrap();
-    let programs = std::path::Path::new(env!("CARGO_BIN_EXE_raftlog")).parent().unwrap();
+    let programs = std::path::Path::new(raftlog_path()).parent().unwrap();
     let output = crate::support::shell("sh")
         .args(["switch.sh", "back"])
         .current_dir(&case.dir)

@@ -5,11 +5,11 @@ use std::process::Command;
 
 use crate::support::case::Case;
 use crate::support::lock::ServerLock;
-use crate::support::{copy_tree, paste_change, raftlog_commands};
+use crate::support::{copy_tree, paste_change, raftlog_commands, raftlog_path};
 
 /// The rows that a command takes in a terminal of 80 columns. `None` if there is no terminal to try.
 fn rows(case: &Case, command: &str) -> Option<Vec<String>> {
-    let raftlog = env!("CARGO_BIN_EXE_raftlog");
+    let raftlog = raftlog_path();
     let line = format!("stty cols 80; '{raftlog}' {command} --color never --progress never");
     let ran =
         Command::new("script").args(["-qec", &line, "/dev/null"]).current_dir(&case.dir).output();
@@ -173,7 +173,7 @@ fn a_rewind_gives_its_point_one_warning_and_one_step() {
 #[test]
 fn a_refusal_comes_before_the_report_on_the_attempt() {
     let case = Case::of("cut-logs");
-    let line = format!("'{}' repair consul --in-place 2>&1", env!("CARGO_BIN_EXE_raftlog"));
+    let line = format!("'{}' repair consul --in-place 2>&1", raftlog_path());
     let output = Command::new("sh").args(["-c", &line]).current_dir(&case.dir).output().unwrap();
     assert!(
         output.status.code() == Some(12) && output.stdout.starts_with(b"error: "),

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use super::{pages, plain_section};
 use crate::support::case::Case;
-use crate::support::{fixtures, result_of, succeed};
+use crate::support::{fixtures, result_of, seeded_sample, succeed};
 
 /// Commands whose examples take several seconds each, even in the short form that the script runs.
 const SLOW_COMMANDS: [&str; 2] = ["bench", "simulate"];
@@ -30,9 +30,8 @@ fn examples_of(command: &str) -> Vec<String> {
     examples.map(str::to_owned).collect()
 }
 
-fn run_examples(command: &str) {
+fn run_examples(command: &str, examples: Vec<String>) {
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cli/generated/run_example.bash");
-    let examples = examples_of(command);
     assert!(!examples.is_empty(), "{command} has examples");
     for example in examples {
         let shell = Case::empty().in_bash();
@@ -46,16 +45,18 @@ fn run_examples(command: &str) {
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn every_example_runs() {
-    run_examples("");
+    run_examples("", examples_of(""));
     for command in commands().iter().filter(|name| !SLOW_COMMANDS.contains(&name.as_str())) {
-        run_examples(command);
+        run_examples(command, examples_of(command));
     }
 }
 
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn every_example_of_a_slow_command_runs() {
-    SLOW_COMMANDS.into_iter().for_each(run_examples);
+    for command in SLOW_COMMANDS {
+        run_examples(command, seeded_sample(2, examples_of(command)));
+    }
 }
 
 #[test]

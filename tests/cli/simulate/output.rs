@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::{MINIMAL, SMALL, flags_for_test_level, json, run};
 use crate::support;
+use crate::support::raftlog_path;
 
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
@@ -229,7 +230,7 @@ fn a_report_that_cannot_be_written_is_refused_before_anything_is_tried() {
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_closed_output_pipe_ends_the_simulation_silently() {
-    let mut child = Command::new(env!("CARGO_BIN_EXE_raftlog"))
+    let mut child = Command::new(raftlog_path())
         .args("simulate --steps 60 --details --color=never".split_whitespace())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
@@ -247,7 +248,7 @@ fn a_closed_output_pipe_does_not_hide_a_broken_guarantee() {
     let (reader, writer) = std::io::pipe().expect("a pipe");
     drop(reader);
     let arguments = format!("{MINIMAL} --engine raft-fastlog --durability 1");
-    let mut command = Command::new(env!("CARGO_BIN_EXE_raftlog"));
+    let mut command = Command::new(raftlog_path());
     let output = command.args(arguments.split_whitespace()).stdout(writer).output().expect("runs");
     assert_eq!(output.status.code(), Some(1), "{output:?}");
 }

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::{MINIMAL, SMALL, flags_for_test_level, json, run};
 use crate::support;
-use crate::support::{ci_or_deep, quick_or_ci, result_of};
+use crate::support::{ci_or_deep, quick_or_ci, raftlog_path, result_of};
 
 #[test]
 fn every_mode_is_tested_and_keeps_its_promise() {
@@ -176,7 +176,7 @@ fn a_child_that_fails_before_its_first_message_is_not_counted_as_killed() {
     for _ in 0..10 {
         let dir = tempfile::tempdir().expect("a directory");
         let mut shell = Command::new("sh");
-        shell.args(["-c", script, env!("CARGO_BIN_EXE_raftlog")]).current_dir(dir.path());
+        shell.args(["-c", script, raftlog_path()]).current_dir(dir.path());
         let (code, stdout, stderr) = result_of(&shell.output().expect("runs"));
         let message = "exited before it was killed: exit status: 14, error: cannot write";
         assert!(

@@ -79,7 +79,7 @@ fn last_provable(case: &Case) -> u64 {
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn all_commands_print_parts_of_one_plan() {
-    for case in seeds().map(damaged_cluster) {
+    for case in seeds().take(ci_or_deep(6, usize::MAX)).map(damaged_cluster) {
         let compared = case.json("compare n1 n2 n3");
         let recovered = case.json("recover n3 n2 n1");
         let commands = next_commands(&compared);

@@ -2,7 +2,7 @@
 
 use super::{PAGE, last_index, later_writes, next_commands, rescue, run, truncate};
 use crate::support::case::Case;
-use crate::support::problem_codes;
+use crate::support::{problem_codes, raftlog_path};
 
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
@@ -139,7 +139,7 @@ fn a_rebuild_on_a_full_disk_gets_no_command_that_would_be_refused() {
     let done = case.attempt(&format!(
         "unshare -rm sh -c 'mount -t tmpfs -o size=2m none full; cp -a consul/. full; cat /dev/zero > full/filler
          \"$0\" repair full --in-place --allow-loss --json' '{}'",
-        env!("CARGO_BIN_EXE_raftlog")
+        raftlog_path()
     ));
     let report: serde_json::Value = serde_json::from_slice(&done.stdout).unwrap();
     assert_eq!(report["exit_code"], 14, "{report}");

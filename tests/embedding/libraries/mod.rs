@@ -12,7 +12,7 @@ use raftlog_raft_rs::LogStore;
 
 use crate::support::case::Case;
 use crate::support::redb_builder::write_redb;
-use crate::support::{paste_change, problem_codes, raftlog_in, run_printed};
+use crate::support::{paste_change, problem_codes, raftlog_in, raftlog_path, run_printed};
 
 fn nodes() -> Case {
     Case::at("embedding/library-rules")
@@ -209,7 +209,7 @@ fn a_full_disk_is_reported() {
         let script = format!(
             "unshare -rm sh -c 'mount -t tmpfs -o size=12m none disk && cp -r {node} disk/node; \
              cat /dev/zero > disk/filler; {} verify disk/node'",
-            env!("CARGO_BIN_EXE_raftlog")
+            raftlog_path()
         );
         let (_, out, err) = run_printed(&case.dir, &script);
         assert!(out.contains("disk is full") && err.contains("free at least"), "{out}{err}");

@@ -1,4 +1,4 @@
-//! Prints how many tests of this run were skipped, and why.
+//! Prints how many tests of this run were skipped, and why. `.ci/run` reads the lines with the reasons.
 
 #![allow(clippy::disallowed_methods, clippy::print_stdout)]
 
@@ -17,6 +17,6 @@ fn main() {
     }
     println!("\npassed tests that skipped something: {}", tests.len());
     for (reason, tests) in &by_reason {
-        println!("{:>5}  {reason}", tests.len());
+        println!("skipped: {reason} ({})", tests.len());
     }
 }

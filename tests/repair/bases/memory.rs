@@ -8,7 +8,7 @@ use raftlog::store::Format;
 
 use super::files;
 use crate::support::stores::write_large_log;
-use crate::support::{ci_or_deep, peak_kib, succeed, text};
+use crate::support::{ci_or_deep, peak_kib, raftlog_path, succeed, text};
 
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
@@ -20,7 +20,7 @@ fn a_large_log_is_repaired_within_64_mib() {
     write_large_log(Format::Redb, &base, entries, payload_bytes);
     let segment = fs::OpenOptions::new().write(true).open(&files(&node)[3]).unwrap();
     segment.write_all_at(&[0; 4096], 1 << 20).unwrap();
-    let mut repair = Command::new(env!("CARGO_BIN_EXE_raftlog"));
+    let mut repair = Command::new(raftlog_path());
     repair.args(["repair", text(&node), "--out", text(&out), "--base", text(&base)]);
     let mut child = repair.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
     let peak = peak_kib(&mut child);
