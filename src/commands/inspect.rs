@@ -39,6 +39,7 @@ use crate::ui::report::hard_states::HardStates;
 use crate::ui::report::history::History;
 use crate::ui::report::output::{Output, Stopped, tell};
 use crate::ui::report::overview::{self, View};
+use crate::ui::report::rollback::Rollback;
 use crate::ui::report::stream::{Form, Items, Stream, shown_time};
 use crate::ui::report::{Exit, Source, Sources, Summary, json_array, progress, space, words};
 use crate::ui::session::{Answer, Session, exit_for_severity};
@@ -322,6 +323,10 @@ fn show_overview(
             overview::text_with_gaps(view, &source, shown, &findings, session.out, is_verbose)
         }
     };
+    let rollback = Rollback::of(reached.session.fs.as_ref(), opened.store.as_ref(), is_verbose);
+    if let Some(rollback) = rollback.as_ref().filter(|_| view == View::Overview) {
+        answer.text += &rollback.text(is_verbose, session.out);
+    }
     if let Some(provenance) = &reached.provenance {
         answer.text +=
             &format!("backup of {}\n", crate::ui::report::archive::origin_words(provenance));
@@ -356,7 +361,7 @@ fn show_overview(
     answer.sources = Sources::One(source);
     let unknown = overview::NotRead::of(opened.store.as_ref()).unknown;
     answer.result =
-        Some(Inspected { overview, unknown, contents, state, changes, imported_stores });
+        Some(Inspected { overview, unknown, contents, state, changes, rollback, imported_stores });
     answer.findings = findings;
     Ok(())
 }

@@ -35,6 +35,7 @@ use crate::ui::quote::{new_path, quoted_path, redb_flags};
 use crate::ui::reach::Reached;
 use crate::ui::remedy;
 use crate::ui::report::migration::Migrated;
+use crate::ui::report::rollback::Rollback;
 use crate::ui::report::{Exit, Sources, findings, migration};
 use crate::ui::session::{Answer, Session};
 use crate::ui::shared_flags::{self, Shared};
@@ -245,7 +246,10 @@ fn open<'p>(
     answer: &mut Answer<Migrated>,
 ) -> Result<Original<'p>> {
     let mut original = Original::open(session, path, &open_options(session, arguments), answer)?;
-    default_format::check_source(session, arguments, &original.opened.description)?;
+    // A conversion in place first checks whether the node is already converted.
+    if !arguments.in_place {
+        default_format::check_source(session, arguments, &original.opened.description)?;
+    }
     original.session.refuse_set_aside(&original.opened)?;
     if arguments.in_place && arguments.format() == Format::BoltDb {
         original.leave_out_stable_file()?;
@@ -531,8 +535,14 @@ fn report(
     if arguments.has_assumed_target() {
         "a new log".clone_into(&mut shown.plan.target);
     }
-    shown.plan.notes.extend(migration::rollback_notes(&rollback_gaps, session.out));
-    migration.plan.notes.extend(rollback_gaps.iter().map(ToString::to_string));
+    let rollback = rollback_gaps.as_deref().map(Rollback::new);
+    if let Some(Rollback { summary, reasons, .. }) = &rollback {
+        shown.plan.notes.push(format!("rollback: {summary}"));
+        if !session.out.is_brief {
+            shown.plan.notes.extend_from_slice(reasons);
+        }
+        migration.plan.notes.extend_from_slice(reasons);
+    }
     migration.plan.notes.extend(vote_warning.map(str::to_owned));
     answer.is_plan = arguments.target_args.dry_run;
     answer.text = migration::unconfirmed_text(&unconfirmed, arguments.in_place, session.out);
@@ -551,6 +561,6 @@ fn report(
     }
     answer.exit =
         if request(session, arguments).has_warning(&findings) { Exit::Warnings } else { Exit::Ok };
-    answer.result = Some(Migrated { migration, unconfirmed });
+    answer.result = Some(Migrated { migration, unconfirmed, rollback });
     answer.findings = findings;
 }

@@ -8,7 +8,7 @@ use crate::change::Origin;
 use crate::ui::failure::Result;
 use crate::ui::flags::{LossArgs, StoreArgs};
 use crate::ui::opening::source_at;
-use crate::ui::report::{Exit, Sources, findings};
+use crate::ui::report::{Exit, Sources, changed, findings};
 use crate::ui::session::{Session, exit_for_severity};
 use crate::ui::shared_flags::{self, Shared};
 
@@ -38,6 +38,12 @@ pub fn run(session: &Session, arguments: &Revert) -> Result<Exit> {
                 gate.revert(lease, *change, observer)
             })?;
         in_place.report(changed.clone(), None, answer);
+        if !dry_run
+            && let Ok(now) =
+                session.node(node).or_else(|_| session.node(in_place.lease.node().home()))
+        {
+            answer.text += &changed::remaining_text(&now);
+        }
         answer.findings.extend(forgone.later_state);
         answer.text += &findings::text(&answer.findings, session.out);
         answer.exit = answer.exit.more_serious(exit_for_severity(answer.findings.worst(), false));

@@ -49,7 +49,5 @@ pub fn steps(context: &Context, given: &RedbSchema, to_do: &str) -> Vec<Step> {
 
 /// The command that shows how a store is read, if a part of it is not.
 pub fn suggestion(store: &dyn Store, context: &Context) -> Option<String> {
-    let unread = store.unread();
-    let is_open = unread.doubts().next().is_some() || !unread.places_of_vote.is_empty();
-    is_open.then(|| format!("{} --layout", context.on_path("inspect")))
+    store.unread().needs_layout().then(|| format!("{} --layout", context.on_path("inspect")))
 }

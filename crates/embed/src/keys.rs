@@ -223,7 +223,8 @@ impl Settings {
     /// Notes the key in which a store of raft-rs records a compaction. Only a rollback writes it.
     pub(crate) fn note_compaction_key(&self, state: &mut LogState) {
         if let Some(key) = self.declared(Record::Purged).filter(|_| self.program.is_raft_rs()) {
-            let key = KeyNote::new(key.name.as_bytes(), false);
+            let in_table = GroupLayout::of(state).map(|layout| layout.find_key(state, &key.name));
+            let key = KeyNote::new(in_table.as_deref().unwrap_or(key.name.as_bytes()), false);
             state.note = GroupLayout::note_with_key(&state.note, Record::Purged, key);
         }
     }

@@ -16,7 +16,7 @@ use raftlog_fastlog::{Batch, FastLog, REDB_LAYOUT_KEY};
 use raftlog_model::{GroupId, HardState, IndexRange, LogState, StableValue};
 use raftlog_store_core::codec::ValueCodec;
 use raftlog_store_core::formats::embedded::{
-    GroupLayout, NodeRecord, Record, RestartVote, with_lookup,
+    GroupLayout, NodeRecord, Record, RestartVote, USE_IMPORT_FROM, with_lookup,
 };
 use raftlog_store_core::formats::redb::described::RecordedLayout;
 
@@ -80,7 +80,18 @@ pub(crate) fn open(
     if let Some(what) = lost.filter(|_| may_lack_records) {
         return Err(Error::Import { path: settings.path.clone(), what });
     }
+    // A node that has already run keeps starting.
+    let has_left_redb = was_examined.is_none() && stored.schema.is_some();
+    if settings.program.is_raft_rs() {
+        if let Some(obstacle) = layout.obstacle_to_raft_rs(&group.state).filter(|_| has_left_redb) {
+            return Err(group.cannot_run(&obstacle));
+        }
+        layout.note_own_encodings(&mut group.state);
+    }
     group.check_ends(&layout)?;
+    if is_by_layout {
+        group.check_undecoded_rows()?;
+    }
     is_opaque |= was_examined.is_none() && group.has_unread_row(&layout)?;
     group.state.note = GroupLayout::note_with_opaque(&group.state.note, is_opaque);
     let records = Records::new(group.layout()?, keys, committed);
@@ -248,6 +259,30 @@ impl<'l> Opening<'l> {
         Ok(())
     }
 
+    fn cannot_run(&self, obstacle: &str) -> Error {
+        let what = format!(
+            "the adapter cannot run on this log: {obstacle}. Revert the conversion with the raftlog \
+             tool, and {USE_IMPORT_FROM}"
+        );
+        Error::Import { path: self.path().to_owned(), what }
+    }
+
+    /// A conversion by a layout has copied each row whole, so a row that is no entry is no command either.
+    fn check_undecoded_rows(&self) -> Result<(), Error> {
+        let Some(bounds) = self.state.bounds else { return Ok(()) };
+        let program = &self.settings.program;
+        for placed in self.engine.entries(self.number, bounds) {
+            let entry = placed?.entry;
+            if !(program.entry)(entry.payload_bytes()).is_ok_and(|id| id.index == entry.index) {
+                return Err(self.cannot_run(&format!(
+                    "row {} is not an entry in {}",
+                    entry.index, program.name
+                )));
+            }
+        }
+        Ok(())
+    }
+
     /// Whether a row is stored whole because raftlog's codec does not read it. The way back would take
     /// it for a bare command. This reads the log, once in its life.
     fn has_unread_row(&self, layout: &GroupLayout) -> Result<bool, Error> {
@@ -256,7 +291,9 @@ impl<'l> Opening<'l> {
             range.into_iter().flat_map(|range: IndexRange| self.engine.entries(self.number, range))
         {
             let entry = placed?.entry;
-            if self.settings.program.is_whole_row(&entry)
+            // The default entry of raft-rs has no bytes, and so no note.
+            if !entry.payload_bytes().is_empty()
+                && self.settings.program.is_whole_row(&entry)
                 && layout.entry(entry.id(), entry.payload_bytes().to_vec()).extra.note.is_empty()
             {
                 return Ok(true);

@@ -4,6 +4,9 @@
 //! The checker is independent of file formats: [`Surroundings`] supplies a format's limits, and
 //! facts from outside the log. Each rule has a [`Code`], which `docs/codes.md` explains.
 
+use std::fmt::Debug;
+use std::panic::RefUnwindSafe;
+
 use crate::{
     Code, Dialect, EntryHead, EntryKind, Fault, FaultKind, Findings, GroupId, HardState, HeadRun,
     IndexRange, LogId, LogIndex, LogState, Place, Severity, Term,
@@ -88,6 +91,24 @@ pub fn is_start_without_log(state: &LogState, head: &EntryHead) -> bool {
         && (Term(1)..snapshot.term).contains(&head.term)
 }
 
+/// The records in which an application describes its log, and which raftlog has not decoded.
+#[doc(hidden)]
+pub trait OwnRecords: Debug + Sync + RefUnwindSafe {
+    /// Whether the application may have compacted its log up to this index without a new snapshot record.
+    fn may_outrun_snapshot(&self, before_first: LogIndex) -> bool;
+
+    /// Why the application may not need the entries that are missing up to this index.
+    fn explain(&self, last_missing: LogIndex) -> Option<Explanation>;
+}
+
+/// Why missing entries are not known to be damage.
+#[doc(hidden)]
+pub struct Explanation {
+    pub severity: Severity,
+    /// Continues the message about these entries.
+    pub reason: String,
+}
+
 /// Looks up the file range of an entry.
 type PlaceOf<'a> = dyn Fn(LogIndex) -> Option<Place> + 'a;
 
@@ -113,6 +134,8 @@ pub struct Checker<'s> {
     is_term_unread: bool,
     /// See [`Checker::with_snapshot_before_term`].
     snapshot_before_term: bool,
+    /// See [`Checker::with_own_records`].
+    own_records: Option<&'s dyn OwnRecords>,
 }
 
 impl<'s> Checker<'s> {
@@ -130,6 +153,7 @@ impl<'s> Checker<'s> {
             places_of_vote: Vec::new(),
             is_term_unread: false,
             snapshot_before_term: false,
+            own_records: None,
         }
     }
 
@@ -155,6 +179,25 @@ impl<'s> Checker<'s> {
     #[doc(hidden)]
     pub fn with_snapshot_before_term(self, snapshot_before_term: bool) -> Checker<'s> {
         Checker { snapshot_before_term, ..self }
+    }
+
+    /// For the log of an application, whose own records may explain missing entries.
+    #[doc(hidden)]
+    pub fn with_own_records(self, records: Option<&'s impl OwnRecords>) -> Checker<'s> {
+        Checker { own_records: records.map(|records| records as &dyn OwnRecords), ..self }
+    }
+
+    fn may_outrun_snapshot(&self, before_first: LogIndex) -> bool {
+        self.own_records.is_some_and(|records| records.may_outrun_snapshot(before_first))
+    }
+
+    /// The severity of the entries that are missing up to `last`. Adds any explanation to `message`.
+    fn judge_missing(&self, last: LogIndex, message: &mut String) -> Severity {
+        let Some(explanation) = self.own_records.and_then(|records| records.explain(last)) else {
+            return Severity::Error;
+        };
+        *message += &format!("; {}", explanation.reason);
+        explanation.severity
     }
 
     /// Checks the next entry.
@@ -300,7 +343,13 @@ impl<'s> Checker<'s> {
             return;
         }
         let expected = format!("a snapshot up to {} or later", before.unwrap_or_default());
-        if let Some(snapshot) = &self.state.snapshot {
+        let is_outrun = |snapshot: &LogId| {
+            !is_explained
+                && before.is_some_and(|before| {
+                    snapshot.index < before && self.may_outrun_snapshot(before)
+                })
+        };
+        if let Some(snapshot) = self.state.snapshot_id().filter(|snapshot| !is_outrun(snapshot)) {
             if !is_explained && before.is_some_and(|before| snapshot.index < before) {
                 let message = format!(
                     "the log begins at {}, but its snapshot ends at {}: entries between them are \
@@ -329,7 +378,10 @@ impl<'s> Checker<'s> {
         let Some((snapshot, purged)) = self.state.snapshot_id().zip(self.state.compacted) else {
             return;
         };
-        if self.surroundings.purge_mark == PurgeMark::Nothing && snapshot.index < purged.index {
+        if self.surroundings.purge_mark == PurgeMark::Nothing
+            && snapshot.index < purged.index
+            && !self.may_outrun_snapshot(purged.index)
+        {
             let message = format!(
                 "the log was purged up to {}, but its snapshot ends at {}: entries between them are \
                  missing",
@@ -464,7 +516,7 @@ impl<'s> Checker<'s> {
             false => format!("indexes {first} to {last} are missing"),
         };
         let covering = self.state.snapshot.as_ref().filter(|snapshot| snapshot.index >= last);
-        let message = match (covering, &self.state.snapshot) {
+        let mut message = match (covering, &self.state.snapshot) {
             (Some(snapshot), _) => {
                 format!("{missing}; the snapshot up to {} covers them", snapshot.index)
             }
@@ -474,11 +526,15 @@ impl<'s> Checker<'s> {
             (None, None) => missing,
         };
         let values = (format!("index {first}"), Some(format!("index {}", head.index)));
-        let fault = self.fault(Code::HOLE, message, values, Some(head));
-        findings.push(match covering {
-            Some(_) => fault.as_severity(Severity::Info),
-            None => fault,
-        });
+        let severity = if covering.is_some() {
+            Severity::Info
+        } else if self.previous.is_some() {
+            self.judge_missing(last, &mut message)
+        } else {
+            // A decoded purge mark says where the log must begin.
+            Severity::Error
+        };
+        findings.push(self.fault(Code::HOLE, message, values, Some(head)).as_severity(severity));
     }
 
     fn report_lower_term(&self, before: LogId, head: &EntryHead, findings: &mut Findings) {
@@ -543,10 +599,12 @@ impl<'s> Checker<'s> {
                 Some(_) => format!("ends at {last}"),
                 None => "is empty".to_owned(),
             };
-            let message =
+            let mut message =
                 format!("entries up to {commit} are committed, but the log {log_end}{lost}");
             let values = (format!("at most {last}"), Some(commit.to_string()));
-            findings.push(self.fault(Code::COMMIT_BEYOND_LOG, message, values, None));
+            let severity = self.judge_missing(commit, &mut message);
+            let fault = self.fault(Code::COMMIT_BEYOND_LOG, message, values, None);
+            findings.push(fault.as_severity(severity));
         }
     }
 

@@ -197,6 +197,10 @@ impl LogStore {
     }
 
     fn newest_snapshot_index(&self) -> Result<u64, Error> {
+        // Releases up to 0.7.0 started on a snapshot in the application's own encoding.
+        if self.group.layout().has_opaque(&self.group.state(), Record::Snapshot) {
+            return Ok(self.base().0);
+        }
         Ok(self.stored_snapshot()?.get_metadata().index.max(self.base().0))
     }
 

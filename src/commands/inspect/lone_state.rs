@@ -85,6 +85,7 @@ pub fn describe(
     let overview =
         Overview { groups: Vec::new(), space, other_contents: BTreeMap::new(), stats: None };
     answer.result = Some(Inspected {
+        rollback: None,
         unknown: Default::default(),
         overview,
         contents,

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::change::{Installation, Node};
+use crate::change::{Changed, Installation, Node};
 use crate::commands::migrate::{Destination, Migrate, Original, copy, open, other_tables, request};
 use crate::in_place::{Conversion, conditions};
 use crate::migrate::{Occupant, occupant};
@@ -39,6 +39,11 @@ pub(super) fn in_place(
         return Ok(());
     }
     let original = open(session, arguments, path, answer)?;
+    if conversion.is_done(original.session.fs.as_ref(), &original.opened) {
+        node.report(Changed::unneeded(), None, answer);
+        return Ok(());
+    }
+    super::default_format::check_source(session, arguments, &original.opened.description)?;
     if let Some(file) = &arguments.other_tables_to {
         other_tables::new_file(session, arguments, file)?;
     }

@@ -24,8 +24,12 @@ pub fn next_steps(context: &Context, options: Options<'_>, verdict: &StoreVerdic
         return if report.findings.errors() > 0 { steps_for_folder(context) } else { Vec::new() };
     }
     let mut steps = steps_to_unpack(context, verdict).unwrap_or_default();
-    steps.extend(options.steps());
     let is_store = verdict.error.is_none() && report.archive.is_none();
+    if is_store && report.has_unconfirmed_layout && report.findings.errors() == 0 {
+        let say = "print the layout, compare it with the application's source code, and pass it to --redb-layout";
+        steps.push(Step::both(say, context.on_path("inspect") + " --layout"));
+    }
+    steps.extend(options.steps());
     if is_store && !options.assessment.recommended().is_some_and(Fix::changes_node) {
         steps.extend(step_to_view(context, report));
     }

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 
-use crate::change::{Changed, Effect, ImportedStore, Kept};
+use crate::change::{Changed, Effect, ImportedStore, Kept, Node};
 use crate::gate::Forgone;
 use crate::ui::report::overview::LABEL_COLUMNS;
 use crate::ui::report::table::{detail, labelled};
@@ -61,6 +61,22 @@ pub fn text(
         for kept in &changed.kept {
             text += &detail("old files", &format!("{}, until `raftlog discard`", from_here(kept)));
         }
+    }
+    text
+}
+
+/// The lines after a revert: the format of the node's log, and the change that is still in effect.
+pub(crate) fn remaining_text(node: &Node) -> String {
+    let mut text = String::new();
+    if let Some(log) = node.description() {
+        text +=
+            &detail("log", &format!("{}, in the format {}", words::path(&log.store), log.format));
+    }
+    if let Some(kept) = node.last_in_effect() {
+        text += &detail(
+            "remains",
+            &format!("change {} ({})", kept.number, words::escaped(&kept.command)),
+        );
     }
     text
 }

@@ -9,6 +9,7 @@ use crate::inspect::{Contents, KeyStats, Overview, StoreUsage, Stored, Written};
 use crate::keys::{LoneState, Share};
 use crate::model::Order;
 use crate::ui::report::overview::sparkline;
+use crate::ui::report::rollback::Rollback;
 use crate::ui::report::table::{Grid, labelled};
 use crate::ui::report::{Paint, words};
 
@@ -35,6 +36,9 @@ pub struct Inspected {
     /// The changes to the node whose old files are kept; absent if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub changes: Vec<crate::change::Kept>,
+    /// For an application's log: which rollback from FastLog will work.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) rollback: Option<Rollback>,
     /// The stores that a rollback from FastLog needs; absent if the node has imported none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub imported_stores: Vec<crate::change::ImportedStore>,

@@ -5,7 +5,7 @@ use serde::Serialize;
 
 use crate::migrate::{GroupPlan, Migration, Plan, Unconfirmed};
 use crate::model::{Findings, IndexRange, Rule};
-use crate::store::embedded::RollbackGap;
+use crate::ui::report::rollback::Rollback;
 use crate::ui::report::table::detail;
 use crate::ui::report::{Paint, findings, words};
 
@@ -18,6 +18,9 @@ pub(crate) struct Migrated {
     /// if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unconfirmed: Vec<Unconfirmed>,
+    /// For an application's log: which rollback from FastLog will work.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) rollback: Option<Rollback>,
 }
 
 /// The lines that precede the result of a rollback, if the application may be unable to read it.
@@ -40,15 +43,6 @@ pub(crate) fn unconfirmed_text(
         paint.warning("unconfirmed"),
         words::escaped_except_backslashes(&names)
     )
-}
-
-/// One line that says when a rollback will need more. The details are left to `-v`, and to the rollback.
-pub(crate) fn rollback_notes(gaps: &[RollbackGap], paint: Paint) -> Vec<String> {
-    if gaps.is_empty() || !paint.is_brief {
-        return gaps.iter().map(ToString::to_string).collect();
-    }
-    let state = if gaps.iter().all(|gap| gap.follows_purge) { "purged" } else { "in use" };
-    vec![format!("once the FastLog is {state}, a rollback needs more details (see -v)")]
 }
 
 /// The plan of a dry run as text.

@@ -32,6 +32,7 @@ mod payload_text;
 pub mod progress;
 pub mod repaired;
 pub(crate) mod rewound;
+pub(crate) mod rollback;
 pub mod schema;
 pub mod simulation;
 pub(crate) mod space;

@@ -10,10 +10,11 @@ use crate::keys::NAME_IT;
 use crate::records::Records;
 use crate::{Error, Types, node_record};
 use raftlog_model::{GroupId, HardState, IndexRange, LogState, Severity, SnapshotNote};
-use raftlog_store_core::api::{LogSource, Store, StoreError};
+use raftlog_store_core::api::{HeadPiece, LogSource, Store, StoreError};
 use raftlog_store_core::codec::ValueCodec;
 use raftlog_store_core::formats::embedded::{
-    GroupLayout, Record, RestartVote, fold_records, record_departure, rollback_gaps,
+    Departure, GroupLayout, Record, RestartVote, RollbackGap, RollbackRoute, USE_IMPORT_FROM,
+    fold_records, read_purge_record, record_departure,
 };
 use raftlog_store_core::formats::fastlog::{FastLogSink, FastLogStore};
 use raftlog_store_core::formats::redb::other_tables::{self, LogView, Split};
@@ -30,6 +31,8 @@ pub(super) struct Source<'s> {
     path: &'s Path,
     store: Box<dyn Store>,
     groups: BTreeMap<GroupId, OldGroup>,
+    /// What a later rollback will need. All groups share their keys.
+    rollback_gaps: Vec<RollbackGap>,
 }
 
 /// One group of the old log.
@@ -66,10 +69,44 @@ impl OldGroup {
         if let Some(what) = settings.lost_record(&state, has, false) {
             return Err(Error::Import { path: path.to_owned(), what });
         }
+        if let Some(obstacle) = layout.obstacle_to_raft_rs(&state).filter(|_| program.is_raft_rs())
+        {
+            return Err(cannot_import(path, &obstacle));
+        }
         let first = state.compacted.and_then(|purged| purged.index.next()).unwrap_or_default();
         let range = IndexRange::new(first, IndexRange::ALL.last()).unwrap_or(IndexRange::ALL);
         Ok(OldGroup { state, layout, range })
     }
+
+    /// Leaves out the entries from before an installed snapshot, and refuses any other hole.
+    fn skip_holes(&mut self, path: &Path, store: &dyn Store, id: &GroupId) -> Result<(), Error> {
+        let covered = self.state.snapshot_id().map(|snapshot| snapshot.index);
+        let mut previous = None;
+        for piece in store.head_runs(id, IndexRange::ALL)? {
+            let run = match piece? {
+                HeadPiece::Run(run) => run.range,
+                HeadPiece::One(located) => IndexRange::single(located.head.index),
+            };
+            let before = run.first().previous();
+            if previous.is_some() && previous != before && run.first() > self.range.first() {
+                if covered < before {
+                    return Err(cannot_import(
+                        path,
+                        &format!("entries are missing before {}", run.first()),
+                    ));
+                }
+                self.range = IndexRange::new(run.first(), self.range.last()).unwrap_or(self.range);
+                self.state.compacted = None;
+            }
+            previous = Some(run.last());
+        }
+        Ok(())
+    }
+}
+
+fn cannot_import(path: &Path, obstacle: &str) -> Error {
+    let what = format!("{obstacle}. The file is unchanged; {USE_IMPORT_FROM}");
+    Error::Import { path: path.to_owned(), what }
 }
 
 /// Sets the fields of `state` from openraft's records.
@@ -104,10 +141,12 @@ fn read_hard_state(
     if let Some(bytes) = layout.whole_record(state, Record::Vote) {
         state.hard = (program.vote)(bytes).map_err(|why| (Record::Vote, why))?;
     }
-    if let Some(bytes) =
-        layout.whole_record(state, Record::Purged).filter(|_| !program.is_raft_rs())
-    {
-        state.compacted = (program.purged)(bytes).map_err(|why| (Record::Purged, why))?;
+    if let Some(bytes) = layout.whole_record(state, Record::Purged) {
+        state.compacted = if program.is_raft_rs() {
+            read_purge_record(bytes, state)
+        } else {
+            (program.purged)(bytes).map_err(|why| (Record::Purged, why))?
+        };
     }
     let snapshot = layout
         .whole_record(state, Record::Snapshot)
@@ -129,10 +168,24 @@ impl<'s> Source<'s> {
         }
         let (store, mut groups) = (open_checked(settings, path)?, BTreeMap::new());
         for id in store.groups()? {
-            groups.insert(id.clone(), OldGroup::read(settings, path, store.state(&id)?)?);
+            let mut group = OldGroup::read(settings, path, store.state(&id)?)?;
+            group.skip_holes(path, store.as_ref(), &id)?;
+            groups.insert(id, group);
         }
-        let source = Source { settings, path, store, groups };
+        let mut source = Source { settings, path, store, groups, rollback_gaps: Vec::new() };
         source.refuse_hidden_vote()?;
+        if let Some((id, group)) = source.groups.first_key_value() {
+            let departure = Departure::read(
+                settings.fs.as_ref(),
+                source.store.as_ref(),
+                id,
+                group.state.clone(),
+            )?;
+            if let Some(obstacle) = departure.stranded_members() {
+                return Err(cannot_import(path, &obstacle));
+            }
+            source.rollback_gaps = departure.gaps();
+        }
         Ok(source)
     }
 
@@ -197,6 +250,9 @@ impl<'s> Source<'s> {
                 fold_records(&mut state, store, id);
             }
             record_departure(&mut state, store, id)?;
+            if self.groups.keys().next() == Some(id) {
+                RollbackGap::record_all(&self.rollback_gaps, &mut state);
+            }
             if is_split {
                 state = other_tables::after_split(state, store);
             }
@@ -235,13 +291,13 @@ impl<'s> Source<'s> {
         Ok(sealed.publish().map(drop)?)
     }
 
-    /// Says what a later rollback will need. All groups share their keys, and a layout names them all.
-    pub(super) fn warn_of_rollback_gaps(&self) -> Result<(), Error> {
-        let first = self.groups.first_key_value().filter(|_| self.settings.redb_layout.is_none());
-        let Some((id, group)) = first else { return Ok(()) };
-        let source = (self.settings.fs.as_ref(), self.store.as_ref());
-        for gap in rollback_gaps(source, id, &group.state)? {
-            let line = gap.record.map_or(String::new(), |record| {
+    /// Says what a later rollback will need, unless the application's layout supplies it.
+    pub(super) fn warn_of_rollback_gaps(&self) {
+        for gap in &self.rollback_gaps {
+            if gap.route == RollbackRoute::Layout && self.settings.redb_layout.is_some() {
+                continue;
+            }
+            let line = gap.record().map_or(String::new(), |record| {
                 format!(
                     ", or `.redb_key_of(Record::{record:?}, \"KEY\")` or \
                     `.redb_optional_key_of(…)` to the application"
@@ -249,7 +305,6 @@ impl<'s> Source<'s> {
             });
             warn(self.path, &format!("{gap}{line}"));
         }
-        Ok(())
     }
 
     pub(super) fn copy_other_tables(&self, target: Target) -> Result<(), Error> {

@@ -142,7 +142,7 @@ fn import(settings: &Settings, old: &Path) -> Result<(), Error> {
             files.discard(&with_suffix(path, IMPORTING))?;
         }
         if !is_copied {
-            source.warn_of_rollback_gaps()?;
+            source.warn_of_rollback_gaps();
             source.copy_log(files.target(new, old)?, other_tables.is_some())?;
         }
         if let Some(path) = unsplit {

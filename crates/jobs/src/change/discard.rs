@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use crate::change::reversal::reverted_by;
 use crate::change::files::{
     Unsynced, duplicate, duplicate_link, exists, failed, files_below, moved, tree,
 };
@@ -103,6 +104,15 @@ pub struct Kept {
 }
 
 impl Node {
+    /// The newest change that is no revert, and that no revert has undone.
+    #[doc(hidden)]
+    pub fn last_in_effect(&self) -> Option<Kept> {
+        let last = self.changes.iter().rfind(|change| {
+            change.status == Status::Applied && reverted_by(change).is_none() && self.undoing(change).is_none()
+        })?;
+        self.kept_changes().into_iter().find(|kept| kept.number == last.number)
+    }
+
     /// The changes that are in effect, oldest first.
     pub fn kept_changes(&self) -> Vec<Kept> {
         let applied = self.changes.iter().filter(|change| change.status == Status::Applied);

@@ -261,6 +261,12 @@ impl Changed {
         }
     }
 
+    /// The report for a node that is already as the command would leave it.
+    #[doc(hidden)]
+    pub fn unneeded() -> Changed {
+        Changed { effect: Effect::AlreadyDone, ..Changed::planned(&Change::default()) }
+    }
+
     /// The report for a change that has a journal.
     pub fn recorded(change: &Recorded, effect: Effect) -> Changed {
         let journal = &change.journal;

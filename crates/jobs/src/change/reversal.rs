@@ -23,7 +23,7 @@ pub(crate) struct KeptLog {
 }
 
 /// The number of the change that `change` undoes, if it is a revert.
-fn reverted_by(change: &Recorded) -> Option<u64> {
+pub(super) fn reverted_by(change: &Recorded) -> Option<u64> {
     if change.journal.command == REVERT { change.journal.request.parse().ok() } else { None }
 }
 

@@ -209,7 +209,16 @@ impl Gate<'_> {
             // Some servers are recognised only by their entries.
             server = report.node.as_ref().and_then(|it| it.server).or(server);
             check_format(server)?;
-            self.refuse_unless_it_starts(node, change.goal, &report, observer)?;
+            // The application has run on the files of its backup, however raftlog reads them.
+            let is_as_backed_up = is_backup
+                && report.problem.is_none()
+                && report
+                    .node
+                    .as_ref()
+                    .is_some_and(|after| after.has_only_interpreted(report.findings.iter()));
+            if !is_as_backed_up {
+                self.refuse_unless_it_starts(node, change.goal, &report, observer)?;
+            }
             judged.has_errors = report.findings.errors() > 0 || report.problem.is_some();
             if change.lineage == Lineage::Earlier && report.findings.errors() > 0 {
                 judged.change.conditions.push(procedures::STILL_DAMAGED.to_owned());

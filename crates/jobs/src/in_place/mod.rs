@@ -30,10 +30,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::store::open::app_files::is_same_place;
 use crate::change::{self, Lease, Node, Origin};
 use crate::event::Observer;
 use crate::gate::{self, Gate};
 use crate::migrate::{self, OtherTables, Outcome, RealTargets, Request};
+use crate::model::Severity;
 use crate::model::change::Losses;
 use crate::store::journal::Status;
 use crate::store::target::Target;
@@ -110,6 +112,26 @@ impl Conversion {
         Conversion::to(Format::Redb)
     }
 
+    /// Whether `log` is already the FastLog that this conversion asks for.
+    #[doc(hidden)]
+    pub fn is_done(&self, fs: &dyn Fs, log: &OpenStore) -> bool {
+        let Request { to, durability, .. } = &self.request;
+        if *to != Format::FastLog || log.store.format() != Format::FastLog {
+            return false;
+        }
+        let has_durability = durability.is_none() || *durability == log.store.durability();
+        let has_path =
+            self.target.as_ref().is_none_or(|path| is_same_place(fs, path, &log.description.store));
+        let has_state = self.other_tables_to.as_ref().is_none_or(|path| {
+            let state = Input::from(log).app_files(fs).and_then(|files| files.state?.path);
+            state.is_some_and(|state| is_same_place(fs, path, &state))
+        });
+        // The copy reports damage.
+        let is_intact =
+            log.store.opening_faults().iter().all(|fault| fault.severity < Severity::Error);
+        has_durability && has_path && has_state && is_intact
+    }
+
     /// Converts the node at `path`, which is its data directory or its log.
     ///
     /// # Errors
@@ -145,6 +167,9 @@ impl Conversion {
         }
 
         let source = self.request.open_source(fs, clock, path)?;
+        if self.is_done(fs.as_ref(), &source) {
+            return Ok(Converted { changed: Changed::unneeded(), outcome: None });
+        }
         let conversion = self.with_recorded_state(fs.as_ref(), &source);
         let gate = Gate { fs, clock, open, path, allowed: Losses::NONE, dry_run };
         let planned = conversion.plan(&gate, &mut lease, &source)?;

@@ -11,6 +11,7 @@ use crate::migrate::{GroupPlan, LossKind, Options};
 use crate::model::{
     Code, EntryRef, GroupId, HeadRun, IndexRange, LogId, LogIndex, LogState, Severity, SnapshotNote,
 };
+use crate::store::embedded::{Marks, RustLibrary, USE_IMPORT_FROM, is_interpreted};
 use crate::store::{Batches, Profile, SpaceEstimator, Store, StoreError};
 
 /// A group of the source. Add all entries in order, then call [`Group::finish`]. After that the
@@ -187,6 +188,37 @@ impl Group {
             && !covers(snapshot, hole)
         {
             self.unfit_reason.get_or_insert_with(|| not_covered(hole));
+        }
+    }
+
+    /// Refuses an application's log that begins where only an opaque record says. `errors` are those of
+    /// the source, which have advice of their own.
+    pub(super) fn refuse_opaque_start(
+        &mut self,
+        mut errors: impl Iterator<Item = Code>,
+        options: &Options,
+    ) {
+        let has_lost_entries =
+            errors.any(|code| [Code::HOLE, Code::COMMIT_BEYOND_LOG].contains(&code));
+        if self.target.holds.holes || has_lost_entries || !is_interpreted(&self.state) {
+            return;
+        }
+        let covered = self.state.covered_id().map(|id| id.index);
+        let end = self.written.last.max(covered).unwrap_or_default();
+        let library = Marks::of(&self.state).and_then(|marks| marks.library());
+        // Another library may have its whole purge mark in a record that is copied as bytes.
+        let needs_commit = library == Some(RustLibrary::RaftRs) || self.written.last.is_some();
+        let commit = self.state.hard.commit.filter(|commit| {
+            needs_commit && *commit > end && !options.accept.contains(&Code::COMMIT_BEYOND_LOG)
+        });
+        let hole = self
+            .last_hole
+            .filter(|hole| self.unfit_reason.is_some() && covered < Some(hole.last()));
+        if let Some(index) = commit.or(hole.map(IndexRange::last)) {
+            self.unfit_reason = Some(format!(
+                "the log lacks entry {index}, and raftlog cannot decode a snapshot record that covers \
+                 it: {USE_IMPORT_FROM}"
+            ));
         }
     }
 

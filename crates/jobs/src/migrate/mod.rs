@@ -55,7 +55,7 @@ use crate::migrate::other_tables::Sharing;
 use crate::migrate::prepare::{Prepared, prepare};
 use crate::model::{Code, Findings, GroupId, TimeForm};
 use crate::node::describe_group;
-use crate::store::embedded::{Instructions, WayBack};
+use crate::store::embedded::{Instructions, RollbackGap, WayBack};
 use crate::store::redb::described::LogLayout;
 use crate::store::target::Target;
 use crate::store::{Format, Owner, Product, SinkOptions, Snapshots, Store, StoreError};
@@ -302,6 +302,7 @@ pub fn run(
         rollback: &options.instructions(),
         destined: None,
         loss_in_node: None,
+        rollback_gaps: None,
     }
     .run(target, observer)
 }
@@ -321,6 +322,8 @@ struct Task<'t> {
     destined: Option<&'t Destined>,
     /// A loss that only the other files of the node show, and its reason.
     loss_in_node: Option<&'t (LossKind, String)>,
+    /// For an application's log that leaves redb: what its rollback will need.
+    rollback_gaps: Option<&'t [RollbackGap]>,
 }
 
 impl<'t> Task<'t> {

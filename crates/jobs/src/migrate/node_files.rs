@@ -10,6 +10,7 @@ use crate::store::open::app_files::{
     AppFiles, app_files_at, file_format, has_other_data, is_damaged_redb, is_same_place,
     kind_of_store, states_of, why_outdated,
 };
+use crate::store::redb::tables_of_file;
 use crate::store::target::Target;
 use crate::store::target::placeholder::Placeholder;
 use crate::store::{Format, Input, Store, StoreError};
@@ -214,7 +215,10 @@ pub fn other_tables_hint(fs: &dyn Fs, source: Input<'_>) -> Option<OtherTablesHi
     }
     // The file of that name may be the log itself, or the state machine of another shard.
     let is_in_use = usual == *log || !Placeholder::all_in(fs, parent_of(log)).is_empty();
-    Some(if exists(&usual) && !is_in_use {
+    // An earlier split would have written the tables that this one moves.
+    let tables = tables_of_file(fs, &usual);
+    let may_be_split = source.store.other_contents().iter().any(|(name, _)| tables.contains(name));
+    Some(if may_be_split && !is_in_use {
         OtherTablesHint::Leftover(usual)
     } else {
         OtherTablesHint::Free(usual)

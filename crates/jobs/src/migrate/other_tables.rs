@@ -82,6 +82,7 @@ pub fn run_with_other_tables(
         rollback,
         destined: None,
         loss_in_node: None,
+        rollback_gaps: None,
     };
     split_or_join(task, target, other_tables, observer)
 }
@@ -229,6 +230,15 @@ impl Sharing {
                 Err(Error::Space { path, outcome: Box::new(outcome), needed_bytes, free_bytes })
             }
             _ => Ok(outcome),
+        }
+    }
+
+    /// Whether a new file has the persistent savepoints of the source.
+    pub(super) fn keeps_savepoints(&self) -> bool {
+        match self {
+            Sharing::Split { .. } => true,
+            Sharing::Keep(keep) => keep.keeps_savepoints(),
+            Sharing::Nothing | Sharing::Join { .. } => false,
         }
     }
 

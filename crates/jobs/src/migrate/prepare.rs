@@ -15,8 +15,9 @@ use crate::migrate::{
 use crate::model::{Code, Findings, GroupId, IndexRange, LogState, Rule, Severity};
 use crate::node::{EntryVisitor, Reader};
 use crate::rules::Surroundings;
-use crate::store::embedded::{fold_records, record_departure};
+use crate::store::embedded::{RollbackGap, adopt_empty_tables, fold_records, record_departure};
 use crate::store::open::note_in_target;
+use crate::store::redb::SAVEPOINTS;
 use crate::store::target::Target;
 use crate::store::{
     BatchListener, ENCRYPTED_PAYLOADS, EntryBatch, Format, Input, Owner, Profile, Recognised,
@@ -58,7 +59,7 @@ pub(super) fn prepare<'t>(
     }
     let mut early_copy = EarlyCopy::new(task, target, planner.room_for_early_copy(sharing, target));
     let mut observer = early_copy.progress(observer);
-    planner.read(&mut early_copy, &mut observer)?;
+    planner.read(sharing, &mut early_copy, &mut observer)?;
     sharing.add_to_plan(&mut planner.plan, target);
     let server = planner.server;
     Ok((planner.finish().check(options, server, target)?, early_copy))
@@ -95,9 +96,8 @@ impl<'p> Planner<'p> {
             Some(group) => return Err(Error::NoSuchGroup { group: group.clone(), present }),
         };
         let space = maker.room(options);
-        let other_tables = store.other_contents().len() as u64;
-        let losses = (other_tables > 0).then_some((LossKind::OTHER_TABLES, other_tables));
-        let mut losses: BTreeMap<LossKind, u64> = losses.into_iter().collect();
+        let mut other_tables = store.other_contents().len() as u64;
+        let mut losses: BTreeMap<LossKind, u64> = BTreeMap::new();
         let (mut groups, mut objection) = (Vec::new(), None);
         let mut lose = |(name, count, reason): (LossKind, u64, String)| {
             *losses.entry(name).or_default() += count;
@@ -115,8 +115,17 @@ impl<'p> Planner<'p> {
                 Ok(mut state) => {
                     // A copy of a FastLog stays as its program has written it.
                     if options.to == Format::FastLog && store.format() != Format::FastLog {
+                        if store.format() == Format::Redb
+                            && id == GroupId::Unnamed
+                            && adopt_empty_tables(target.fs().as_ref(), store, &mut state)?
+                        {
+                            other_tables = 0;
+                        }
                         record_departure(&mut state, store, &id)?;
                         fold_records(&mut state, store, &id);
+                        if let Some(gaps) = task.rollback_gaps.filter(|_| groups.is_empty()) {
+                            RollbackGap::record_all(gaps, &mut state);
+                        }
                     }
                     state_machine::record_whereabouts(
                         &mut state,
@@ -140,6 +149,9 @@ impl<'p> Planner<'p> {
                 Err(error) => return Err(error.into()),
             };
             groups.push(Group::new(id, state, store.profile(), (profile, space), options));
+        }
+        if other_tables > 0 {
+            *losses.entry(LossKind::OTHER_TABLES).or_default() += other_tables;
         }
         let source_bytes = store.files().iter().map(|file| file.size_bytes).sum();
         let plan = Plan {
@@ -196,6 +208,7 @@ impl<'p> Planner<'p> {
     /// Reads the source, checks it as `verify` does, and counts what would be lost.
     fn read(
         &mut self,
+        sharing: &Sharing,
         early_copy: &mut EarlyCopy<'_>,
         observer: &mut dyn Observer,
     ) -> Result<(), Error> {
@@ -211,6 +224,11 @@ impl<'p> Planner<'p> {
         let listener = copies_in_check.then_some(offer);
         let mut reader = Reader::for_copy(source, self.options.group.as_ref(), listener, observer)?;
         let counts = &reader.check_stats.counts;
+        if let Some(count) = counts.get(SAVEPOINTS).filter(|_| !sharing.keeps_savepoints()) {
+            self.plan.notes.push(format!(
+                "redb's persistent savepoints are not copied; the source has {count}"
+            ));
+        }
         let counted_losses = [
             (SUPERSEDED_RECORDS, LossKind::SUPERSEDED_RECORDS),
             (ENCRYPTED_PAYLOADS, LossKind::PAYLOADS),
@@ -308,6 +326,9 @@ impl<'p> Planner<'p> {
             early_copy.abandon();
         }
         groups[position].finish(log.state.snapshot.as_ref());
+        if self.source.store.format() == Format::Redb {
+            groups[position].refuse_opaque_start(reader.rule_findings.codes_in_error(), options);
+        }
         Ok(())
     }
 

@@ -15,7 +15,9 @@ use crate::migrate::{
 use crate::model::remedy::{Wording, facts_only};
 use crate::model::{Code, Durability, Finding, Findings, GroupId, Rule, Severity, TimeForm};
 use crate::node::advise;
-use crate::store::embedded::{Instructions, NamedKey, RollbackGap, WayBack, rollback_gaps};
+use crate::store::embedded::{
+    Departure, Instructions, NamedKey, RollbackGap, USE_IMPORT_FROM, WayBack, is_interpreted,
+};
 use crate::store::redb::described::{LogLayout, SCHEMA_NAME};
 use crate::store::redb::origin;
 use crate::store::servers::{UNKNOWN_PROGRAM, owner_of_commands};
@@ -71,15 +73,15 @@ pub struct Listed {
     pub outcome: Outcome,
     /// What a rollback has written without an example.
     pub unconfirmed: Vec<Unconfirmed>,
-    /// What the rollback of a conversion from redb will need.
-    pub rollback_gaps: Vec<RollbackGap>,
+    /// What the rollback of a conversion from redb will need. `None` unless the log is an application's.
+    pub rollback_gaps: Option<Vec<RollbackGap>>,
     /// The warning for a converted log that has entries, but no term and no vote.
     pub vote_warning: Option<&'static str>,
 }
 
 impl From<Outcome> for Listed {
     fn from(outcome: Outcome) -> Listed {
-        Listed { outcome, unconfirmed: Vec::new(), rollback_gaps: Vec::new(), vote_warning: None }
+        Listed { outcome, unconfirmed: Vec::new(), rollback_gaps: None, vote_warning: None }
     }
 }
 
@@ -165,7 +167,7 @@ impl Request {
             self.run_listing(opened, target, other_tables, targets, observer)?;
         let notes = &mut outcome.migration.plan.notes;
         notes.extend(vote_warning.map(str::to_owned));
-        notes.extend(rollback_gaps.iter().map(ToString::to_string));
+        notes.extend(rollback_gaps.iter().flatten().map(ToString::to_string));
         notes.extend(unconfirmed.iter().map(|place| format!("unconfirmed: {place}")));
         Ok(outcome)
     }
@@ -227,6 +229,7 @@ impl Request {
         let file = other_tables.as_ref().and_then(SecondFile::state_file);
         let rollback = &Instructions { file, ..self.instructions(source)? };
         let (options, server) = (self.options_with(opened, rollback)?, server_of(opened));
+        let rollback_gaps = self.gaps_of_rollback(targets.fs.as_ref(), source)?;
         let task = Task {
             source,
             options: &options,
@@ -236,6 +239,7 @@ impl Request {
             rollback,
             destined: self.destined.as_ref(),
             loss_in_node,
+            rollback_gaps: rollback_gaps.as_deref(),
         };
         let node = opened.app_files(targets.fs.as_ref());
         let unconfirmed = task.unconfirmed(targets.fs.as_ref(), node.as_ref())?;
@@ -249,7 +253,6 @@ impl Request {
         }
         let mut outcome = migrated?;
         outcome.migration.plan.notes.extend(self.notes(opened));
-        let rollback_gaps = self.gaps_of_rollback(targets.fs.as_ref(), source.store)?;
         let is_warned = lacks_term && outcome.findings.with_code(Rule::MISSING_TERM) > 0;
         Ok(Listed {
             outcome,
@@ -317,17 +320,30 @@ impl Request {
     }
 
     /// What the rollback of a log that leaves redb will need. All groups share their keys.
+    /// Refuses a log that would leave without its members.
     fn gaps_of_rollback(
         &self,
         fs: &dyn Fs,
-        store: &dyn Store,
-    ) -> Result<Vec<RollbackGap>, StoreError> {
+        source: Source<'_>,
+    ) -> Result<Option<Vec<RollbackGap>>, StoreError> {
+        let store = source.store;
         let group = self.group.clone().or(store.groups()?.into_iter().next());
         let leaves_redb = (store.format(), self.to) == (Format::Redb, Format::FastLog);
-        let Some(group) = group.filter(|_| leaves_redb) else { return Ok(Vec::new()) };
-        // The target exists by now, so a source that cannot be read again only costs these notes.
-        let gaps = store.state(&group).and_then(|it| rollback_gaps((fs, store), &group, &it));
-        Ok(gaps.unwrap_or_default())
+        let Some(group) = group.filter(|_| leaves_redb) else { return Ok(None) };
+        let read = store.state(&group).and_then(|state| {
+            is_interpreted(&state).then(|| Departure::read(fs, store, &group, state)).transpose()
+        });
+        let departure = match read {
+            Ok(Some(departure)) => departure,
+            Err(error @ StoreError::Io(_)) => return Err(error),
+            // The plan reports damage.
+            Ok(None) | Err(_) => return Ok(None),
+        };
+        if let Some(what) = departure.stranded_members() {
+            let way_out = USE_IMPORT_FROM.to_owned();
+            return Err(StoreError::Refused { path: source.path.to_owned(), what, way_out });
+        }
+        Ok(Some(departure.gaps()))
     }
 
     /// Whether the migration is refused because the target needs decoded entries, and the source has

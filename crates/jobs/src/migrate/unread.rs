@@ -61,10 +61,12 @@ pub(super) fn lost_vote(
 /// What the tables of a layout cannot hold of a group on its way back.
 pub(super) fn lost_on_way_back(state: &LogState) -> impl Iterator<Item = (LossKind, u64, String)> {
     obstacles(state).into_iter().map(|obstacle| match obstacle {
-        Obstacle::HomelessKeys(count) => {
-            let reason = "the application has set stable keys whose names do not have the form \
-                TABLE/KEY with a table of its layout";
-            (LossKind::STABLE_KEYS, count, reason.to_owned())
+        Obstacle::HomelessKeys(count, first) => {
+            let reason = format!(
+                "the application has set stable keys whose names do not have the form TABLE/KEY with \
+                 a table of its layout, such as \"{first}\""
+            );
+            (LossKind::STABLE_KEYS, count, reason)
         }
         Obstacle::OldCommit(why) => (
             LossKind::COMMIT_INDEX,

@@ -8,6 +8,7 @@ mod contradictions;
 mod election;
 mod entries;
 mod identity;
+mod interpretation;
 mod log;
 pub(crate) mod logs;
 mod membership;

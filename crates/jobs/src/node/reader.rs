@@ -18,6 +18,7 @@ use crate::node::{
 use crate::rules::PurgeMark;
 use crate::rules::{Checker, Surroundings};
 use crate::store::Store;
+use crate::store::embedded::Boundaries;
 use crate::store::open::{memberships, purge_mark, terms_may_fall};
 use crate::store::redb::described::SCHEMA_NAME;
 use crate::store::redb::{Unread, places_of_vote, was_read_without_terms};
@@ -164,6 +165,8 @@ pub(crate) struct Reader<'s> {
     pub(crate) snapshots: Proven,
     state: Option<StateMark>,
     unread: Unread,
+    /// See [`Boundaries::table_among`].
+    boundary_table: Option<String>,
     /// Whether the log is only copied, so that it need not be one on which a node can run.
     is_for_copy: bool,
 }
@@ -244,6 +247,7 @@ impl<'s> Reader<'s> {
         };
         Ok(Reader {
             unread: store.unread(),
+            boundary_table: Boundaries::table_among(store.other_contents()),
             is_for_copy,
             source,
             check_stats,
@@ -296,7 +300,9 @@ impl<'s> Reader<'s> {
         if source.description.server().is_some_and(|server| server.entries.encrypts_entries) {
             (memberships.must, surroundings.membership_in_snapshot) = (&[], true);
         }
+        let own_records = Boundaries::of(&state, self.boundary_table.as_deref());
         let checker = Checker::new(&group, &state, surroundings)
+            .with_own_records(own_records.as_ref())
             .for_dialect(memberships.dialect)
             .with_snapshot_before_term(store.format() == Format::FastLog)
             .with_places_of_vote(places_of_vote(&state, || store.other_contents()))

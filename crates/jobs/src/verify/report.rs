@@ -32,6 +32,9 @@ pub struct Report {
     pub start: Option<Start>,
     /// Whether the log is that of an application whose state raftlog has not checked.
     pub is_state_unchecked: bool,
+    /// Whether the log is read with a layout that is a guess, does not fit, or lacks the vote.
+    #[doc(hidden)]
+    pub has_unconfirmed_layout: bool,
     /// Why the check has ended early. If that is damage, it is among the findings too.
     pub problem: Option<Problem>,
     /// Whether nothing was checked, because no server has run on the directory yet. Only with

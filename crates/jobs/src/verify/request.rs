@@ -266,6 +266,7 @@ impl Check<'_> {
         (report.verdict, report.findings) = (Some(outcome.verdict), outcome.findings);
         report.add(unpacked);
         report.groups = source.store.groups().unwrap_or_default();
+        report.has_unconfirmed_layout = source.store.unread().needs_layout();
         report.saving = compact::saving_of(fs, source);
         report.sizes = with_sizes.then(|| sizes(fs, source, &node.logs));
         report.node = Some(node);

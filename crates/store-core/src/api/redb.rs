@@ -51,6 +51,12 @@ impl Unread {
         self.misfits.iter().chain(&self.guesses)
     }
 
+    /// Whether a confirmed layout would let raftlog read more.
+    #[doc(hidden)]
+    pub fn needs_layout(&self) -> bool {
+        self.doubts().next().is_some() || !self.places_of_vote.is_empty()
+    }
+
     /// The first places of a vote, for a message.
     pub fn places_words(&self) -> String {
         const SHOWN_MAX: usize = 10;

@@ -9,7 +9,8 @@ use crate::api::{
     Profile, RecordScan, StoreError, batches_of, follow,
 };
 use raftlog_model::{
-    Fault, Finding, GroupId, IndexRange, LogId, LogIndex, LogState, Remedy, Server, SnapshotNote,
+    Durability, Fault, Finding, GroupId, IndexRange, LogId, LogIndex, LogState, Remedy, Server,
+    SnapshotNote,
 };
 
 /// How the space in the files is used.
@@ -200,6 +201,11 @@ pub trait Store: LogSource + RecordScan {
     /// If a second encoding fits the log as well as the one in which it is read, a sentence that
     /// says so.
     fn encoding_doubt(&self) -> Option<String> {
+        None
+    }
+    /// The durability with which a FastLog opens.
+    #[doc(hidden)]
+    fn durability(&self) -> Option<Durability> {
         None
     }
     /// What the reader of a redb file has not understood.

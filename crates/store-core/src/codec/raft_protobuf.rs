@@ -134,7 +134,12 @@ pub(super) fn hard_state(value: &[u8]) -> Option<HardState> {
 /// Missing fields are zero. Returns the id of the snapshot's last entry, and the encoded ConfState,
 /// which lists the members. Returns `None` if `value` is neither of these messages, or if the index
 /// is 0.
-pub(super) fn snapshot(value: &[u8]) -> Option<(LogId, Vec<u8>)> {
+pub(crate) fn snapshot(value: &[u8]) -> Option<(LogId, Vec<u8>)> {
+    any_snapshot(value).filter(|(id, _)| id.index.0 > 0)
+}
+
+/// Like [`snapshot`], but also reads the default message, which has the index 0.
+pub(crate) fn any_snapshot(value: &[u8]) -> Option<(LogId, Vec<u8>)> {
     snapshot_metadata(value).or_else(|| {
         let mut metadata = None;
         for field in fields(value) {
@@ -148,18 +153,52 @@ pub(super) fn snapshot(value: &[u8]) -> Option<(LogId, Vec<u8>)> {
     })
 }
 
-fn snapshot_metadata(value: &[u8]) -> Option<(LogId, Vec<u8>)> {
-    let (mut members, mut index, mut term) = (Vec::new(), 0, 0);
+/// Like [`any_snapshot`], for the metadata alone.
+pub(crate) fn snapshot_metadata(value: &[u8]) -> Option<(LogId, Vec<u8>)> {
+    let mut members = Vec::new();
+    let mut id = LogId { index: LogIndex(0), term: Term(0) };
     for field in fields(value) {
         match field.ok()? {
             (1, Field::Bytes(found)) => members = found.to_vec(),
-            (2, Field::Number(found)) => index = found,
-            (3, Field::Number(found)) => term = found,
+            (2, Field::Number(found)) => id.index = LogIndex(found),
+            (3, Field::Number(found)) => id.term = Term(found),
             _ => return None,
         }
     }
-    let id = LogId { index: LogIndex(index), term: Term(term) };
-    (!value.is_empty() && index > 0).then_some((id, members))
+    Some((id, members))
+}
+
+/// Whether a ConfState lists a voter. `None` if `value` is not a ConfState, which has four lists of
+/// ids (1 voters, 2 learners, 3 outgoing voters, 4 next learners) and a flag.
+pub(crate) fn has_voters(value: &[u8]) -> Option<bool> {
+    let mut has_voters = false;
+    for field in fields(value) {
+        let (number, field) = field.ok()?;
+        match (number, field) {
+            (1..=5, Field::Number(_)) => {}
+            (1..=4, Field::Bytes(mut packed)) => {
+                while !packed.is_empty() {
+                    packed = split_varint(packed)?.1;
+                }
+            }
+            _ => return None,
+        }
+        has_voters |= number == 1;
+    }
+    Some(has_voters)
+}
+
+/// Whether `value` is exactly what raft-rs writes for a HardState with a term and a commit index.
+/// Shorter messages occur by chance.
+pub(crate) fn is_evident_hard_state(value: &[u8]) -> bool {
+    let Some(hard) = hard_state(value) else { return false };
+    let term = hard.term.unwrap_or_default();
+    let commit = hard.commit.unwrap_or_default();
+    let vote = match hard.vote.and_then(|vote| vote.candidate) {
+        Some(Candidate::Id(id)) => id,
+        _ => 0,
+    };
+    term.0 > 0 && commit.0 > 0 && write_hard_state(Flavor::Eraftpb, term, vote, commit) == value
 }
 
 /// Builds a HardState from plain numbers. A vote of zero means none.

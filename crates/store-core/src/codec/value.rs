@@ -338,6 +338,12 @@ impl ValueCodec {
                 out.extend_from_slice(entry.payload_bytes());
                 return Ok(());
             }
+            // The default entry of raft-rs has no bytes, so its note is empty too.
+            ValueCodec::Protobuf(Flavor::Eraftpb)
+                if entry.index.0 == 0 && entry.note.is_empty() && entry.payload.is_none() =>
+            {
+                Ok(())
+            }
             _ => write_value(entry, self.suffix(), out),
         };
         let written = written.and_then(|()| self.check_written(entry, out, start));

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::backup::manifest::NAMES_MAX;
-use crate::backup::{Manifest, Provenance};
+use crate::backup::{Manifest, Provenance, VerdictFinding};
 use crate::change::{Change, Lineage, Log, Node};
 use crate::event::Observer;
 use crate::migrate::layout_file::confirmed_in;
@@ -88,7 +88,9 @@ impl Unpacked<'_> {
         allowed: Losses,
         observer: &mut dyn Observer,
     ) -> Result<Replacement, Error> {
-        self.refuse_by_verdict()?;
+        if let Some(lack) = self.manifest.verdict.lack() {
+            return Err(Error::Incomplete(lack.facts.to_string()));
+        }
         let of_backup = self.provenance.redb_layout.clone();
         let for_node = &ConfirmedLayout::added_to(of_backup.as_ref(), options);
         // The backup may also replace the files around the log that the operator has named.
@@ -103,6 +105,7 @@ impl Unpacked<'_> {
         let layout = ConfirmedLayout::choose(of_backup.into_iter().chain(of_node));
         let options = &ConfirmedLayout::added_to(layout.as_ref(), options);
         let backup = NodeLogs::read(self.fs, clock, self.path, options, Level::Quick, observer)?;
+        self.refuse_damaged(&backup)?;
         let backup = backup
             .furthest()
             .ok_or_else(|| Error::Unsound("its log cannot be opened".to_owned()))?;
@@ -158,15 +161,15 @@ impl Unpacked<'_> {
         Ok(())
     }
 
-    fn refuse_by_verdict(&self) -> Result<(), Error> {
+    fn refuse_damaged(&self, backup: &NodeLogs) -> Result<(), Error> {
         let verdict = &self.manifest.verdict;
-        if let Some(lack) = verdict.lack() {
-            return Err(Error::Incomplete(lack.facts.to_string()));
+        let recorded = Vec::from_iter(verdict.findings.iter().map(VerdictFinding::read));
+        let is_interpreted =
+            backup.furthest().is_some_and(|log| log.node.has_only_interpreted(&recorded));
+        if verdict.is_damaged() && !is_interpreted {
+            return Err(Error::Unsound("the store was damaged when it was backed up".to_owned()));
         }
-        match verdict.is_damaged() {
-            true => Err(Error::Unsound("the store was damaged when it was backed up".to_owned())),
-            false => Ok(()),
-        }
+        Ok(())
     }
 }
 

@@ -1,94 +1,298 @@
-//! Says at the conversion what a later rollback will need and raftlog does not know.
+//! Says at the conversion which rollback will work, and what it will need that raftlog does not know.
 
 use std::fmt;
 
+use serde::{Deserialize, Serialize};
+
 use crate::api::{Store, StoreError};
+use crate::codec::{Flavor, ValueCodec};
+use crate::formats::embedded::raft_rs::{self, USE_EXPORT_TO, USE_IMPORT_FROM};
 use crate::formats::embedded::rows::entry_at;
-use crate::formats::embedded::{GroupLayout, Record};
+use crate::formats::embedded::way_back::old_records::OldRecords;
+use crate::formats::embedded::{GroupLayout, KeyNote, Marks, Record, RustLibrary};
 use crate::formats::redb::described::RecordedLayout;
+use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::ends::refresh_after;
 use crate::formats::redb::other_tables::stale::Change;
-use crate::formats::redb::other_tables::{RedbFile, rows_of_small_tables};
-use raftlog_model::{GroupId, LogState};
+use crate::formats::redb::other_tables::{
+    LAYOUT_KEY, RedbFile, Row, is_log_key, rows_of_small_tables,
+};
+use raftlog_model::{GroupId, IndexRange, LogId, LogIndex, LogState, StableValue, Term};
 use raftlog_vfs::Fs;
 
+/// The simplest rollback that works once a node has run on FastLog and compacted its log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum RollbackRoute {
+    /// `migrate --to redb`.
+    Migrate,
+    /// The same, with a layout file or with the keys of some records.
+    Layout,
+    /// Only the application's own code.
+    Export,
+    /// The same, and an adapter does not even start on the converted log.
+    ImportAndExport,
+}
+
 /// A reason for which a rollback will be refused once the node has run on FastLog.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RollbackGap {
-    /// The record of an adapter whose key is unknown.
-    pub record: Option<Record>,
+    /// The rollback that works nevertheless.
+    pub route: RollbackRoute,
     /// Whether a rollback works until entries have been purged from the FastLog.
     pub follows_purge: bool,
-    cause: String,
+    /// What raftlog does not know, or cannot write.
+    pub cause: String,
     advice: String,
+    /// The role of the record whose key is unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    role: Option<String>,
 }
 
 impl fmt::Display for RollbackGap {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let RollbackGap { cause, advice, .. } = self;
         let rollback = if self.follows_purge {
             "after the FastLog has been purged, a rollback"
         } else {
             "a later rollback"
         };
-        write!(f, "{rollback} to redb needs more information: {}; {}", self.cause, self.advice)
+        match self.route {
+            RollbackRoute::ImportAndExport => {
+                write!(f, "the adapter for raft-rs will not open the FastLog")?
+            }
+            RollbackRoute::Export => write!(f, "{rollback} to redb is refused")?,
+            _ => write!(f, "{rollback} to redb needs more information")?,
+        }
+        write!(f, ": {cause}; {advice}")
     }
 }
 
-/// The gaps of a group that leaves the redb file `source` with this `state`.
-///
-/// # Errors
-/// If the file cannot be read.
-pub fn rollback_gaps(
-    (fs, source): (&dyn Fs, &dyn Store),
-    group: &GroupId,
-    state: &LogState,
-) -> Result<Vec<RollbackGap>, StoreError> {
-    let (mut state, mut gaps) = (state.clone(), Vec::new());
-    super::record_departure(&mut state, source, group)?;
-    let description = RecordedLayout::of(&state);
-    if let Some(description) = &description {
-        for gap in description.gaps(&state, &|index| entry_at(source, group, index)) {
-            let (follows_purge, advice) = (gap.follows_purge(), gap.advice());
-            gaps.push(RollbackGap { record: None, follows_purge, cause: gap.cause, advice });
+impl RollbackGap {
+    fn new(route: RollbackRoute, cause: String, advice: &str) -> RollbackGap {
+        RollbackGap { route, follows_purge: false, cause, advice: advice.to_owned(), role: None }
+    }
+
+    fn after_purge(self) -> RollbackGap {
+        RollbackGap { follows_purge: true, ..self }
+    }
+
+    /// The record of an adapter whose key is unknown.
+    pub fn record(&self) -> Option<Record> {
+        Record::ALL.into_iter().find(|record| self.role.as_deref() == Some(record.role()))
+    }
+
+    /// Records `gaps` in the state of an application's group that has left redb.
+    pub fn record_all(gaps: &[RollbackGap], state: &mut LogState) {
+        let mut note = RedbNote::read(&state.note);
+        if !note.seen.is_empty() {
+            note.rollback_gaps = Some(gaps.to_vec());
+            state.note = note.write();
         }
-    } else if let Some(layout) = GroupLayout::of(&state) {
-        let has_snapshot = layout.whole_record(&state, Record::Snapshot).is_some();
-        let records: &[Record] = match layout.is_protobuf() {
-            true if has_snapshot => &[Record::Vote, Record::Members],
-            true => &[Record::Vote, Record::Members, Record::Snapshot, Record::Purged],
-            false if layout.stores_no_commit(&state) => &[Record::Vote, Record::Purged],
-            false => &[Record::Vote, Record::Committed, Record::Purged],
-        };
-        let gap = |record: &Record| RollbackGap {
-            record: Some(*record),
-            follows_purge: matches!(record, Record::Purged | Record::Snapshot),
-            cause: format!(
-                "the key of the record `{}` cannot be determined from the file",
-                record.role()
-            ),
-            advice: format!(
-                "look it up in the application's source, and add --redb-key {}=KEY to the rollback{}",
-                record.role(),
-                layout.option_advice()
-            ),
-        };
-        gaps.extend(records.iter().filter(|it| layout.is_guessed(&state, **it)).map(gap));
     }
-    let mut rows = Vec::new();
-    if let [file] = source.files() {
-        let (file, others) = (RedbFile::open(fs, &file.path)?, source.other_contents());
-        let tables =
-            file.tables.iter().filter(|it| others.iter().any(|(name, _)| *name == it.name));
-        rows = rows_of_small_tables(&file.pages, tables, &|table, key| {
-            description.as_ref().is_some_and(|it| it.has_row(table, false)(key))
-        })?;
+
+    /// The gaps of a group in FastLog. `None` if it is not an application's, or if its conversion has
+    /// recorded none.
+    pub fn all_of(state: &LogState) -> Option<Vec<RollbackGap>> {
+        let note = RedbNote::read(&state.note);
+        let layout = GroupLayout::of(state);
+        let has_supplied_layout = state.stable.contains_key(LAYOUT_KEY);
+        let was_converted = note.left_with.is_some() || !note.seen.is_empty();
+        let mut gaps = match note.rollback_gaps {
+            Some(gaps) => gaps,
+            None if was_converted || layout.as_ref()?.opaque.is_none() => return None,
+            None if note.tables_unknown && !has_supplied_layout => {
+                let cause = "the FastLog does not record the application's redb tables".to_owned();
+                let advice = format!(
+                    "{USE_EXPORT_TO}, or pass the layout of a node that was on redb to --redb-layout"
+                );
+                return Some(vec![RollbackGap::new(RollbackRoute::Export, cause, &advice)]);
+            }
+            None => layout.as_ref()?.unknown_keys(state),
+        };
+        if has_supplied_layout {
+            gaps.retain(|gap| gap.route != RollbackRoute::Layout);
+        } else if let Some(layout) = layout {
+            // The application may have declared a key since.
+            gaps.retain(|gap| gap.record().is_none_or(|record| layout.is_guessed(state, record)));
+        }
+        Some(gaps)
     }
-    let stale = refresh_after(&Change::future(&state), (source, group), &mut state, &rows).err();
-    gaps.extend(stale.map(|stale| RollbackGap {
-        record: None,
-        follows_purge: false,
-        cause: format!("the record {:?} may describe the log", stale.name),
-        advice: stale.advice(),
-    }));
-    Ok(gaps)
+}
+
+impl GroupLayout {
+    /// The gaps for the records whose keys neither the file nor the application has shown.
+    fn unknown_keys(&self, state: &LogState) -> Vec<RollbackGap> {
+        let mut records = vec![Record::Vote];
+        if self.is_protobuf() {
+            records.push(Record::Members);
+            // A store that has compacted with only a purge mark keeps its snapshots elsewhere.
+            if state.compacted.is_none() || state.snapshot.is_some() {
+                records.push(Record::Snapshot);
+            }
+        } else if !self.stores_no_commit(state) {
+            records.push(Record::Committed);
+        }
+        let has_snapshot = self.is_protobuf() && !self.is_guessed(state, Record::Snapshot);
+        if !has_snapshot {
+            records.push(Record::Purged);
+        }
+        records.retain(|record| self.is_guessed(state, *record));
+        let gap = |record: Record| {
+            let role = record.role();
+            let otherwise = if self.is_protobuf() {
+                ", or use `export_to` if the record is not in protobuf"
+            } else {
+                self.option_advice()
+            };
+            RollbackGap {
+                route: RollbackRoute::Layout,
+                role: Some(role.to_owned()),
+                follows_purge: matches!(record, Record::Purged | Record::Snapshot),
+                cause: format!("the key of the record `{role}` cannot be determined from the file"),
+                advice: format!(
+                    "look it up in the application's source, and add --redb-key {role}=KEY to the \
+                     rollback{otherwise}"
+                ),
+            }
+        };
+        records.into_iter().map(gap).collect()
+    }
+}
+
+/// A group that is about to leave its redb file.
+pub struct Departure<'d> {
+    source: &'d dyn Store,
+    group: &'d GroupId,
+    state: LogState,
+    /// The rows of the small tables that are not part of the log.
+    other_rows: Vec<Row>,
+}
+
+impl<'d> Departure<'d> {
+    /// Reads what the file has beside the group with this `state`.
+    ///
+    /// # Errors
+    /// If the file cannot be read.
+    pub fn read(
+        fs: &dyn Fs,
+        source: &'d dyn Store,
+        group: &'d GroupId,
+        mut state: LogState,
+    ) -> Result<Departure<'d>, StoreError> {
+        super::record_departure(&mut state, source, group)?;
+        let description = RecordedLayout::of(&state);
+        let mut other_rows = Vec::new();
+        if let [file] = source.files() {
+            let file = RedbFile::open(fs, &file.path)?;
+            let others = source.other_contents();
+            let tables = file
+                .tables
+                .iter()
+                .filter(|table| others.iter().any(|(name, _)| *name == table.name));
+            other_rows = rows_of_small_tables(&file.pages, tables, &|table, key| {
+                description.as_ref().is_some_and(|layout| layout.has_row(table, false)(key))
+            })?;
+        }
+        Ok(Departure { source, group, state, other_rows })
+    }
+
+    /// The layout and the state that the adapter for raft-rs would see, if this is a log of that library.
+    fn for_raft_rs(&self) -> Option<(GroupLayout, LogState)> {
+        if Marks::of(&self.state)?.library() != Some(RustLibrary::RaftRs) {
+            return None;
+        }
+        let by_layout =
+            RecordedLayout::for_adapter(&self.state, ValueCodec::Protobuf(Flavor::Eraftpb));
+        let state = by_layout.unwrap_or_else(|| self.state.clone());
+        Some((GroupLayout::of(&state).filter(GroupLayout::is_protobuf)?, state))
+    }
+
+    /// Says where the file has a ConfState that would not reach the FastLog.
+    pub fn stranded_members(&self) -> Option<String> {
+        let (layout, mut state) = self.for_raft_rs()?;
+        let is_own = |key: &Vec<u8>| is_log_key(&self.state, key);
+        if state.stable.keys().any(|key| is_own(key) && *key == layout.key(&state, Record::Members))
+        {
+            return None;
+        }
+        state.stable.retain(|key, _| !is_own(key));
+        for row in &self.other_rows {
+            state
+                .stable
+                .extend(row.value.as_ref().map(|value| (row.name(), StableValue::bytes(value))));
+        }
+        let mut rows = state.stable.iter();
+        let (key, _) =
+            rows.find(|(key, value)| raft_rs::is_record(Record::Members, key, &value.bytes))?;
+        Some(format!(
+            "the ConfState in \"{}\" would not reach the FastLog, so the node would have no voters",
+            key.escape_ascii()
+        ))
+    }
+
+    /// What the rollback of the group will lack.
+    pub fn gaps(mut self) -> Vec<RollbackGap> {
+        let mut gaps = Vec::new();
+        if let Some(gap) = self.try_raft_rs() {
+            return vec![gap];
+        }
+        let Departure { source, group, mut state, other_rows } = self;
+        if let Some(description) = RecordedLayout::of(&state) {
+            for gap in description.gaps(&state, &|index| entry_at(source, group, index)) {
+                let lacks_field =
+                    RollbackGap::new(RollbackRoute::Layout, gap.cause.clone(), &gap.advice());
+                gaps.push(RollbackGap { follows_purge: gap.follows_purge(), ..lacks_field });
+            }
+        } else if let Some(layout) = GroupLayout::of(&state) {
+            gaps = layout.unknown_keys(&state);
+        }
+        if let Err(stale) =
+            refresh_after(&Change::future(&state), (source, group), &mut state, &other_rows)
+        {
+            let cause = format!("the record {:?} may describe the log", stale.name);
+            gaps.push(RollbackGap::new(RollbackRoute::Layout, cause, &stale.advice()));
+        }
+        gaps
+    }
+
+    /// Tries the start on raft-rs, and the rollback after a compaction. Notes the key of a purge mark that
+    /// this rollback can write.
+    fn try_raft_rs(&mut self) -> Option<RollbackGap> {
+        /// Further than any index or term that the file has.
+        const AHEAD: u64 = 1_000_003;
+        let (layout, mut later) = self.for_raft_rs()?;
+        let description = RecordedLayout::of(&self.state);
+        let mut obstacle = layout.obstacle_to_raft_rs(&later);
+        if later.bounds.is_some() && description.as_ref().is_some_and(RecordedLayout::has_own_rows)
+        {
+            obstacle = Some("the entries are not in protobuf".to_owned());
+        }
+        if let Some(cause) = obstacle {
+            return Some(RollbackGap::new(RollbackRoute::ImportAndExport, cause, USE_IMPORT_FROM));
+        }
+        let index = LogIndex(super::last_index(&later).unwrap_or_default().0.saturating_add(AHEAD));
+        later.compacted = Some(LogId { index, term: Term(AHEAD + 1) });
+        later.bounds = index.next().map(IndexRange::single);
+        let old = OldRecords::of(&layout, &later, None)?;
+        if let Err(cause) = old.refuse_outgrown() {
+            return Some(
+                RollbackGap::new(RollbackRoute::Export, cause, USE_EXPORT_TO).after_purge(),
+            );
+        }
+        if description.is_some() {
+            return None;
+        }
+        match old.current_mark() {
+            Ok(mark) => {
+                let key = KeyNote::new(&mark?.key, false);
+                self.state.note = GroupLayout::note_with_key(&self.state.note, Record::Purged, key);
+                None
+            }
+            Err(cause) => {
+                let advice = "pass a layout with the fields of that record to --redb-layout, or use `export_to`";
+                Some(RollbackGap::new(RollbackRoute::Layout, cause, advice).after_purge())
+            }
+        }
+    }
 }

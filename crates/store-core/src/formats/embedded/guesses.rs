@@ -1,6 +1,7 @@
 //! Keeps a rollback from writing a record under a name that nothing has shown.
 
 use crate::codec::ValueCodec;
+use crate::formats::embedded::raft_rs::USE_EXPORT_TO;
 use crate::formats::embedded::{GroupLayout, Record};
 use crate::formats::redb::layout::KeyForm;
 use crate::formats::redb::note::RedbNote;
@@ -18,12 +19,12 @@ impl GroupLayout {
         let is_unshown = || self.writes_records() && !state.stable.contains_key(&key);
         self.key_note(record).map_or_else(is_unshown, |key| key.assumed)
             && !has_own_table
-            && (!self.is_of_one_project() || record == Record::Purged)
+            && (!self.is_of_one_project() || matches!(record, Record::Purged | Record::Snapshot))
     }
 
     /// Whether the schema proves which project has written the log. Any program on openraft may have
     /// the tables of a known one, and other keys.
-    fn is_of_one_project(&self) -> bool {
+    pub(super) fn is_of_one_project(&self) -> bool {
         self.schema.known && !self.codec().is_of_openraft()
     }
 
@@ -106,8 +107,12 @@ impl GroupLayout {
         if guessed.contains(&Record::Vote) {
             advice += "; for an application on redb 2, also --redb-format 2";
         }
+        if self.is_protobuf() {
+            advice += ". raftlog writes them in protobuf";
+        }
+        advice += &format!(". Otherwise, {USE_EXPORT_TO}");
         let name = self.schema.name();
-        let project = self.schema.known.then(|| {
+        let project = (self.schema.known && !self.is_of_one_project()).then(|| {
             format!("if the application is {name}, add --to-redb-schema {name}. If not, ")
         });
         Err((what, project.unwrap_or_default() + &advice))

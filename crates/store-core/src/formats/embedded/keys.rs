@@ -1,11 +1,12 @@
 //! The names under which a program keeps its records.
 
 use crate::api::Names;
-use crate::formats::embedded::{GroupLayout, Record};
+use crate::formats::embedded::{GroupLayout, Record, raft_rs};
 use crate::formats::redb::layout::{KeyForm, RecordTables, ValueForm};
 use crate::formats::redb::note::{KeyNote, RedbNote};
 use crate::formats::redb::other_tables::StateFile;
 use crate::formats::redb::schemas;
+use crate::formats::redb::words::{Topic, boundary_of};
 use raftlog_model::{LogId, LogState, SharedBytes};
 
 /// What a key of a program's redb store holds.
@@ -69,6 +70,10 @@ impl GroupLayout {
 
     /// The key that the known project `schema` has for a record.
     pub fn key_of_project(schema: &str, record: Record) -> Option<KeyNote> {
+        // Programs with the same tables encode their snapshots differently.
+        if record == Record::Snapshot {
+            return None;
+        }
         let layout = GroupLayout::new(schemas::named(schema).filter(|one| one.known)?, &[]);
         Some(KeyNote::new(&layout.key(&LogState::default(), record), layout.usually_wraps(record)))
     }
@@ -120,10 +125,14 @@ impl GroupLayout {
     /// Whether a record has a key in which a reader of the redb file would not look for it.
     pub(super) fn has_unusual_key(&self, state: &LogState) -> bool {
         let is_unusual = |record| {
-            // The purge mark of raft-rs is the metadata of a snapshot.
-            let is_metadata = record == Record::Purged && self.is_protobuf();
-            let usual = if is_metadata { Record::Snapshot } else { record };
-            Record::of(&self.key(state, record), &self.tables.confs) != Some(usual)
+            let key = self.key(state, record);
+            let usual = Record::of(&key, &self.tables.confs);
+            if record == Record::Purged && self.is_protobuf() {
+                // The purge mark of raft-rs may be the metadata of a snapshot.
+                let is_found = usual.is_none() && boundary_of(&key) == Some(Topic::Purge);
+                return !is_found && usual != Some(Record::Snapshot);
+            }
+            usual != Some(record) && self.unusual_key(state, record) != Some(&key)
         };
         Record::ALL.into_iter().any(|record| self.key_note(record).is_some() && is_unusual(record))
     }
@@ -191,6 +200,9 @@ pub(super) fn not_reproduced(key: &[u8]) -> String {
 impl GroupLayout {
     /// Whether raftlog would have written `old` as this log id at the conversion.
     fn was_record(&self, record: Record, old: &[u8], note: &RedbNote) -> bool {
+        if self.is_protobuf() {
+            return !raft_rs::is_opaque(record, old);
+        }
         let ((first, last), (term, _)) =
             note.left_with.zip(note.left_terms).unwrap_or(((0, u64::MAX), (u64::MAX, 0)));
         let was_in_log =

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::api::{LogSource, Names, RedbFormat};
 use crate::codec::ValueCodec;
+use crate::formats::embedded::raft_rs;
 use crate::formats::embedded::rows::entry_at;
 use crate::formats::redb::StateRecord;
 use crate::formats::redb::layout::{KeyForm, Layout, RecordTables, ValueForm};
@@ -277,7 +278,17 @@ impl GroupLayout {
             return named.to_vec();
         }
         let found = state.stable.keys().find(|key| self.record_of(key) == Some(record));
+        let found = found.or_else(|| self.unusual_key(state, record));
         found.cloned().unwrap_or_else(|| self.key_named(self.usual_name(record)))
+    }
+
+    /// The key under which a reader recognises a record of raft-rs by its value.
+    pub(super) fn unusual_key<'s>(
+        &self,
+        state: &'s LogState,
+        record: Record,
+    ) -> Option<&'s Vec<u8>> {
+        if self.is_protobuf() { raft_rs::unusual_key(&state.stable, record) } else { None }
     }
 
     fn usual_name(&self, record: Record) -> &'static str {

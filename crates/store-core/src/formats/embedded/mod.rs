@@ -8,13 +8,17 @@
 //! FastLog as the program would hold it in redb.
 
 mod anchor_stamp;
+mod empty_tables;
 mod gaps;
 mod guesses;
 mod keys;
 mod layout;
 mod marks;
 mod node_record;
+mod own_records;
 mod places;
+mod purge_record;
+pub(crate) mod raft_rs;
 mod records;
 mod restart;
 mod rows;
@@ -26,7 +30,9 @@ pub use crate::formats::redb::note::KeyNote;
 #[doc(hidden)]
 pub use anchor_stamp::{AnchorStamp, has_copied_times};
 #[doc(hidden)]
-pub use gaps::{RollbackGap, rollback_gaps};
+pub use empty_tables::adopt_empty_tables;
+#[doc(hidden)]
+pub use gaps::{Departure, RollbackGap, RollbackRoute};
 pub use keys::{KeyRole, NamedKey};
 pub use layout::{GroupLayout, Record, RedbTables};
 #[doc(hidden)]
@@ -34,7 +40,13 @@ pub use marks::{Marks, RustLibrary};
 #[doc(hidden)]
 pub use node_record::{NodeRecord, StoreKind, last_index};
 #[doc(hidden)]
+pub use own_records::{Boundaries, is_interpreted};
+#[doc(hidden)]
 pub use places::RedbPlace;
+#[doc(hidden)]
+pub use purge_record::read_purge_record;
+#[doc(hidden)]
+pub use raft_rs::USE_IMPORT_FROM;
 pub(crate) use records::current_candidate;
 pub use records::fold_records;
 #[doc(hidden)]

@@ -7,6 +7,7 @@ use crate::formats::embedded::{GroupLayout, Record};
 use crate::formats::redb::described::RecordedLayout;
 use crate::formats::redb::layout::{KeyForm, ValueForm};
 use crate::formats::redb::note::RedbNote;
+use crate::formats::redb::words::{Topic, boundary_of};
 use raftlog_model::LogState;
 
 /// A table, or a record that has a value.
@@ -31,6 +32,11 @@ impl RedbPlace {
     pub(crate) fn table(table: String, is_log: bool, key: &str, value: &str) -> RedbPlace {
         let role = if is_log { "entries" } else { RedbPlace::RECORDS }.to_owned();
         RedbPlace { table, key: None, role, form: Some(format!("{key} -> {value}")) }
+    }
+
+    pub(super) fn is_log_with_byte_keys(&self) -> bool {
+        let has_byte_keys = self.form.as_ref().is_some_and(|types| types.starts_with("&[u8] "));
+        has_byte_keys && self.role != RedbPlace::RECORDS
     }
 
     /// The places of a group with this `state` in redb.
@@ -60,7 +66,10 @@ impl GroupLayout {
             RedbPlace::table(name, is_log, key.redb_type().0, value.redb_type())
         };
         let record = |key: &Vec<u8>| {
-            let record = self.record_of(key)?;
+            let is_found = |record: &Record| self.unusual_key(state, *record) == Some(key);
+            let record = self.record_of(key).or_else(|| Record::ALL.into_iter().find(is_found));
+            let is_mark = self.is_protobuf() && boundary_of(key) == Some(Topic::Purge);
+            let record = record.or(is_mark.then_some(Record::Purged))?;
             let (own, row) =
                 self.tables.confs.iter().find_map(|it| Some((it, it.row_key(key)?)))?;
             let wraps = if self.shows_options() { self.wraps(state, record) } else { None };

@@ -13,7 +13,7 @@ use crate::codec::openraft::{is_granted, node_of_log_id};
 use crate::codec::raft_protobuf::write_hard_state;
 use crate::codec::{Encoding, ValueCodec};
 use crate::formats::embedded::rows::entry_at;
-use crate::formats::embedded::{GroupLayout, Record, RedbPlace};
+use crate::formats::embedded::{GroupLayout, Marks, Record, RedbPlace, RustLibrary};
 use crate::formats::redb::described::{RecordedLayout, holds_number};
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::{applied, other_keys, record_ends};
@@ -494,6 +494,14 @@ pub fn record_departure(
     let mut note = RedbNote::read(&state.note);
     note.left_terms = last.zip(state.hard.term).map(|(last, term)| (last.term.0, term.0));
     note.seen = RedbPlace::all_of(state);
+    let by_layout = note.described.as_ref().and_then(|layout| layout.snapshot_index(&state.stable));
+    note.left_snapshot = state.snapshot_id().map(|id| id.index.0).or(by_layout);
+    // An empty table does not show how an index is written in a key of bytes.
+    if state.bounds.is_none()
+        && Marks::of(state).and_then(|marks| marks.library()) == Some(RustLibrary::RaftRs)
+    {
+        note.seen.retain(|place| !place.is_log_with_byte_keys());
+    }
     state.note = note.write();
     Ok(())
 }

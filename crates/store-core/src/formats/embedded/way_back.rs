@@ -1,6 +1,7 @@
 //! Shows a FastLog as its program would hold it in redb.
 
 mod named;
+pub(super) mod old_records;
 mod rows;
 mod tables;
 
@@ -14,8 +15,10 @@ use crate::api::{
     StoreError, batches_of, describe_group,
 };
 use crate::codec::ValueCodec;
+use crate::formats::embedded::raft_rs::USE_EXPORT_TO;
 use crate::formats::embedded::rows::{read_entry, with_lookup};
 use crate::formats::embedded::way_back::named::Returning;
+use crate::formats::embedded::way_back::old_records::{NewRecord, OldRecords};
 use crate::formats::embedded::way_back::rows::Rows;
 use crate::formats::embedded::{GroupLayout, KeyRole, NamedKey, Record, RedbTables};
 use crate::formats::redb::described::{self, Adapted, LogLayout, RecordedLayout, SCHEMA_NAME};
@@ -38,6 +41,8 @@ pub struct WayBack<'s> {
     instructions: Instructions,
     /// Whether an entry without a row is an error. Otherwise it is shown as it is.
     is_strict: bool,
+    /// Whether the view is only compared with another log, so that no application reads its records.
+    is_for_comparison: bool,
     in_bytes: OnceLock<bool>,
 }
 
@@ -72,7 +77,7 @@ impl Refusals {
     fn unwritable(&self, what: &str) -> StoreError {
         self.refused(
             what,
-            "the log is intact, and the application can continue to use it on FastLog",
+            &format!("the log is intact, and the application can continue to use it on FastLog. To roll back, {USE_EXPORT_TO}"),
         )
     }
 }
@@ -89,7 +94,14 @@ impl<'s> WayBack<'s> {
         };
         let instructions =
             Instructions { layout: LogLayout::given_in(given), ..Default::default() };
-        WayBack { store, tables, instructions, is_strict: true, in_bytes: OnceLock::new() }
+        WayBack {
+            store,
+            tables,
+            instructions,
+            is_strict: true,
+            is_for_comparison: false,
+            in_bytes: OnceLock::new(),
+        }
     }
 
     /// Follows `instructions` in place of a layout in the options.
@@ -113,8 +125,8 @@ impl<'s> WayBack<'s> {
         }
         for key in keys {
             let layout = GroupLayout::in_store(&state, self.store, group);
-            let way_out =
-                "omit that --redb-key, and add the field to the layout file for --redb-layout";
+            let way_out = "omit that --redb-key, and add the field to the layout file for --redb-layout, or \
+                 use `export_to`";
             let applied = key.apply(&mut state, layout, file.as_deref());
             applied.map_err(|what| self.refusals(group).refused(&what, way_out))?;
         }
@@ -180,7 +192,8 @@ impl<'s> WayBack<'s> {
         let keys = keys.into_iter().collect();
         let instructions =
             Instructions { layout, keys, accepts_documented_keys: true, ..Default::default() };
-        let view = WayBack::new(store, &target).following(instructions);
+        let mut view = WayBack::new(store, &target).following(instructions);
+        view.is_for_comparison = true;
         view.in_bytes.get_or_init(|| is_raw);
         let is_refused =
             |group| matches!(view.program_state(group), Err(StoreError::Refused { .. }));
@@ -209,6 +222,10 @@ impl<'s> WayBack<'s> {
         });
         if let Some(layout) = &adapter {
             layout.settle(&mut state);
+            let recorded = note.described.as_ref().map(|description| &description.layout);
+            let written_by = self.instructions.layout.as_ref().or(recorded);
+            let mark = self.purge_mark(group, layout, &state, written_by)?;
+            state.stable.extend(mark.map(|mark| (mark.key, mark.value)));
             let read = |index| read_entry(self.store, group, index);
             leaders = with_lookup(read, |lookup| layout.leaders(&state, lookup))?;
             let whole = with_lookup(read, |lookup| layout.whole_records(&state, lookup))?;
@@ -226,6 +243,41 @@ impl<'s> WayBack<'s> {
         });
         returning.gather((self.instructions.file.as_deref(), group), adapted)?;
         Ok(Some(returning))
+    }
+
+    /// Whether the records are meant for the application.
+    fn is_for_application(&self) -> bool {
+        !self.is_for_comparison && !self.instructions.is_outline
+    }
+
+    /// The purge mark to write for a group of raft-rs, unless the layout `written_by` has fields for it.
+    /// Refuses a group that has outgrown an opaque record.
+    fn purge_mark(
+        &self,
+        group: &GroupId,
+        layout: &GroupLayout,
+        state: &LogState,
+        written_by: Option<&LogLayout>,
+    ) -> Result<Option<NewRecord>, StoreError> {
+        let file = self.instructions.file.as_ref().filter(|_| layout.is_protobuf());
+        let in_file = file.map(|file| file.records(&layout.tables.confs, group)).transpose()?;
+        let Some(old) = OldRecords::of(layout, state, in_file.as_ref()) else { return Ok(None) };
+        let mark = match written_by {
+            None => old.current_mark().map(|mark| mark.or_else(|| old.documented_mark())),
+            Some(layout) if layout.has_purge_mark() || old.declared_mark().is_none() => Ok(None),
+            Some(_) => old.current_mark(),
+        };
+        if !self.is_for_application() {
+            return Ok(mark.unwrap_or_default());
+        }
+        let refusals = self.refusals(group);
+        old.refuse_outgrown().map_err(|what| refusals.unwritable(&what))?;
+        mark.map_err(|what| {
+            let way_out = format!(
+                "{USE_EXPORT_TO}; or pass a layout with the fields of that record to --redb-layout"
+            );
+            refusals.refused(&what, &way_out)
+        })
     }
 
     /// The encoding in which an adapter has stored the entries of a group.
@@ -279,7 +331,9 @@ impl<'s> WayBack<'s> {
         for record in Record::ALL.into_iter().filter(|_| layout.schema.known) {
             let documented = GroupLayout::documented_name(record, !layout.codec().is_of_openraft());
             note.keys.retain(|role, key| {
-                role != record.role() || key.name.as_deref() != Some(documented)
+                role != record.role()
+                    || record == Record::Snapshot
+                    || key.name.as_deref() != Some(documented)
             });
         }
         let note = note.write();
@@ -315,6 +369,9 @@ impl<'s> WayBack<'s> {
     fn program_state(&self, group: &GroupId) -> Result<LogState, StoreError> {
         let (refusals, is_outline) = (self.refusals(group), self.instructions.is_outline);
         if let Some(returning) = self.described(group)? {
+            if let Some(what) = returning.unplaced().filter(|_| self.is_for_application()) {
+                return Err(refusals.unwritable(what));
+            }
             let adapter = self.adapter(group)?;
             let read = |index| self.row_at(adapter.as_ref(), group, index);
             return match with_lookup(read, |lookup| returning.state(lookup))? {
@@ -328,9 +385,13 @@ impl<'s> WayBack<'s> {
         };
         let read = |index| read_entry(self.store, group, index);
         let accepts_keys = self.instructions.accepts_documented_keys;
-        let state = with_lookup(read, |lookup| returning.state_in_redb(lookup, accepts_keys))?;
+        let mark = self.purge_mark(group, &returning.layout, &returning.state, None)?;
+        let state =
+            with_lookup(read, |lookup| returning.state_in_redb(lookup, accepts_keys, mark))?;
         let state = state.map_err(|what| refusals.unwritable(&what))?;
-        if !accepts_keys && !is_outline {
+        // The schema of one project already implies every key that raftlog knows of that project.
+        let accepts_guesses = accepts_keys && !returning.layout.is_of_one_project();
+        if !accepts_guesses && self.is_for_application() {
             let guesses = returning.layout.refuse_guesses(&returning.state, &state);
             guesses.map_err(|(what, way_out)| refusals.refused(&what, &way_out))?;
         }

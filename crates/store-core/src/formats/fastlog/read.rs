@@ -22,7 +22,7 @@ use raftlog_fastlog::policy::{Flush, Promise, QUEUE_ENTRIES, Strategy};
 use raftlog_fastlog::{
     Error, Followed, Follower, LogView, PlacedEntry, RecordView, SpanVisitor, Standing,
 };
-use raftlog_model::{Fault, GroupId, IndexRange, LogState, Place, SharedBytes};
+use raftlog_model::{Durability, Fault, GroupId, IndexRange, LogState, Place, SharedBytes};
 use raftlog_vfs::{Fs, Vfs};
 
 /// A FastLog directory, opened for reading. Unless it was opened with `live`, no writer can open it
@@ -230,6 +230,10 @@ impl RecordScan for FastLogStore {
 }
 
 impl Store for FastLogStore {
+    fn durability(&self) -> Option<Durability> {
+        self.view.anchor().map(|anchor| anchor.settings.level)
+    }
+
     fn format(&self) -> Format {
         Format::FastLog
     }

@@ -37,9 +37,9 @@ mod search;
 mod stable;
 mod survey;
 mod tables;
-mod types;
+pub(in crate::formats) mod types;
 mod unread;
-mod words;
+pub(in crate::formats) mod words;
 mod write;
 
 pub use crate::api::{Names, RedbFormat, RedbOrigin, RedbSchema};
@@ -55,7 +55,7 @@ pub use origin::origin;
 pub(crate) use read::FileLayout;
 pub use read::{RedbStore, holds_log, uses_one_file_per_group};
 #[doc(hidden)]
-pub use read::{possible_logs, tables_of_file};
+pub use read::{SAVEPOINTS, possible_logs, tables_of_file};
 pub use salvage::{RedbDirectorySalvage, RedbSalvage};
 #[doc(hidden)]
 pub use search::recorded_tables;

@@ -2,12 +2,12 @@
 //! raftlog write the log back to the same tables, file format and file names. The note holds only
 //! what the log's schema (a named set of tables and an encoding) does not already imply.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
 use crate::api::{Names, RedbFormat};
-use crate::formats::embedded::{AnchorStamp, NodeRecord, RedbPlace};
+use crate::formats::embedded::{AnchorStamp, NodeRecord, RedbPlace, RollbackGap};
 use crate::formats::redb::described::{Obstacle, RecordedLayout};
 use crate::formats::redb::layout::{KeyForm, Layout, RecordTables};
 use crate::formats::redb::map_style::MapStyle;
@@ -65,6 +65,18 @@ pub struct RedbNote {
     /// The term of the last entry and the current term at that time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub left_terms: Option<(u64, u64)>,
+    /// The index of its snapshot at that time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub left_snapshot: Option<u64>,
+    /// The roles of the records of raft-rs that the application has encoded itself.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub opaque_records: BTreeSet<String>,
+    /// Whether the application has stored only the metadata of its snapshot.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub snapshot_is_metadata: bool,
+    /// What the conversion has predicted for the rollback. Only the first group has this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rollback_gaps: Option<Vec<RollbackGap>>,
     /// The tables and records that the log had at that time.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub seen: Vec<RedbPlace>,
@@ -200,6 +212,10 @@ impl RedbNote {
             program_codec: other.program_codec,
             left_with: other.left_with,
             left_terms: other.left_terms,
+            left_snapshot: other.left_snapshot,
+            opaque_records: other.opaque_records,
+            snapshot_is_metadata: other.snapshot_is_metadata,
+            rollback_gaps: other.rollback_gaps,
             in_fastlog: other.in_fastlog,
             obstacles: other.obstacles,
             unrelated: other.unrelated,

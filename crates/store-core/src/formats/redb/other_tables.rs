@@ -42,11 +42,9 @@ pub use split::{Split, split};
 #[doc(hidden)]
 pub use state_file::StateFile;
 pub use view::{LogView, log_only};
-pub(in crate::formats::redb) use {
-    applied::fault_if_behind, intact::IntactTables, keys::record_name,
-};
+pub(in crate::formats::redb) use {applied::fault_if_behind, intact::IntactTables};
 pub(crate) use {
-    applied::{AppliedKeys, rows_of_small_tables},
+    applied::{AppliedKeys, Row, rows_of_small_tables},
     file::RedbFile,
     keys::{is_key_of_raftlog, record_ends},
     split::has_only_tables_of,

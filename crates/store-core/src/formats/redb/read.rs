@@ -30,7 +30,7 @@ use crate::formats::redb::page::Leaf;
 use crate::formats::redb::page_reader::{Pages, Visit};
 use crate::formats::redb::schema::{AssignedTables, TableRoles};
 use crate::formats::redb::schemas::{self, Schema};
-use crate::formats::redb::search::{Log, search, search_named, state_of};
+use crate::formats::redb::search::{Log, search, search_alone, search_named, state_of};
 use crate::formats::redb::survey::{ReadPage, survey, survey_with_help};
 use crate::formats::redb::tables::{Table, read_tables};
 use crate::formats::redb::{length, scan, stable};
@@ -41,6 +41,9 @@ use raftlog_model::{
     Code, Fault, FaultKind, GroupId, IndexRange, KnownFaults, LogIndex, LogState, Severity,
 };
 use raftlog_vfs::{Fs, Held, OpenMode};
+
+/// The count of a check that says how many persistent savepoints a file has. Absent if it has none.
+pub const SAVEPOINTS: &str = "persistent savepoints";
 
 /// A redb file that is open for reading. Its lock keeps writers out.
 pub struct RedbStore {
@@ -76,7 +79,8 @@ impl RedbStore {
         given: &RedbSchema,
         lock: Option<Box<dyn Held>>,
     ) -> Result<RedbStore, StoreError> {
-        let find = |pages: &Pages, tables: &[Table]| Ok((search(pages, tables, given)?, None));
+        let find =
+            |pages: &Pages, tables: &[Table]| Ok((search_alone(pages, tables, given)?, None));
         RedbStore::of_file(fs, path, lock, find)
     }
 
@@ -339,6 +343,9 @@ impl RedbStore {
             ("multimap tables", found.multimaps),
             ("system tables", found.system_tables),
         ];
+        if found.savepoints > 0 {
+            checked.counts.push((SAVEPOINTS, found.savepoints));
+        }
         if level == Level::Full {
             checked.counts.push(("rows", found.rows));
         }

@@ -130,6 +130,24 @@ pub fn search(pages: &Pages, tables: &[Table], given: &RedbSchema) -> Result<Log
     }
 }
 
+/// Like [`search`], for a file that is meant to be a log. There, a HardState of raft-rs proves that its
+/// own table is an empty log. Beside another log, such a file may only hold the records of that log.
+pub fn search_alone(
+    pages: &Pages,
+    tables: &[Table],
+    given: &RedbSchema,
+) -> Result<Log, StoreError> {
+    let found = search(pages, tables, given);
+    if !matches!(found, Err(StoreError::NotFound { .. })) || *given != RedbSchema::default() {
+        return found;
+    }
+    let Some(hint) = Hint::of_hard_state(pages, tables)? else { return found };
+    match DescribedLog::find(pages, tables, &hint)? {
+        Some(log) if log.has_doubts() => Ok(Log::Described(Box::new(log))),
+        _ => found,
+    }
+}
+
 /// The error for a file with logs that do not belong to one store. `candidates` describes them.
 pub(super) fn several_logs(pages: &Pages, candidates: Vec<String>) -> StoreError {
     let what = "more than one table holds a Raft log; choose one with --redb-logs-table, or use \

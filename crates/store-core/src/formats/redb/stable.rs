@@ -4,11 +4,13 @@
 use crate::api::StoreError;
 use crate::codec::{ValueCodec, hard_state, integer_fault, stable_value};
 use crate::containers::btree::PageBuffer;
+use crate::formats::embedded::raft_rs::unusual_key;
+use crate::formats::embedded::{Record, read_purge_record};
 use crate::formats::redb::layout::{KeyForm, RecordTables};
 use crate::formats::redb::page_reader::{Pages, Visit};
 use crate::formats::redb::tables::{CONF_PAGE_NAME, Table};
 use crate::formats::redb::unread::is_in_other_encoding;
-use crate::formats::redb::words::record_named;
+use crate::formats::redb::words::{Topic, boundary_of, record_named};
 use raftlog_model::{
     ByteOrder, Candidate, Code, Fault, FaultKind, GroupId, HardState, LogId, LogIndex, LogState,
     Severity, SharedBytes, SnapshotNote, StableMap, StableValue, Term, Vote,
@@ -238,9 +240,13 @@ pub fn interpret(state: &mut LogState, codec: ValueCodec, record_tables: &[Recor
     }
     let (mut commit, mut committed) = (None, None);
     let (mut snapshot_index, mut snapshot_term) = (None, None);
+    let is_protobuf = matches!(codec, ValueCodec::Protobuf(_));
+    let snapshot_key =
+        if is_protobuf { unusual_key(&state.stable, Record::Snapshot) } else { None };
     for (key, value) in &state.stable {
         let bytes = &value.bytes;
-        match StateRecord::of(key, record_tables) {
+        let by_value = (snapshot_key == Some(key)).then_some(StateRecord::Snapshot);
+        match StateRecord::of(key, record_tables).or(by_value) {
             Some(StateRecord::HardState) => {
                 if let Some(hard) = codec.hard_state(bytes).flatten() {
                     state.hard = hard;
@@ -266,6 +272,12 @@ pub fn interpret(state: &mut LogState, codec: ValueCodec, record_tables: &[Recor
     state.hard.commit = state.hard.commit.or(commit);
     let committed = committed.filter(|id| state.hard.commit == Some(id.index));
     state.committed_term = committed.map(|id| id.term);
+    if is_protobuf {
+        let mut marks =
+            state.stable.iter().filter(|(key, _)| boundary_of(key) == Some(Topic::Purge));
+        let mark = marks.find_map(|(_, value)| read_purge_record(&value.bytes, state));
+        state.compacted = mark.or(state.compacted);
+    }
     // A snapshot through index 0 means that there is none yet.
     if let (Some(index @ 1..), Some(term)) = (snapshot_index, snapshot_term) {
         let (index, term, note) = (LogIndex(index), Term(term), SharedBytes::default());

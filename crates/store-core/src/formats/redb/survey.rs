@@ -39,6 +39,7 @@ pub struct Survey {
     /// How many of `tables` are multimap tables. Their contents are not checked.
     pub multimaps: u64,
     pub system_tables: u64,
+    pub savepoints: u64,
     /// Rows in user tables, excluding multimap tables and unread leaves.
     pub rows: u64,
     /// Number of leaves that were not read.
@@ -151,6 +152,9 @@ impl Surveyor<'_> {
     }
 
     fn check_table(&mut self, table: &Table, is_system: bool) -> Result<(), StoreError> {
+        if is_system && table.name == "persistent_savepoints" {
+            self.found.savepoints = table.definition.rows;
+        }
         let count = if is_system { &mut self.found.system_tables } else { &mut self.found.tables };
         *count += 1;
         if table.definition.is_multimap {

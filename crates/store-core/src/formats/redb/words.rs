@@ -146,6 +146,44 @@ impl Words {
         self.names_only(Topic::Purge)
     }
 
+    /// Whether each word of the name is one of `own`, or only says that this is a record of Raft.
+    fn has_only(&self, own: impl Fn(&str) -> bool) -> bool {
+        const FILLERS: [&str; 10] =
+            ["raft", "meta", "metadata", "state", "current", "latest", "last", "key", "group", "v"];
+        self.words.iter().any(|word| own(word))
+            && self.words.iter().all(|word| own(word) || FILLERS.contains(&word.as_str()))
+    }
+
+    /// Whether this is a name for the ConfState of raft-rs, whatever its value is.
+    pub fn names_conf_state(&self) -> bool {
+        self.is("cs")
+            || self.has_part(&["confstate"]) && self.has_only(|word| word.starts_with("conf"))
+    }
+
+    /// Whether a value that decodes as a ConfState is the node's, if it has this name.
+    pub fn may_name_members(&self) -> bool {
+        const STEMS: [&str; 6] = ["conf", "cs", "member", "voter", "peer", "cluster"];
+        self.has_only(|word| STEMS.iter().any(|stem| word.starts_with(stem)))
+    }
+
+    /// What a record with this name says about the extent of the log: `Snapshot`, `Purge`, `First` or
+    /// `Last`. Settings and counters, such as `snapshot_interval`, say nothing.
+    pub fn boundary(&self) -> Option<Topic> {
+        const PARTS: [&str; 11] = [
+            "meta", "metadata", "state", "data", "info", "current", "key", "group", "raft", "log",
+            "id",
+        ];
+        let telling = self.words.iter().filter(|word| !PARTS.contains(&word.as_str()));
+        let name = Words::of(Vec::from_iter(telling.cloned()).join(" ").as_bytes());
+        match name.topic() {
+            _ if name.is("first") => Some(Topic::First),
+            _ if name.is("last") => Some(Topic::Last),
+            Some(topic @ (Topic::First | Topic::Last)) if !name.says_term() => Some(topic),
+            Some(topic @ (Topic::Snapshot | Topic::Purge)) if name.names_only(topic) => Some(topic),
+            _ => None,
+        }
+    }
+
     /// Whether the name speaks of the end of something, as `tail` does.
     pub fn says_end(&self) -> bool {
         self.has(&[
@@ -264,6 +302,26 @@ pub fn topic(name: &str) -> Option<Topic> {
 /// Whether `name`, or one part of such a path as `raft/vote/eu`, is exactly that of a term or a vote.
 pub fn is_exact(name: &str) -> bool {
     name.split(['/', ':', '.']).any(|part| Words::of(part.as_bytes()).is_exact())
+}
+
+/// The parts of a stable key such as `TABLE/KEY`, beginning with the last.
+pub fn parts_of_key(key: &[u8]) -> impl Iterator<Item = Words> {
+    key.rsplit(|byte| *byte == b'/').map(Words::of)
+}
+
+/// [`Words::boundary`] for a stable key. In a table for snapshots, every row is about a snapshot.
+pub fn boundary_of(key: &[u8]) -> Option<Topic> {
+    parts_of_key(key).filter_map(|part| part.boundary()).last()
+}
+
+/// Whether no state machine would keep its data in a table with this name.
+pub fn is_only_for_records(table: &str) -> bool {
+    let name = Words::of(table.as_bytes());
+    name.is_commit_index()
+        || name.names_conf_state()
+        || name.boundary().is_some()
+        || name.says_raft() && name.topic() == Some(Topic::State)
+        || name.is_of_raft() && name.topic().is_some_and(Topic::is_term_or_vote)
 }
 
 /// Whether a table with this name is for the records of a log.

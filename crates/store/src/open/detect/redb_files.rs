@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use crate::api::{Format, Names, RedbSchema, StoreError, StoreFile};
 use crate::formats::redb::described::LogLayout;
 use crate::formats::redb::{
-    RedbDirectory, group_of, holds_log, name_pattern_of, uses_one_file_per_group,
+    RedbDirectory, RedbStore, group_of, holds_log, name_pattern_of, uses_one_file_per_group,
 };
 use crate::open::detect::walk::{Candidate, OtherFile};
 use crate::servers::COPY_SUFFIXES;
@@ -116,6 +116,13 @@ pub(super) fn take_databases(
         // The layout fits no file. Opening the likely log says why.
         *candidates = databases;
         return take_databases(fs, candidates, &RedbSchema { schema: None, ..schema.clone() });
+    }
+    if candidates.is_empty() {
+        // A file with only a HardState is a log if no other file is.
+        let opens = |file: &mut Candidate| {
+            RedbStore::open(fs, &file.path, schema, None).is_ok_and(|log| log.holds_something())
+        };
+        candidates.extend(databases.extract_if(.., opens));
     }
     Ok(databases)
 }

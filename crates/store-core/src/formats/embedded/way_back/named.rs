@@ -1,13 +1,13 @@
 //! The records of a group that goes back in a named encoding.
 
-use crate::codec::raft_protobuf::write_snapshot_metadata;
-use crate::codec::{Flavor, ValueCodec, stable_to_store, stable_value};
+use crate::codec::{ValueCodec, stable_to_store, stable_value};
 use crate::formats::embedded::guesses::SNAPSHOT_METADATA;
 use crate::formats::embedded::keys::not_reproduced;
 use crate::formats::embedded::records::{Lookup, current_candidate};
+use crate::formats::embedded::way_back::old_records::NewRecord;
 use crate::formats::embedded::{GroupLayout, Record, RestartVote};
 use crate::formats::redb::described::{self, Obstacle, with_number};
-use crate::formats::redb::note::{InFastLog, RedbNote};
+use crate::formats::redb::note::{InFastLog, KeyNote, RedbNote};
 use crate::formats::redb::{interpret, schemas};
 use raftlog_model::{
     ByteOrder, Candidate, HardState, LogIndex, LogState, SharedBytes, StableMap, StableValue, Term,
@@ -69,6 +69,7 @@ impl Returning {
         &self,
         lookup: Lookup<'_>,
         accepts_keys: bool,
+        purge_mark: Option<NewRecord>,
     ) -> Result<LogState, String> {
         let Returning { state, layout } = self;
         let codec = layout.codec();
@@ -85,12 +86,19 @@ impl Returning {
             stable.extend(vote.map(|vote| (layout.key(state, Record::Vote), vote)));
             note.obstacles.push(Obstacle::OldCommit(why));
         }
+        if let Some(NewRecord { key, value }) = purge_mark {
+            // As a key of the log, it replaces the outdated copy in the file of the state machine.
+            if key != SNAPSHOT_METADATA {
+                note.keys.insert(Record::Purged.role().to_owned(), KeyNote::new(&key, false));
+            }
+            stable.insert(key, value);
+        }
         let note = note.write();
         let (bounds, schema) = (state.bounds, state.schema.clone());
         let mut found = LogState { stable, bounds, schema, note, ..LogState::default() };
         interpret(&mut found, codec, &layout.tables.confs);
         match codec {
-            ValueCodec::Protobuf(flavor) => self.add_compaction(flavor, &mut found),
+            ValueCodec::Protobuf(_) => {}
             // The adapters repeat in the HardState what the records say in the program's own codec.
             ValueCodec::Openraft(..) | ValueCodec::Raw => {}
             _ if (found.hard.term, &found.hard.vote) != (state.hard.term, &state.hard.vote) => {
@@ -198,24 +206,6 @@ impl Returning {
             state.note = note.write();
         }
         state
-    }
-
-    /// raft-rs learns where its log begins from the metadata of a snapshot. Adds that record, unless
-    /// the program's own snapshot covers the compacted entries.
-    fn add_compaction(&self, flavor: Flavor, found: &mut LogState) {
-        let Returning { state, layout } = self;
-        let newest = [state.snapshot_id(), state.compacted].into_iter().flatten();
-        let Some(id) = newest.max_by_key(|id| id.index) else { return };
-        let own = layout.whole_record(state, Record::Snapshot);
-        let own = own.and_then(|bytes| layout.codec().snapshot(bytes)).map(|(id, _)| id);
-        if found.snapshot_id().or(own).is_none_or(|known| known.index < id.index) {
-            let members = layout.whole_record(state, Record::Members).unwrap_or_default();
-            let metadata = write_snapshot_metadata(flavor, id, members);
-            let named = layout.key_note(Record::Purged).and_then(|key| key.name.clone());
-            let key = named.map_or(SNAPSHOT_METADATA.to_vec(), String::into_bytes);
-            found.stable.insert(key, StableValue::bytes(&metadata));
-            interpret(found, layout.codec(), &layout.tables.confs);
-        }
     }
 }
 

@@ -5,8 +5,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::api::{Names, RedbFormat};
+use crate::codec::raft_protobuf::snapshot;
 use crate::codec::{LeaderIdForm, ValueCodec};
-use crate::formats::embedded::{GroupLayout, Record as AdapterRecord, RedbPlace};
+use crate::formats::embedded::raft_rs::{STORED_WHOLE, is_only_metadata, is_opaque};
+use crate::formats::embedded::{GroupLayout, Record as AdapterRecord, RedbPlace, RustLibrary};
 use crate::formats::redb::described::field::{Field, Step, Value};
 use crate::formats::redb::described::key::{GROUP, KeyPattern};
 use crate::formats::redb::described::layout::{Record, Role};
@@ -16,6 +18,7 @@ use crate::formats::redb::layout::{KeyForm, Layout, ValueForm};
 use crate::formats::redb::note::{KeyNote, RedbNote};
 use crate::formats::redb::schemas;
 use crate::formats::redb::types::{StoredType, TableTypes};
+use crate::formats::redb::words::{Topic, boundary_of, parts_of_key};
 use raftlog_model::{LogState, StableMap, StableValue};
 
 /// The role by which a layout shows where a record of an adapter is.
@@ -37,6 +40,14 @@ fn has_role(record: AdapterRecord, codec: ValueCodec, role: Role) -> bool {
 
 fn pattern_of(names: &Names) -> String {
     names.pattern().replacen("{}", GROUP, 1)
+}
+
+/// What became of the records of an adapter in a layout.
+#[derive(Default)]
+pub(super) struct Taken {
+    pub has_whole_vote: bool,
+    /// Why the ConfState or the snapshot of raft-rs would be lost.
+    pub unplaced: Option<String>,
 }
 
 impl RecordedLayout {
@@ -115,7 +126,11 @@ impl RecordedLayout {
             };
             let mut roles = BTreeSet::from_iter(filled.map(|(role, _)| word(role.family())));
             if record.fields.is_empty() {
-                roles.extend(AdapterRecord::named(&record.key).map(AdapterRecord::role));
+                let of_raft_rs =
+                    STORED_WHOLE.into_iter().find(|own| self.is_named_for(record, *own));
+                roles.extend(
+                    AdapterRecord::named(&record.key).or(of_raft_rs).map(AdapterRecord::role),
+                );
             }
             places.extend(roles.into_iter().map(|role| RedbPlace {
                 table: record.table.replace(GROUP, "{}"),
@@ -128,15 +143,51 @@ impl RecordedLayout {
     }
 
     /// The record that has the numbers of a record of an adapter, or else its name.
-    fn record_for(&self, own: AdapterRecord) -> Option<&Record> {
+    pub(super) fn record_for(&self, own: AdapterRecord) -> Option<&Record> {
         // A row with only the term is not the vote.
         let is_whole =
             |record: &Record| own != AdapterRecord::Vote || record.fields.contains_key(&Role::Vote);
         let by_role =
             role_of(own).and_then(|role| self.layout.fields(role).find(|(it, _)| is_whole(it)));
-        let is_named =
-            |it: &&Record| it.fields.is_empty() && AdapterRecord::named(&it.key) == Some(own);
-        by_role.map(|(record, _)| record).or_else(|| self.layout.records.iter().find(is_named))
+        let without_roles = || self.layout.records.iter().filter(|record| record.fields.is_empty());
+        let by_key =
+            || without_roles().find(|record| AdapterRecord::named(&record.key) == Some(own));
+        let by_other_name = || without_roles().find(|record| self.is_named_for(record, own));
+        by_role.map(|(record, _)| record).or_else(by_key).or_else(by_other_name)
+    }
+
+    /// Whether the table or the key of `record` has a name for the ConfState or the snapshot of raft-rs.
+    pub(super) fn is_named_for(&self, record: &Record, own: AdapterRecord) -> bool {
+        let key = record.stable_key();
+        let is_of_snapshot = boundary_of(&key) == Some(Topic::Snapshot);
+        let is_named = match own {
+            AdapterRecord::Members => {
+                !is_of_snapshot && parts_of_key(&key).any(|part| part.names_conf_state())
+            }
+            AdapterRecord::Snapshot => {
+                is_of_snapshot
+                    && !parts_of_key(&key).any(|part| part.says_index() || part.says_term())
+            }
+            _ => false,
+        };
+        is_named && self.library() == Some(RustLibrary::RaftRs)
+    }
+
+    /// Whether the file shows that the application does not encode its entries as raft-rs does.
+    pub(in crate::formats) fn has_own_rows(&self) -> bool {
+        match &self.layout.log.term {
+            Some(term) => !matches!(term.steps[..], [Step::Protobuf(_)]),
+            // Without entries, only the HardState shows how the application encodes its log.
+            None => {
+                self.layout.has(Role::CurrentTerm) && self.library() != Some(RustLibrary::RaftRs)
+            }
+        }
+    }
+
+    /// The last index of the snapshot of raft-rs in `stable`.
+    pub(in crate::formats) fn snapshot_index(&self, stable: &StableMap) -> Option<u64> {
+        let value = stable.get(&self.record_for(AdapterRecord::Snapshot)?.stable_key())?;
+        snapshot(&value.bytes).map(|(id, _)| id.index.0)
     }
 
     /// Takes the types that the layout lacks from the `tables` of a named schema.
@@ -161,13 +212,13 @@ impl RecordedLayout {
     }
 
     /// Moves the keys of an adapter's group to their records. `state` has the records whole, and
-    /// `tables` are those of its named schema. Returns whether the vote went whole.
+    /// `tables` are those of its named schema.
     pub(super) fn take_records(
         &mut self,
         state: &mut LogState,
         in_file: &StableMap,
         (adapter, tables): (&GroupLayout, Option<&Layout>),
-    ) -> bool {
+    ) -> Taken {
         let in_layout = |key: &[u8]| {
             let confs = tables.map_or(&[][..], |tables| &tables.confs);
             let found = confs.iter().find_map(|it| Some((it, it.row_key(key)?)));
@@ -181,6 +232,13 @@ impl RecordedLayout {
         };
         let mut whole = BTreeMap::new();
         for own in AdapterRecord::ALL {
+            // The adapter for raft-rs does not update this record, so the layout's fields must.
+            if own == AdapterRecord::Purged
+                && adapter.codec().is_of_raft_rs()
+                && self.layout.has_purge_mark()
+            {
+                continue;
+            }
             let key = adapter.key(state, own);
             let is_named = adapter.key_note(own).is_none_or(|key| !key.assumed);
             let value = state.stable.remove(&key);
@@ -188,10 +246,17 @@ impl RecordedLayout {
         }
         let others = std::mem::take(&mut state.stable).into_iter();
         state.stable = others.map(|(key, value)| (in_layout(&key), value)).collect();
-        let mut has_whole_vote = false;
+        let mut taken = Taken::default();
+        let note = RedbNote::read(&state.note);
         for (own, key, value, is_named) in whole.into_values() {
             let place = is_named.then(|| in_layout(&key));
+            let is_of_raft_rs = adapter.codec().is_of_raft_rs() && STORED_WHOLE.contains(&own);
             let target = match self.record_for(own) {
+                Some(record) if is_of_raft_rs && !is_opaque(own, &value.bytes) => {
+                    let target = record.stable_key();
+                    let old = state.stable.get(&target).or(in_file.get(&target));
+                    self.takes_protobuf(record, own, old, &value).then_some(target)
+                }
                 Some(record) => {
                     let is_own_row = place == Some(record.stable_key())
                         || is_named && key == record.key.as_bytes();
@@ -207,6 +272,18 @@ impl RecordedLayout {
                 None => place.and_then(|place| self.add_named_record(own, &place)),
             };
             let Some(target) = target else {
+                if is_of_raft_rs && note.unrelated.iter().all(|name| name.as_bytes() != key) {
+                    taken.unplaced = Some(match self.record_for(own) {
+                        Some(record) => format!(
+                            "raftlog cannot write the {} in the application's encoding",
+                            record.words()
+                        ),
+                        None => format!(
+                            "the layout has no [[record]] for the key \"{}\"",
+                            key.escape_ascii()
+                        ),
+                    });
+                }
                 // The numbers of the other records are also in the fields of the state.
                 if matches!(own, AdapterRecord::Members | AdapterRecord::Snapshot) {
                     state.stable.insert(key, value);
@@ -223,11 +300,32 @@ impl RecordedLayout {
             if own == AdapterRecord::Vote {
                 self.remove_option_from_vote(&target, adapter.codec());
             }
-            has_whole_vote |= own == AdapterRecord::Vote;
+            taken.has_whole_vote |= own == AdapterRecord::Vote;
             self.kept.insert(target.clone());
             state.stable.insert(target, value);
         }
-        has_whole_vote
+        taken
+    }
+
+    /// Whether the `old` value and the fields of `record` agree with the encoding of the adapter's `new` value.
+    fn takes_protobuf(
+        &self,
+        record: &Record,
+        own: AdapterRecord,
+        old: Option<&StableValue>,
+        new: &StableValue,
+    ) -> bool {
+        let differs = |old: &StableValue| {
+            is_opaque(own, &old.bytes)
+                || is_only_metadata(&old.bytes)
+                    && own == AdapterRecord::Snapshot
+                    && !is_only_metadata(&new.bytes)
+        };
+        let stable = StableMap::from([(record.stable_key(), new.clone())]);
+        let index = Records { description: self, stable: &stable }.number(Role::Snapshot);
+        let reads_index =
+            index.unwrap_or_default() == self.snapshot_index(&stable).unwrap_or_default();
+        !old.is_some_and(differs) && (record.fields.is_empty() || reads_index)
     }
 
     /// Whether the whole record of an adapter is a value of `record`: its fields read there what
@@ -292,8 +390,9 @@ impl RecordedLayout {
     pub(super) fn is_of_raft_rs(&self, record: &Record) -> bool {
         let is_protobuf = |(_, field): (_, &Field)| matches!(field.steps[..], [Step::Protobuf(_)]);
         let is_own = |own| self.record_for(own) == Some(record);
-        self.layout.fields(Role::CurrentTerm).any(is_protobuf)
-            && (is_own(AdapterRecord::Members) || is_own(AdapterRecord::Snapshot))
+        let has_protobuf = self.layout.fields(Role::CurrentTerm).any(is_protobuf)
+            || self.library() == Some(RustLibrary::RaftRs);
+        is_own(AdapterRecord::Members) || has_protobuf && is_own(AdapterRecord::Snapshot)
     }
 
     /// Adds a record for the key that the program or the user has named, and returns its stable key. A

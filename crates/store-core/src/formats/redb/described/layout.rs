@@ -343,6 +343,10 @@ impl LogLayout {
         self.log.table == name || self.records.iter().any(|record| record.table == name)
     }
 
+    pub(in crate::formats) fn has_purge_mark(&self) -> bool {
+        self.has(Role::Purged)
+    }
+
     pub(super) fn has(&self, role: Role) -> bool {
         self.fields(role).next().is_some()
     }

@@ -7,10 +7,10 @@ use crate::api::{
 };
 use crate::formats::redb::described::field::Value;
 use crate::formats::redb::described::find::{
-    Hint, Lacks, find, place_of_purge_mark, places_of_vote,
+    Hint, Lacks, find, place_of_purge_mark, places_of_vote, unlisted_records,
 };
 use crate::formats::redb::described::fit::{BadRow, Ends, EntryReader, misfits};
-use crate::formats::redb::described::layout::{Record, Role};
+use crate::formats::redb::described::layout::{RECORDS_MAX, Record, Role};
 use crate::formats::redb::described::reading::{Doubt, Reading, Subject, print};
 use crate::formats::redb::described::recorded::{RecordedLayout, SCHEMA_NAME};
 use crate::formats::redb::described::records::{Records, value_words};
@@ -64,8 +64,17 @@ impl DescribedLog {
         tables: &[Table],
         mut reading: Reading,
     ) -> Result<DescribedLog, StoreError> {
-        let (mut description, found) =
+        let (mut description, mut found) =
             Found::read(pages, tables, &reading.layout, reading.types.as_ref())?;
+        // A recorded layout must read the file exactly as it was written.
+        if let Some(group) = found.groups.keys().next().filter(|_| reading.types.is_none()) {
+            let unlisted = unlisted_records(pages, tables, &description, group)?;
+            if !unlisted.is_empty() && reading.layout.records.len() + unlisted.len() <= RECORDS_MAX
+            {
+                reading.layout.records.extend(unlisted);
+                (description, found) = Found::read(pages, tables, &reading.layout, None)?;
+            }
+        }
         for (number, group) in found.groups.values().enumerate() {
             let mut ends = Ends::default();
             if let Some(rows) = &group.rows {

@@ -50,6 +50,7 @@ pub(super) use {
     write::Writer,
 };
 pub(in crate::formats) use {
+    field::Number,
     parts::{holds_number, with_number},
     way_back::{Adapted, Returning},
 };

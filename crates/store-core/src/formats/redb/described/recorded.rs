@@ -26,7 +26,7 @@ pub const SCHEMA_NAME: &str = "layout";
 pub struct RecordedLayout {
     pub(in crate::formats) layout: LogLayout,
     /// The tables that go with the log, by their names in the layout.
-    pub(in crate::formats::redb) types: BTreeMap<String, TableTypes>,
+    pub(in crate::formats) types: BTreeMap<String, TableTypes>,
     /// Other fields that have held the term in all rows so far. Later rows tell them apart.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) look_alikes: Vec<Field>,

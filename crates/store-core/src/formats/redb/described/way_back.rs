@@ -43,6 +43,8 @@ pub struct Returning {
     has_vote_elsewhere: bool,
     /// Whether the records have the fields that they had at the conversion.
     has_original_records: bool,
+    /// Why the layout has no place for what the adapter for raft-rs has written.
+    unplaced: Option<String>,
 }
 
 /// What a group with a named encoding adds to its state.
@@ -69,6 +71,10 @@ impl Returning {
         self.description.layout.has_table(&name.replacen("{}", GROUP, 1))
     }
 
+    pub fn unplaced(&self) -> Option<&str> {
+        self.unplaced.as_deref()
+    }
+
     /// A `given` layout takes the place of the one that the group records. `None` if there is neither.
     pub fn new(
         state: LogState,
@@ -87,6 +93,7 @@ impl Returning {
             format,
             in_bincode: None,
             left_out: None,
+            unplaced: None,
             leaders: Vec::new(),
             has_vote_elsewhere: false,
             has_original_records,
@@ -170,7 +177,11 @@ impl Returning {
         let mut in_file = Default::default();
         if let Some(file) = file {
             let (wider, mut groups) = Found::records_in(&file.pages, &file.tables, description)?;
-            let of_log = description.layout.records.iter().filter(|record| record.is_of_log());
+            let of_log = wider
+                .layout
+                .records
+                .iter()
+                .filter(|record| record.is_of_log() || wider.is_of_raft_rs(record));
             for table in of_log.map(|record| &record.table).chain([&wider.layout.log.table]) {
                 let types = wider.types.get(table).cloned();
                 description.types.extend(types.map(|types| (table.clone(), types)));
@@ -196,9 +207,18 @@ impl Returning {
             }
         }
         if let Some(Adapted { layout, tables, leaders }) = adapted {
-            let has_whole_vote =
-                description.take_records(&mut self.state, &in_file, (layout, tables));
-            (self.leaders, self.has_vote_elsewhere) = (leaders, !has_whole_vote);
+            let taken = description.take_records(&mut self.state, &in_file, (layout, tables));
+            self.leaders = leaders;
+            self.has_vote_elsewhere = !taken.has_whole_vote;
+            self.unplaced = taken.unplaced;
+            if layout.codec().is_of_raft_rs()
+                && self.state.bounds.is_some()
+                && description.has_own_rows()
+            {
+                self.unplaced = Some(
+                    "raftlog cannot write the entries in the application's encoding".to_owned(),
+                );
+            }
         }
         in_file.append(&mut self.state.stable);
         self.state.stable = in_file;
@@ -238,13 +258,22 @@ impl Returning {
         note.obstacles.extend(update.run(&note)?);
         state.stable = update.into_records();
         let listed: BTreeSet<Vec<u8>> = layout.records.iter().map(Record::stable_key).collect();
-        let keys_before = state.stable.len();
-        state.stable.retain(|key, _| listed.contains(key) || description.add_record(key));
-        let homeless = (keys_before - state.stable.len()) as u64;
-        note.obstacles.extend((homeless > 0).then_some(Obstacle::HomelessKeys(homeless)));
+        let mut homeless = Vec::from_iter(state.stable.keys().cloned());
+        homeless.retain(|key| !listed.contains(key) && !description.add_record(key));
+        for key in &homeless {
+            state.stable.remove(key);
+        }
+        if let Some(first) = homeless.first() {
+            note.obstacles.push(Obstacle::HomelessKeys(
+                homeless.len() as u64,
+                first.escape_ascii().to_string(),
+            ));
+        }
         let is_new = |index: &u64| note.left_with.is_none_or(|(first, _)| *index >= first);
         let compacted = self.state.compacted.map(|id| id.index.0).filter(is_new);
-        let unmarked = compacted.filter(|_| !description.layout.has(Role::Purged));
+        let in_snapshot = description.snapshot_index(&state.stable);
+        let unmarked = compacted
+            .filter(|index| !description.layout.has(Role::Purged) && in_snapshot < Some(*index));
         note.obstacles.extend(unmarked.map(Obstacle::NoPurgeMark));
         description.interpret(&mut state);
         note.described = Some(description);
@@ -305,8 +334,8 @@ impl RecordedLayout {
 /// What a program would miss after a rollback.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Obstacle {
-    /// The layout has no table for this many of its keys.
-    HomelessKeys(u64),
+    /// The layout has no table for this many of its keys. The text is the first of them.
+    HomelessKeys(u64, String),
     /// The entries up to this index were purged, and nothing names a place to record that.
     NoPurgeMark(u64),
     /// The program's snapshot ends before the purged entries do. The line says where.

@@ -113,7 +113,7 @@ impl Join {
         let mut log_keys = BTreeMap::new();
         for group in &groups {
             let state = source.state(group)?;
-            log_keys.insert(group, LogKeys::new(schema.codec, &state.note));
+            log_keys.insert(group, LogKeys::new(schema.codec, &state));
             gets_log_table |=
                 state.bounds.is_some() || !target.had_no_table(&assigned.layout.logs.names, &state);
         }
@@ -132,7 +132,9 @@ impl Join {
             {
                 return Err(damage.into());
             }
-            let own = log_keys.remove(&group).unwrap_or_else(|| LogKeys::new(schema.codec, &[]));
+            let own = log_keys
+                .remove(&group)
+                .unwrap_or_else(|| LogKeys::new(schema.codec, &LogState::default()));
             stable.retain(|key, _| !own.has(&layout.confs, key));
             let names = records.iter().map(|(records, _)| records.names.clone());
             keys.insert(group, (stable, names.collect()));

@@ -93,6 +93,11 @@ impl Keep {
         &self.tables.left_out
     }
 
+    /// Whether the target begins as a copy of the file, and so has its persistent savepoints.
+    pub fn keeps_savepoints(&self) -> bool {
+        self.multimaps.is_some()
+    }
+
     /// The space that the copied tables need at most.
     pub fn space_needed_bytes(&self) -> u64 {
         let whole_file = self.file.space_for_copy_bytes();

@@ -5,9 +5,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::api::{Store, StoreError};
 use crate::codec::{Encoding, Flavor, LeaderIdForm, ValueCodec};
+use crate::formats::embedded::raft_rs;
 use crate::formats::redb::described::RecordedLayout;
 use crate::formats::redb::layout::{KeyForm, Layout, RecordTables};
-use crate::formats::redb::note::{InFastLog, RedbNote, ends_of};
+use crate::formats::redb::note::{InFastLog, KeyNote, RedbNote, ends_of};
 use crate::formats::redb::schemas::{self, Schema};
 use crate::formats::redb::stable::StateRecord;
 use crate::formats::redb::words::plain;
@@ -58,7 +59,7 @@ pub(super) fn origin_of(state: &LogState) -> Option<(&'static Schema, Layout)> {
 }
 
 /// The name of a record: its key without the label of its table, or the label if there is no key.
-pub(in crate::formats::redb) fn record_name(key: &[u8], record_tables: &[RecordTables]) -> String {
+pub(super) fn record_name(key: &[u8], record_tables: &[RecordTables]) -> String {
     let row = record_tables.iter().find_map(|records| records.row_key(key));
     plain(row.filter(|row| !row.is_empty()).unwrap_or(key))
 }
@@ -82,9 +83,9 @@ pub(super) struct LogKeys {
 }
 
 impl LogKeys {
-    /// The keys of a log in `codec` with this `note`.
-    pub(super) fn new(codec: ValueCodec, note: &[u8]) -> LogKeys {
-        let mut keys = RedbNote::read(note).keys;
+    /// The keys of a log in `codec` with this `state`.
+    pub(super) fn new(codec: ValueCodec, state: &LogState) -> LogKeys {
+        let mut keys = RedbNote::read(&state.note).keys;
         // The ends of the log are in keys of the old store alone.
         keys.retain(|role, _| !role.ends_with("-index"));
         // Only the Raft library matters here, and the keys show it where the codec does not.
@@ -97,6 +98,13 @@ impl LogKeys {
             }
             codec => codec,
         };
+        if matches!(codec, ValueCodec::Protobuf(_)) {
+            for record in raft_rs::STORED_WHOLE {
+                if let Some(key) = raft_rs::unusual_key(&state.stable, record) {
+                    keys.entry(record.role().to_owned()).or_insert(KeyNote::new(key, false));
+                }
+            }
+        }
         let named = keys.into_values().filter_map(|key| key.name.map(String::into_bytes));
         LogKeys { codec, named: named.collect() }
     }
@@ -143,7 +151,7 @@ pub fn is_log_key(state: &LogState, key: &[u8]) -> bool {
 /// [`is_log_key`] for many keys.
 fn log_keys(state: &LogState) -> impl Fn(&[u8]) -> bool + use<> {
     let named =
-        origin_of(state).map(|(schema, layout)| (LogKeys::new(schema.codec, &state.note), layout));
+        origin_of(state).map(|(schema, layout)| (LogKeys::new(schema.codec, state), layout));
     let described = RecordedLayout::of(state);
     move |key| match (&described, &named) {
         (Some(description), _) => description.is_log_key(key),

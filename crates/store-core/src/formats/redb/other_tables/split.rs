@@ -237,7 +237,7 @@ fn divide(
     // A table is left out only if it is known to be the log's.
     let kept = kept.into_iter().chain(assigned.others).chain(assigned.wrong_types).collect();
     let codec = assigned.schema.codec;
-    let log_keys = LogKeys::new(codec, state.map_or(&[], |state| &state.note));
+    let log_keys = LogKeys::new(codec, state.unwrap_or(&LogState::default()));
     let copied = |(records, table): (RecordTables, Table)| {
         let (log_keys, by_redb_2) = (log_keys.clone(), table.is_of_redb_2());
         CopiedTable::without(&table, move |key| {

@@ -5,11 +5,15 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::api::{NO_SUCH_PATH, RedbSchema, StoreError, io_error};
+use crate::codec::ValueCodec;
+use crate::containers::btree::PageBuffer;
+use crate::formats::redb::layout::RecordTables;
 use crate::formats::redb::lock::lock_file;
 use crate::formats::redb::other_tables::{Progress, RedbFile};
 use crate::formats::redb::search::search;
+use crate::formats::redb::stable;
 use crate::formats::redb::tables::Table;
-use raftlog_model::IndexRange;
+use raftlog_model::{GroupId, IndexRange, StableMap};
 use raftlog_vfs::{Clock, FileKind, Fs, Held};
 
 /// A redb file that is locked and checked, and never written.
@@ -48,6 +52,25 @@ impl StateFile {
         let file = RedbFile::open(fs, path)?;
         file.check(progress)?;
         Ok(StateFile { file, _lock: lock })
+    }
+
+    /// The rows of `group` that this file has in the record tables of a log, by their stable keys.
+    pub(crate) fn records(
+        &self,
+        confs: &[RecordTables],
+        group: &GroupId,
+    ) -> Result<StableMap, StoreError> {
+        let mut tables = Vec::new();
+        for records in confs {
+            let owner = if records.key.contains_group() { &GroupId::Unnamed } else { group };
+            if let Some(table) = records.names.table(owner).and_then(|name| self.table(&name)) {
+                tables.push((records.clone(), table.clone()));
+            }
+        }
+        // The pages were checked when the file was opened.
+        let (rows, _) =
+            stable::read(&self.pages, &tables, (group, ValueCodec::Raw), PageBuffer::default())?;
+        Ok(rows)
     }
 
     pub(crate) fn path(&self) -> PathBuf {

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use crate::api::{Names, RedbSchema, StoreError};
-use crate::codec::ValueCodec;
+use crate::codec::{Flavor, ValueCodec};
 use crate::containers::btree::PageBuffer;
 use crate::formats::redb::described::is_one_record;
 use crate::formats::redb::layout::{KeyForm, Layout, LogTables, RecordTables, ValueForm};
@@ -22,7 +22,7 @@ use crate::formats::redb::search::unknown::{
 };
 use crate::formats::redb::tables::Table;
 use crate::formats::redb::words::Words;
-use raftlog_model::GroupId;
+use raftlog_model::{GroupId, Order};
 
 /// The search without layouts, for a caller that needs a named codec.
 ///
@@ -79,6 +79,11 @@ impl<'f> File<'f> {
                 false => {}
             }
         }
+        // The encoding that fits the most rows wins. A ConfChange has the same bytes in etcd and in
+        // raft-rs, and only raft-rs is written in Rust.
+        weak.order_by_key(|(codec, sample)| {
+            (sample.rows - sample.entries, *codec == ValueCodec::Protobuf(Flavor::Raftpb))
+        });
         for (codec, sample) in &weak {
             if self.confirms((table, *codec), sample.term)? {
                 return Ok(Some((*codec, true)));
@@ -107,9 +112,12 @@ impl<'f> File<'f> {
                 found => may_have_log |= found.is_some(),
             }
         }
+        let has_contents = evidence >= Some(Evidence::Records);
+        if logs.is_empty() && !may_have_log && !has_contents {
+            logs = self.empty_logs_of_raft_rs()?;
+        }
         let Some(project) = project else { return self.by_pattern(&logs) };
         let (codec, has_log) = (project.schema.codec, project.logs().next().is_some());
-        let has_contents = evidence >= Some(Evidence::Records);
         let mut empty_logs = self.tables.iter().filter(|table| {
             let is_named = || Words::of(table.name.as_bytes()).names_entries();
             !has_log && table.definition.rows == 0 && is_named() && as_log(table, codec).is_some()
@@ -131,6 +139,25 @@ impl<'f> File<'f> {
             }
             _ => self.by_pattern(&logs),
         }
+    }
+
+    /// The tables for entries, if they are all empty and the records are those of raft-rs.
+    fn empty_logs_of_raft_rs(&mut self) -> Result<Vec<Encoded<'f>>, StoreError> {
+        let codec = ValueCodec::Protobuf(Flavor::Eraftpb);
+        let is_for_entries = |table: &&Table| Words::of(table.name.as_bytes()).names_entries();
+        let logs =
+            Vec::from_iter(self.tables.iter().filter(is_for_entries).map(|table| (table, codec)));
+        let is_empty_log =
+            |table: &Table| table.definition.rows == 0 && as_log(table, codec).is_some();
+        if logs.is_empty() || !logs.iter().all(|(table, _)| is_empty_log(table)) {
+            return Ok(Vec::new());
+        }
+        for table in self.tables {
+            if self.contents(table, codec)?.has_hard_state && self.one_store(&logs)?.is_some() {
+                return Ok(logs);
+            }
+        }
+        Ok(Vec::new())
     }
 
     /// Assigns a role to each table of a file that matches no known project, given its proven `logs`.

@@ -5,9 +5,10 @@ use std::collections::{BTreeSet, HashMap};
 
 use crate::api::{Choice, Names, StoreError};
 use crate::codec::ValueCodec;
+use crate::codec::raft_protobuf::is_evident_hard_state;
 use crate::containers::btree::PageBuffer;
+use crate::formats::embedded::{Record, raft_rs};
 use crate::formats::redb::layout::{KeyForm, RecordTables, ValueForm};
-use crate::formats::redb::other_tables::record_name;
 use crate::formats::redb::page_reader::Pages;
 use crate::formats::redb::search::names::{only, pattern_around_group, with_unnamed_group};
 use crate::formats::redb::search::sample::PLAUSIBLE_TERM_END;
@@ -44,6 +45,8 @@ pub(super) struct Contents {
     pub(super) has_term: bool,
     /// Whether a small table has the members of a raft-rs node, which belong to its log.
     has_conf_state: bool,
+    /// Whether it has a HardState that only raft-rs would write.
+    pub(super) has_hard_state: bool,
     /// Whether a row of a small table looks like a vote, whatever its key is.
     may_have_vote: bool,
     is_damaged: bool,
@@ -76,8 +79,14 @@ impl Contents {
                 Some(record) => record.is_valid(codec, &value.bytes),
                 None => false,
             };
-            self.has_conf_state |=
-                is_small && codec.is_of_raft_rs() && record_name(key, own) == "confstate";
+            if is_small && codec.is_of_raft_rs() {
+                let place = [table.1.name.as_bytes(), b"/", key].concat();
+                let holds = |record| raft_rs::is_record(record, &place, &value.bytes);
+                self.has_conf_state |= holds(Record::Members);
+                self.has_record |= holds(Record::Snapshot);
+                self.has_hard_state |=
+                    record == Some(StateRecord::HardState) && is_evident_hard_state(&value.bytes);
+            }
             self.may_have_vote |= is_small && looks_like_vote(key, &value.bytes, codec);
         }
         Ok(())

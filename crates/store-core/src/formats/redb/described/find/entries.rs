@@ -397,7 +397,9 @@ impl Numbers {
             Doubt { is_implausible: term >= USUAL_TERM_END, ..Doubt::guess(Subject::Terms, words) }
         });
         let fits_term = |index: &&Field| {
-            **index != best.field && !overlap(&range_of(index, last_row), &best.range)
+            **index != best.field
+                && !overlap(&range_of(index, last_row), &best.range)
+                && !skips_as_text(index, last_row, &best.range)
         };
         let same_family = self
             .indexes
@@ -419,6 +421,17 @@ impl Numbers {
             doubt,
         }
     }
+}
+
+/// Whether `field` takes the bytes at `range` for a text. A version byte before the term looks like the
+/// length of a text, until the term needs another byte.
+fn skips_as_text(field: &Field, row: &[u8], range: &Option<Range<usize>>) -> bool {
+    let mut leading = Vec::new();
+    field.steps.iter().any(|step| {
+        leading.push(step.clone());
+        matches!(step, Step::Plain(Form::Text(_)))
+            && overlap(&range_of(&leading.clone().into(), row), range)
+    })
 }
 
 fn follows_text(field: &Field) -> bool {

@@ -3,6 +3,7 @@
 use std::ops::ControlFlow;
 
 use crate::api::StoreError;
+use crate::codec::raft_protobuf::is_evident_hard_state;
 use crate::containers::btree::PageBuffer;
 use crate::formats::redb::described::field::Value;
 use crate::formats::redb::described::find::parts::named_leaves;
@@ -135,6 +136,10 @@ impl<'t> Small<'t> {
     /// Whether the row is one of several with numbers as keys, as data has them.
     pub fn is_in_series(&self) -> bool {
         self.name.is_empty() && self.table.definition.rows > 2
+    }
+
+    pub fn is_hard_state_of_raft_rs(&self) -> bool {
+        self.topic == Some(Topic::HardState) && is_evident_hard_state(&self.value)
     }
 
     /// Whether the value says "nothing yet".

@@ -17,6 +17,8 @@ use raftlog_model::Order;
 const TELLING_INDEX_MIN: u64 = 4;
 /// No log gets this far. A higher number is a magic number or a hash.
 const INDEX_END: u64 = 1 << 56;
+/// The same for a number without a term beside it, which may be any eight bytes of a log id.
+const LONE_INDEX_END: u64 = 1 << 40;
 
 pub struct Log<'l> {
     pub context: Context,
@@ -343,6 +345,7 @@ impl Log<'_> {
         let is_number = |item: &Item| {
             item.counter().is_some_and(|it| it > 0 || may_be_zero || item.width() < Some(2))
                 && (may_be_narrow || item.width() != Some(4))
+                && item.counter() < Some(LONE_INDEX_END)
                 && !may_be_null
         };
         let lone = lone_items(row, self.context, is_number);

@@ -11,13 +11,14 @@ mod logs;
 mod marks;
 mod parts;
 mod positions;
+mod raft_rs;
 mod unread;
 mod vote;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::api::{Names, RedbSchema, StoreError};
-use crate::codec::ValueCodec;
+use crate::codec::{Flavor, ValueCodec};
 use crate::containers::btree::PageBuffer;
 use crate::formats::redb::described::field::Field;
 use crate::formats::redb::described::find::entries::{Located, Numbers, Rows};
@@ -42,6 +43,7 @@ use crate::formats::redb::types::{TableTypes, Type};
 use crate::formats::redb::words::{Topic, Words, topic};
 use raftlog_model::{GroupId, IndexRange, LogIndex, Order, Term};
 
+pub use raft_rs::unlisted_records;
 pub use unread::{Lacks, place_of_purge_mark, places_of_vote, unread_by};
 pub use vote::USUAL_ID_MAX;
 
@@ -68,6 +70,17 @@ impl Hint {
         // The default schema has names for groups that most files lack.
         logs.around.take_if(|_| assigned.groups.keys().eq([&GroupId::Unnamed]));
         Hint { logs: Some(logs), codec: None }
+    }
+
+    /// For a file in which only the table with a HardState of raft-rs can be for the entries.
+    pub fn of_hard_state(pages: &Pages, tables: &[Table]) -> Result<Option<Hint>, StoreError> {
+        let rows = gather(pages, tables)?;
+        let Some(row) = rows.iter().find(|row| row.is_hard_state_of_raft_rs()) else {
+            return Ok(None);
+        };
+        let is_only_place =
+            possible_logs(pages, tables)?.iter().all(|name| *name == row.table.name);
+        Ok(is_only_place.then(|| Hint { logs: Some(table_names(&row.table.name)), codec: None }))
     }
 
     /// For a file in which no codec has found a log. `None` if `error` is final, or `given` rules out a layout.
@@ -359,7 +372,10 @@ fn examine(
         }
     };
     let codecs = ValueCodec::IN_REDB.iter().copied().filter(is_allowed);
-    let codecs: Vec<ValueCodec> = codecs.filter(|codec| entries.fit(*codec)).collect();
+    let mut codecs: Vec<ValueCodec> = codecs.filter(|codec| entries.fit(*codec)).collect();
+    if codecs.contains(&ValueCodec::Protobuf(Flavor::Eraftpb)) {
+        codecs.retain(|codec| *codec != ValueCodec::Protobuf(Flavor::Raftpb));
+    }
     let is_telling = given.is_some() || entries.len() >= CODEC_ROWS_MIN;
     let context = |group: &Shown<'_>| Context {
         codec: codecs.iter().copied().find(|codec| codec.is_of_openraft() && is_telling),
@@ -431,7 +447,11 @@ fn examine(
     doubts.extend(vote_doubt(&votes, &layout, has_entries && signs.has_terms));
     let needs_current_term = first_reading.doubt.is_some() || first_reading.term != located.term;
     doubts.extend(dependent_doubt(&doubts, needs_current_term, &groups, &votes));
-    if candidate.is_guess {
+    // In a table of their own, the stores of raft-rs have no reason for other keys.
+    let has_usual_keys = signs.is_only_for_entries
+        && candidate.key == "{index:u64be}"
+        && first.rows.iter().any(|(row, _)| row.is_hard_state_of_raft_rs());
+    if candidate.is_guess && !has_usual_keys {
         let words = format!(
             "the log is empty, so raftlog only assumes that its keys are `{}`",
             candidate.key

@@ -104,7 +104,9 @@ impl RecordedLayout {
                 it.hard.vote = None;
                 failure(it).filter(|_| can_vote)
             });
-        if let Some((cause, (_, vote))) = unvoted.zip(layout.fields(Role::Vote).next()) {
+        if let Some((cause, (_, vote))) = unvoted.zip(layout.fields(Role::Vote).next())
+            && vote.none.is_none()
+        {
             let field = format!("{vote}, none VALUE");
             gaps.push(LayoutGap { field, ..LayoutGap::new(Role::Vote, cause) });
         }

@@ -176,6 +176,19 @@ pub(super) fn by_shape(row: &Small<'_>, context: Context) -> Option<Claim> {
         Shaped::all_of(parse, context).into_iter().map(move |shaped| (family, shaped))
     };
     let mut all: Vec<(Family, Shaped)> = parses(row).iter().flat_map(of_parse).collect();
+    // Such a message is also a row of varints that begins with the term 8.
+    let is_of_raft_rs = |(family, shaped): &(Family, Shaped)| {
+        *family == Family::Protobuf && shaped.shape == Shape::WithCommit
+    };
+    let may_be_protobuf = context.family.is_none_or(|family| family == Family::Protobuf);
+    if may_be_protobuf && row.is_hard_state_of_raft_rs() && all.iter().any(is_of_raft_rs) {
+        // A message of the application's own may have its commit index in the place of the vote.
+        all.retain(|reading| {
+            let (family, shaped) = reading;
+            is_of_raft_rs(reading)
+                || *family == Family::Protobuf && shaped.order.first() == Some(&"term")
+        });
+    }
     let term_width =
         |it: &Shaped| match it.claim.fields.first().and_then(|(_, field)| field.steps.last()) {
             Some(Step::Plain(Form::Number(number))) => number.width(),

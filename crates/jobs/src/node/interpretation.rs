@@ -1,0 +1,34 @@
+//! Tells the errors that rest on raftlog's reading of an application's rows from those that are certain.
+
+use crate::model::{Finding, Rule};
+use crate::node::NodeState;
+use crate::store::embedded::is_interpreted;
+
+/// The rules about what rows mean. The others are about checksums, files and the state machine.
+const ABOUT_ROWS: [Rule; 10] = [
+    Rule::HOLE,
+    Rule::FALLING_TERM,
+    Rule::COMMIT_BEYOND_LOG,
+    Rule::LOW_TERM,
+    Rule::GAP_AFTER_SNAPSHOT,
+    Rule::TERM_MISMATCH,
+    Rule::MISSING_TERM,
+    Rule::WRONG_INDEX,
+    Rule::UNDECODABLE,
+    Rule::IMPOSSIBLE_STATE,
+];
+
+impl NodeState {
+    /// Whether `findings` about this node have errors, and each of them is an interpretation.
+    pub(crate) fn has_only_interpreted<'f>(
+        &self,
+        findings: impl IntoIterator<Item = &'f Finding>,
+    ) -> bool {
+        let errors = Vec::from_iter(findings.into_iter().filter(|finding| finding.is_error()));
+        let is_of_application =
+            !self.logs.is_empty() && self.logs.iter().all(|log| is_interpreted(&log.state));
+        is_of_application
+            && !errors.is_empty()
+            && errors.iter().all(|error| ABOUT_ROWS.contains(&error.code))
+    }
+}

@@ -1,0 +1,140 @@
+//! Decides whether an application's own records explain why its log lacks entries. A store may install a
+//! snapshot by changing one record, and leave its older entries in the table.
+
+use crate::codec::ValueCodec;
+use crate::formats::embedded::{GroupLayout, Marks, Record, RustLibrary};
+use crate::formats::redb::described::{Number, RecordedLayout, holds_number};
+use crate::formats::redb::words::{Topic, boundary_of};
+use raftlog_model::rules::{Explanation, OwnRecords};
+use raftlog_model::{LogIndex, LogState, Severity, StableMap};
+
+/// The records of a group that may say where its log begins or ends.
+#[derive(Debug)]
+pub struct Boundaries<'s> {
+    state: &'s LogState,
+    records: Vec<Boundary<'s>>,
+    is_raft_rs: bool,
+    /// A table outside the log that may have such a record.
+    table: Option<String>,
+}
+
+#[derive(Debug)]
+pub(super) struct Boundary<'s> {
+    pub(super) topic: Topic,
+    pub(super) key: &'s [u8],
+    pub(super) value: &'s [u8],
+}
+
+impl<'s> Boundary<'s> {
+    pub(super) fn all_in(stable: &'s StableMap) -> Vec<Boundary<'s>> {
+        let rows = stable.iter().filter_map(|(key, value)| {
+            Some(Boundary { topic: boundary_of(key)?, key, value: &value.bytes })
+        });
+        rows.collect()
+    }
+
+    /// Whether the record has this number. Only the ends of a long value count, because the data of a
+    /// snapshot may have any number.
+    pub(super) fn holds(&self, number: u64) -> bool {
+        const END_BYTES: usize = 48;
+        let head = self.value.get(..END_BYTES).unwrap_or(self.value);
+        let tail = self.value.get(self.value.len().saturating_sub(END_BYTES)..).unwrap_or_default();
+        // A value that continues with text hides its varints from `holds_number`.
+        let is_leading = |form: Number| {
+            let Some((first, len)) = form.read(head) else { return false };
+            let second = head.get(len..).and_then(|rest| form.read(rest));
+            first == number.into() || second.is_some_and(|(second, _)| second == number.into())
+        };
+        holds_number(head, number)
+            || holds_number(tail, number)
+            || self.topic == Topic::Snapshot
+                && [Number::Varint, Number::Bincode].into_iter().any(is_leading)
+    }
+
+    /// Whether the record may say that the log begins after `index`.
+    fn begins_after(&self, index: LogIndex) -> bool {
+        match self.topic {
+            Topic::First => self.holds(index.0.saturating_add(1)),
+            Topic::Snapshot | Topic::Purge => self.holds(index.0),
+            _ => false,
+        }
+    }
+
+    pub(super) fn is_blank(&self) -> bool {
+        self.value.iter().all(|byte| *byte == 0) || self.value == b"null"
+    }
+}
+
+/// Whether what the rows of a group mean is raftlog's interpretation of an application's own store.
+pub fn is_interpreted(state: &LogState) -> bool {
+    let has_own_codec =
+        |layout: GroupLayout| layout.codec() != ValueCodec::RaftLog && layout.opaque.is_none();
+    RecordedLayout::of(state).is_some() || GroupLayout::of(state).is_some_and(has_own_codec)
+}
+
+impl<'s> Boundaries<'s> {
+    /// The first of these tables that has rows and the name of a snapshot or a purge mark.
+    pub fn table_among(tables: Vec<(String, u64)>) -> Option<String> {
+        let with_rows = tables.into_iter().filter(|(_, rows)| *rows > 0);
+        with_rows.map(|(name, _)| name).find(|name| boundary_of(name.as_bytes()).is_some())
+    }
+
+    /// `None` unless this is an application's log. `table` is the result of [`Boundaries::table_among`].
+    pub fn of(state: &'s LogState, table: Option<&str>) -> Option<Boundaries<'s>> {
+        let is_raft_rs = Marks::of(state)?.library() == Some(RustLibrary::RaftRs);
+        let mut boundaries = Boundaries { state, records: Vec::new(), is_raft_rs, table: None };
+        // An adapter does not read the application's own records.
+        if is_interpreted(state) {
+            boundaries.records = Boundary::all_in(&state.stable);
+            boundaries.table = table.filter(|_| is_raft_rs).map(str::to_owned);
+        }
+        Some(boundaries)
+    }
+
+    /// Whether the rules of Raft already use the value of this record.
+    fn is_decoded(&self, record: &Boundary<'_>) -> bool {
+        match record.topic {
+            Topic::Purge => self.state.compacted.is_some(),
+            Topic::Snapshot => GroupLayout::of(self.state).is_some_and(|layout| {
+                self.state.snapshot.is_some()
+                    && layout.key(self.state, Record::Snapshot) == record.key
+            }),
+            _ => false,
+        }
+    }
+}
+
+impl OwnRecords for Boundaries<'_> {
+    fn may_outrun_snapshot(&self, before_first: LogIndex) -> bool {
+        let is_start = |record: &&Boundary<'_>| matches!(record.topic, Topic::First | Topic::Purge);
+        let starts = Vec::from_iter(self.records.iter().filter(is_start));
+        let agrees = |record: &&Boundary<'_>| {
+            record.holds(before_first.0) || record.holds(before_first.0.saturating_add(1))
+        };
+        self.is_raft_rs && (starts.is_empty() || starts.iter().any(agrees))
+    }
+
+    fn explain(&self, last_missing: LogIndex) -> Option<Explanation> {
+        let named = |record: &Boundary<'_>| format!("the record \"{}\"", record.key.escape_ascii());
+        let mut opaque = self.records.iter().filter(|record| !self.is_decoded(record));
+        if let Some(record) = opaque.find(|record| record.begins_after(last_missing)) {
+            let reason = format!("{} seems to say that the log begins after them", named(record));
+            return Some(Explanation { severity: Severity::Info, reason });
+        }
+        // A snapshot has only committed entries.
+        if !self.is_raft_rs || self.state.hard.commit < Some(last_missing) {
+            return None;
+        }
+        // A store without any record of its start installs a snapshot by raising its last index.
+        let end = self.state.bounds.map_or(last_missing, |bounds| bounds.last().max(last_missing));
+        let place = match (&self.records[..], &self.table) {
+            ([last], _) if last.topic == Topic::Last && last.holds(end.0) => named(last),
+            (_, Some(table)) if self.state.covered_id().is_none() => format!("the table {table:?}"),
+            _ => return None,
+        };
+        let reason = format!(
+            "they are lost unless the application has installed a snapshot by changing only {place}"
+        );
+        Some(Explanation { severity: Severity::Warning, reason })
+    }
+}

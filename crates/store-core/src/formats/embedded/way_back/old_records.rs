@@ -1,0 +1,215 @@
+//! What a rollback does with the records in which a store of raft-rs describes its snapshot, its members
+//! and the start of its log. A decoded or declared record gets its current value. An opaque record is
+//! never replaced or supplemented, so the rollback is refused once the log has outgrown it.
+
+use crate::codec::raft_protobuf::{snapshot, write_snapshot_metadata};
+use crate::codec::{Flavor, ValueCodec};
+use crate::formats::embedded::guesses::SNAPSHOT_METADATA;
+use crate::formats::embedded::own_records::Boundary;
+use crate::formats::embedded::purge_record::rewritten;
+use crate::formats::embedded::raft_rs::{STORED_WHOLE, is_only_metadata, is_opaque};
+use crate::formats::embedded::{GroupLayout, Record};
+use crate::formats::redb::note::RedbNote;
+use crate::formats::redb::other_tables::Whereabouts;
+use crate::formats::redb::words::{Topic, may_name_mark};
+use raftlog_model::{LogId, LogIndex, LogState, StableMap, StableValue};
+
+/// The records of one group, in the FastLog and in the file of its state machine.
+pub(in crate::formats::embedded) struct OldRecords<'r> {
+    layout: &'r GroupLayout,
+    flavor: Flavor,
+    state: &'r LogState,
+    note: RedbNote,
+    /// The rows that a split has moved out of the log's tables, if that file was given.
+    in_file: Option<&'r StableMap>,
+    boundaries: Vec<Boundary<'r>>,
+}
+
+/// A stable key and its new value.
+pub(in crate::formats::embedded) struct NewRecord {
+    pub key: Vec<u8>,
+    pub value: StableValue,
+}
+
+fn outgrown(key: &[u8]) -> String {
+    format!(
+        "raftlog cannot write the record \"{}\" in the application's encoding",
+        key.escape_ascii()
+    )
+}
+
+impl<'r> OldRecords<'r> {
+    /// `None` unless the records of the group are in protobuf.
+    pub fn of(
+        layout: &'r GroupLayout,
+        state: &'r LogState,
+        in_file: Option<&'r StableMap>,
+    ) -> Option<OldRecords<'r>> {
+        let ValueCodec::Protobuf(flavor) = layout.codec() else { return None };
+        let note = RedbNote::read(&state.note);
+        let mut boundaries = Boundary::all_in(&state.stable);
+        let moved = in_file.into_iter().flat_map(Boundary::all_in);
+        boundaries.extend(moved.filter(|record| !state.stable.contains_key(record.key)));
+        boundaries.retain(|record| note.unrelated.iter().all(|name| name.as_bytes() != record.key));
+        Some(OldRecords { layout, flavor, state, note, in_file, boundaries })
+    }
+
+    fn value(&self, key: &[u8]) -> Option<&'r [u8]> {
+        let value = self.state.stable.get(key).or_else(|| self.in_file?.get(key))?;
+        Some(&value.bytes)
+    }
+
+    fn has(&self, topic: Topic) -> bool {
+        self.boundaries.iter().any(|record| record.topic == topic)
+    }
+
+    fn members(&self) -> &[u8] {
+        self.layout.whole_record(self.state, Record::Members).unwrap_or_default()
+    }
+
+    fn snapshot_index(&self) -> Option<LogIndex> {
+        let (id, _) = snapshot(self.layout.whole_record(self.state, Record::Snapshot)?)?;
+        Some(id.index)
+    }
+
+    /// The index before the first entry at the conversion.
+    fn old_start(&self) -> Option<LogIndex> {
+        self.note.left_with.map(|(first, _)| LogIndex(first.saturating_sub(1)))
+    }
+
+    /// The entry before the first one, if entries were removed since the conversion.
+    fn new_start(&self) -> Option<LogId> {
+        let is_before_log =
+            |id: &LogId| self.state.bounds.is_none_or(|bounds| id.index < bounds.first());
+        let start = self.state.compacted.or(self.state.snapshot_id().filter(is_before_log))?;
+        (Some(start.index) > self.old_start()).then_some(start)
+    }
+
+    /// Says why the application would misread its records, apart from the purge mark.
+    pub fn refuse_outgrown(&self) -> Result<(), String> {
+        for record in STORED_WHOLE {
+            if self.has_other_encoding(record) {
+                return Err(outgrown(&self.layout.key(self.state, record)));
+            }
+        }
+        let Some(start) = self.new_start() else { return Ok(()) };
+        if let Some(record) =
+            self.boundaries.iter().find(|record| self.is_outdated_snapshot(record, start))
+        {
+            return Err(outgrown(record.key));
+        }
+        if self.may_need_base_row() && self.snapshot_index() <= Some(start.index) {
+            return Err(
+                "the application's store keeps a row before its first entry, and a compaction \
+                on FastLog removes that row"
+                    .to_owned(),
+            );
+        }
+        Ok(())
+    }
+
+    /// Whether an adapter has written `record` otherwise than the application's own store did.
+    fn has_other_encoding(&self, record: Record) -> bool {
+        let current = self.layout.whole_record(self.state, record);
+        let Some(current) = current.filter(|bytes| !is_opaque(record, bytes)) else { return false };
+        let moved = self.in_file.and_then(|rows| rows.get(&self.layout.key(self.state, record)));
+        let was_opaque = self.note.opaque_records.contains(record.role())
+            || moved.is_some_and(|old| is_opaque(record, &old.bytes));
+        let was_metadata = record == Record::Snapshot && self.note.snapshot_is_metadata;
+        was_opaque || was_metadata && !is_only_metadata(current)
+    }
+
+    /// Whether `record` describes a snapshot, and nothing brings it up to a log that begins after `start`.
+    fn is_outdated_snapshot(&self, record: &Boundary<'_>, start: LogId) -> bool {
+        if record.topic != Topic::Snapshot || self.declared_mark().as_deref() == Some(record.key) {
+            return false;
+        }
+        let is_written = record.key == SNAPSHOT_METADATA
+            || record.key == self.layout.key(self.state, Record::Snapshot);
+        if is_written && !is_opaque(Record::Snapshot, record.value) {
+            return false;
+        }
+        // The application can update the file of its state machine, and a FastLog that has no adapter.
+        if self.state.stable.contains_key(record.key) {
+            return self.layout.opaque.is_some() || !record.holds(start.index.0);
+        }
+        let has_old_start = self.old_start().is_some_and(|old| old.0 > 0 && record.holds(old.0));
+        (has_old_start || record.is_blank()) && !record.holds(start.index.0)
+    }
+
+    /// Whether the store may take its first row for the entry before its log, as etcd's `MemoryStorage`
+    /// does. Such a store has no record of its start, and that row has the index 0 or is in the snapshot.
+    fn may_need_base_row(&self) -> bool {
+        let Some((first, _)) = self.note.left_with else { return false };
+        let lacks_rows =
+            self.in_file.is_none() && self.note.other_tables == Some(Whereabouts::SplitOff);
+        if lacks_rows
+            || self.has(Topic::First)
+            || self.has(Topic::Purge)
+            || self.declared_mark().is_some()
+        {
+            return false;
+        }
+        // Many stores keep entries from before their snapshot. But a store that records its last index
+        // would record the first one too, unless a row serves that purpose.
+        let snapshot = self.note.left_snapshot.unwrap_or_default();
+        first == 0 || first == snapshot || first < snapshot && self.has(Topic::Last)
+    }
+
+    /// The key that the application or the operator has declared for the purge mark.
+    pub fn declared_mark(&self) -> Option<Vec<u8>> {
+        let name = self.layout.key_note(Record::Purged)?.name.as_ref()?;
+        Some(self.layout.find_key(self.state, name))
+    }
+
+    /// The current value of the declared or the stored purge mark. `None` if it needs no change.
+    pub fn current_mark(&self) -> Result<Option<NewRecord>, String> {
+        let Some(start) = self.state.compacted.or(self.new_start()) else { return Ok(None) };
+        let updated = |old: &[u8]| match self.new_start() {
+            Some(start) => rewritten(old, self.old_start(), start, self.flavor, self.members()),
+            None => Some(old.to_vec()),
+        };
+        if let Some(key) = self.declared_mark() {
+            let bytes = match self.value(&key) {
+                None | Some([]) => write_snapshot_metadata(self.flavor, start, self.members()),
+                Some(old) => updated(old).ok_or_else(|| outgrown(&key))?,
+            };
+            return Ok(Some(NewRecord { key, value: StableValue::bytes(&bytes) }));
+        }
+        let mut mark = None;
+        for record in self.boundaries.iter().filter(|record| record.topic == Topic::Purge) {
+            let may_be_maintained =
+                self.layout.opaque.is_none() || !self.state.stable.contains_key(record.key);
+            let is_current =
+                may_be_maintained && (record.holds(start.index.0) || record.holds(start.term.0));
+            if let Some(bytes) = updated(record.value) {
+                mark =
+                    Some(NewRecord { key: record.key.to_vec(), value: StableValue::bytes(&bytes) });
+            } else if may_name_mark(record.key) && !is_current {
+                return Err(outgrown(record.key));
+            }
+        }
+        Ok(mark)
+    }
+
+    /// Whether the store has shown that it finds a log that begins after its snapshot without a purge mark.
+    pub fn needs_no_mark(&self) -> bool {
+        let snapshot = self.note.left_snapshot.map(LogIndex);
+        let has_outrun_snapshot = snapshot.is_some() && snapshot < self.old_start();
+        self.state.bounds.is_some()
+            && (has_outrun_snapshot || snapshot.is_some() && self.has(Topic::First))
+    }
+
+    /// The documented purge mark for a store that has none, unless its snapshot says where the log begins.
+    pub fn documented_mark(&self) -> Option<NewRecord> {
+        let covered = self.state.covered_id()?;
+        let stored = self.value(SNAPSHOT_METADATA).and_then(snapshot).map(|(id, _)| id.index);
+        if stored.or(self.snapshot_index()) >= Some(covered.index)
+            || stored.is_none() && self.needs_no_mark()
+        {
+            return None;
+        }
+        let bytes = write_snapshot_metadata(self.flavor, covered, self.members());
+        Some(NewRecord { key: SNAPSHOT_METADATA.to_vec(), value: StableValue::bytes(&bytes) })
+    }
+}

@@ -1,0 +1,73 @@
+//! The line of `migrate` and `inspect` that says which rollback will work.
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::ui::report::table::labelled;
+use crate::ui::report::overview::LABEL_COLUMNS;
+use crate::store::embedded::{Departure, RollbackGap, RollbackRoute, is_interpreted};
+use crate::store::{Format, Store};
+use crate::ui::report::{Paint, words};
+use crate::vfs::Fs;
+
+/// How an application can return to redb, once it has run on FastLog and compacted its log.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub(crate) struct Rollback {
+    /// `migrate`, `migrate-with-layout` or `export-to`.
+    route: &'static str,
+    /// Why `migrate` alone is not enough, and what to do.
+    pub reasons: Vec<String>,
+    /// The same in one line.
+    #[serde(skip)]
+    pub summary: String,
+}
+
+impl Rollback {
+    pub fn new(gaps: &[RollbackGap]) -> Rollback {
+        let worst = gaps.iter().max_by_key(|gap| gap.route);
+        let cause =
+            worst.map(|gap| words::escaped_except_backslashes(&gap.cause)).unwrap_or_default();
+        let when =
+            if gaps.iter().all(|gap| gap.follows_purge) { " after a compaction" } else { "" };
+        let (route, summary) = match worst.map_or(RollbackRoute::Migrate, |gap| gap.route) {
+            RollbackRoute::Migrate => ("migrate", "`migrate --to redb`".to_owned()),
+            RollbackRoute::Layout => (
+                "migrate-with-layout",
+                format!("`migrate` with a layout{when}; `inspect -v` has the details"),
+            ),
+            RollbackRoute::Export => ("export-to", format!("only `export_to`{when}: {cause}")),
+            RollbackRoute::ImportAndExport => (
+                "export-to",
+                format!(
+                    "only `export_to`, and the adapter needs `import_from` instead of this conversion: {cause}"
+                ),
+            ),
+        };
+        Rollback { route, reasons: gaps.iter().map(ToString::to_string).collect(), summary }
+    }
+
+    /// The rollback of a FastLog, or with `with_redb` that of a redb log after its conversion.
+    pub fn of(fs: &dyn Fs, store: &dyn Store, with_redb: bool) -> Option<Rollback> {
+        let group = store.groups().ok()?.into_iter().next()?;
+        let state = store.state(&group).ok()?;
+        let gaps = match store.format() {
+            Format::FastLog => RollbackGap::all_of(&state)?,
+            Format::Redb
+                if with_redb && is_interpreted(&state) && !store.unread().needs_layout() =>
+            {
+                Departure::read(fs, store, &group, state).ok()?.gaps()
+            }
+            _ => return None,
+        };
+        Some(Rollback::new(&gaps))
+    }
+
+    /// The lines for `inspect`.
+    pub fn text(&self, is_verbose: bool, paint: Paint) -> String {
+        let mut text = labelled(paint, "rollback", LABEL_COLUMNS, &self.summary);
+        for reason in self.reasons.iter().filter(|_| is_verbose) {
+            text += &labelled(paint, "", LABEL_COLUMNS, &words::escaped_except_backslashes(reason));
+        }
+        text
+    }
+}
