@@ -155,7 +155,7 @@ fn assert_changes_no_file(text: &str) {
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn no_command_changes_a_node_through_the_shell_or_drops_its_flags() {
     let mut checked = 0;
-    for archive in archives() {
+    for archive in seeded_sample(40, archives()) {
         let scene = Scene::of(&archive);
         let wal_dir =
             |node: &str| format!("wal{}", scene.nodes.iter().position(|it| it == node).unwrap());

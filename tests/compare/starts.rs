@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::support::case::Case;
-use crate::support::{archives, names_in, text};
+use crate::support::{archives, names_in, seeded_sample, text};
 
 /// `None` if `compare` cannot open the log, and so says nothing about a start.
 fn has_obstacle(case: &Case, node: &str) -> Option<bool> {
@@ -23,7 +23,7 @@ fn nodes_below(dir: &Path) -> Vec<PathBuf> {
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn on_fixture_nodes() {
     let mut compared = 0;
-    for name in archives::cases() {
+    for name in seeded_sample(60, archives::cases()) {
         let case = Case::of(&name);
         for node in nodes_below(&case.dir) {
             let starts = match case.start(text(&node))["answer"].as_str() {

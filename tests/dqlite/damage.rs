@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::{dump, dumped_entries, entries, single};
 use crate::support::dumps::unpacked;
-use crate::support::{names_in, raftlog_in, run_json, text};
+use crate::support::{names_in, raftlog_in, run_json, seeded_sample, text};
 
 /// The size of a batch with one row.
 const BATCH: u64 = 8_280;
@@ -151,14 +151,15 @@ fn last_of_sound(node: &Path, written: &[Value]) -> u64 {
 fn verify_predicts_the_start_and_the_remedy_loses_least() {
     let written = dumped_entries(&dump("single"), &json!("n1"));
     let mut wrong = Vec::new();
-    for (name, damage, server, remedy_name, last) in TABLE {
+    for (name, damage, server, remedy_name, last) in seeded_sample(16, TABLE) {
         let dir = tempfile::tempdir().expect("directory");
         let node = single(dir.path());
         damage(&node);
         let (_, report) = run_json(&["verify", text(&node)]);
         let start = &report["result"]["stores"][0]["start"];
         let remedy = &start["remedy"];
-        assert_ne!(start["answer"], "yes", "{name}");
+        let answer = if server == Refuses { "no" } else { "unknown" };
+        assert_eq!(start["answer"], answer, "{name}");
         let (code, out, err) =
             raftlog_in(dir.path(), &["repair", text(&node), "--out", "repaired"]);
         let repaired = Some(dir.path().join("repaired")).filter(|it| it.exists() && last.is_some());

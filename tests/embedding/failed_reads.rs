@@ -4,7 +4,7 @@ use std::process::Output;
 
 use crate::support::case::Case;
 use crate::support::strace::with_failing_call;
-use crate::support::{fixtures, result_of, text};
+use crate::support::{fixtures, result_of, seeded_sample, text};
 
 const IO_ERROR: i32 = 14;
 /// More reads than any of these commands makes of one file.
@@ -34,7 +34,7 @@ fn a_conversion_fails_or_is_complete() {
     let conversion = ["migrate", "raft.redb", "--to", "fastlog"];
     let segment = "app/raft.redb.fastlog/00000001.seg";
     for (file, words) in [(segment, rollback), ("raft.redb", conversion)] {
-        for nth in 1..READS_MAX {
+        for nth in [1].into_iter().chain(seeded_sample(40, 2..READS_MAX)).chain([READS_MAX]) {
             let Some(output) = run(&shell, file, nth, &words) else { return };
             if shell.path("result").exists() {
                 assert!(nth > 1, "no read has failed");

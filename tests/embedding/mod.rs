@@ -11,6 +11,7 @@ mod import;
 mod keys;
 mod libraries;
 mod own_raft;
+mod own_records;
 mod own_store;
 mod purged_by_snapshot;
 mod renamed_state;

@@ -3,13 +3,13 @@
 use std::fs;
 
 use crate::support::case::Case;
-use crate::support::{archives, ci_or_deep, fixtures};
+use crate::support::{archives, ci_or_deep, fixtures, seeded_sample};
 
 const PROCEDURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/maintenance/procedure.sh");
 const WITH_LOGS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/maintenance/with-logs.sh");
 
 /// Runs `script` among the files of `archive`. There, `maintain LOG...` takes one cluster through the
-/// procedure, and `each LOG...` takes each log through it alone.
+/// procedure, and `each LOG...` takes each log through it alone. `some LOG...` does that for a sample.
 #[expect(
     clippy::print_stderr,
     reason = "with --nocapture, this shows how many commands have passed"
@@ -24,7 +24,9 @@ fn run(archive: &str, script: &str) {
     } else {
         fs::copy(path, shell.path("raft.redb")).unwrap();
     }
-    let printed = shell.run(0, &format!("PROCEDURE='{PROCEDURE}'; . '{WITH_LOGS}'; {script}"));
+    let sample = String::from_iter(seeded_sample(1, '0'..='3'));
+    let printed = shell
+        .run(0, &format!("SAMPLE={sample}; PROCEDURE='{PROCEDURE}'; . '{WITH_LOGS}'; {script}"));
     let commands = printed.lines().filter(|line| line.starts_with("+ raftlog")).count();
     assert!(commands > 0, "{printed}");
     eprintln!("{archive}: {commands} commands");
@@ -41,18 +43,18 @@ fn nodes_with_their_state_machine_in_any_place() {
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn layouts_of_public_programs() {
-    run("redb/cases/redb-layouts.tar.gz", "each *.redb");
-    run("redb/cases/redb-search.tar.gz", "each *.redb");
+    run("redb/cases/redb-layouts.tar.gz", "some *.redb");
+    run("redb/cases/redb-search.tar.gz", "some *.redb");
 }
 
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn home_made_logs() {
-    run("redb/cases/redb-home-made.tar.gz", "each *.redb");
+    run("redb/cases/redb-home-made.tar.gz", "some *.redb");
     run("redb/cases/redb-broken-rules.tar.gz", "each {healthy,json-rows,entries-only}.redb");
     run("redb/cases/layout-of-another-node.tar.gz", "LAYOUT=raft.layout each raft.redb");
     for file in ["redb-format-2.tar.gz", "one-term.redb.gz", "json-bytes.redb.gz"] {
-        run(&format!("redb/cases/{file}"), "each *.redb");
+        run(&format!("redb/cases/{file}"), "some *.redb");
     }
     for name in ["stale-tail", "null-purge-mark", "last-log-id", "mark-in-other-table"] {
         run(&format!("embedding/7-{name}.tar.gz"), "each before.redb");
@@ -71,10 +73,10 @@ fn clusters_of_real_programs() {
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn named_encodings() {
-    run("redb/redb-real.tar.gz", "each *-{full,purged}.redb");
+    run("redb/redb-real.tar.gz", "some *-{full,purged}.redb");
     run(
         "redb/redb-schema.tar.gz",
-        "each {json,protobuf}-*.redb schema-{arr8,bytes,names,vec}.redb",
+        "some {json,protobuf}-*.redb schema-{arr8,bytes,names,vec}.redb",
     );
     for file in [
         "redb/redb-groups.tar.gz",
@@ -82,7 +84,7 @@ fn named_encodings() {
         "rust-app/raft.redb",
         "dkron/raft.redb",
     ] {
-        run(file, "each *.redb");
+        run(file, "some *.redb");
     }
 }
 

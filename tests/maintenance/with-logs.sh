@@ -29,6 +29,14 @@ maintain() {
 
 each() { local log; for log in "$@"; do maintain "$log"; done; }
 
+# Like `each`, but only for the logs whose positions modulo 4 are in SAMPLE.
+some() {
+    local log position=0
+    for log in "$@"; do
+        if [[ $SAMPLE == *$((position++ % 4))* || $# -lt 4 ]]; then maintain "$log"; fi
+    done
+}
+
 # A new directory, on another file system if there is one.
 new_disk() { mktemp -d /dev/shm/raftlog.XXXXXX 2> /dev/null || mktemp -d; }
 

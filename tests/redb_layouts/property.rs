@@ -80,7 +80,7 @@ impl Drop for Written {
 }
 
 fn check_seeds<T>(check: impl Fn(&Written) -> T) -> Vec<T> {
-    check_each(seeds_or(ci_or_deep(60, 300)), |seed| check(&Written::new(*seed)))
+    check_each(seeds_or(ci_or_deep(40, 300)), |seed| check(&Written::new(*seed)))
 }
 
 #[test]

@@ -64,7 +64,7 @@ fn a_vote_in_a_damaged_page_is_reported_as_lost() {
     let (code, shown, _) = repaired(&broken, &[]);
     let result = &shown["result"];
     assert_eq!((code, &result["entries"]), (4, &json!(40)), "{shown}");
-    assert_ne!(result["state"], "newest");
+    assert_eq!(result["state"], "lost");
 }
 
 #[test]
@@ -74,7 +74,7 @@ fn a_log_in_known_tables_is_found_even_if_the_vote_is_damaged() {
     let broken = without_page(dir.path(), &path, "leaf conf");
     let (code, shown, out) = repaired(&broken, &[]);
     assert_eq!((code, &shown["result"]["entries"]), (4, &json!(201)), "{shown}");
-    assert_ne!(shown["result"]["state"], "newest");
+    assert_eq!(shown["result"]["state"], "lost");
     // A snapshot contains no vote, so the report must not say that a snapshot covers the loss.
     std::fs::remove_file(&out).expect("remove");
     let command = ["repair", text(&broken), "--out", text(&out)];
@@ -105,7 +105,7 @@ fn if_damage_hides_the_log_the_error_names_the_flags_to_use() {
     let flags = ["--redb-logs-table", "mine", "--redb-codec", "openraft-postcard"];
     let (code, shown, _) = repaired(&broken, &flags);
     assert_eq!((code, &shown["result"]["entries"]), (4, &json!(40)), "{shown}");
-    assert_ne!(shown["result"]["state"], "newest");
+    assert_eq!(shown["result"]["state"], "lost");
 }
 
 #[test]
@@ -228,7 +228,7 @@ fn in_a_file_that_was_not_closed_a_damaged_commit_may_be_the_newest() {
         let broken = changed(dir.path(), &path, |bytes| bytes[slot + 8..slot + 30].fill(0xa5));
         let (code, shown, _) = repaired(&broken, &[]);
         assert_eq!(code, 4, "{slot}: {shown}");
-        assert_ne!(shown["result"]["state"], "newest", "{slot}");
+        assert_eq!(shown["result"]["state"], "lost", "{slot}");
     }
 }
 

@@ -224,7 +224,7 @@ fn a_vote_may_be_lost_with_the_end_of_its_file() {
             json!([4, state]),
             "{report}"
         );
-        assert_ne!(report["remedy"]["name"], "start-after-leader");
+        assert_eq!(report["remedy"]["name"], "rejoin");
     }
 }
 

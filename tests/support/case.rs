@@ -115,7 +115,8 @@ impl Case {
     /// Runs raftlog without a shell. It must exit with `code`. Returns standard output and standard error.
     #[track_caller]
     pub fn raftlog(&self, code: i32, arguments: &str) -> (String, String) {
-        let (found, out, err) = raftlog_in(&self.dir, &arguments.split(' ').collect::<Vec<_>>());
+        let (found, out, err) =
+            raftlog_in(&self.dir, &arguments.split_whitespace().collect::<Vec<_>>());
         assert_eq!(found, code, "{arguments}: {out}{err}");
         (out, err)
     }
@@ -146,7 +147,7 @@ impl Case {
     /// Runs raftlog with `--json`. The exit code is a field of the result.
     #[track_caller]
     pub fn json(&self, arguments: &str) -> Value {
-        let words: Vec<&str> = arguments.split(' ').chain(["--json"]).collect();
+        let words: Vec<&str> = arguments.split_whitespace().chain(["--json"]).collect();
         let (_, out, err) = raftlog_in(&self.dir, &words);
         serde_json::from_str(&out).unwrap_or_else(|error| panic!("{arguments}: {error}: {err}"))
     }

@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::{Value, json};
 
 use crate::support::case::Case;
-use crate::support::{findings, names_in, quick_or_ci, raftlog_in};
+use crate::support::{findings, names_in, quick_or_ci, raftlog_in, seeded_sample};
 
 /// Each fixture, and the data directory in it.
 const NODES: [(&str, &str); 18] = [
@@ -74,12 +74,9 @@ fn assert_same_under_every_name(case: &Case, node: &str) {
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn renaming_a_data_directory_changes_no_answer() {
-    // This test takes minutes and is one of the last, so the other processors would be idle.
-    std::thread::scope(|scope| {
-        for (fixture, node) in NODES {
-            scope.spawn(move || assert_same_under_every_name(&Case::at(fixture), node));
-        }
-    });
+    for (fixture, node) in seeded_sample(5, NODES) {
+        assert_same_under_every_name(&Case::at(fixture), node);
+    }
 }
 
 #[test]

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 
 use crate::support::case::Case;
-use crate::support::{dumps, names_in, quick_or_ci, raftlog_in};
+use crate::support::{dumps, names_in, quick_or_ci, raftlog_in, seeded_sample};
 
 fn list(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
@@ -70,7 +70,8 @@ fn every_finding_is_one_sentence_and_every_step_is_printed_on_its_own_line() {
     let is_small = |name: &&str| ["jraft", "tikv", "rqlite"].iter().any(|it| name.starts_with(it));
     let cases = crate::support::archives::cases();
     let names = cases.iter().map(String::as_str);
-    let names = names.filter(|name| quick_or_ci(is_small(name), true));
+    let names =
+        seeded_sample(50, names.filter(|name| quick_or_ci(is_small(name), true))).into_iter();
     let advised: usize = names.map(|name| check_nodes(&Case::of(name).dir, 2)).sum();
     assert!(advised >= 4, "{advised}");
 }

@@ -9,6 +9,8 @@ use crate::backup::{self, Restoration, RestoreOptions, RestoreResult};
 use crate::change::{Changed, Effect, Lease};
 use crate::commands::backup::failure_of;
 use crate::model::change::Losses;
+use crate::model::remedy::Precaution;
+use crate::model::{Finding, Severity};
 use crate::store::unused_name;
 use crate::ui::changing::step_to_accept;
 use crate::ui::errors;
@@ -91,6 +93,7 @@ fn replace(
         planned.map_err(|error| failure(session, arguments, error))?;
     restored.result.target = node.display().to_string();
     let has_skipped_files = findings.total() > 0;
+    restored.findings = restored.findings.iter().map(without_recorded_verdict).collect();
     restored.findings.merge(findings);
     answer.exit = exit_for_severity(restored.findings.worst(), false);
     let has_later_files = !change.later_files().is_empty();
@@ -190,4 +193,14 @@ fn failure(session: &Session, arguments: &Restore, error: Error) -> Box<Failure>
         plain_restore(arguments, &new),
     );
     Failure::new(Kind::Refused, message).hint(first).hints([elsewhere])
+}
+
+/// Of the verdicts that a backup records, only an interpretation lets a restore go ahead. It becomes a note,
+/// because the restored node is judged again.
+fn without_recorded_verdict(finding: &Finding) -> Finding {
+    if !finding.precautions().any(|precaution| *precaution == Precaution::VerifyFirst) {
+        return finding.clone();
+    }
+    let note = "the backup recorded errors in the application's log, but no wrong checksum";
+    Finding::note(finding.code, note).as_severity(Severity::Info)
 }

@@ -3,10 +3,10 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::ui::report::table::labelled;
-use crate::ui::report::overview::LABEL_COLUMNS;
 use crate::store::embedded::{Departure, RollbackGap, RollbackRoute, is_interpreted};
 use crate::store::{Format, Store};
+use crate::ui::report::overview::LABEL_COLUMNS;
+use crate::ui::report::table::labelled;
 use crate::ui::report::{Paint, words};
 use crate::vfs::Fs;
 
@@ -30,6 +30,10 @@ impl Rollback {
         let when =
             if gaps.iter().all(|gap| gap.follows_purge) { " after a compaction" } else { "" };
         let (route, summary) = match worst.map_or(RollbackRoute::Migrate, |gap| gap.route) {
+            RollbackRoute::Migrate if worst.is_some() => (
+                "migrate",
+                "`migrate --to redb`, unless the log is compacted beyond its snapshot".to_owned(),
+            ),
             RollbackRoute::Migrate => ("migrate", "`migrate --to redb`".to_owned()),
             RollbackRoute::Layout => (
                 "migrate-with-layout",

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use crate::support::case::Case;
 use crate::support::strace::with_failing_call;
-use crate::support::text;
+use crate::support::{ci_or_deep, seeded_sample, text};
 
 const IO_ERROR: i32 = 14;
 /// The plan reads a file many times, so only some of these reads fail in turn.
@@ -20,7 +20,9 @@ fn exit_codes(case: &Case, file: &str, given: &[&str]) -> Option<Vec<i32>> {
     let usual = case.json(&[&arguments[..1], &arguments[2..]].concat().join(" "));
     let mut codes = Vec::new();
     let mut unaffected_in_a_row = 0;
-    for nth in (1..READS_MAX).step_by(READS_APART) {
+    let step = READS_APART * ci_or_deep(5, 1);
+    let first = seeded_sample(1, 1..READS_APART as u32)[0];
+    for nth in (first..READS_MAX).step_by(step) {
         let output = with_failing_call("pread64", &case.path(file), nth, &arguments)?;
         let report: Value = serde_json::from_slice(&output.stdout).unwrap();
         let code = output.status.code().unwrap();

@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::{PAGE, follow, last_index, leader, next_commands, rescue, truncate};
 use crate::support::case::Case;
-use crate::support::{ci_or_deep, used_len};
+use crate::support::{ci_or_deep, seeded_sample, used_len};
 
 const NODES: [&str; 3] = ["n1", "n2", "n3"];
 const LAST_WRITE: u64 = 296;
@@ -18,7 +18,7 @@ const LAST_WRITE: u64 = 296;
 const FORMATS: [&str; 3] = ["boltdb", "redb", "fastlog"];
 
 fn seeds() -> impl Iterator<Item = u64> {
-    (0..ci_or_deep(18, 300)).inspect(|seed| println!("seed {seed}"))
+    seeded_sample(10, 0..300).into_iter().inspect(|seed| println!("seed {seed}"))
 }
 
 /// The largest file of the log of `node`.

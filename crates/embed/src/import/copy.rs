@@ -294,7 +294,9 @@ impl<'s> Source<'s> {
     /// Says what a later rollback will need, unless the application's layout supplies it.
     pub(super) fn warn_of_rollback_gaps(&self) {
         for gap in &self.rollback_gaps {
-            if gap.route == RollbackRoute::Layout && self.settings.redb_layout.is_some() {
+            let is_supplied =
+                gap.route == RollbackRoute::Layout && self.settings.redb_layout.is_some();
+            if is_supplied || gap.route == RollbackRoute::Migrate {
                 continue;
             }
             let line = gap.record().map_or(String::new(), |record| {

@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::change::reversal::reverted_by;
 use crate::change::files::{
     Unsynced, duplicate, duplicate_link, exists, failed, files_below, moved, tree,
 };
 use crate::change::resume::{check_trust, other_unfinished};
+use crate::change::reversal::reverted_by;
 use crate::change::work_dirs::{OLD, remove_work_dir, suffix_of};
 use crate::change::{Error, ImportedStore, Node, switch};
 use crate::event::Observer;
@@ -108,7 +108,9 @@ impl Node {
     #[doc(hidden)]
     pub fn last_in_effect(&self) -> Option<Kept> {
         let last = self.changes.iter().rfind(|change| {
-            change.status == Status::Applied && reverted_by(change).is_none() && self.undoing(change).is_none()
+            change.status == Status::Applied
+                && reverted_by(change).is_none()
+                && self.undoing(change).is_none()
         })?;
         self.kept_changes().into_iter().find(|kept| kept.number == last.number)
     }

@@ -30,7 +30,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::store::open::app_files::is_same_place;
 use crate::change::{self, Lease, Node, Origin};
 use crate::event::Observer;
 use crate::gate::{self, Gate};
@@ -38,6 +37,7 @@ use crate::migrate::{self, OtherTables, Outcome, RealTargets, Request};
 use crate::model::Severity;
 use crate::model::change::Losses;
 use crate::store::journal::Status;
+use crate::store::open::app_files::is_same_place;
 use crate::store::target::Target;
 use crate::store::{Format, Input, OpenOptions, OpenStore, StoreError, with_strict_reads};
 use crate::vfs::{Clock, Fs};

@@ -247,7 +247,9 @@ impl<'s> Reader<'s> {
         };
         Ok(Reader {
             unread: store.unread(),
-            boundary_table: Boundaries::table_among(store.other_contents()),
+            boundary_table: Boundaries::table_among(
+                store.unsplit().unwrap_or(store).other_contents(),
+            ),
             is_for_copy,
             source,
             check_stats,
@@ -300,7 +302,11 @@ impl<'s> Reader<'s> {
         if source.description.server().is_some_and(|server| server.entries.encrypts_entries) {
             (memberships.must, surroundings.membership_in_snapshot) = (&[], true);
         }
-        let own_records = Boundaries::of(&state, self.boundary_table.as_deref());
+        let unsplit_state = store.unsplit().and_then(|whole| whole.state(&group).ok());
+        let own_records = Boundaries::of(
+            unsplit_state.as_ref().unwrap_or(&state),
+            self.boundary_table.as_deref(),
+        );
         let checker = Checker::new(&group, &state, surroundings)
             .with_own_records(own_records.as_ref())
             .for_dialect(memberships.dialect)

@@ -213,6 +213,12 @@ pub trait Store: LogSource + RecordScan {
     fn unread(&self) -> super::Unread {
         super::Unread::default()
     }
+
+    /// If this store shows only the log of a file: the store that also has the file's other records.
+    #[doc(hidden)]
+    fn unsplit(&self) -> Option<&dyn Store> {
+        None
+    }
     /// The layout of a log in redb, as a file. `None` for any other store.
     #[doc(hidden)]
     fn printed_layout(&self) -> Result<Option<super::PrintedLayout>, StoreError> {

@@ -62,7 +62,8 @@ impl fmt::Display for RollbackGap {
                 write!(f, "the adapter for raft-rs will not open the FastLog")?
             }
             RollbackRoute::Export => write!(f, "{rollback} to redb is refused")?,
-            _ => write!(f, "{rollback} to redb needs more information")?,
+            RollbackRoute::Migrate => write!(f, "{rollback} to redb may be refused")?,
+            RollbackRoute::Layout => write!(f, "{rollback} to redb needs more information")?,
         }
         write!(f, ": {cause}; {advice}")
     }
@@ -233,9 +234,9 @@ impl<'d> Departure<'d> {
 
     /// What the rollback of the group will lack.
     pub fn gaps(mut self) -> Vec<RollbackGap> {
-        let mut gaps = Vec::new();
-        if let Some(gap) = self.try_raft_rs() {
-            return vec![gap];
+        let mut gaps = Vec::from_iter(self.try_raft_rs());
+        if gaps.iter().any(|gap| gap.route > RollbackRoute::Migrate) {
+            return gaps;
         }
         let Departure { source, group, mut state, other_rows } = self;
         if let Some(description) = RecordedLayout::of(&state) {
@@ -245,7 +246,7 @@ impl<'d> Departure<'d> {
                 gaps.push(RollbackGap { follows_purge: gap.follows_purge(), ..lacks_field });
             }
         } else if let Some(layout) = GroupLayout::of(&state) {
-            gaps = layout.unknown_keys(&state);
+            gaps.extend(layout.unknown_keys(&state));
         }
         if let Err(stale) =
             refresh_after(&Change::future(&state), (source, group), &mut state, &other_rows)
@@ -280,12 +281,22 @@ impl<'d> Departure<'d> {
                 RollbackGap::new(RollbackRoute::Export, cause, USE_EXPORT_TO).after_purge(),
             );
         }
-        if description.is_some() {
-            return None;
-        }
-        match old.current_mark() {
-            Ok(mark) => {
-                let key = KeyNote::new(&mark?.key, false);
+        let mark = match description {
+            Some(description) if description.layout.has_purge_mark() => return None,
+            Some(_) => Ok(None),
+            None => old.current_mark(),
+        };
+        match mark {
+            Ok(None) if old.needs_no_mark() || old.snapshot_index().is_none() => None,
+            Ok(None) => {
+                let cause =
+                    "the store has no record for a compaction beyond its snapshot".to_owned();
+                let advice = "only after such a compaction, use `export_to`";
+                let gap = RollbackGap::new(RollbackRoute::Migrate, cause, advice).after_purge();
+                Some(RollbackGap { role: Some(Record::Purged.role().to_owned()), ..gap })
+            }
+            Ok(Some(mark)) => {
+                let key = KeyNote::new(&mark.key, false);
                 self.state.note = GroupLayout::note_with_key(&self.state.note, Record::Purged, key);
                 None
             }

@@ -223,6 +223,12 @@ impl RedbNote {
         }
     }
 
+    /// Whether the log left redb with entries missing between its snapshot record and its first entry.
+    pub fn had_outrun_snapshot(&self) -> bool {
+        let both = self.left_snapshot.zip(self.left_with);
+        both.is_some_and(|(snapshot, (first, _))| snapshot < first.saturating_sub(1))
+    }
+
     /// [`shows_commit`] for the log as it left redb.
     pub fn has_shown_commit(&self) -> bool {
         shows_commit(self.left_with.map(|(_, last)| last))

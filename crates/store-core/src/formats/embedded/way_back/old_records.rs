@@ -67,7 +67,7 @@ impl<'r> OldRecords<'r> {
         self.layout.whole_record(self.state, Record::Members).unwrap_or_default()
     }
 
-    fn snapshot_index(&self) -> Option<LogIndex> {
+    pub fn snapshot_index(&self) -> Option<LogIndex> {
         let (id, _) = snapshot(self.layout.whole_record(self.state, Record::Snapshot)?)?;
         Some(id.index)
     }
@@ -133,7 +133,9 @@ impl<'r> OldRecords<'r> {
         if self.state.stable.contains_key(record.key) {
             return self.layout.opaque.is_some() || !record.holds(start.index.0);
         }
-        let has_old_start = self.old_start().is_some_and(|old| old.0 > 0 && record.holds(old.0));
+        let old_boundaries = [self.old_start().map(|old| old.0), self.note.left_snapshot];
+        let has_old_start =
+            old_boundaries.into_iter().flatten().any(|old| old > 0 && record.holds(old));
         (has_old_start || record.is_blank()) && !record.holds(start.index.0)
     }
 
@@ -169,23 +171,27 @@ impl<'r> OldRecords<'r> {
             Some(start) => rewritten(old, self.old_start(), start, self.flavor, self.members()),
             None => Some(old.to_vec()),
         };
-        if let Some(key) = self.declared_mark() {
+        let declared = self.declared_mark();
+        let mut mark = None;
+        if let Some(key) = declared.clone() {
             let bytes = match self.value(&key) {
                 None | Some([]) => write_snapshot_metadata(self.flavor, start, self.members()),
                 Some(old) => updated(old).ok_or_else(|| outgrown(&key))?,
             };
-            return Ok(Some(NewRecord { key, value: StableValue::bytes(&bytes) }));
+            mark = Some(NewRecord { key, value: StableValue::bytes(&bytes) });
         }
-        let mut mark = None;
-        for record in self.boundaries.iter().filter(|record| record.topic == Topic::Purge) {
+        for record in &self.boundaries {
+            if record.topic != Topic::Purge || declared.as_deref() == Some(record.key) {
+                continue;
+            }
             let may_be_maintained =
                 self.layout.opaque.is_none() || !self.state.stable.contains_key(record.key);
             let is_current =
                 may_be_maintained && (record.holds(start.index.0) || record.holds(start.term.0));
-            if let Some(bytes) = updated(record.value) {
+            if let Some(bytes) = updated(record.value).filter(|_| mark.is_none()) {
                 mark =
                     Some(NewRecord { key: record.key.to_vec(), value: StableValue::bytes(&bytes) });
-            } else if may_name_mark(record.key) && !is_current {
+            } else if may_name_mark(record.key) && !is_current && self.new_start().is_some() {
                 return Err(outgrown(record.key));
             }
         }
@@ -194,10 +200,8 @@ impl<'r> OldRecords<'r> {
 
     /// Whether the store has shown that it finds a log that begins after its snapshot without a purge mark.
     pub fn needs_no_mark(&self) -> bool {
-        let snapshot = self.note.left_snapshot.map(LogIndex);
-        let has_outrun_snapshot = snapshot.is_some() && snapshot < self.old_start();
-        self.state.bounds.is_some()
-            && (has_outrun_snapshot || snapshot.is_some() && self.has(Topic::First))
+        let records_first = self.note.left_snapshot.is_some() && self.has(Topic::First);
+        self.state.bounds.is_some() && (records_first || self.note.had_outrun_snapshot())
     }
 
     /// The documented purge mark for a store that has none, unless its snapshot says where the log begins.

@@ -262,6 +262,14 @@ impl RecordedLayout {
             || self.types.get(&record.table).is_some_and(is_unordered)
     }
 
+    /// Whether the table of the entries has a record that a split gives to the state machine.
+    pub(in crate::formats) fn splits_log_table(&self) -> bool {
+        let mut records = self.layout.records.iter();
+        records.any(|record| {
+            record.table == self.layout.log.table && (!self.keeps(record) || record.is_shared())
+        })
+    }
+
     /// Whether only records that stay with the log say how far the state machine has applied it.
     pub(in crate::formats) fn keeps_applied(&self) -> bool {
         self.layout.fields(Role::Applied).all(|(record, _)| self.keeps(record))

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::api::{RedbFormat, StoreError};
 use crate::codec::{Encoding, ValueCodec};
 use crate::formats::embedded::GroupLayout;
+use crate::formats::embedded::raft_rs::USE_EXPORT_TO;
 use crate::formats::redb::described::fit::EntryReader;
 use crate::formats::redb::described::key::GROUP;
 use crate::formats::redb::described::layout::{LogLayout, RECORDS_MAX, Record, Role};
@@ -272,8 +273,9 @@ impl Returning {
         let is_new = |index: &u64| note.left_with.is_none_or(|(first, _)| *index >= first);
         let compacted = self.state.compacted.map(|id| id.index.0).filter(is_new);
         let in_snapshot = description.snapshot_index(&state.stable);
-        let unmarked = compacted
-            .filter(|index| !description.layout.has(Role::Purged) && in_snapshot < Some(*index));
+        let needs_mark = !description.layout.has(Role::Purged)
+            && (!note.had_outrun_snapshot() || self.state.bounds.is_none());
+        let unmarked = compacted.filter(|index| needs_mark && in_snapshot < Some(*index));
         note.obstacles.extend(unmarked.map(Obstacle::NoPurgeMark));
         description.interpret(&mut state);
         note.described = Some(description);
@@ -357,9 +359,15 @@ pub fn obstacles(state: &LogState) -> Vec<Obstacle> {
         };
         let records = Records { description, stable: &state.stable };
         let (reached, place) = (records.number(Role::Snapshot).unwrap_or_default(), record.words());
+        // No other file has a newer snapshot, if this record stays with the log.
+        let advice = if description.is_of_raft_rs(record) {
+            format!(": {USE_EXPORT_TO}")
+        } else {
+            String::new()
+        };
         (reached < *purged).then(|| {
             Obstacle::OldSnapshot(format!(
-                "the snapshot in {place} ends at {reached}, but the log is purged up to {purged}"
+                "the snapshot in {place} ends at {reached}, but the log is purged up to {purged}{advice}"
             ))
         })
     };

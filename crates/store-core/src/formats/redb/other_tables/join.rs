@@ -24,6 +24,7 @@ use crate::formats::redb::schemas::{self, Schema};
 use crate::formats::redb::search::assign;
 use crate::formats::redb::stable;
 use crate::formats::redb::tables::Table;
+use crate::formats::redb::words::boundary_of;
 use crate::formats::redb::write::TargetSchema;
 use crate::new_store::{LogSink, Sealed, Target};
 use raftlog_model::{Code, GroupId, LogState, StableMap};
@@ -48,6 +49,8 @@ pub struct Join {
     rows: Vec<Row>,
     /// Whether the target gets a log table. A program may create it only with its first entry.
     gets_log_table: bool,
+    /// Whether the file has a purge mark but no log, as after a split that did not know the mark's key.
+    has_purge_mark: bool,
     /// What the file has for a log that is read by a layout.
     described: Option<DescribedJoin>,
 }
@@ -101,6 +104,7 @@ impl Join {
                 keys: BTreeMap::new(),
                 applied_elsewhere: None,
                 gets_log_table: true,
+                has_purge_mark: false,
                 described: Some(described),
             });
         }
@@ -122,6 +126,8 @@ impl Join {
         let claims = claims.filter_map(|row| row.applied(schema.codec));
         let applied_elsewhere = claims.max_by_key(|applied| applied.index);
         let kept = KeptTables::read(&file, kept, Vec::new(), progress)?;
+        let has_log = assigned.logs().next().is_some();
+        let mut has_purge_mark = false;
         let (mut keys, layout) = (BTreeMap::new(), assigned.layout);
         for (group, tables) in assigned.groups {
             let (records, buffer) = (&tables.record_tables, PageBuffer::default());
@@ -135,6 +141,7 @@ impl Join {
             let own = log_keys
                 .remove(&group)
                 .unwrap_or_else(|| LogKeys::new(schema.codec, &LogState::default()));
+            has_purge_mark |= !has_log && stable.keys().any(|key| boundary_of(key).is_some());
             stable.retain(|key, _| !own.has(&layout.confs, key));
             let names = records.iter().map(|(records, _)| records.names.clone());
             keys.insert(group, (stable, names.collect()));
@@ -150,6 +157,7 @@ impl Join {
             applied_elsewhere,
             rows,
             gets_log_table,
+            has_purge_mark,
             described,
         })
     }
@@ -210,7 +218,8 @@ impl Join {
     pub fn may_be_state_of(&self, state: &LogState) -> bool {
         let RedbNote { split_tables: wanted, split_was_empty, .. } = RedbNote::read(&state.note);
         let tables = self.tables();
-        let has_contents = self.key_count() > 0 || tables.iter().any(|(_, rows)| *rows > 0);
+        let has_contents =
+            self.key_count() > 0 || self.has_purge_mark || tables.iter().any(|(_, rows)| *rows > 0);
         let has_table =
             wanted.is_empty() || wanted.iter().any(|name| self.file.table(name).is_some());
         // A layout may have taken such a table back for the log.

@@ -104,13 +104,17 @@ impl Split {
             Some(description) => {
                 let (own, kept): (Vec<Table>, Vec<Table>) =
                     file.tables.iter().cloned().partition(|table| description.has_table(table));
-                // A program expects the tables of its records to exist, even if they are empty.
-                let is_shared = |table: &&Table| {
-                    others.contains(&table.name) || !description.is_log_table(table)
-                };
-                let shared = own.iter().filter(is_shared);
-                let shared = shared.map(|table| CopiedTable::new(table, Some(&description), true));
-                (schemas::described(true), kept, shared.collect())
+                let mut shared = Vec::new();
+                for table in &own {
+                    // A program expects the tables of its records to exist, even if they are empty.
+                    let is_shared = others.contains(&table.name)
+                        || !description.is_log_table(table)
+                        || description.splits_log_table();
+                    if is_shared {
+                        shared.push(CopiedTable::new(table, Some(&description), true));
+                    }
+                }
+                (schemas::described(true), kept, shared)
             }
             None => divide(&file, &others, state.as_ref())?,
         };

@@ -133,4 +133,8 @@ impl Store for LogView<'_> {
     fn unread(&self) -> Unread {
         self.store.unread()
     }
+
+    fn unsplit(&self) -> Option<&dyn Store> {
+        self.other_contents.is_some().then_some(self.store)
+    }
 }

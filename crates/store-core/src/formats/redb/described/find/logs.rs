@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
+use super::gather::Small;
 use crate::api::StoreError;
 use crate::containers::btree::PageBuffer;
 use crate::formats::redb::described::field::Number;
@@ -37,6 +38,11 @@ pub struct Candidate {
 impl Candidate {
     pub fn has_groups(&self) -> bool {
         self.table.contains(GROUP) || self.key.contains("{group")
+    }
+
+    /// Whether `row` is no entry even if its key fits. In an empty log, a name of eight letters does.
+    pub fn excludes(&self, row: &Small<'_>) -> bool {
+        row.is_reserved || self.is_guess && row.key.len() == size_of::<u64>()
     }
 
     /// Whether the names of the table and its keys say "log", and whether they say "Raft".

@@ -335,7 +335,7 @@ fn examine(
     let (table, key) = (candidate.table.clone(), candidate.key.clone());
     let log = Log { table, key, term: None, index: None, leader: None, codec: None };
     let reserved =
-        all_rows.iter().filter(|row| row.is_reserved && row.table.name == candidate.table);
+        all_rows.iter().filter(|row| candidate.excludes(row) && row.table.name == candidate.table);
     let record = |row: &Small<'_>| Record {
         table: row.table.name.clone(),
         key: row.key_pattern(),
@@ -474,7 +474,9 @@ fn shown_groups<'r>(
 ) -> Result<Vec<Shown<'r>>, StoreError> {
     let names = table_names(&candidate.table);
     let is_entry = |row: &Small<'_>| {
-        names.group(&row.table.name).is_some() && key.read(&row.key).is_some() && !row.is_reserved
+        names.group(&row.table.name).is_some()
+            && key.read(&row.key).is_some()
+            && !candidate.excludes(row)
     };
     let mut ids: Vec<GroupId> = found.groups.keys().take(GROUPS_MAX).cloned().collect();
     if candidate.has_groups() && ids == [GroupId::Unnamed] {

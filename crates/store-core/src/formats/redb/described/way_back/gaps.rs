@@ -60,7 +60,10 @@ impl RecordedLayout {
         let needed = [
             (Role::CurrentTerm, true),
             (Role::Vote, true),
-            (Role::Purged, !layout.has(Role::Snapshot)),
+            (
+                Role::Purged,
+                !layout.has(Role::Snapshot) && self.snapshot_index(&state.stable).is_none(),
+            ),
             (Role::Commit, !self.no_commit && !RedbNote::read(&state.note).has_shown_commit()),
         ];
         for (role, is_needed) in needed {

@@ -83,6 +83,9 @@ impl Shaped {
         let is_like_raft_rs = |node: &Item| {
             parse.family == Family::Protobuf && node.counter().is_some_and(|id| id <= USUAL_ID_MAX)
         };
+        // Beside entries in protobuf, a commit index outside the log is a fault, and no other field.
+        let is_hard_state =
+            |node: &Item| context.family == Some(Family::Protobuf) && is_like_raft_rs(node);
         let of_node = |node: &Item, plain| if node.is_optional { Shape::Optional } else { plain };
         let found = match &parse.items[..] {
             [term, node] => vec![
@@ -93,7 +96,7 @@ impl Shaped {
                 shaped(of_node(node, Shape::Granted), term, node, Some((Role::Granted, last)))
                     .filter(|_| last.may_be_flag),
                 shaped(of_node(node, Shape::WithCommit), term, node, Some((Role::Commit, last)))
-                    .filter(|_| is_commit(term, last)),
+                    .filter(|_| is_commit(term, last) || is_hard_state(node)),
                 shaped(Shape::Reordered, node, term, Some((Role::Commit, last)))
                     .filter(|_| is_commit(node, last)),
                 shaped(Shape::Reordered, term, last, Some((Role::Commit, node)))
