@@ -64,7 +64,7 @@ pub fn run(session: &Session, arguments: &Compare) -> Result<Exit> {
     session.run("compare", |answer| {
         let Compared { mut comparison, mut nodes } =
             open_and_compare(session, arguments, &mut answer.sources, Kind::NotFound)?;
-        let plan = session.plan(&nodes, comparison.as_mut(), None)?;
+        let plan = session.plan(&nodes, comparison.as_mut(), None, None)?;
         let planned = plan.as_ref().map(|plan| arguments.steps_of(plan, comparison.as_ref()));
         // The remedy of a finding does not know the bases.
         let replaces_remedy = match &plan {
@@ -226,7 +226,7 @@ pub fn steps_without_leader(session: &Session, options: Options<'_>) -> Option<V
     let mut compared =
         open_and_compare(session, &arguments, &mut Sources::Many(Vec::new()), Kind::NotFound)
             .ok()?;
-    let plan = session.plan(&compared.nodes, compared.comparison.as_mut(), None).ok()??;
+    let plan = session.plan(&compared.nodes, compared.comparison.as_mut(), None, None).ok()??;
     let replaces_own_steps = match &plan {
         Plan::Recover(recovery) => !recovery.is_avoidable,
         Plan::Repair { members, .. } => members.iter().all(|member| member.path != path),

@@ -246,10 +246,7 @@ fn open<'p>(
     answer: &mut Answer<Migrated>,
 ) -> Result<Original<'p>> {
     let mut original = Original::open(session, path, &open_options(session, arguments), answer)?;
-    // A conversion in place first checks whether the node is already converted.
-    if !arguments.in_place {
-        default_format::check_source(session, arguments, &original.opened.description)?;
-    }
+    default_format::check_source(session, arguments, &original.opened.description)?;
     original.session.refuse_set_aside(&original.opened)?;
     if arguments.in_place && arguments.format() == Format::BoltDb {
         original.leave_out_stable_file()?;

@@ -1,6 +1,7 @@
 //! `recover`: plans the recovery of a cluster that lost a majority of its voters, and writes the
 //! `peers.json` that gives the surviving server its new membership.
 
+mod application;
 mod damaged;
 mod writing;
 
@@ -60,6 +61,9 @@ pub struct Recover {
     /// machine at a time, list all members.
     #[arg(long, value_name = "ID=HOST:PORT", value_parser = address, value_delimiter = ',')]
     pub address: Vec<Address>,
+    /// For an application whose logs do not record its members: how many voters the cluster had
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u8).range(1..), hide_short_help = true)]
+    pub voters: Option<u8>,
     /// The server that the nodes belong to, if it cannot be detected from their files
     #[arg(long, value_name = "NAME", hide_short_help = true)]
     #[arg(value_parser = one_of(&SERVERS, Owner::id))]
@@ -93,8 +97,12 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
             Kind::Refused,
         )?;
         if !arguments.copy_log
-            && let Some(plan) =
-                session.plan(&nodes, comparison.as_mut(), arguments.member.as_ref())?
+            && let Some(plan) = session.plan(
+                &nodes,
+                comparison.as_mut(),
+                arguments.member.as_ref(),
+                arguments.voters.map(usize::from),
+            )?
             && !comparison.as_ref().is_some_and(|found| plan.is_optional_for_recovery(found))
         {
             let comparison = comparison.as_ref();
@@ -117,6 +125,10 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
         }
         if arguments.copy_log {
             return writing::copy_log(session, &nodes, arguments.loss.allowed(), answer);
+        }
+        if comparison.is_of_application() {
+            answer.advice = first_remedy(&nodes, Some(&comparison));
+            return Err(application::refusal(session, arguments, &comparison, &nodes));
         }
         let refused = |why: &Refusal| refused(why, arguments, &nodes);
         let mut servers = nodes.iter().filter_map(Given::server).peekable();

@@ -102,6 +102,7 @@ impl Session {
         nodes: &[Given],
         comparison: Option<&mut Comparison>,
         member: Option<&String>,
+        voters: Option<usize>,
     ) -> Result<Option<Plan>> {
         // A repair needs stopped servers, and `verify --live` prints the steps for a damaged node.
         if nodes.iter().any(|node| node.is_partly_changed() || node.is_live_copy) {
@@ -120,6 +121,7 @@ impl Session {
             nodes: Vec::new(),
             backups: Vec::new(),
             summaries: Vec::new(),
+            voters,
             subjects,
         };
         let mut are_all_known = true;

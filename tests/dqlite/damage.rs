@@ -158,7 +158,7 @@ fn verify_predicts_the_start_and_the_remedy_loses_least() {
         let (_, report) = run_json(&["verify", text(&node)]);
         let start = &report["result"]["stores"][0]["start"];
         let remedy = &start["remedy"];
-        let answer = if server == Refuses { "no" } else { "unknown" };
+        let answer = if server == Starts { "unknown" } else { "no" };
         assert_eq!(start["answer"], answer, "{name}");
         let (code, out, err) =
             raftlog_in(dir.path(), &["repair", text(&node), "--out", "repaired"]);

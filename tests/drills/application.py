@@ -26,6 +26,7 @@ class Cluster:
     """The nodes talk through Unix sockets in `root`. A subclass knows the requests of its application."""
 
     program: str
+    name_of: Callable[[int], str] = "n{}".format
 
     def __init__(self, root: Path, **settings: object) -> None:
         (root / "s").mkdir()
@@ -45,7 +46,7 @@ class Cluster:
         self.transcript.close()
 
     def directory(self, node: int) -> str:
-        return f"n{node}"
+        return self.name_of(node)
 
     def arguments(self, node: int, **more: object) -> list[str]:
         place = {"id": node, "dir": self.directory(node), "socks": "s"}
@@ -173,6 +174,38 @@ class Shelf(Cluster):
         request = "auto " + " ".join(f"+{node}" for node in nodes)
         self.change_members(request, lambda state: set(nodes) <= set(state["voters"]))
         self.wait_for("the end of the joint state", lambda: (self.status(self.leader()) or {}).get("outgoing") == [])
+
+
+class Pantry(Cluster):
+    """The application on openraft."""
+
+    program = "pantry"
+
+    def ask(self, node: int, kind: str, body: object = None) -> Any:
+        try:
+            with self.connect(node) as link, link.makefile("rb") as answer:
+                link.sendall(json.dumps([0, kind, body]).encode())
+                link.shutdown(socket.SHUT_WR)
+                return json.loads(answer.read()).get("Ok")
+        except (OSError, ValueError):
+            return None
+
+    def status(self, node: int) -> dict | None:
+        return self.ask(node, "status")
+
+    def put(self, node: int, key: str) -> bool:
+        return bool(self.ask(node, "put", {"key": key, "value": f"v{key}"}))
+
+    def data(self, node: int) -> dict:
+        return self.ask(node, "dump") or {}
+
+    def add_learner(self, node: int, **settings: object) -> None:
+        self.start(node, **settings)
+        self.wait_for(f"the learner {node}", lambda: self.ask(self.leader(), "learner", node))
+
+    def promote(self, *nodes: int) -> None:
+        voters = list(range(1, max(nodes) + 1))
+        self.wait_for(f"the voters {voters}", lambda: self.ask(self.leader(), "voters", voters))
 
 
 def run_seeds(description: str, trial: Callable[[Path, int], list[str]]) -> int:

@@ -256,7 +256,7 @@ fn a_log_of_raft_rs_goes_back_with_its_members_and_its_snapshot() {
     );
     drop((node, store));
     assert_eq!(raftlog_in(dir.path(), &["verify", "--strict", "log"]).0, 0);
-    go_back(dir.path(), "log", "log.redb", &[]);
+    go_back(dir.path(), "log", "log.redb", &["--redb-key", "snapshot=snapshot"]);
     let builder = raftlog_raft_rs::LogStore::builder(dir.path().join("again"));
     assert_eq!(
         contents(&builder.import_redb(dir.path().join("log.redb")).open().unwrap()),

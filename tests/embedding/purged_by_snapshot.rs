@@ -60,7 +60,7 @@ fn the_adapter_needs_the_state_machine_that_an_earlier_release_split_off() {
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_log_without_entries_is_not_joined_with_an_outdated_state_machine() {
     let shell = node();
-    shell.run(3, "raftlog inspect v --layout > layout");
+    shell.run(0, "raftlog inspect v --layout > layout");
     edit(&shell, "v/log.redb", |transaction| {
         let entries = TableDefinition::<u64, &[u8]>::new("logs");
         transaction.open_table(entries).unwrap().retain(|_, _| false).unwrap();

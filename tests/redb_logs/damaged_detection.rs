@@ -228,7 +228,7 @@ fn in_a_file_that_was_not_closed_a_damaged_commit_may_be_the_newest() {
         let broken = changed(dir.path(), &path, |bytes| bytes[slot + 8..slot + 30].fill(0xa5));
         let (code, shown, _) = repaired(&broken, &[]);
         assert_eq!(code, 4, "{slot}: {shown}");
-        assert_eq!(shown["result"]["state"], "lost", "{slot}");
+        assert_eq!(shown["result"]["state"], "commit-before", "{slot}");
     }
 }
 

@@ -2,9 +2,10 @@
 
 use std::borrow::Cow;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, MutexGuard};
 
 use crate::groups::Log;
+use crate::purged_members::MembershipPlaces;
 use crate::records::{Change, Records, has_grant};
 use crate::{Error, Value};
 use raftlog_fastlog::format::GroupNo;
@@ -13,7 +14,10 @@ use raftlog_fastlog::{AppliedAndSynced, Batch, FastLog, Refusal, Ticket};
 use raftlog_model::{
     Entry, HardState, IoError, LogId, LogIndex, LogState, SharedBytes, SnapshotNote, StableValue,
 };
-use raftlog_store_core::formats::embedded::{GroupLayout, Record, RestartVote, with_lookup};
+use raftlog_store_core::codec::ValueCodec;
+use raftlog_store_core::formats::embedded::{
+    GroupLayout, PurgedMembership, Record, RestartVote, with_lookup,
+};
 
 /// One group of a log. The functions that take a batch only add to it; the caller submits it. They
 /// look at the group's current state, so a group must have one writer.
@@ -214,6 +218,11 @@ impl Group {
     /// Says that the entry `index`, which is about to be appended, changes the members.
     pub fn note_change(&self, index: LogIndex, is_joint: bool) {
         *self.records.change() = Some(Change { index, is_joint });
+        self.membership_places().appended.insert(index);
+    }
+
+    pub(crate) fn membership_places(&self) -> MutexGuard<'_, MembershipPlaces> {
+        self.records.membership_places()
     }
 
     /// Completes a batch with entries or a commit index. Returns whether it must be durable before the
@@ -267,6 +276,10 @@ impl Group {
     ) -> Result<(), Error> {
         let is_read =
             self.records.write(&self.log.settings, (batch, self.number), state, (record, value))?;
+        if !is_read && self.layout().codec() != ValueCodec::Raw {
+            // A later change of the note in this batch must keep the mark.
+            state.note = GroupLayout::note_with_opaque(&state.note, true);
+        }
         self.mark_unless(batch, is_read)
     }
 
@@ -317,8 +330,14 @@ impl Group {
         Ok(())
     }
 
-    /// Removes the entries through `last`, which may be beyond the end of the log.
-    pub fn save_purged(&self, batch: &mut Batch, last: &Value) -> Result<(), Error> {
+    /// Removes the entries through `last`, which may be beyond the end of the log. `members` is the
+    /// membership at that entry, if it is known.
+    pub fn save_purged(
+        &self,
+        batch: &mut Batch,
+        last: &Value,
+        members: Option<PurgedMembership>,
+    ) -> Result<(), Error> {
         let mut state = self.known_state()?;
         if state.compacted.is_some_and(|known| known.index >= last.id.index) {
             return Ok(());
@@ -334,6 +353,14 @@ impl Group {
                 &HardState { commit: Some(committed.id.index), ..state.hard.clone() },
             )?;
             self.write(batch, &mut state, Record::Committed, &committed)?;
+        }
+        self.membership_places().appended.retain(|index| *index > last.id.index);
+        // The purge mark is a key, so this batch is synced anyway.
+        let note = PurgedMembership::note_with(&state.note, members);
+        if note != state.note
+            && let Some(id) = self.log.id_of(self.number)
+        {
+            batch.name_group(self.number, &id, state.schema.as_deref(), &note)?;
         }
         Ok(())
     }

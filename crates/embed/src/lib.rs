@@ -19,6 +19,7 @@ mod neighbours;
 mod node_record;
 mod open_group;
 mod program;
+mod purged_members;
 mod records;
 mod witness;
 

@@ -95,6 +95,7 @@ pub(crate) fn open(
     is_opaque |= was_examined.is_none() && group.has_unread_row(&layout)?;
     group.state.note = GroupLayout::note_with_opaque(&group.state.note, is_opaque);
     let records = Records::new(group.layout()?, keys, committed);
+    records.membership_places().inherited = stored.bounds.map(IndexRange::last);
     let is_confirmed = witness.and_then(|witness| witness.confirms(number, &stored));
     let is_copy = anchor.is_some_and(|anchor| anchor.is_copy_for(&stored));
     group.settle_crash(&records, is_confirmed, is_copy)?;

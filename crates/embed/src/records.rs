@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::builder::Settings;
 use crate::keys::Key;
+use crate::purged_members::MembershipPlaces;
 use crate::{Error, Value};
 use raftlog_fastlog::format::GroupNo;
 use raftlog_fastlog::policy::{Ack, Durability};
@@ -37,6 +38,7 @@ pub(crate) struct Records {
     /// Whether the group's note is known to say that raftlog's codec does not read everything.
     is_marked: AtomicBool,
     change: Mutex<Option<Change>>,
+    membership_places: Mutex<MembershipPlaces>,
     /// The newest write that has to reach each stage, oldest first.
     awaited: Mutex<Vec<(Arc<Ticket>, Ack)>>,
 }
@@ -54,7 +56,15 @@ impl Records {
         let is_marked =
             (layout.is_opaque() == Some(true) || layout.codec() == ValueCodec::Raw).into();
         let (change, awaited) = Default::default();
-        Records { layout, keys, committed: Mutex::new(committed), is_marked, change, awaited }
+        Records {
+            layout,
+            keys,
+            committed: Mutex::new(committed),
+            is_marked,
+            change,
+            membership_places: Mutex::default(),
+            awaited,
+        }
     }
 
     /// The HardState for a vote that is stored as `bytes`. It names the node if raftlog reads that.
@@ -78,6 +88,10 @@ impl Records {
 
     pub(crate) fn change(&self) -> MutexGuard<'_, Option<Change>> {
         self.change.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn membership_places(&self) -> MutexGuard<'_, MembershipPlaces> {
+        self.membership_places.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn awaited(&self) -> MutexGuard<'_, Vec<(Arc<Ticket>, Ack)>> {

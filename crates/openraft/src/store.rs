@@ -7,7 +7,7 @@ use serde::de::DeserializeOwned;
 
 use crate::Codec;
 use crate::threads::unblock;
-use crate::types::{Types, check_readable, id_value, vote_value};
+use crate::types::{Types, check_readable, id_value, members_in_json, vote_value};
 use raftlog_embed::{Error, Group, Value};
 use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{Batch, Ticket};
@@ -232,7 +232,17 @@ impl<T: Types, K: Codec> Store<T, K> {
 
     pub(crate) async fn purge(&self, last: &T::LogId) -> Result<(), Error> {
         let (group, mut batch) = (&self.group, Batch::new());
-        group.save_purged(&mut batch, &self.storable(last, id_value::<T, K>)?)?;
+        let mark = self.storable(last, id_value::<T, K>)?;
+        let index = mark.id.index;
+        // Otherwise a snapshot was installed, and only the state machine has its membership.
+        let is_in_log = self.log_id_at(Some(index)).await.is_ok_and(|id| id.as_ref() == Some(last));
+        let mut members = None;
+        if is_in_log {
+            members = self
+                .off_runtime(move |group| group.membership_at(index, members_in_json::<T, K>))
+                .await;
+        }
+        group.save_purged(&mut batch, &mark, members)?;
         let written = self.submit(batch).await?.reaching(Ack::Written);
         written.await?;
         group.free_space()

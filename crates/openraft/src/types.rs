@@ -21,6 +21,8 @@ pub(crate) trait Types: 'static {
     fn log_id_of(entry: &Self::Entry) -> Self::LogId;
     /// How many sets of voters the entry has, if it changes the members.
     fn voter_sets(entry: &Self::Entry) -> Option<usize>;
+    /// The membership of the entry in JSON, if it changes the members.
+    fn members_in_json(entry: &Self::Entry) -> Option<serde_json::Result<String>>;
     fn plain(id: &Self::LogId) -> LogId;
     fn term_of(vote: &Self::Vote) -> Term;
     /// The vote as it was before a majority granted it. `None` if no node resumes as the leader with it.
@@ -64,6 +66,10 @@ pub(crate) fn vote_value<T: Types, K: Codec>(vote: &T::Vote) -> Result<Value, St
         id: LogId { index: LogIndex(0), term: T::term_of(vote) },
         bytes: encode::<K>(vote)?,
     })
+}
+
+pub(crate) fn members_in_json<T: Types, K: Codec>(row: &[u8]) -> Result<Option<String>, String> {
+    T::members_in_json(&decode::<K, _>(row)?).transpose().map_err(|why| why.to_string())
 }
 
 pub(crate) fn id_value<T: Types, K: Codec>(id: &T::LogId) -> Result<Value, String> {

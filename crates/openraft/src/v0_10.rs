@@ -94,6 +94,10 @@ impl<C: RaftTypeConfig> Types for Release<C> {
         entry.log_id()
     }
 
+    fn members_in_json(entry: &C::Entry) -> Option<serde_json::Result<String>> {
+        entry.get_membership().map(|members| serde_json::to_string(&members))
+    }
+
     fn voter_sets(entry: &C::Entry) -> Option<usize> {
         // From 0.10.2 on the members may be of any type. No leader resumes there, so any answer will do.
         #[allow(dead_code, reason = "only used where openraft lacks the method")]

@@ -34,6 +34,10 @@ impl<C: RaftTypeConfig> Types for Release<C> {
         entry.get_log_id().clone()
     }
 
+    fn members_in_json(entry: &C::Entry) -> Option<serde_json::Result<String>> {
+        entry.get_membership().map(|members| serde_json::to_string(&members))
+    }
+
     fn voter_sets(entry: &C::Entry) -> Option<usize> {
         entry.get_membership().map(|members| members.get_joint_config().len())
     }

@@ -43,7 +43,6 @@ pub(super) fn in_place(
         node.report(Changed::unneeded(), None, answer);
         return Ok(());
     }
-    super::default_format::check_source(session, arguments, &original.opened.description)?;
     if let Some(file) = &arguments.other_tables_to {
         other_tables::new_file(session, arguments, file)?;
     }

@@ -17,6 +17,9 @@ use crate::ui::remedy::rejoining;
 use crate::ui::report::table::Grid;
 use crate::ui::report::{Paint, findings, words};
 
+const MIXED_ENCODINGS: &str =
+    "between logs with different encodings, only indexes and terms were compared";
+
 /// The comparison of a cluster's nodes as text.
 pub fn text(cluster: &Cluster, damage: &Findings, paint: Paint) -> String {
     full_text(cluster, &JointGroups::new(), &Obstacles::new(), &[], damage, paint)
@@ -51,8 +54,11 @@ pub(crate) fn full_text(
         text.push_str(&verdict_text((verdict, joint), &nodes, has_left_out, &starts, paint));
     }
     let fields = cluster.not_comparable.iter().map(String::as_str);
-    let (payload, fields): (Vec<_>, Vec<_>) = fields.partition(|field| *field == "payload");
-    if !payload.is_empty() {
+    let (payload, fields): (Vec<_>, Vec<_>) =
+        fields.partition(|field| ["payload", "kind"].contains(field));
+    if payload.contains(&"kind") {
+        text.push_str(&format!("{MIXED_ENCODINGS}\n"));
+    } else if !payload.is_empty() {
         text.push_str("compared: index, term and kind, but not the contents, which each node encrypts with its own key\n");
     }
     if !fields.is_empty() {
@@ -203,7 +209,9 @@ fn possible_leaders(
     }
     if !verdict.may_lead.is_empty() {
         let paths = verdict.may_lead.iter().map(|path| words::escaped_except_backslashes(path));
-        return paths.collect::<Vec<_>>().join(", ");
+        let condition =
+            if verdict.voters.is_none() { " (if the given nodes are the voters)" } else { "" };
+        return paths.collect::<Vec<_>>().join(", ") + condition;
     }
     if joint.is_some() && is_one_history(verdict) {
         return "none of these, because no eligible node is sure to win a majority of both sets"

@@ -6,6 +6,7 @@ use crate::inspect::{
     Contents, Directory, GroupView, Overview, SizeBucket, Stats, TimesView, UtcTime,
 };
 use crate::model::{EntryKind, Findings, LogState, Order, Server, VoteView};
+use crate::store::embedded::EntryForm;
 use crate::store::raft_engine::is_peer;
 use crate::store::redb::described::RecordedLayout;
 use crate::store::redb::other_tables::other_keys;
@@ -54,6 +55,8 @@ pub(crate) struct NotRead {
     records: bool,
     /// Whether the file has rows outside the log, which may hold a snapshot or the members.
     other_tables: bool,
+    /// Whether an adapter has stored values that only the types of the application decode.
+    application_types: bool,
 }
 
 impl NotRead {
@@ -62,7 +65,9 @@ impl NotRead {
         let is_bytes =
             |it: &LogState| RecordedLayout::of(it).is_some() || was_read_without_terms(it);
         let (unread, records) = (store.unread(), state.as_ref().is_some_and(is_bytes));
+        let is_raw = state.as_ref().and_then(EntryForm::of).is_some_and(|form| !form.shows_kinds);
         NotRead {
+            application_types: is_raw && !records,
             unknown: Unknown {
                 entry_terms_unknown: !has_known_terms(store),
                 hard_state_unknown: state
@@ -292,7 +297,9 @@ fn members(group: &GroupView, not_read: NotRead) -> Option<String> {
                  of them"
             }
             false if group.by_kind.contains_key(EntryKind::Configuration.as_str()) => "not read",
-            false if not_read.records || not_read.other_tables => "not read",
+            false if not_read.records || not_read.other_tables || not_read.application_types => {
+                "not read"
+            }
             false => "not stored in this log",
         };
         return Some(text.to_owned());
@@ -367,7 +374,9 @@ pub(super) fn hard_state_with_grant(
     is_granted: Option<bool>,
 ) -> String {
     let hard = &group.hard_state;
-    let lacks_vote = not_read.vote || not_read.records && hard.term.is_none();
+    let lacks_vote = not_read.vote
+        || not_read.application_types && hard.term.is_some()
+        || not_read.records && hard.term.is_none();
     let missing = if not_read.has_guess && !not_read.vote { "not confirmed" } else { "not read" };
     let (no_term, no_vote) = match lacks_vote {
         true => (format!("term {missing}"), format!("vote {missing}")),

@@ -35,10 +35,9 @@ impl Rollback {
                 "`migrate --to redb`, unless the log is compacted beyond its snapshot".to_owned(),
             ),
             RollbackRoute::Migrate => ("migrate", "`migrate --to redb`".to_owned()),
-            RollbackRoute::Layout => (
-                "migrate-with-layout",
-                format!("`migrate` with a layout{when}; `inspect -v` has the details"),
-            ),
+            RollbackRoute::Layout => {
+                ("migrate-with-layout", format!("`migrate` with a layout{when} (see `inspect -v`)"))
+            }
             RollbackRoute::Export => ("export-to", format!("only `export_to`{when}: {cause}")),
             RollbackRoute::ImportAndExport => (
                 "export-to",

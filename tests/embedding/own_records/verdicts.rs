@@ -33,7 +33,8 @@ fn a_real_hole_and_lost_committed_entries_are_damage() {
             let case = Tables::of(name).without_entries(lost).node();
             let report = case.json("verify n");
             // Until its layout is confirmed, the commit index of this store is a guess.
-            let exit_code = if name.starts_with("oak") && code == "R105" { 3 } else { 1 };
+            let (exit_code, code) =
+                if name.starts_with("oak") && code == "R105" { (3, "R113") } else { (1, code) };
             assert_eq!(report["exit_code"], exit_code, "{name}, {code}: {}", report["findings"]);
             assert!(problem_codes(&report).contains(&code), "{name}: {report}");
         }

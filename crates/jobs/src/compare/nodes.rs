@@ -12,6 +12,7 @@
 mod ahead;
 mod backups;
 mod comparison;
+pub(crate) mod empty_voters;
 mod left_out;
 mod lost_commits;
 mod merge;
@@ -23,6 +24,7 @@ mod quorums;
 mod status;
 pub(crate) mod subject;
 mod twins;
+mod unknown_members;
 mod verdict;
 
 use std::collections::BTreeMap;
@@ -31,6 +33,8 @@ use std::path::PathBuf;
 #[doc(hidden)]
 pub use comparison::Obstacles;
 pub use comparison::{Comparison, Standing};
+#[doc(hidden)]
+pub use empty_voters::NoRestart;
 #[doc(hidden)]
 pub use outlines::{Untold, UntoldKind};
 #[doc(hidden)]
@@ -43,6 +47,7 @@ pub use subject::Compared;
 
 use crate::compare::group::Side;
 use crate::compare::nodes::ahead::GroupsAhead;
+use crate::compare::nodes::empty_voters::ApplicationCluster;
 use crate::compare::nodes::merge::LogMerge;
 use crate::compare::nodes::subject::{Entrant, Origin};
 use crate::compare::nodes::verdict::judge;
@@ -53,6 +58,7 @@ use crate::model::remedy::{Loss, Procedure, Remedy, Wording};
 use crate::model::{
     Finding, Findings, GroupId, HardStateView, IndexRange, LogIndex, Rule, SnapshotView, Term,
 };
+use crate::node::application::{NamedNode, identify};
 use crate::node::{self, NodeState, advise, is_placeholder};
 use crate::store::journal::GroupEnd;
 use crate::store::servers::questions::Objection;
@@ -373,6 +379,7 @@ pub(crate) fn compare_nodes(
         contents.push(content);
         left_out.push(reason);
     }
+    identify_applications(nodes, &mut contents);
     let superseded_backups = backups::superseded(nodes, &contents);
     let reasons = left_out::left_out(&contents, nodes, &superseded_backups);
     for (reason, found) in left_out.iter_mut().zip(reasons) {
@@ -422,6 +429,21 @@ pub(crate) fn compare_nodes(
         Some(NodeView::left_out(node, content.as_ref(), reason?))
     }));
     Ok(comparison)
+}
+
+fn identify_applications(nodes: &[Entrant<'_>], contents: &mut [Option<NodeState>]) {
+    let mut named = Vec::new();
+    for (node, state) in nodes.iter().zip(contents) {
+        if let (Ok(origin), Some(state)) = (node.opened, state)
+            && state.application.is_some()
+        {
+            let log = origin.description();
+            let place = log.data_dir.as_ref().unwrap_or(&log.store);
+            let place = std::path::absolute(place).unwrap_or_default();
+            named.push(NamedNode { state, place, is_backup: node.is_backup });
+        }
+    }
+    identify(&mut named);
 }
 
 /// The reason to leave out a node that cannot be read.
@@ -478,6 +500,7 @@ fn compare_logs(
     let mut cluster = Cluster { not_comparable: fields.not_comparable(), ..Cluster::default() };
     let (mut joint_groups, mut objections) = (JointGroups::new(), Vec::new());
     let mut ordered_groups = Vec::new();
+    let mut of_application = Vec::new();
     std::thread::scope(|scope| {
         let mut ahead = GroupsAhead::start(scope, nodes, &groups);
         for group in &groups {
@@ -491,6 +514,7 @@ fn compare_logs(
             objections.extend(objections::of(nodes, group, &merge));
             let members = node::Cluster::of_nodes(nodes.iter().map(|node| node.content), group);
             let (mut views, mut verdict, joint) = judge(nodes, &members, group, merge);
+            of_application.extend(members.is_application.then(|| members.clone()));
             // No order of starts helps if no node may start as it is.
             if objections.iter().all(|it: &Objection| it.keep_only.is_none()) {
                 let risk = quorums::check(nodes, &members, &mut views, &mut verdict)
@@ -520,6 +544,10 @@ fn compare_logs(
     let first_of = |kind: ConflictKind| conflicts().find(|one| one.kind == kind);
     let worst = first_of(ConflictKind::Impossible).or_else(|| first_of(ConflictKind::Forked));
     cluster.conflict = worst.or_else(|| conflicts().next()).cloned();
+    let application = ApplicationCluster::of(nodes, of_application);
+    if let Some(application) = &application {
+        unknown_members::object(nodes, application, &cluster, &mut objections);
+    }
     let mut unreadable = sides.iter().any(|side| side.unreadable);
     let (mut findings, mut sides) = (Findings::default(), sides.into_iter());
     for node in nodes {
@@ -581,6 +609,7 @@ fn compare_logs(
         returning: returning(nodes, &outcome.cluster),
         superseded_backups: Vec::new(),
         is_running: false,
+        application,
         outcome,
         joint_groups,
         obstacles,

@@ -99,6 +99,7 @@ impl From<&Node> for NodeState {
         logs.order_by(|one, other| one.group.cmp(&other.group));
         let (server, keys) = (product.map(Owner::from), Keys::of(&logs));
         NodeState {
+            application: None,
             state: None,
             against_start: Default::default(),
             starts_despite: Default::default(),

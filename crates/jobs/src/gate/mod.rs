@@ -233,6 +233,9 @@ impl Gate<'_> {
             } else {
                 let after = with_layout.read(&preview.fs, &path, Level::Full, observer)?;
                 judged.forgone = self.by_contents(node, change, &before, &after, observer)?;
+                // The node has none of these errors, so they may be real, and its files may be the better ones.
+                judged.forgone.is_uncertain |=
+                    is_as_backed_up && !before.read.is_empty() && !judged.forgone.is_node_damaged;
                 let conditions = procedures::for_older_files(&before, after.furthest(), &judged);
                 judged.change.conditions.extend(conditions);
                 if is_backup && !judged.forgone.is_node_damaged {

@@ -11,7 +11,9 @@ use crate::migrate::{GroupPlan, LossKind, Options};
 use crate::model::{
     Code, EntryRef, GroupId, HeadRun, IndexRange, LogId, LogIndex, LogState, Severity, SnapshotNote,
 };
-use crate::store::embedded::{Marks, RustLibrary, USE_IMPORT_FROM, is_interpreted};
+use crate::store::embedded::{
+    GroupLayout, Marks, Record, RustLibrary, USE_IMPORT_FROM, is_interpreted,
+};
 use crate::store::{Batches, Profile, SpaceEstimator, Store, StoreError};
 
 /// A group of the source. Add all entries in order, then call [`Group::finish`]. After that the
@@ -207,7 +209,10 @@ impl Group {
         let end = self.written.last.max(covered).unwrap_or_default();
         let library = Marks::of(&self.state).and_then(|marks| marks.library());
         // Another library may have its whole purge mark in a record that is copied as bytes.
-        let needs_commit = library == Some(RustLibrary::RaftRs) || self.written.last.is_some();
+        let keeps_snapshot = GroupLayout::of(&self.state)
+            .is_some_and(|layout| layout.has_opaque(&self.state, Record::Snapshot));
+        let needs_commit =
+            library == Some(RustLibrary::RaftRs) && !keeps_snapshot || self.written.last.is_some();
         let commit = self.state.hard.commit.filter(|commit| {
             needs_commit && *commit > end && !options.accept.contains(&Code::COMMIT_BEYOND_LOG)
         });

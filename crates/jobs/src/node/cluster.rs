@@ -9,7 +9,8 @@ use std::collections::BTreeSet;
 
 use crate::decode::same_servers;
 use crate::model::{GroupId, IndexRange, LogId, LogIndex, Server, Term};
-use crate::node::election::{ElectionFacts, Electorate, Given};
+use crate::node::application::current_membership;
+use crate::node::election::{ElectionFacts, Electorate, Given, is_application};
 use crate::node::{Log, Membership, NodeState};
 
 /// One Raft group, as recorded by the given nodes. Methods identify a node by its position among
@@ -27,6 +28,12 @@ pub struct Cluster {
     voter_count: Option<usize>,
     /// Every test for a majority needs this, so it is counted once.
     given_voter_count: usize,
+    pub(crate) is_application: bool,
+    /// How many of an application's unidentified nodes may have no vote. They count as voters, except where
+    /// that would raise an alarm or promise a leader.
+    hidden_nonvoters: usize,
+    /// Whether the nodes with entries are all the voters, so that an empty node is none.
+    has_all_voters: bool,
 }
 
 /// Why a node cannot lead, no matter who votes for it.
@@ -64,6 +71,9 @@ impl Cluster {
     ) -> Cluster {
         let nodes: Vec<Given<'_>> =
             nodes.into_iter().map(|node| Given { node, log: node.log(group) }).collect();
+        if is_application(&nodes) {
+            return Cluster::with_members(&nodes, group, current_membership(&nodes));
+        }
         let newest = newest_membership(nodes.iter().filter_map(|given| given.log));
         let old = Cluster::with_members(&nodes, group, newest);
         // `old` uses the membership from the logs. That membership stays in force if some node with
@@ -90,13 +100,55 @@ impl Cluster {
         membership: Option<Membership>,
     ) -> Cluster {
         let electorate = Electorate::of(nodes, group, membership.as_ref());
-        let (copies_max, nodes) = (electorate.copies_max, electorate.facts());
-        let voter_count = membership.is_some().then_some(electorate.voter_count);
-        let (is_replaced, given_voter_count) = (false, 0);
-        let cluster =
-            Cluster { membership, is_replaced, nodes, copies_max, voter_count, given_voter_count };
-        let certain = (0..cluster.nodes.len()).filter(|node| cluster.is_voter(*node)).count();
-        Cluster { given_voter_count: certain + cluster.count_doubtful_voters(&|_| true), ..cluster }
+        let mut cluster = Cluster {
+            nodes: electorate.facts(),
+            copies_max: electorate.copies_max,
+            voter_count: membership.is_some().then_some(electorate.voter_count),
+            membership,
+            is_replaced: false,
+            given_voter_count: 0,
+            is_application: is_application(nodes),
+            hidden_nonvoters: 0,
+            has_all_voters: false,
+        };
+        if cluster.is_application {
+            let possible = cluster
+                .nodes
+                .iter_mut()
+                .flat_map(|node| std::mem::take(&mut node.possible_nonvoters));
+            cluster.hidden_nonvoters = BTreeSet::from_iter(possible).len();
+        }
+        let with_entries = (0..nodes.len())
+            .filter(|node| cluster.is_voter(*node) && cluster.recency(*node).is_some());
+        let with_entries = with_entries.count().saturating_sub(cluster.hidden_nonvoters);
+        cluster.has_all_voters = cluster.voter_count.is_some_and(|voters| with_entries >= voters);
+        let certain = (0..nodes.len()).filter(|node| cluster.is_voter(*node)).count();
+        cluster.given_voter_count = certain + cluster.count_doubtful_voters(&|_| true);
+        if let Some(voters) = cluster.voter_count.filter(|_| cluster.is_application) {
+            cluster.given_voter_count = cluster.given_voter_count.min(voters);
+        }
+        cluster
+    }
+
+    /// The term and the index of a node's last entry.
+    pub(crate) fn recency(&self, node: usize) -> Option<(Term, LogIndex)> {
+        self.nodes.get(node)?.recency
+    }
+
+    /// Whether it matters which members the unidentified nodes of an application are.
+    pub(crate) fn needs_ids(&self) -> bool {
+        let is_joint = self.voter_sets().len() > 1;
+        self.is_application
+            && (self.hidden_nonvoters > 0
+                || is_joint && self.nodes.iter().any(|node| node.id.is_none()))
+    }
+
+    /// Like [`Cluster::is_majority`], but the unidentified nodes of an application count as the voters that are needed.
+    pub(crate) fn may_elect(&self, is_counted: impl Fn(usize) -> bool) -> bool {
+        if self.needs_ids() {
+            return self.reaches_majority(&is_counted, 0, &|_| 0);
+        }
+        self.is_majority(is_counted)
     }
 
     /// The ids of the voters. During joint consensus there are two sets, and a majority of each
@@ -126,7 +178,8 @@ impl Cluster {
             let voters = self.voter_sets();
             voters.is_empty() || voters.iter().any(|set| set.contains(id))
         };
-        !self.is_doubtful(node) && self.certain_id(node).is_none_or(is_voter)
+        let is_spare = self.has_all_voters && self.recency(node).is_none();
+        !self.is_doubtful(node) && self.certain_id(node).map_or(!is_spare, is_voter)
     }
 
     /// Whether a node is doubtful: it could be a non-voter, or a copy of another node.
@@ -156,7 +209,8 @@ impl Cluster {
     pub fn not_member_since(&self, node: usize) -> Option<LogIndex> {
         let (id, membership) = (self.certain_id(node)?, self.membership.as_ref()?);
         let is_member = membership.servers.iter().any(|server| server.id == id);
-        (!is_member).then_some(membership.since.index)
+        let is_new = self.is_application && self.recency(node).is_none();
+        (!is_member && !is_new).then_some(membership.since.index)
     }
 
     /// Whether a node with this `log` is a member under a wrong id: no membership has ever listed its
@@ -238,7 +292,9 @@ impl Cluster {
     /// the unidentified nodes are.
     pub fn is_majority(&self, is_counted: impl Fn(usize) -> bool) -> bool {
         let doubtful = self.count_doubtful_voters(&is_counted);
-        self.reaches_majority(&is_counted, doubtful, &|set| self.unidentified_voters_outside(set))
+        self.reaches_majority(&is_counted, doubtful, &|set| {
+            self.unidentified_voters_outside(set) + self.hidden_nonvoters
+        })
     }
 
     /// Whether the nodes that `is_counted` selects could be a majority together with servers that
@@ -367,7 +423,7 @@ impl Cluster {
             let voter = self.nodes.get(other).filter(can_vote);
             may_vote(other) && voter.is_some_and(|it| it.recency <= facts.recency)
         };
-        self.hindrance_except_lost_vote(node).is_none() && self.is_majority(elects)
+        self.hindrance_except_lost_vote(node).is_none() && self.may_elect(elects)
     }
 
     /// The nodes that lack the fewest possibly committed entries; `lacks` returns how many of these

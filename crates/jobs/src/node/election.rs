@@ -159,7 +159,7 @@ impl<'e> Electorate<'e> {
                 has_vote_for_old_copy: log.is_some_and(|log| self.has_vote_for_old_copy(log)),
                 term_of_lost_vote: log.and_then(|log| self.term_of_lost_vote(node, log)),
                 began_empty_log: given.began_empty_log() && self.voter_count != 1,
-                gaps: log.map(Log::gaps).unwrap_or_default(),
+                gaps: log.map(|log| node.gaps_in(log)).unwrap_or_default(),
                 is_damaged: log.is_some_and(|log| log.is_damaged),
                 obstacle: self.obstacle(*given),
             }
@@ -171,6 +171,10 @@ impl<'e> Electorate<'e> {
         self.given.iter().filter_map(|given| given.log)
     }
 
+    fn has_hex_ids(&self) -> bool {
+        !is_application(self.given) && self.logs().all(has_hex_ids)
+    }
+
     fn is_listed(&self, id: &str) -> bool {
         let mut servers = self.membership.iter().flat_map(|it| &it.servers);
         self.non_voters.contains_key(id) || servers.any(|it| it.id == id)
@@ -178,6 +182,13 @@ impl<'e> Electorate<'e> {
 
     /// Whether the node is certainly the member `id`.
     fn is_certain(&self, Given { node, log }: Given<'_>, id: &str) -> bool {
+        // An application has nothing better than names, and they count only if all of them fit.
+        if is_application(self.given) {
+            return node
+                .identity
+                .as_ref()
+                .is_some_and(|identity| identity.evidence != Evidence::OnlyMember);
+        }
         // A directory name does not prove that a node is a voter. But if the directory is named
         // after a non-voter, the name is trusted unless the log contradicts it.
         let is_non_voter =
@@ -208,6 +219,10 @@ impl<'e> Electorate<'e> {
         let nonempty = self.given.iter().filter(|given| given.has_entries()).count();
         match self.membership {
             None => 0,
+            Some(_) if is_application(self.given) => {
+                let members = self.voter_count + self.non_voters.len();
+                unidentified.min(nonempty.saturating_sub(members))
+            }
             Some(_) if unidentified < nonempty => unidentified,
             Some(_) => unidentified.saturating_sub(self.voter_count + self.non_voters.len()),
         }
@@ -230,7 +245,7 @@ impl<'e> Electorate<'e> {
     /// Whether the node must be the only voter, beside one non-voter. That voter was elected, and so has
     /// stored a vote. Another node with entries has none, so that one is the non-voter.
     fn is_lone_leader(&self, given: Given<'_>) -> bool {
-        let is_hex = self.logs().all(has_hex_ids);
+        let is_hex = self.has_hex_ids();
         let mut servers = self.membership.iter().flat_map(|it| &it.servers);
         let voter = servers.find(|it| !self.non_voters.contains_key(&it.id));
         let is_elected = given.log.zip(voter).is_some_and(|(log, voter)| {
@@ -263,7 +278,7 @@ impl<'e> Electorate<'e> {
         let term = log.state.hard.term?;
         let server = self.membership?.servers.iter().find(|server| server.id == id)?;
         // Ids are hexadecimal unless some log shows that they are decimal.
-        let is_hex = self.logs().all(has_hex_ids);
+        let is_hex = self.has_hex_ids();
         let votes = self.logs().filter_map(|other| other.state.hard.vote.as_ref());
         let votes_for_node = votes.filter(|vote| is_vote_for(vote, server, is_hex));
         votes_for_node.filter_map(|vote| vote.term).max().filter(|voted| *voted > term)
@@ -272,7 +287,7 @@ impl<'e> Electorate<'e> {
     /// See [`ElectionFacts::has_own_vote`].
     fn has_own_vote(&self, id: Option<&str>, log: Option<&Log>) -> Option<bool> {
         let vote = log?.state.hard.vote.as_ref()?;
-        let is_hex = self.logs().all(has_hex_ids);
+        let is_hex = self.has_hex_ids();
         let mut servers = self.membership?.servers.iter();
         let candidate = servers.find(|server| is_vote_for(vote, server, is_hex))?;
         Some(candidate.id == id?)
@@ -281,7 +296,7 @@ impl<'e> Electorate<'e> {
     /// See [`ElectionFacts::has_vote_for_old_copy`].
     fn has_vote_for_old_copy(&self, log: &Log) -> bool {
         let Some(vote) = &log.state.hard.vote else { return false };
-        let is_hex = self.logs().all(has_hex_ids);
+        let is_hex = self.has_hex_ids();
         let mut servers = self.membership.iter().flat_map(|it| &it.servers);
         let Some(candidate) = servers.find(|it| is_vote_for(vote, it, is_hex)) else {
             return false;
@@ -322,6 +337,10 @@ impl<'e> Electorate<'e> {
             }
         }
     }
+}
+
+pub(super) fn is_application(nodes: &[Given<'_>]) -> bool {
+    nodes.iter().any(|given| given.node.application.is_some())
 }
 
 impl Given<'_> {

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use crate::model::{Candidate, EntryKind, Server, Vote};
 use crate::node::{Log, Membership, NodeState};
+use crate::store::embedded::Marks;
 use crate::store::raft_engine::{is_peer, peer_address};
 use crate::store::servers::owner_of_keys;
 use crate::store::{MemberAndCluster, Recognised};
@@ -36,6 +37,14 @@ pub enum Evidence {
 }
 
 impl Identity {
+    pub(super) fn of_id_file(id: String) -> Identity {
+        Identity {
+            why: format!("node {id}: recorded in its node-id file"),
+            id,
+            evidence: Evidence::Files,
+        }
+    }
+
     /// Whether files or a vote prove the identity.
     pub fn is_proven(&self) -> bool {
         matches!(self.evidence, Evidence::Files | Evidence::Vote)
@@ -88,12 +97,23 @@ pub(super) fn find(description: &Recognised, logs: &[Log]) -> (Option<Identity>,
         let source = description.server().map(|server| server.members.id_source);
         return (proven(id, &format!("recorded in {}", source.unwrap_or_default())), None);
     }
+    let mut servers = logs.iter().flat_map(Log::memberships).flat_map(|members| members.servers);
+    if let Some(id) = description.stated_id()
+        && let Some(member) = servers.find(|server| server.id == id)
+    {
+        return (Some(Identity::of_id_file(member.id)), None);
+    }
     let Some(dir) = description.data_dir.as_deref() else {
         return (None, None);
     };
     let absolute = std::path::absolute(dir).unwrap_or_default();
+    // A numbered directory is named after its node, so its parent is not.
+    let is_numbered = absolute
+        .file_name()
+        .is_some_and(|name| name.as_encoded_bytes().iter().any(u8::is_ascii_digit));
+    let depth = if is_numbered && description.is_of_application() { 1 } else { 2 };
     let dir_names: Vec<&str> =
-        absolute.iter().rev().take(2).filter_map(|name| name.to_str()).collect();
+        absolute.iter().rev().take(depth).filter_map(|name| name.to_str()).collect();
     let ending = description
         .server()
         .and_then(|it| it.port_of(&description.store))
@@ -159,6 +179,7 @@ pub(super) fn has_hex_ids(log: &Log) -> bool {
     let mut servers = memberships.flat_map(|membership| &membership.servers);
     !counts.any(|(kind, count)| kind == EntryKind::Configuration && count > 0)
         && !servers.any(is_peer)
+        && Marks::of(&log.state).is_none_or(|marks| marks.library().is_none())
         && !owner_of_keys(&log.state).is_some_and(|server| server.members.has_decimal_ids)
 }
 

@@ -8,6 +8,7 @@ use crate::model::{
 };
 use crate::node::membership::{MembershipEntries, full_membership, membership_of_snapshot};
 use crate::node::{Log, Membership};
+use crate::store::embedded::StoredConfState;
 use crate::store::open::{memberships, records_initial_members};
 use crate::store::{Input, Snapshot, StoreError};
 
@@ -119,6 +120,17 @@ impl LogReader {
             && source.description.server().is_some_and(|it| it.entries.encrypts_entries)
         {
             memberships.clear();
+        }
+        // An application's store may keep entries from before a snapshot that it has installed.
+        if source.description.is_of_application()
+            && StoredConfState::of(&state).is_none()
+            && let Some(purged) = state.compacted
+        {
+            let mut covered_holes = self.holes.iter().filter(|hole| hole.last() <= purged.index);
+            let after_log =
+                self.last.filter(|last| last.index < purged.index).map(|_| purged.index);
+            let last_missing = after_log.or(covered_holes.next_back().map(|hole| hole.last()));
+            memberships.retain(|membership| Some(membership.since.index) >= last_missing);
         }
         memberships.order_by_key(|membership| Reverse(membership.since.index));
         let mut memberships = memberships.into_iter();

@@ -3,21 +3,26 @@
 //! Some programs write the full membership into an entry whenever it changes. Others, such as etcd,
 //! only write the change.
 
+mod stored;
+
 use std::collections::BTreeSet;
 
 use crate::decode::{self, IdNotation, JointStep};
 use crate::model::{
-    Dialect, EntryKind, GroupId, HeadRun, IndexRange, LogId, LogIndex, LogState, Server, Suffrage,
+    Dialect, Entry, EntryKind, GroupId, HeadRun, IndexRange, LogId, LogIndex, LogState, Server,
+    SharedBytes, Suffrage,
 };
 use crate::node::Membership;
+use crate::store::embedded::Marks;
+use crate::store::open::{memberships, profile};
 use crate::store::raft_engine::is_peer;
 use crate::store::redb::described::RecordedLayout;
 use crate::store::snapshots::etcd;
-use crate::store::{Snapshot, Store, StoreError};
+use crate::store::{Format, SinkOptions, Snapshot, Store, StoreError};
 
 /// Maximum number of membership changes to track. If a log has more, its membership is unknown.
 /// Real clusters see a few changes a year.
-const CHANGES_MAX: usize = 4_096;
+pub(crate) const CHANGES_MAX: usize = 4_096;
 /// Maximum number of full-membership entries to track. The newest are kept.
 const FULL_MEMBERSHIPS_MAX: usize = 16;
 
@@ -143,10 +148,24 @@ impl MembershipEntries {
             memberships.extend(full_membership((store, group, dialect), state, *index)?);
         }
         if !memberships.is_empty() {
+            memberships.extend(stored::purged(state));
             return Ok(Some(memberships));
         }
         if self.has_too_many_changes {
             return Ok(None);
+        }
+        if self.full.is_empty() && Marks::of(state).is_some() {
+            let mut changes = Vec::new();
+            for index in &self.changes {
+                match store.entries(group, IndexRange::single(*index))?.next().transpose() {
+                    Ok(located) => changes.extend(located.map(|located| located.entry)),
+                    Err(StoreError::Fault(_)) => return Ok(None),
+                    Err(error) => return Err(error),
+                }
+            }
+            if let Some(stored) = MembershipReader::with_dialect(dialect, state).stored(&changes) {
+                return Ok(Some(vec![stored]));
+            }
         }
         let listed = store.members_in(group);
         let applied = store.applied_in(group).filter(|_| !listed.is_empty());
@@ -224,17 +243,48 @@ pub(super) fn full_membership(
             Err(StoreError::Fault(_)) => continue,
             Err(error) => return Err(error),
         };
-        // In a log that is read by a layout, the payload is the whole row.
-        let in_row = RecordedLayout::of(state).and_then(|layout| layout.payload_of(&entry));
-        let (members, dialect) = match &in_row {
-            Some((payload, dialect)) => (&**payload, *dialect),
-            None => (decode::membership_bytes(dialect, &entry), dialect),
-        };
-        let found = decode::membership(dialect, entry.kind, members);
-        if let Some(found) = found.filter(|_| entry.index == index) {
-            let (servers, joint) = (found.servers, found.joint);
-            return Ok(Some(Membership { since: entry.id(), servers, joint }));
+        if let Some(found) = MembershipReader::with_dialect(dialect, state).read(&entry)
+            && entry.index == index
+        {
+            return Ok(Some(found));
         }
     }
     Ok(None)
+}
+
+/// Decodes the memberships of one group.
+pub(crate) struct MembershipReader<'s> {
+    state: &'s LogState,
+    dialect: Dialect,
+    layout: Option<RecordedLayout>,
+}
+
+impl<'s> MembershipReader<'s> {
+    pub fn new(format: Format, state: &'s LogState) -> MembershipReader<'s> {
+        let profile = profile(format, &SinkOptions::default());
+        let dialect = profile.map(|profile| memberships(state, profile).dialect);
+        MembershipReader::with_dialect(dialect.unwrap_or_default(), state)
+    }
+
+    fn with_dialect(dialect: Dialect, state: &'s LogState) -> MembershipReader<'s> {
+        MembershipReader { state, dialect, layout: RecordedLayout::of_copied_rows(state) }
+    }
+
+    /// In a log that is read by a layout, the payload is the whole row.
+    fn payload_of(&self, entry: &Entry) -> (SharedBytes, Dialect) {
+        let layout = self.layout.as_ref().filter(|_| entry.extra.note.is_empty());
+        let in_row = layout.and_then(|layout| layout.payload_of(entry));
+        in_row
+            .unwrap_or_else(|| (decode::membership_bytes(self.dialect, entry).into(), self.dialect))
+    }
+
+    /// The full membership in `entry`.
+    pub fn read(&self, entry: &Entry) -> Option<Membership> {
+        if entry.kind == EntryKind::Command {
+            return None;
+        }
+        let (payload, dialect) = self.payload_of(entry);
+        let found = decode::membership(dialect, entry.kind, &payload)?;
+        Some(Membership { since: entry.id(), servers: found.servers, joint: found.joint })
+    }
 }

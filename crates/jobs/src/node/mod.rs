@@ -3,6 +3,7 @@
 //!
 //! All commands use this module for such facts, so that they give the same answer.
 
+pub(crate) mod application;
 mod cluster;
 mod contradictions;
 mod election;
@@ -35,6 +36,7 @@ pub use crate::store::servers::{Log, Membership};
 pub use cluster::{Cluster, Hindrance};
 pub(crate) use entries::EntryVisitor;
 pub use identity::{Evidence, Identity};
+pub(crate) use membership::{CHANGES_MAX, MembershipReader};
 pub use opening::{lock_note, watching};
 pub(crate) use reader::Reader;
 #[doc(hidden)]
@@ -65,6 +67,8 @@ pub struct NodeState {
     pub logs: Vec<Log>,
     /// What the stable keys of these logs show.
     pub(crate) keys: Keys,
+    /// Set for an application on openraft or raft-rs.
+    pub(crate) application: Option<application::Application>,
     /// What its state database holds, if that was read.
     pub(crate) state: Option<StateMark>,
     /// Other logs in the data directory. They were not read, but the server may use one of them.

@@ -9,6 +9,7 @@ use crate::model::remedy::{Rejoin, Remedy};
 use crate::model::{
     Fault, FaultKind, Finding, Findings, GroupId, IndexRange, LogState, Place, Rule, Severity,
 };
+use crate::node::application::Application;
 use crate::node::entries::{EntryVisitor, Onlookers, Pass};
 use crate::node::log::LogReader;
 use crate::node::snapshots::{changed_values, check_snapshots, foreign_snapshot};
@@ -419,6 +420,7 @@ impl<'s> Reader<'s> {
             identity,
             cluster,
             keys: Keys::of(&logs),
+            application: Application::of(description, &logs),
             state: self.state,
             logs,
             other_logs: description.other_logs.clone(),

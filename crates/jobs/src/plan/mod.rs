@@ -17,8 +17,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::assess;
+use crate::compare::nodes::empty_voters::Restart;
 use crate::compare::nodes::{
-    Compared, Comparison, ConflictKind, LeftOutKind, NodeView, Standing, WhyNot, WhyNotKind,
+    Compared, Comparison, ConflictKind, LeftOutKind, NoRestart, NodeView, Standing, WhyNot,
+    WhyNotKind,
 };
 use crate::event::Observer;
 use crate::model::{Finding, IndexRange, LogIndex, Order, Rule, Severity, Term};
@@ -44,6 +46,8 @@ pub struct Planner<'p> {
     pub nodes: Vec<PathBuf>,
     pub backups: Vec<Backup>,
     pub summaries: Vec<PathBuf>,
+    /// The number of voters, if the operator has stated it.
+    pub voters: Option<usize>,
     /// All of these, as they were compared.
     pub subjects: &'p [(&'p str, Result<Compared<'p>, &'p str>)],
 }
@@ -149,10 +153,18 @@ impl Planner<'_> {
         {
             return Ok(Some(prepared));
         }
-        if is_sound && !self.nodes.iter().any(|path| self.waits_for_leader(path, observer)) {
+        if is_sound
+            && self.voters.is_none()
+            && !self.nodes.iter().any(|path| self.waits_for_leader(path, observer))
+        {
             return Ok(None);
         }
         let mut cluster = self.assess_all(of_voters, views(comparison.as_deref()), observer)?;
+        if let Some(restart) = self.restart_of_application(&cluster) {
+            return Ok(restart.ok().map(|restart| {
+                Plan::Recover(Box::new(Recovery::of_restart(restart, &cluster, self)))
+            }));
+        }
         let objection = self.objection_to_start(&cluster, observer)?;
         cluster.are_voters_outdated = matches!(objection, Some(Objection::Outdated { .. }));
         let has_majority = cluster.has_majority();
@@ -184,6 +196,32 @@ impl Planner<'_> {
             count_as_voters(comparison, of_voters);
         }
         Ok(plan)
+    }
+
+    /// `None` unless the nodes are an application's, have no majority, and are each either intact or empty.
+    fn restart_of_application(&self, cluster: &Cluster<'_>) -> Option<Result<Restart, NoRestart>> {
+        let comparison = cluster.comparison?;
+        let application = comparison.application.as_ref()?;
+        let is_blank = |view: &NodeView| {
+            cluster.members.iter().any(|member| member.path == *view.path && member.has_no_files())
+        };
+        let is_compared = |view: &NodeView| !comparison.is_missed(view) || is_blank(view);
+        let has_useful_backup = self.backups.iter().any(|backup| {
+            cluster.given.iter().any(|view| backup.path == *view.path && view.left_out.is_none())
+        });
+        let are_intact = cluster.given.iter().all(is_compared)
+            && comparison.obstacles.is_empty()
+            && cluster.members.iter().all(|member| member.has_no_files() || !member.starts_later());
+        if !are_intact
+            || has_useful_backup
+            || comparison.serious_conflict().is_some()
+            || comparison.refuse_separate_quorums().is_err()
+        {
+            return None;
+        }
+        let blank = cluster.members.iter().filter(|member| member.has_no_files()).count();
+        let restart = application.restart(self.voters, blank, &comparison.old_leaders);
+        (!matches!(restart, Err(NoRestart::CanElect | NoRestart::NoEntries))).then_some(restart)
     }
 
     /// Compares again without the backups, if every voter was given in another way. A backup is then only a
@@ -232,6 +270,7 @@ impl Planner<'_> {
         let voters = verdict.and_then(|verdict| verdict.voters).or(in_salvage);
         let voters = voters
             .and_then(|count| usize::try_from(count).ok())
+            .or(self.voters)
             .unwrap_or(members.len() + self.summaries.len());
         let is_remote =
             |view: &&NodeView| can_vote(view) && !self.nodes.iter().any(|path| *path == *view.path);

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::compare::nodes::empty_voters::Restart;
 use crate::model::{Server, Suffrage};
 use crate::plan::Recovery;
 use crate::plan::survivor::Way;
@@ -14,7 +15,7 @@ fn names(paths: &[PathBuf]) -> String {
 
 /// What the operator must check before any data is given up.
 pub(super) fn precautions(recovery: &Recovery) -> Vec<String> {
-    let mut steps = Vec::new();
+    let mut steps = Vec::from_iter(recovery.assumption.clone());
     if !recovery.blank.is_empty() {
         steps.push(format!(
             "there are no files in {}. If a disk is not mounted, mount it and compare again",
@@ -50,7 +51,7 @@ pub(super) fn after_preparation(
     majority: usize,
 ) -> Vec<String> {
     let Way::Rebuild { server, id, .. } = &recovery.way else {
-        return with_empty_voters(recovery, majority);
+        return with_empty_voters(recovery, majority, None);
     };
     let place = &recovery.keep.to_string_lossy();
     let id = id.clone().unwrap_or_default();
@@ -76,12 +77,18 @@ pub(super) fn after_preparation(
     steps
 }
 
-/// openraft and raft-rs cannot replace their members without a majority. But an empty node grants its
-/// vote, and a leader that has just started does not remember what that node once had.
-fn with_empty_voters(recovery: &Recovery, majority: usize) -> Vec<String> {
+/// The steps for an application. `restart` is the plan if no node needs a salvage.
+pub(super) fn with_empty_voters(
+    recovery: &Recovery,
+    majority: usize,
+    restart: Option<&Restart>,
+) -> Vec<String> {
     let mut emptied = recovery.emptied.clone();
     if recovery.missing_voters > 0 {
         emptied.push("every voter that was not given".into());
+    }
+    if restart.is_some_and(|restart| restart.may_have_other_learners) {
+        emptied.push("every learner that was not given".into());
     }
     let mut first = names(&recovery.first);
     if let more @ 1.. = majority.saturating_sub(recovery.first.len()) {
@@ -94,6 +101,13 @@ fn with_empty_voters(recovery: &Recovery, majority: usize) -> Vec<String> {
              These nodes start with empty directories, keep their ids and addresses, and must not initialise a new cluster",
             names(&emptied)
         ));
+    }
+    if let Some(Restart { keep, heir: Some(heir), .. }) = restart {
+        steps.push(format!(
+"{keep} cannot lead, so copy all its files except `node-id` into the empty directory of {heir}. If the \
+             application stores a node's id in these files, empty {keep} instead and compare again without it, which \
+             loses the writes that only it has"
+));
     }
     steps.push(format!(
         "start only {first}, and wait until they have a leader and a write succeeds. With more nodes, \

@@ -6,13 +6,15 @@ use std::sync::Arc;
 
 use crate::assess::{self, Error, LaterWrites, has_writes_after};
 use crate::change::{Changed, Installation, Lease, Origin};
-use crate::compare::nodes::NodeView;
+use crate::compare::nodes::empty_voters::Restart;
+use crate::compare::nodes::{Compared, NodeView, WhyNotKind};
 use crate::compare::recover::{self, Refusal};
 use crate::event::Observer;
 use crate::gate::Gate;
 use crate::model::change::Losses;
 use crate::model::{IndexRange, LogIndex, Term};
 use crate::node::Log;
+use crate::node::application::is_embedded;
 use crate::plan::extent::{Extent, Extents};
 use crate::plan::histories::Histories;
 use crate::plan::member::Condition;
@@ -21,7 +23,7 @@ use crate::plan::survivor::{IntactStore, Survivor, Way, can_salvage_all, salvage
 use crate::plan::{Backup, Cluster, Member, Plan, Planner, is_of_other_cluster, procedures};
 use crate::rewind::Purpose;
 use crate::store::target::Target;
-use crate::store::{Format, StoreError};
+use crate::store::{ StoreError};
 
 /// A recovery from the node for which the given files can save the most.
 pub struct Recovery {
@@ -46,6 +48,8 @@ pub struct Recovery {
     later_writes: Option<(PathBuf, Vec<PathBuf>)>,
     /// The empty directories among the nodes. Their data may still exist.
     pub(super) blank: Vec<PathBuf>,
+    /// What the files do not show, and the steps rely on.
+    pub(super) assumption: Option<String>,
     /// Whether the kept node loses the end of its own log, even if that was never committed.
     shortens_log: bool,
     pub(super) way: Way,
@@ -70,10 +74,13 @@ impl<'m> From<Survivor<'m>> for Kept<'m> {
 
 impl Kept<'_> {
     /// Only an application's node needs no preparation, and so can be kept without its files.
-    fn on_other_machine(view: &NodeView, extents: &Extents<'_>) -> Option<Self> {
-        let is_embedded =
-            [Format::Redb, Format::FastLog].iter().any(|format| format.as_str() == view.format);
-        let extent = extents.at(&view.path).filter(|_| is_embedded)?.clone();
+    fn on_other_machine(
+        view: &NodeView,
+        subject: Option<Compared<'_>>,
+        extents: &Extents<'_>,
+    ) -> Option<Self> {
+        let log = subject?.origin().ok()?.description();
+        let extent = extents.at(&view.path).filter(|_| is_embedded(log))?.clone();
         Some(Kept { path: PathBuf::from(&view.path), member: None, extent, way: Way::Unchanged })
     }
 }
@@ -98,6 +105,11 @@ impl Planner<'_> {
             Histories::Several(why) => return Ok(Some(Plan::Choose(why))),
         };
         let mut survivors = self.survivors(&cluster.members, &salvaged, store, observer)?;
+        // Only a rebuild makes a voter of a learner.
+        survivors.retain(|survivor| {
+            matches!(survivor.way, Way::Rebuild { .. })
+                || !cluster.is_learner(&survivor.member.path)
+        });
         let has_usable_log = !survivors.is_empty() || !cluster.remote.is_empty();
         let newest = NewestState::of(store, &survivors, extents);
         if let Some(newest) = &newest {
@@ -131,7 +143,9 @@ impl Planner<'_> {
             return Ok(Some(Plan::KeepOnly(ready)));
         }
         let kept = match remote {
-            Some(view) => Kept::on_other_machine(view, extents),
+            Some(view) => {
+                Kept::on_other_machine(view, self.subject(Path::new(&view.path)), extents)
+            }
             None => best.map(Kept::from),
         };
         let end = kept.as_ref().map(|kept| kept.extent.end);
@@ -207,6 +221,13 @@ impl Planner<'_> {
 }
 
 impl Cluster<'_> {
+    fn is_learner(&self, path: &Path) -> bool {
+        let has_no_vote = |view: &NodeView| {
+            view.why_not.as_ref().is_some_and(|why| why.kind == WhyNotKind::NoVote)
+        };
+        self.given.iter().any(|view| *path == *view.path && has_no_vote(view))
+    }
+
     /// The plan if no log has the writes of `store`.
     fn plan_from_store(&self, store: &IntactStore) -> Plan {
         let term = store.end.term.unwrap_or_default();
@@ -336,7 +357,8 @@ impl Recovery {
             .next()
             .zip(last_known)
             .and_then(|(first, last)| IndexRange::new(first, last));
-        let missing_voters = cluster.voters.saturating_sub(members.len() + cluster.remote.len());
+        let given_voters = members.iter().filter(|other| !cluster.is_learner(&other.path)).count();
+        let missing_voters = cluster.voters.saturating_sub(given_voters + cluster.remote.len());
         let known_ends = members.iter().filter(|other| other.has_known_end()).count();
         // The ends of a majority prove nothing if the kept state shows that they are old copies.
         let with_known_end = members.iter().filter(|other| other.has_known_end());
@@ -363,14 +385,17 @@ impl Recovery {
             helpers.retain(|path| *path != keep);
             // An old leader would resume instead of voting. The kept node has all its entries.
             for path in helpers {
-                if !cluster.may_resume_before(&path, (last_term, last_index)) {
+                let application = cluster.comparison.and_then(|found| found.application.as_ref());
+                let knows_members =
+                    application.is_none_or(|nodes| nodes.knows_members(&path.to_string_lossy()));
+                if knows_members && !cluster.may_resume_before(&path, (last_term, last_index)) {
                     first.push(path);
                 } else if !emptied.contains(&path) {
                     emptied.push(path);
                 }
             }
             emptied.retain(|path| !first.contains(path));
-            first.extend(emptied.iter().cloned());
+            first.extend(emptied.iter().filter(|path| !cluster.is_learner(path)).cloned());
             first.truncate(cluster.majority());
         }
         let own_last = member.and_then(Member::log).and_then(|log| log.last);
@@ -388,6 +413,7 @@ impl Recovery {
             later_writes: source_of_later_writes
                 .map(|source| (source.path.clone(), source.readable_bases(cluster))),
             steps: Vec::new(),
+            assumption: None,
             blank: planner.nodes.iter().filter(|path| planner.is_blank(path)).cloned().collect(),
             shortens_log: own_last.is_some_and(|id| id.index > last_index),
             way,
@@ -399,6 +425,47 @@ impl Recovery {
             member.and_then(Member::description),
             cluster.majority(),
         );
+        recovery
+    }
+
+    pub(super) fn of_restart(
+        restart: Restart,
+        cluster: &Cluster<'_>,
+        planner: &Planner<'_>,
+    ) -> Recovery {
+        let (last_term, last_index) = restart.end;
+        let without_files = cluster.members.iter().filter(|member| member.has_no_files());
+        let without_files = Vec::from_iter(without_files.map(|member| member.path.clone()));
+        let missing_voters =
+            restart.voters.saturating_sub(restart.given_voters + without_files.len());
+        let mut first =
+            Vec::from_iter(restart.heir.iter().chain(&restart.staying).map(PathBuf::from));
+        // An empty directory does not show whether its node votes.
+        if restart.heir.is_none() && restart.given_voters + without_files.len() == restart.voters {
+            first.extend(without_files.iter().cloned());
+            first.truncate(restart.quorum);
+        }
+        let mut recovery = Recovery {
+            keep: PathBuf::from(&restart.keep),
+            last_index,
+            last_term,
+            lost: None,
+            has_open_end: !without_files.is_empty(),
+            missing_voters,
+            is_avoidable: missing_voters > 0
+                && restart.given_voters + missing_voters > restart.voters / 2,
+            first,
+            emptied: restart.emptied.iter().map(PathBuf::from).chain(without_files).collect(),
+            steps: Vec::new(),
+            later_writes: None,
+            blank: planner.nodes.iter().filter(|path| planner.is_blank(path)).cloned().collect(),
+            assumption: restart.assumption.clone(),
+            shortens_log: false,
+            way: Way::Unchanged,
+            extent: Extent { end: restart.end, ..Extent::default() },
+            request: planner.request.clone(),
+        };
+        recovery.steps = procedures::with_empty_voters(&recovery, restart.quorum, Some(&restart));
         recovery
     }
 

@@ -7,15 +7,16 @@ use crate::assess::{self, Trial};
 use crate::event::Observer;
 use crate::model::{LogIndex, Term};
 use crate::node::Terms;
+use crate::node::application::is_embedded;
 use crate::plan::extent::Extent;
 use crate::plan::{Member, Planner};
 use crate::repair;
 use crate::rewind::input::{Input, Opening, StateEnd};
 use crate::rewind::{self, Purpose, Refusal};
-use crate::store::servers::{Recovers, all};
+use crate::store::servers::{ all};
 use crate::store::snapshots::is_hashicorp_format;
 use crate::store::target::Target;
-use crate::store::{Format, Level, Owner, Recognised, StoreError, unused_name};
+use crate::store::{ Level, Owner, Recognised, StoreError, unused_name};
 use crate::verify::Report;
 use crate::vfs::overlay::Overlay;
 use crate::vfs::{Clock, Fs};
@@ -110,14 +111,8 @@ impl Member {
         self.assessment.report.description().or(of_trial).or(without_log)
     }
 
-    /// Whether its application has no procedure that replaces the members.
     fn is_embedded(&self) -> bool {
-        self.description().is_some_and(|found| {
-            matches!(found.format, Format::Redb | Format::FastLog)
-                && found
-                    .server()
-                    .is_none_or(|server| server.operation.recovers == Recovers::Unknown)
-        })
+        self.description().is_some_and(is_embedded)
     }
 }
 

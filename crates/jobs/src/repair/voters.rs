@@ -2,16 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use crate::decode;
-use crate::model::{Dialect, Entry, EntryKind, GroupId, LogId, LogIndex, LogState, Term};
-use crate::node::{Cluster, Membership, NodeState};
+use crate::model::{  EntryKind, GroupId,    };
+use crate::node::{CHANGES_MAX, Cluster, Membership, MembershipReader, NodeState};
 use crate::repair::{Account, Error, Job, Repair, rule_check};
-use crate::store::Format;
-use crate::store::embedded::{GroupLayout, Record};
-use crate::store::open::{SinkOptions, memberships, profile};
-use crate::store::redb::described::RecordedLayout;
 use crate::store::servers::Voters;
-use crate::store::snapshots::{Proven, etcd};
+use crate::store::snapshots::{Proven, };
 
 impl Job<'_> {
     /// The voters of all groups together. `node` is the source as the usual reader sees it, if that
@@ -72,58 +67,22 @@ impl Job<'_> {
             GroupId::Unnamed => snapshots.newest.as_ref().and_then(Membership::of_snapshot),
             _ => None,
         };
-        if let Some(stored) = stored_members(&state) {
-            // Nothing records which changes a ConfState includes, so its other voters always count.
-            if stored.voter_count() > 1 {
-                return Ok(Some(stored));
-            }
-            newest = Some(stored);
-        }
+        let mut changes = Vec::new();
         let mut changed = None;
         for located in self.salvage.entries(group)? {
             let entry = located?.entry;
             if matches!(entry.kind, EntryKind::ConfChange | EntryKind::ConfChangeV2) {
                 changed = Some(entry.index);
+                if changes.len() < CHANGES_MAX {
+                    changes.push(entry.clone());
+                }
             }
             if newest.as_ref().is_none_or(|newest| newest.since.index < entry.index) {
                 newest = reader.read(&entry).or(newest);
             }
         }
-        // A `ConfChange` entry holds a change, not the full membership, and is not applied here.
-        Ok(newest.filter(|newest| changed <= Some(newest.since.index)))
+        // A `ConfChange` entry holds a change, not the full membership.
+        let newest = newest.filter(|newest| changed <= Some(newest.since.index));
+        Ok(newest.or_else(|| reader.stored(&changes).filter(|_| changes.len() < CHANGES_MAX)))
     }
-}
-
-/// Decodes the memberships in the entries of one group.
-pub(super) struct MembershipReader {
-    dialect: Dialect,
-    layout: Option<RecordedLayout>,
-}
-
-impl MembershipReader {
-    pub fn new(format: Format, state: &LogState) -> MembershipReader {
-        let dialect =
-            profile(format, &SinkOptions::default()).map(|it| memberships(state, it).dialect);
-        MembershipReader { dialect: dialect.unwrap_or_default(), layout: RecordedLayout::of(state) }
-    }
-
-    pub fn read(&self, entry: &Entry) -> Option<Membership> {
-        // In a log that is read by a layout, the payload is the whole row.
-        let in_row = self.layout.as_ref().and_then(|layout| layout.payload_of(entry));
-        let (members, dialect) = match &in_row {
-            Some((payload, dialect)) => (&**payload, *dialect),
-            None => (decode::membership_bytes(self.dialect, entry), self.dialect),
-        };
-        let found = decode::membership(dialect, entry.kind, members)?;
-        Some(Membership { since: entry.id(), servers: found.servers, joint: found.joint })
-    }
-}
-
-/// The ConfState that a program on raft-rs stores beside its entries.
-pub(super) fn stored_members(state: &LogState) -> Option<Membership> {
-    let layout = GroupLayout::of(state).filter(|it| it.codec().is_of_raft_rs())?;
-    let in_snapshot = state.snapshot.as_ref().map(|it| &*it.note);
-    let servers = etcd::members(layout.whole_record(state, Record::Members).or(in_snapshot)?);
-    let since = state.covered_id().unwrap_or(LogId { index: LogIndex(0), term: Term(0) });
-    (!servers.is_empty()).then_some(Membership { since, servers, joint: Vec::new() })
 }

@@ -105,6 +105,7 @@ impl From<&Description> for Recognised {
             later_log: None,
             may_be_copy: false,
             is_of_application: false,
+            stated_id: None,
             salvaged_state: None,
             app_files: None,
         }

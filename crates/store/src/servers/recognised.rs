@@ -92,6 +92,8 @@ pub struct Recognised {
     pub(crate) may_be_copy: bool,
     /// See [`Recognised::is_of_application`]. It is known once the store is open.
     pub(crate) is_of_application: bool,
+    /// See [`Recognised::stated_id`].
+    pub(crate) stated_id: Option<String>,
     /// What a FastLog records of its node. It is known once the store is open.
     pub(crate) app_files: Option<Box<AppFiles>>,
     /// The state of the first log of a damaged store, which shows its Raft library.
@@ -125,6 +127,12 @@ impl Recognised {
     /// program on hashicorp/raft, it also judges the files around the log.
     pub fn is_of_application(&self) -> bool {
         self.is_of_application
+    }
+
+    /// The text of a file `node-id` beside an application's log. It counts only if it is the id of a member.
+    #[doc(hidden)]
+    pub fn stated_id(&self) -> Option<&str> {
+        self.stated_id.as_deref().filter(|_| self.is_of_application)
     }
 
     /// Whether only the application knows what the names beside its log mean. d-engine chooses them for its
@@ -173,6 +181,7 @@ impl Recognised {
             later_log: None,
             may_be_copy: false,
             is_of_application: false,
+            stated_id: None,
             salvaged_state: None,
             app_files: None,
         }

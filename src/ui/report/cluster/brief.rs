@@ -42,6 +42,7 @@ fn meaning(comparison: &Comparison) -> String {
         compared.iter().partition(|path| comparison.wrong_data.iter().any(|it| it == *path));
     let damaged = paths(&|node| error_of(comparison, node).is_some());
     let then = match comparison.can_elect() {
+        Some(true) if comparison.doubt_about_voters().is_some() => "",
         Some(true) => "; the nodes can elect a leader",
         Some(false) => "; the nodes cannot elect a leader",
         None => "",
@@ -118,11 +119,17 @@ fn agreement(comparison: &Comparison, count: usize) -> String {
         groups => (Some(format!(" in {} groups", words::grouped(groups.len() as u64))), "leaders"),
     };
     let is_undecided = cluster.groups.len() > 1 && cluster.conflict.is_some();
-    match (common.filter(|_| count > 1 && !is_undecided), can_elect) {
-        (Some(common), true) => format!("{nodes} agree{common}, and can elect {lead}"),
-        (Some(common), false) => format!("{nodes} agree{common}"),
-        (None, true) => format!("{nodes} can elect {lead}"),
-        (None, false) => format!("no conflict was found in {nodes}"),
+    let doubt = comparison.doubt_about_voters();
+    let checked =
+        match (common.filter(|_| count > 1 && !is_undecided), can_elect && doubt.is_none()) {
+            (Some(common), true) => format!("{nodes} agree{common}, and can elect {lead}"),
+            (Some(common), false) => format!("{nodes} agree{common}"),
+            (None, true) => format!("{nodes} can elect {lead}"),
+            (None, false) => format!("no conflict was found in {nodes}"),
+        };
+    match doubt {
+        Some(doubt) => format!("{checked} (the quorum is not checked: {doubt})"),
+        None => checked,
     }
 }
 
@@ -217,7 +224,9 @@ pub fn text(comparison: &Comparison, paint: Paint) -> String {
         (more > 0)
             .then(|| format!("(-v shows {})", words::count(more, "more group", "more groups"))),
     );
-    if cluster.not_comparable.iter().any(|field| field == "payload") {
+    if cluster.not_comparable.iter().any(|field| field == "kind") {
+        notes.push(super::MIXED_ENCODINGS.to_owned());
+    } else if cluster.not_comparable.iter().any(|field| field == "payload") {
         notes.push("the contents of the entries are encrypted, and were not compared".to_owned());
     }
     let notes: String = notes.iter().map(|note| format!("  {}\n", note.trim_end())).collect();

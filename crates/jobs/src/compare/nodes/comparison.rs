@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::compare::Error;
+use crate::compare::nodes::empty_voters::ApplicationCluster;
 use crate::compare::nodes::subject::{Compared, Entrant};
 use crate::compare::nodes::twins::twins;
 use crate::compare::nodes::{
@@ -40,6 +41,8 @@ pub struct Comparison {
     /// Whether all nodes were read with `--live`, so that none is about to be restored or started.
     #[doc(hidden)]
     pub is_running: bool,
+    /// Set if the nodes are those of an application on openraft or raft-rs.
+    pub(crate) application: Option<ApplicationCluster>,
     /// What the summaries among the nodes cannot tell.
     pub untold: Vec<Untold>,
     /// What was compared besides the logs.
@@ -233,7 +236,10 @@ impl Comparison {
         // unknown, or all logs are empty, so any node can lead.
         let has_no_leader = cluster.groups.iter().any(|group| {
             let nodes = || cluster.compared_in(&group.group).iter();
-            group.may_lead.is_empty()
+            // Without a voter list, an empty node may be no member yet.
+            let is_known = group.voters.is_some() || self.application.is_none();
+            is_known
+                && group.may_lead.is_empty()
                 && nodes().any(|node| node.last_index.is_some())
                 && nodes().all(|node| node.may_lead.is_some())
         });

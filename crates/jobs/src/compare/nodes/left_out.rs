@@ -93,16 +93,15 @@ pub(super) fn left_out(
         }
         let has_members = node.logs.iter().any(|log| log.last_known_membership().is_some());
         let are_two_nodes = have_different_ids(node, twin);
-        // Two followers that voted for a third can have the same bytes, unless the format records
-        // when its files were made.
-        let is_follower = |node: &NodeState| {
-            node.identity.as_ref().is_some_and(|identity| identity.evidence == Evidence::Directory)
-        };
-        let are_followers = is_follower(node)
-            && is_follower(twin)
-            && given.get(at)?.opened.is_ok_and(|it| it.traits().format == Format::BoltDb);
-        let is_copy = has_members && (is_clone && !are_followers || !are_two_nodes);
-        if !is_copy || may_be_two_members(pair, chosen.len()) {
+        // Two members that write in lockstep can have the same bytes, unless the format records when its
+        // files were made.
+        let format = given.get(at)?.opened.ok()?.traits().format;
+        let can_be_equal = matches!(format, Format::BoltDb | Format::Redb);
+        let is_copy = has_members && (is_clone && !can_be_equal || !are_two_nodes);
+        let has_room = chosen
+            .iter()
+            .any(|other| member_count(other).is_none_or(|members| chosen.len() <= members));
+        if !is_copy || may_be_two_members(pair, chosen.len(), can_be_equal && has_room) {
             return None;
         }
         let path = path(&equal);
@@ -132,8 +131,13 @@ fn is_application(given: &Entrant<'_>) -> bool {
 }
 
 /// Whether `twins` are needed to make the `count` given nodes a whole cluster. An application's log records
-/// neither a time nor the node's id, so two followers often write the same bytes.
-fn may_be_two_members(twins: [(&NodeState, &Entrant<'_>); 2], count: usize) -> bool {
+/// neither a time nor the node's id, so two followers often write the same bytes. With `may_be_part`, the nodes
+/// need not be the whole cluster.
+fn may_be_two_members(
+    twins: [(&NodeState, &Entrant<'_>); 2],
+    count: usize,
+    may_be_part: bool,
+) -> bool {
     let is_whole =
         |members: &Membership| (members.voter_count()..=members.servers.len()).contains(&count);
     let [is_one_marked, is_other_marked] =
@@ -146,7 +150,8 @@ fn may_be_two_members(twins: [(&NodeState, &Entrant<'_>); 2], count: usize) -> b
         && is_one_marked == is_other_marked
         && twins.iter().all(|(node, given)| {
             is_application(given)
-                && node.logs.iter().filter_map(Log::last_known_membership).any(is_whole)
+                && (may_be_part && node.application.is_some()
+                    || node.logs.iter().filter_map(Log::last_known_membership).any(is_whole))
         })
 }
 
@@ -221,7 +226,10 @@ pub(super) fn are_in_different_clusters(a: &NodeState, b: &NodeState) -> bool {
     if let (Some(a), Some(b)) = (a.cluster, b.cluster) {
         return a != b;
     }
-    let differ = match a.writes_own_first_entry() || b.writes_own_first_entry() {
+    let differ = match a.writes_own_first_entry()
+        || b.writes_own_first_entry()
+        || a.has_other_encoding_than(b)
+    {
         true => have_no_common_member,
         false => have_incompatible_members,
     };

@@ -5,7 +5,9 @@
 
 use std::cmp::Reverse;
 
-use crate::compare::nodes::procedures::{mend_first, recover_from, start_in_order};
+use crate::compare::nodes::procedures::{
+    mend_first, recover_from, recover_with_all, start_in_order,
+};
 use crate::compare::nodes::{ComparedNode, ConflictKind, GroupVerdict, NodeView, WhyNotKind};
 use crate::model::remedy::Remedy;
 use crate::model::{Finding, IndexRange, LogIndex, Order, Rule, Severity, Term};
@@ -48,7 +50,9 @@ impl<'n> Holding<'n> {
     fn of(node: &'n ComparedNode<'n>, view: &'n NodeView) -> Holding<'n> {
         let log = node.content.log(&view.group);
         let recency = log.and_then(Log::recency);
-        let last = recency.map(|(_, index)| index);
+        // An empty node of an application lacks every entry, and votes.
+        let of_empty = log.and(node.content.application.as_ref()).map(|_| LogIndex(0));
+        let last = recency.map(|(_, index)| index).or(of_empty);
         let end = view.differs_from.map_or(last, LogIndex::previous);
         let proven = log.and_then(Log::committed_index);
         // hashicorp/raft leaves no trace in the log when it installs a snapshot.
@@ -88,13 +92,14 @@ impl<'n> Holding<'n> {
 
     /// Whether it can start and vote. To lack entries is no obstacle to that.
     fn can_vote(&self) -> bool {
-        use WhyNotKind::{Incomplete, Outdated};
+        use WhyNotKind::{Empty, Incomplete, Outdated};
         self.view.votes
-            && self
-                .view
-                .why_not
-                .as_ref()
-                .is_none_or(|why| matches!(why.kind, Incomplete | Outdated))
+            && self.view.why_not.as_ref().is_none_or(|why| {
+                matches!(why.kind, Incomplete | Outdated)
+                    || why.kind == Empty
+                        && self.end.is_some()
+                        && self.node.content.application.is_some()
+            })
     }
 
     fn is_outdated(&self) -> bool {
@@ -166,7 +171,7 @@ fn possible_loss(
             "{lacked}, and {old} is an old copy that may have acknowledged them, so {names} must not run \
              without {path}: they would elect a leader and lose these writes"
         );
-        let remedy = order_of_starts(keeper, all, verdict).unwrap_or_else(|| recover_from(path));
+        let remedy = order_of_starts(keeper, all, cluster).unwrap_or_else(|| recovery(keeper, all));
         Finding::note(Rule::UNCHECKED, found).as_severity(Severity::Warning).with_remedy(remedy)
     } else if let Some(tail) = tail {
         let server = keeper.node.content.server;
@@ -189,7 +194,7 @@ fn possible_loss(
         );
         Finding::note(Rule::UNCHECKED, found)
             .as_severity(severity)
-            .with_remedy(order_of_starts(keeper, all, verdict))
+            .with_remedy(order_of_starts(keeper, all, cluster))
     } else {
         note_on_live_copies(&lacked, &names, path)
     };
@@ -284,7 +289,7 @@ fn proven_loss(
              gave learners or only some voters, but otherwise acknowledged writes are lost when {names} \
              run without {path}"
         );
-        Finding::note(Rule::UNCHECKED, found).with_remedy(order_of_starts(keeper, all, verdict))
+        Finding::note(Rule::UNCHECKED, found).with_remedy(order_of_starts(keeper, all, cluster))
     } else if proven_end.is_some() {
         verdict.majority_through = verdict.majority_through.min(Some(end));
         let found = format!(
@@ -292,14 +297,14 @@ fn proven_loss(
              {names} must not run without {path}: they would elect a leader and lose acknowledged writes"
         );
         Finding::note(Rule::LOST_COMMIT, found).with_remedy(
-            order_of_starts(keeper, all, verdict).unwrap_or_else(|| recover_from(path)),
+            order_of_starts(keeper, all, cluster).unwrap_or_else(|| recovery(keeper, all)),
         )
     } else if readable_end.is_some() {
         let found = format!(
             "{path} has committed {entries}, which most voters do not have or cannot read, so \
              {names} would lose them without {path}, even after a repair"
         );
-        Finding::note(Rule::UNCHECKED, found).with_remedy(order_of_starts(keeper, all, verdict))
+        Finding::note(Rule::UNCHECKED, found).with_remedy(order_of_starts(keeper, all, cluster))
     } else {
         let lacked = format!("{path} has committed {entries}, which most voters do not have");
         note_on_live_copies(&lacked, &names, path)
@@ -309,11 +314,7 @@ fn proven_loss(
 
 /// While those that run are a bare majority, nobody is elected without the vote of the `keeper`.
 /// `None` if too few voters can start and would vote for it.
-fn order_of_starts(
-    keeper: &Holding<'_>,
-    all: &[Holding<'_>],
-    verdict: &GroupVerdict,
-) -> Option<Remedy> {
+fn order_of_starts(keeper: &Holding<'_>, all: &[Holding<'_>], cluster: &Cluster) -> Option<Remedy> {
     let path = &keeper.view.path;
     if keeper.needs_mending {
         return Some(mend_first(path));
@@ -324,10 +325,44 @@ fn order_of_starts(
         all.iter().filter(|it| it.can_vote() && it.view.path != *path).collect();
     // A log as new as its own could win too, which loses nothing.
     others.order_by_key(|it| (it.recency == keeper.recency, Reverse(it.end)));
-    let others = others.get(..usize::try_from(verdict.majority.saturating_sub(1)).ok()?)?;
-    (keeper.can_vote() && !is_outranked).then(|| start_in_order(path, &paths(others)))
+    let is_enough = |others: &[&Holding<'_>]| {
+        let is_started = |node: &Holding<'_>| {
+            others.iter().chain([&keeper]).any(|other| other.view.path == node.view.path)
+        };
+        cluster.may_elect(|node| all.get(node).is_some_and(is_started))
+    };
+    if !cluster.is_application {
+        others = others.get(..cluster.majority_size().saturating_sub(1))?.to_vec();
+    } else if is_enough(&others) {
+        others = bare_majority(others, is_enough);
+    } else {
+        return None;
+    }
+    (keeper.can_vote() && !is_outranked).then(|| start_in_order(path, &paths(&others)))
 }
 
 fn paths(nodes: &[&Holding<'_>]) -> String {
     nodes.iter().map(|it| it.view.path.as_str()).collect::<Vec<_>>().join(" and ")
+}
+
+/// Leaves out each of the `nodes` without which the rest is enough, beginning with the last. In joint
+/// consensus, not every set of one size is a majority.
+pub(super) fn bare_majority<N: Copy>(
+    mut nodes: Vec<N>,
+    is_enough: impl Fn(&[N]) -> bool,
+) -> Vec<N> {
+    for position in (0..nodes.len()).rev() {
+        let node = nodes.remove(position);
+        if !is_enough(&nodes) {
+            nodes.insert(position, node);
+        }
+    }
+    nodes
+}
+
+fn recovery(keeper: &Holding<'_>, all: &[Holding<'_>]) -> Remedy {
+    if keeper.node.content.application.is_none() {
+        return recover_from(&keeper.view.path);
+    }
+    recover_with_all(&keeper.view.path, all.iter().map(|holding| holding.node.path))
 }

@@ -26,6 +26,8 @@ pub(super) struct Fields {
     pub(super) terms: bool,
     /// Whether each node has written its own entry 1.
     own_first_entry: bool,
+    /// Whether payloads and kinds can be compared only between some of the nodes.
+    has_mixed_encodings: bool,
 }
 
 /// The fields that Raft replicates and that the formats of all nodes can hold. Append times are
@@ -40,16 +42,28 @@ pub(super) fn fields(nodes: &[ComparedNode<'_>]) -> Fields {
         ..EntryFields::MEANING
     };
     let own_first_entry = nodes.iter().any(|node| node.content.writes_own_first_entry());
-    Fields { entry, terms, own_first_entry }
+    let has_mixed_encodings = nodes.iter().enumerate().any(|(position, node)| {
+        nodes.iter().take(position).any(|other| node.content.has_other_encoding_than(other.content))
+    });
+    Fields { entry, terms, own_first_entry, has_mixed_encodings }
 }
 
 impl Fields {
+    fn for_encodings(mut self, are_different: bool) -> Fields {
+        if are_different {
+            self.entry =
+                EntryFields { payload: false, kind: false, extensions: false, ..self.entry };
+        }
+        self
+    }
+
     /// Fields that some node's format cannot hold, or that each node encrypts by itself.
     pub(super) fn not_comparable(&self) -> Vec<String> {
         [
             (self.entry.term, "term"),
             (self.entry.extensions, "extensions"),
-            (self.entry.payload, "payload"),
+            (self.entry.payload && !self.has_mixed_encodings, "payload"),
+            (!self.has_mixed_encodings, "kind"),
         ]
         .into_iter()
         .filter(|(compared, _)| !compared)
@@ -102,7 +116,7 @@ impl<'n> Lane<'n> {
             log,
             has_lost_records: node.has_lost_records(),
             covered_through: snapshot.max(compacted),
-            first_gap: log.and_then(|log| log.gaps().first().copied()),
+            first_gap: log.and_then(|log| node.content.gaps_in(log).first().copied()),
             agrees: true,
             ..Lane::default()
         }
@@ -198,8 +212,14 @@ impl<'n> LogMerge<'n> {
         self.fields.terms
     }
 
-    pub(super) fn compares_payloads(&self) -> bool {
-        self.fields.entry.payload
+    fn fields_between(&self, a: usize, b: usize) -> Fields {
+        let pair = self.nodes.get(a).zip(self.nodes.get(b));
+        self.fields
+            .for_encodings(pair.is_some_and(|(a, b)| a.content.has_other_encoding_than(b.content)))
+    }
+
+    pub(super) fn compares_payloads(&self, a: usize, b: usize) -> bool {
+        self.fields_between(a, b).entry.payload
     }
 
     pub(super) fn has_own_first_entries(&self) -> bool {
@@ -353,7 +373,7 @@ impl<'n> LogMerge<'n> {
             self.higher_term_in_minority =
                 self.higher_term_in_minority.take().or_else(|| Some((newest?, holders.clone())));
         }
-        if !all_agree || self.has_conflict {
+        if !all_agree || self.has_conflict || self.fields.has_mixed_encodings {
             self.compare_pairs(index, row);
         }
         self.previous = Some(index);
@@ -369,7 +389,8 @@ impl<'n> LogMerge<'n> {
     ) -> Option<&'r EntryRef<'r>> {
         let committed = self.snapshot_term_at(index);
         let may_count = |entry: &&EntryRef<'_>| committed.is_none_or(|term| entry.term == term);
-        let (fields, dialect) = (self.fields, self.dialect);
+        let fields = self.fields.for_encodings(self.fields.has_mixed_encodings);
+        let dialect = self.dialect;
         let is_same =
             |one: &EntryRef<'_>, other: &EntryRef<'_>| is_same_entry(one, other, &fields, dialect);
         let copies =
@@ -410,7 +431,8 @@ impl<'n> LogMerge<'n> {
             let Some(entry_a) = entry_a else { continue };
             for (b, entry_b) in row.iter().enumerate().skip(a + 1) {
                 let Some(entry_b) = entry_b else { continue };
-                let is_same = is_same_entry(entry_a, entry_b, &self.fields, self.dialect);
+                let fields = self.fields_between(a, b);
+                let is_same = is_same_entry(entry_a, entry_b, &fields, self.dialect);
                 let diverged = self.partings.contains_key(&(a, b));
                 let is_same_term = self.fields.terms && entry_a.term == entry_b.term;
                 // One leader writes all entries of a term. So if two logs have entries of the same
@@ -423,6 +445,7 @@ impl<'n> LogMerge<'n> {
                     (_, true, _) => continue,
                 };
                 self.skipped = self.skipped.or(match (entry_a.kind, entry_b.kind) {
+                    _ if !fields.entry.kind => None,
                     (EntryKind::Noop, EntryKind::Command) if is_same_term => Some((index, a, b)),
                     (EntryKind::Command, EntryKind::Noop) if is_same_term => Some((index, b, a)),
                     _ => None,

@@ -268,6 +268,18 @@ fn member_ids(
     cluster: &Cluster,
     suspects: &[Suspect],
 ) -> Vec<Option<String>> {
+    // Without a voter list, only the vote shows whether a file `node-id` has ids.
+    let stated = Vec::from_iter(
+        nodes.iter().map(|node| node.content.application.as_ref()?.stated_id.clone()),
+    );
+    let has_leader =
+        |suspect: &Suspect| suspect.leader.id.is_some() && stated.contains(&suspect.leader.id);
+    if cluster.membership.is_none() && suspects.iter().any(has_leader) {
+        return stated;
+    }
+    if views.iter().all(|view| view.member.is_some()) {
+        return views.iter().map(|view| view.member.clone()).collect();
+    }
     // For a backup or a summary, the path of the store has the name of the original directory.
     let stores = Vec::from_iter(nodes.iter().map(|node| node.source.description().store.as_path()));
     let given = Vec::from_iter(nodes.iter().map(|node| Path::new(node.path)));

@@ -86,7 +86,7 @@ pub(super) fn merge(
                 [node_a, node_b].iter().all(|node| node.source.traits().holds_extensions);
             let has_digests =
                 hold_extensions || !outline_a.has_extensions && !outline_b.has_extensions;
-            let has_digests = has_digests && merge.compares_payloads();
+            let has_digests = has_digests && merge.compares_payloads(a, b);
             let contents = outline_a.compare(outline_b, (merge.has_terms(), has_digests));
             let tell = |kind, entries| {
                 let nodes = [node_a, node_b].map(|node| node.path.to_owned());

@@ -68,6 +68,16 @@ pub(super) fn recover_from(keeper: &str) -> Remedy {
         .into()
 }
 
+/// The same for an application, whose recovery keeps the members.
+pub(super) fn recover_with_all<'p>(keeper: &str, nodes: impl Iterator<Item = &'p str>) -> Remedy {
+    let nodes = nodes.flat_map(|path| [Word::shell(" "), Word::Node(path.into())]);
+    let command = Vec::from_iter([Word::shell("raftlog recover")].into_iter().chain(nodes));
+    Procedure::new("recover", Loss::LaterWrites)
+        .say("keep all nodes stopped, and back them up")
+        .step(&format!("{keeper} cannot win an election, so the cluster needs a recovery"), command)
+        .into()
+}
+
 /// For `outdated` nodes that would elect a leader without the `others`. They can do so before any leader
 /// reaches them, so no order of starts is safe.
 pub(super) fn start_without(outdated: &str, others: &[&str]) -> Remedy {

@@ -66,6 +66,13 @@ impl<'n> Elector<'n> {
         (is_voter(self) && sets.iter().all(has_majority)).then_some(votes)
     }
 
+    /// For an unknown current membership: whether it lacks committed entries, and has too few voters for the
+    /// `given` nodes.
+    fn is_from_before_growth(&self, given: usize, committed: Option<LogIndex>) -> bool {
+        let last = self.recency.map(|(_, index)| index);
+        last < committed && self.membership.is_some_and(|own| own.voter_count() < given)
+    }
+
     /// Whether its election would split the cluster, or lose committed entries. Otherwise it would only
     /// undo a membership change that is not committed.
     fn is_rival_of(&self, newest: &Membership, committed: Option<LogIndex>) -> bool {
@@ -103,15 +110,23 @@ pub(super) fn check(
     if has_two_histories || cluster.is_replaced {
         return None;
     }
-    let newest = cluster.membership.as_ref()?;
+    let newest = cluster.membership.as_ref();
+    if newest.is_none() && !cluster.is_application {
+        return None;
+    }
     let mut electors: Vec<_> = nodes
         .iter()
         .zip(&*views)
         .filter_map(|(node, view)| Elector::of(node, view, views))
         .collect();
     // A quorum that needs a node with the newest membership is not separate.
-    electors.retain(|it| it.membership.is_none_or(|own| own.voter_sets() != newest.voter_sets()));
-    let rivals = electors.iter().filter(|it| it.is_rival_of(newest, verdict.committed_through));
+    electors.retain(|it| {
+        it.membership.is_none_or(|own| Some(own.voter_sets()) != newest.map(Membership::voter_sets))
+    });
+    let rivals = electors.iter().filter(|elector| match newest {
+        Some(newest) => elector.is_rival_of(newest, verdict.committed_through),
+        None => elector.is_from_before_growth(nodes.len(), verdict.committed_through),
+    });
     let quorums = rivals.filter_map(|it| it.quorum(&electors));
     let paths: BTreeSet<&str> = quorums.flatten().map(|it| it.path).collect();
     let (apart, others): (Vec<_>, Vec<_>) = nodes.iter().partition(|it| paths.contains(it.path));
@@ -121,7 +136,7 @@ pub(super) fn check(
 
     // A log that is only an older copy ends before the newest membership.
     let end = apart.iter().filter_map(|it| last_index(it.content.log(group)?)).max();
-    let has_own_entries = end >= Some(newest.since.index)
+    let has_own_entries = newest.is_some_and(|newest| end >= Some(newest.since.index))
         || views.iter().any(|it| paths.contains(&*it.path) && it.differs_from.is_some());
     let apart: Vec<&str> = apart.iter().map(|it| it.path).collect();
     let others: Vec<&str> = others.iter().map(|it| it.path).collect();

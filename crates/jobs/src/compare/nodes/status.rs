@@ -10,6 +10,7 @@ use crate::compare::nodes::{
 use crate::compare::recover::{Refusal, lone_copy, renamed_voter};
 use crate::model::remedy::{Advice, Remedy};
 use crate::model::{Finding, Rule, Severity};
+use crate::node::Cluster;
 
 /// The verdict on a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
@@ -112,6 +113,27 @@ impl Comparison {
         is_known.then(|| cluster.groups.iter().all(|group| !group.may_lead.is_empty()))
     }
 
+    /// Why no leader can be promised, even if the nodes could elect one among themselves.
+    pub fn doubt_about_voters(&self) -> Option<&'static str> {
+        if self.outcome.cluster.groups.iter().any(|group| group.voters.is_none()) {
+            return Some("the voters are unknown");
+        }
+        let may_be_too_few = |group: &Cluster| {
+            group.needs_ids() && !group.is_majority(|node| group.recency(node).is_some())
+        };
+        self.application
+            .as_ref()?
+            .groups
+            .iter()
+            .any(may_be_too_few)
+            .then_some("it is unknown which nodes vote")
+    }
+
+    /// Whether the nodes are those of an application on openraft or raft-rs.
+    pub fn is_of_application(&self) -> bool {
+        self.application.is_some()
+    }
+
     fn separate_quorums(&self) -> Option<&Finding> {
         self.outcome.findings.iter().find(|it| it.code == Rule::SEPARATE_QUORUMS)
     }
@@ -137,7 +159,7 @@ impl Comparison {
 
     /// Whether `recover` is the next step if the missing voters are permanently lost.
     pub fn suggests_recovery(&self) -> bool {
-        self.is_recovered_by_steps
+        (self.is_recovered_by_steps || self.is_of_application())
             && self.lacks_majority()
             && self.separate_quorums().is_none()
             && !matches!(self.node_to_keep(), Err(Refusal::DoesNotStart { .. } | Refusal::NoLog))
@@ -146,11 +168,13 @@ impl Comparison {
     /// Whether a recovery must be told the id of the node to keep. It does not trust an id that comes
     /// from the name of a directory.
     pub fn recovery_needs_member(&self) -> bool {
-        self.node_to_keep().is_ok_and(|(verdict, node)| {
-            let is_guess =
-                !node.is_etcds && verdict.servers > 1 && self.without_id_file.contains(&node.path);
-            node.member.is_none() || is_guess
-        })
+        !self.is_of_application()
+            && self.node_to_keep().is_ok_and(|(verdict, node)| {
+                let is_guess = !node.is_etcds
+                    && verdict.servers > 1
+                    && self.without_id_file.contains(&node.path);
+                node.member.is_none() || is_guess
+            })
     }
 
     /// The node from which a recovery starts, given the id and the addresses that the operator has stated.

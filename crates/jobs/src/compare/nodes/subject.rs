@@ -87,7 +87,7 @@ impl<'s> Compared<'s> {
         }
     }
 
-    pub(super) fn origin(self) -> Result<Origin<'s>, &'s str> {
+    pub(crate) fn origin(self) -> Result<Origin<'s>, &'s str> {
         match self {
             Compared::Store(source) | Compared::Live(source) | Compared::Backup { source, .. } => {
                 Ok(Origin::Store(source))

@@ -70,8 +70,12 @@ pub(super) fn judge(
         view.no_member_since = cluster.not_member_since(at);
         // This flag is set if the membership comes from a `peers.json` that leaves this node out.
         view.is_left_out_by_file = cluster.is_replaced && view.no_member_since.is_some();
-        view.lacks =
-            missing_entries(node.content.log(group), lane, (lowest, may_be_committed_through));
+        view.lacks = missing_entries(
+            node.content,
+            node.content.log(group),
+            lane,
+            (lowest, may_be_committed_through),
+        );
         views.push(view);
     }
     // Find the entries that only non-voters have: those past the end of every voter's log.
@@ -155,7 +159,7 @@ pub(super) fn judge(
     };
     let voters = cluster.membership.as_ref().and_then(|known| known.joint.clone().try_into().ok());
     let joint =
-        voters.map(|voters| Joint { voters, is_majority_given: cluster.is_majority(|_| true) });
+        voters.map(|voters| Joint { voters, is_majority_given: cluster.may_elect(|_| true) });
     (views, verdict, joint)
 }
 
@@ -282,6 +286,7 @@ fn why_not(hindrance: &Hindrance, cluster: &Cluster) -> WhyNot {
 /// The entries from `lowest` through `end` that a node lacks: the [gaps](Log::gaps) in its log,
 /// everything from its first conflicting entry onwards, and everything after its last entry.
 fn missing_entries(
+    node: &node::NodeState,
     log: Option<&Log>,
     lane: &Lane<'_>,
     (lowest, end): (LogIndex, Option<LogIndex>),
@@ -292,7 +297,7 @@ fn missing_entries(
         Some(entry) => entry.index.previous(),
         None => last,
     };
-    let gaps = log.map(Log::gaps).unwrap_or_default().into_iter();
+    let gaps = log.map(|log| node.gaps_in(log)).unwrap_or_default().into_iter();
     let next = own_end.map_or(Some(lowest), LogIndex::next);
     let rest = next.and_then(|first| IndexRange::new(first, end));
     let is_before = |gap: &IndexRange| rest.is_none_or(|rest| gap.first() < rest.first());

@@ -20,6 +20,7 @@ use crate::compare::summary::Summary;
 use crate::compare::summary::file::node::NodeNote;
 use crate::compare::summary::file::state::StateNote;
 use crate::model::{GroupId, LogId, LogIndex, Rule, Term};
+use crate::node::application::Application;
 
 const VERSION: u64 = 1;
 /// A larger file is no summary.
@@ -75,6 +76,10 @@ pub struct SummaryFile {
     /// to 0.6.0 lack this field, so it is outside `checksum`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     resumable: Option<Vec<Option<String>>>,
+    /// For an application on openraft or raft-rs. Releases up to 0.7.0 lack this field, so it is outside
+    /// `checksum`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    application: Option<Application>,
 }
 
 impl Summary {
@@ -99,6 +104,7 @@ impl Summary {
             against_start: Vec::new(),
             starts_despite: Vec::new(),
             resumable: None,
+            application: None,
         };
         file.checksum = crc32fast::hash(file.compact().as_bytes());
         file.state = self.read.as_ref().ok().and_then(|read| read.node.state).map(StateNote::of);
@@ -114,6 +120,7 @@ impl Summary {
             file.resumable =
                 Some(groups.iter().map(|group| group.name().map(str::to_owned)).collect());
         }
+        file.application = self.read.as_ref().ok().and_then(|read| read.node.application.clone());
         file.compact() + "\n"
     }
 
@@ -142,6 +149,7 @@ impl Summary {
         let codes = codes.collect();
         let harmless = file.starts_despite.drain(..).filter_map(|it| Rule::parse(&it)).collect();
         let resumable = file.resumable.take();
+        let application = file.application.take();
         let found = crc32fast::hash(file.compact().as_bytes());
         if expected != found {
             return Err(NoSummary::Damaged(format!("its checksum is {found}, not {expected}")));
@@ -149,6 +157,9 @@ impl Summary {
         let SummaryFile { host, path, made_unix_s, live: is_live, unreadable, node, .. } = file;
         let mut read =
             node.map(|node| node.read(&host, state, codes, harmless).map(Box::new)).transpose()?;
+        if let Some(read) = &mut read {
+            read.node.application = application;
+        }
         if let (Some(read), Some(names)) = (&mut read, resumable) {
             let groups =
                 names.iter().map(|name| name.as_deref().map_or(GroupId::Unnamed, GroupId::named));

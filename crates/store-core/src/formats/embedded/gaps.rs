@@ -17,6 +17,7 @@ use crate::formats::redb::other_tables::stale::Change;
 use crate::formats::redb::other_tables::{
     LAYOUT_KEY, RedbFile, Row, is_log_key, rows_of_small_tables,
 };
+use crate::formats::redb::words::{Words, parts_of_key};
 use raftlog_model::{GroupId, IndexRange, LogId, LogIndex, LogState, StableValue, Term};
 use raftlog_vfs::Fs;
 
@@ -216,6 +217,21 @@ impl<'d> Departure<'d> {
         if state.stable.keys().any(|key| is_own(key) && *key == layout.key(&state, Record::Members))
         {
             return None;
+        }
+        let has_snapshot =
+            state.snapshot.as_ref().is_some_and(|snapshot| !snapshot.note.is_empty());
+        let may_be_members =
+            |name: Words| name.names_members() || !has_snapshot && name.may_name_members();
+        let is_candidate = |key: &[u8]| parts_of_key(key).any(may_be_members);
+        let mut records = state
+            .stable
+            .iter()
+            .filter(|(_, value)| raft_rs::is_opaque(Record::Members, &value.bytes));
+        if let Some((key, _)) = records.find(|(key, _)| is_candidate(key)) {
+            return Some(format!(
+                "the voters seem to be in the record \"{}\", which is not a ConfState in protobuf, so the node would start without them",
+                key.escape_ascii()
+            ));
         }
         state.stable.retain(|key, _| !is_own(key));
         for row in &self.other_rows {

@@ -14,6 +14,7 @@ mod guesses;
 mod keys;
 mod layout;
 mod marks;
+mod members;
 mod node_record;
 mod own_records;
 mod places;
@@ -37,6 +38,8 @@ pub use keys::{KeyRole, NamedKey};
 pub use layout::{GroupLayout, Record, RedbTables};
 #[doc(hidden)]
 pub use marks::{Marks, RustLibrary};
+#[doc(hidden)]
+pub use members::{EntryForm, PurgedMembership, StoredConfState};
 #[doc(hidden)]
 pub use node_record::{NodeRecord, StoreKind, last_index};
 #[doc(hidden)]

@@ -1,10 +1,10 @@
 //! Decides whether an application's own records explain why its log lacks entries. A store may install a
 //! snapshot by changing one record, and leave its older entries in the table.
 
-use crate::codec::ValueCodec;
+use crate::codec::{Flavor, ValueCodec};
 use crate::formats::embedded::{GroupLayout, Marks, Record, RustLibrary};
 use crate::formats::redb::described::{Number, RecordedLayout, holds_number};
-use crate::formats::redb::words::{Topic, boundary_of};
+use crate::formats::redb::words::{Topic, Words, boundary_of};
 use raftlog_model::rules::{Explanation, OwnRecords};
 use raftlog_model::{LogIndex, LogState, Severity, StableMap};
 
@@ -63,6 +63,19 @@ impl<'s> Boundary<'s> {
     pub(super) fn is_blank(&self) -> bool {
         self.value.iter().all(|byte| *byte == 0) || self.value == b"null"
     }
+}
+
+fn has_no_known_role(key: &[u8]) -> bool {
+    let is_plain = |name: Words| {
+        !name.says_end()
+            && !name.may_name_members()
+            && name
+                .topic()
+                .is_none_or(|topic| matches!(topic, Topic::Snapshot | Topic::Purge | Topic::First))
+    };
+    // The name of a table, such as `meta`, says nothing about one of its rows.
+    let row = key.rsplit(|byte| *byte == b'/').next().unwrap_or(key);
+    Record::of(row, &[]).is_none() && boundary_of(key).is_none() && is_plain(Words::of(row))
 }
 
 /// Whether what the rows of a group mean is raftlog's interpretation of an application's own store.
@@ -124,6 +137,25 @@ impl OwnRecords for Boundaries<'_> {
         // A snapshot has only committed entries.
         if !self.is_raft_rs || self.state.hard.commit < Some(last_missing) {
             return None;
+        }
+        let is_hard_state = |bytes: &[u8]| {
+            ValueCodec::Protobuf(Flavor::Eraftpb).hard_state(bytes).flatten().as_ref()
+                == Some(&self.state.hard)
+        };
+        // Under a name that says nothing, the value alone decides.
+        let unnamed = self
+            .state
+            .stable
+            .iter()
+            .filter(|(key, value)| has_no_known_role(key) && !is_hard_state(&value.bytes));
+        let mut unnamed =
+            unnamed.map(|(key, value)| Boundary { topic: Topic::Purge, key, value: &value.bytes });
+        if let Some(record) = unnamed.find(|record| record.begins_after(last_missing))
+            && self.state.covered_id().is_none()
+            && is_interpreted(self.state)
+        {
+            let reason = format!("{} may say that the log begins after them", named(&record));
+            return Some(Explanation { severity: Severity::Info, reason });
         }
         // A store without any record of its start installs a snapshot by raising its last index.
         let end = self.state.bounds.map_or(last_missing, |bounds| bounds.last().max(last_missing));

@@ -126,7 +126,13 @@ pub fn sample_rows(encoding: Encoding, id: LogId) -> Vec<(ValueCodec, Vec<u8>)> 
     } else {
         TermAndName
     };
-    let forms = [(TermAndNode, Candidate::Id(1000)), (named, name), (Term, Candidate::Id(0))];
+    let uuid = Candidate::Bytes(SharedBytes::from(&b"9c41e7d2-5b0a-4f63-a8d5-17c3f29e6b01"[..]));
+    let forms = [
+        (TermAndNode, Candidate::Id(1000)),
+        (named, name),
+        (Term, Candidate::Id(0)),
+        (named, uuid),
+    ];
     let mut rows = Vec::new();
     for (form, node) in forms {
         for with_names in [false, true] {

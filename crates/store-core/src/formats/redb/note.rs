@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::api::{Names, RedbFormat};
-use crate::formats::embedded::{AnchorStamp, NodeRecord, RedbPlace, RollbackGap};
+use crate::formats::embedded::{AnchorStamp, NodeRecord, PurgedMembership, RedbPlace, RollbackGap};
 use crate::formats::redb::described::{Obstacle, RecordedLayout};
 use crate::formats::redb::layout::{KeyForm, Layout, RecordTables};
 use crate::formats::redb::map_style::MapStyle;
@@ -40,6 +40,9 @@ pub struct RedbNote {
     /// Whether the file that was split off got no row.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub split_was_empty: bool,
+    /// The checksums of the snapshot records that a split has moved. They show which ones have not changed since.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub split_snapshots: Vec<u32>,
     /// Whether a program created the log on FastLog, and did not name its redb tables.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub tables_unknown: bool,
@@ -108,6 +111,9 @@ pub struct RedbNote {
     /// The anchor file with which the application has last opened the group.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub anchor: Option<AnchorStamp>,
+    /// Only the adapter for openraft writes this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub purged_membership: Option<PurgedMembership>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

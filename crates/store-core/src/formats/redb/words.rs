@@ -156,14 +156,27 @@ impl Words {
 
     /// Whether this is a name for the ConfState of raft-rs, whatever its value is.
     pub fn names_conf_state(&self) -> bool {
-        self.is("cs")
-            || self.has_part(&["confstate"]) && self.has_only(|word| word.starts_with("conf"))
+        self.has_part(&["confstate"]) && self.has_only(|word| word.starts_with("conf"))
     }
 
     /// Whether a value that decodes as a ConfState is the node's, if it has this name.
     pub fn may_name_members(&self) -> bool {
-        const STEMS: [&str; 6] = ["conf", "cs", "member", "voter", "peer", "cluster"];
+        const STEMS: [&str; 8] =
+            ["conf", "cfg", "cs", "member", "voter", "peer", "cluster", "nodes"];
         self.has_only(|word| STEMS.iter().any(|stem| word.starts_with(stem)))
+    }
+
+    /// Unlike [`Words::may_name_members`], this excludes names that may stand for addresses or settings.
+    pub fn names_members(&self) -> bool {
+        self.has_only(|word| {
+            word == "cs" || word.starts_with("member") || word.starts_with("voter")
+        })
+    }
+
+    /// Whether the value is computed from the bytes of a snapshot.
+    pub fn names_check_of_snapshot(&self) -> bool {
+        self.topic() == Some(Topic::Snapshot)
+            && self.has_part(&["checksum", "crc", "hash", "sha", "digest"])
     }
 
     /// What a record with this name says about the extent of the log: `Snapshot`, `Purge`, `First` or

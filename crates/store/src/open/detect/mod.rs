@@ -35,7 +35,7 @@ use crate::servers::{Recognised, Site, has_usual_name, path_with_data_dir};
 use crate::target::wal_placeholder;
 use raftlog_model::Finding;
 use raftlog_model::remedy::{Remedy, RepairEffect};
-use raftlog_vfs::{FileKind, Fs};
+use raftlog_vfs::{FileKind, Fs, OpenMode, parent_of, read_exact_at};
 
 pub use crate::api::NO_SUCH_PATH;
 #[doc(hidden)]
@@ -249,6 +249,11 @@ fn describe(
     }
     let ownership =
         data_dir.as_deref().and_then(|root| Site { fs, root, store: &place, format }.ownership());
+    let mut stated_id = None;
+    if matches!(format, Format::Redb | Format::FastLog) && !options.alone {
+        let mut folders = data_dir.as_deref().into_iter().chain([parent_of(&store)]);
+        stated_id = folders.find_map(|folder| id_in(fs, &folder.join("node-id")));
+    }
     Ok(Recognised {
         path: path.to_owned(),
         store,
@@ -265,9 +270,22 @@ fn describe(
         later_log: None,
         may_be_copy: false,
         is_of_application: false,
+        stated_id,
         salvaged_state: None,
         app_files: None,
     })
+}
+
+/// The text of `path`, if it is a file that is short enough for an id.
+fn id_in(fs: &dyn Fs, path: &Path) -> Option<String> {
+    const ID_BYTES_MAX: u64 = 256;
+    let found = fs.metadata(path).ok()?;
+    if found.kind != FileKind::File || found.size_bytes > ID_BYTES_MAX {
+        return None;
+    }
+    let mut bytes = vec![0; usize::try_from(found.size_bytes).ok()?];
+    read_exact_at(fs.open(path, OpenMode::Read).ok()?.as_ref(), 0, &mut bytes).ok()?;
+    Some(String::from_utf8(bytes).ok()?.trim_start_matches('\u{feff}').trim().to_owned())
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use super::{Group, Suspect, paths, recency};
+use crate::compare::nodes::lost_commits::bare_majority;
 use crate::compare::nodes::{ComparedNode, START_IN_ORDER};
 use crate::model::Order;
 use crate::model::remedy::{Loss, Procedure, Remedy};
@@ -30,7 +31,10 @@ pub(super) fn start_order(nodes: &[ComparedNode<'_>], groups: &[Group]) -> Optio
         }
         started.push(*node);
     }
-    let (first, second) = started.split_at(started.len().min(safe.len()));
+    let started =
+        bare_majority(started, |chosen| chosen.first() == safe.first() && is_majority(chosen));
+    let (first, second) =
+        started.split_at(started.iter().filter(|node| safe.contains(node)).count());
     let names = |chosen: &[usize]| paths(nodes, chosen.iter().copied()).join(" and ");
     if first.is_empty() || !groups.iter().all(|group| group.keeps_commits(nodes, first)) {
         return is_at_risk.then(|| without_order(nodes, groups, &waiting));
@@ -170,7 +174,7 @@ impl Group {
     fn is_majority(&self, chosen: &[usize]) -> bool {
         let ids: Option<BTreeSet<&str>> = chosen.iter().map(|node| self.member(*node)).collect();
         let (Some(members), Some(ids)) = (&self.cluster.membership, ids) else {
-            return self.cluster.is_majority(|node| chosen.contains(&node));
+            return self.cluster.may_elect(|node| chosen.contains(&node));
         };
         members
             .voter_sets()

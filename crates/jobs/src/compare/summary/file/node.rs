@@ -97,6 +97,7 @@ impl NodeNote {
         let node = NodeState {
             server: self.server.map(server).transpose()?,
             keys,
+            application: None,
             state,
             against_start,
             starts_despite,

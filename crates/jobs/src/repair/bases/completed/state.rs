@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use crate::model::LogState;
+use crate::node::MembershipReader;
 use crate::repair::bases::replica::OWN;
 use crate::repair::bases::table::Table;
-use crate::repair::voters::stored_members;
-use crate::store::embedded::GroupLayout;
+use crate::store::embedded::{GroupLayout, StoredConfState};
 use crate::store::salvage::{Salvaged, StateOrigin};
 
 /// `salvaged` describes the completed group, and `alone` is the origin without any base.
@@ -35,7 +35,9 @@ fn states_of_bases<'t>(table: &'t Table<'_>) -> Vec<&'t LogState> {
 /// A node of raft-rs has its membership in a key, which the lost records may have changed.
 fn has_other_members(table: &Table<'_>) -> bool {
     let members = |state: &LogState| {
-        Some(BTreeSet::from_iter(stored_members(state)?.servers.into_iter().map(|it| it.id)))
+        StoredConfState::of(state)?;
+        let stored = MembershipReader::new(table.replica(OWN).format(), state).stored(&[])?;
+        Some(BTreeSet::from_iter(stored.servers.into_iter().map(|server| server.id)))
     };
     let of_bases = Vec::from_iter(states_of_bases(table).into_iter().filter_map(members).map(Some));
     !of_bases.is_empty() && !of_bases.contains(&members(&table.replica(OWN).remnant.state))

@@ -11,7 +11,8 @@ use crate::formats::embedded::raft_rs::{STORED_WHOLE, is_only_metadata, is_opaqu
 use crate::formats::embedded::{GroupLayout, Record};
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::Whereabouts;
-use crate::formats::redb::words::{Topic, may_name_mark};
+use crate::formats::redb::words::{Topic, may_name_mark, parts_of_key};
+use raftlog_model::bytes::crc32;
 use raftlog_model::{LogId, LogIndex, LogState, StableMap, StableValue};
 
 /// The records of one group, in the FastLog and in the file of its state machine.
@@ -92,6 +93,18 @@ impl<'r> OldRecords<'r> {
                 return Err(outgrown(&self.layout.key(self.state, record)));
             }
         }
+        let has_new_snapshot = self.snapshot_index().map(|index| index.0) > self.note.left_snapshot;
+        let mut keys =
+            self.state.stable.keys().chain(self.in_file.into_iter().flat_map(StableMap::keys));
+        let is_check =
+            |key: &&Vec<u8>| parts_of_key(key).any(|name| name.names_check_of_snapshot());
+        if let Some(key) = keys.find(is_check)
+            && self.layout.opaque.is_some()
+            && self.note.left_snapshot.is_some()
+            && (has_new_snapshot || self.new_start().is_some())
+        {
+            return Err(outgrown(key));
+        }
         let Some(start) = self.new_start() else { return Ok(()) };
         if let Some(record) =
             self.boundaries.iter().find(|record| self.is_outdated_snapshot(record, start))
@@ -100,7 +113,7 @@ impl<'r> OldRecords<'r> {
         }
         if self.may_need_base_row() && self.snapshot_index() <= Some(start.index) {
             return Err(
-                "the application's store keeps a row before its first entry, and a compaction \
+                "the application's store may need the row before its first entry, and a compaction \
                 on FastLog removes that row"
                     .to_owned(),
             );
@@ -136,7 +149,8 @@ impl<'r> OldRecords<'r> {
         let old_boundaries = [self.old_start().map(|old| old.0), self.note.left_snapshot];
         let has_old_start =
             old_boundaries.into_iter().flatten().any(|old| old > 0 && record.holds(old));
-        (has_old_start || record.is_blank()) && !record.holds(start.index.0)
+        let is_unchanged = self.note.split_snapshots.contains(&crc32(record.value));
+        (is_unchanged || has_old_start || record.is_blank()) && !record.holds(start.index.0)
     }
 
     /// Whether the store may take its first row for the entry before its log, as etcd's `MemoryStorage`

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::api::{Names, PrintedLayout, RedbFormat, RedbSchema};
+use crate::codec::ValueCodec;
 use crate::formats::redb::described::field::Field;
 use crate::formats::redb::described::file_section::FileSection;
 use crate::formats::redb::described::key::{GROUP, KeyPattern};
@@ -169,6 +170,16 @@ impl RecordedLayout {
 
     pub(in crate::formats) fn log_tables(&self) -> Names {
         table_names(&self.layout.log.table)
+    }
+
+    /// The layout by which rows were copied into the group, also once an adapter runs on it.
+    #[doc(hidden)]
+    pub fn of_copied_rows(state: &LogState) -> Option<RecordedLayout> {
+        RedbNote::read(&state.note).described
+    }
+
+    pub(in crate::formats) fn entry_codec(&self) -> Option<ValueCodec> {
+        self.layout.codec()
     }
 
     /// The payload of an entry and the dialect of its memberships, if the layout names a codec.

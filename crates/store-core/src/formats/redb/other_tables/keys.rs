@@ -11,7 +11,8 @@ use crate::formats::redb::layout::{KeyForm, Layout, RecordTables};
 use crate::formats::redb::note::{InFastLog, KeyNote, RedbNote, ends_of};
 use crate::formats::redb::schemas::{self, Schema};
 use crate::formats::redb::stable::StateRecord;
-use crate::formats::redb::words::plain;
+use crate::formats::redb::words::{Topic, boundary_of, plain};
+use raftlog_model::bytes::crc32;
 use raftlog_model::{LogIndex, LogState};
 
 /// What became of the other tables when a log left its redb file.
@@ -217,12 +218,16 @@ pub(crate) fn record_ends(state: &mut LogState) {
 pub fn after_split(state: LogState, source: &dyn Store) -> LogState {
     const NAMES_MAX: usize = 8;
     let had_keys = !other_keys(&state).is_empty();
+    let snapshots =
+        state.stable.iter().filter(|(key, _)| boundary_of(key) == Some(Topic::Snapshot));
+    let snapshots = snapshots.map(|(_, value)| crc32(&value.bytes)).take(NAMES_MAX).collect();
     let mut state = without_other_keys(state);
     set_whereabouts(&mut state, Whereabouts::SplitOff);
     let mut note = RedbNote::read(&state.note);
     if note.other_tables.is_some() {
         let with_rows = source.other_contents().into_iter().filter(|(_, rows)| *rows > 0);
         note.split_tables = with_rows.map(|(name, _)| name).take(NAMES_MAX).collect();
+        note.split_snapshots = snapshots;
         note.split_was_empty = note.split_tables.is_empty() && !had_keys;
         state.note = note.write();
     }

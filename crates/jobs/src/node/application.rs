@@ -1,0 +1,111 @@
+//! What a comparison needs to know about the nodes of an application on openraft or raft-rs. Their logs record
+//! no node id, may lack the members, and may differ in their encoding.
+
+mod names;
+
+use std::collections::BTreeSet;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::model::{EntryKind, IndexRange, Order};
+use crate::node::election::Given;
+use crate::node::{Log, Membership, NodeState};
+use crate::store::embedded::{EntryForm, Marks};
+use crate::store::servers::Recovers;
+use crate::store::{Format, Recognised};
+
+pub(crate) use names::{NamedNode, identify};
+
+/// The facts about an application's node that its entries do not show.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Application {
+    /// The text of its file `node-id`.
+    pub stated_id: Option<String>,
+    /// The encodings of its entries. Null stands for a log that has several.
+    encodings: BTreeSet<Option<String>>,
+    /// Whether raftlog recognises every membership entry.
+    shows_kinds: bool,
+}
+
+/// Whether a log in this format belongs to a program that has no procedure to replace its members.
+pub(crate) fn is_embedded(log: &Recognised) -> bool {
+    matches!(log.format, Format::Redb | Format::FastLog)
+        && log.server().is_none_or(|server| server.operation.recovers == Recovers::Unknown)
+}
+
+impl Application {
+    /// `None` for a server, also if its log was converted.
+    pub(super) fn of(description: &Recognised, logs: &[Log]) -> Option<Application> {
+        let has_marks = logs.iter().any(|log| Marks::of(&log.state).is_some());
+        if !is_embedded(description) || !description.is_of_application() || !has_marks {
+            return None;
+        }
+        let with_entries = logs.iter().filter(|log| log.last.is_some());
+        let forms =
+            Vec::from_iter(with_entries.map(|log| EntryForm::of(&log.state).unwrap_or_default()));
+        Some(Application {
+            stated_id: description.stated_id().map(str::to_owned),
+            shows_kinds: forms.iter().all(|form| form.shows_kinds),
+            encodings: forms.into_iter().map(|form| form.name).collect(),
+        })
+    }
+}
+
+impl NodeState {
+    /// The entries that the node lacks. An application's own records may explain a gap, and it is then no error.
+    pub(crate) fn gaps_in(&self, log: &Log) -> Vec<IndexRange> {
+        let is_explained = self.application.is_some() && !log.is_damaged && self.broken.is_sound();
+        if is_explained { Vec::new() } else { log.gaps() }
+    }
+
+    /// Whether the two nodes may store one entry in different bytes.
+    pub(crate) fn has_other_encoding_than(&self, other: &NodeState) -> bool {
+        let (Some(own), Some(other)) = (&self.application, &other.application) else {
+            return false;
+        };
+        let have_entries = !own.encodings.is_empty() && !other.encodings.is_empty();
+        have_entries && (own.encodings != other.encodings || own.encodings.contains(&None))
+    }
+}
+
+/// The membership at the end of the most recent log. `None` if entries that may have changed it are in no log.
+pub(super) fn current_membership(nodes: &[Given<'_>]) -> Option<Membership> {
+    let logs = || nodes.iter().filter_map(|given| given.log);
+    let known = || logs().filter_map(|log| Some((log, log.membership.as_ref()?)));
+    let (holder, mut newest) =
+        known().max_by_key(|(log, members)| (log.recency(), members.since.index))?;
+    // In raft-rs, a shorter log may know of a later commit.
+    for (log, members) in known() {
+        if members.since.index > newest.since.index
+            && Some(members.since.index) <= log.committed_index()
+        {
+            newest = members;
+        }
+    }
+    let mut reached = holder.recency();
+    let mut later = Vec::from_iter(
+        nodes.iter().filter(|given| has_no_change(given)).filter_map(|given| given.log),
+    );
+    later.order_by_key(|log| log.recency());
+    for log in later {
+        let (Some(first), Some((term, index))) = (log.first, reached) else { continue };
+        let follows = Some(first.index) <= index.next()
+            && log.state.compacted.is_none_or(|purged| purged.term <= term);
+        // Otherwise this log would have the same membership, unless a leader has replaced that entry.
+        if follows && first.index > newest.since.index {
+            reached = reached.max(log.recency());
+        }
+    }
+    logs().all(|log| log.recency() <= reached).then(|| newest.clone())
+}
+
+/// Whether none of the node's entries can change the members.
+fn has_no_change(given: &Given<'_>) -> bool {
+    let (Some(log), Some(application)) = (given.log, &given.node.application) else { return false };
+    let mut counts = EntryKind::ALL.into_iter().zip(log.by_kind);
+    application.shows_kinds
+        && log.holes_total == 0
+        && counts
+            .all(|(kind, count)| count == 0 || matches!(kind, EntryKind::Command | EntryKind::Noop))
+}
