@@ -194,13 +194,15 @@ class Operator:
         else:
             raise Failed("the steps repeat")
         text = "\n".join(steps)
-        first = self.given
+        first = list(self.given)
         if found := re.search(r"start only (.*?)(?:(\d+) of the other voters|$)", text, re.MULTILINE):
             first = self.named_in(found[1]) or [1]
             first += [node for node in voters if node not in first][: int(found[2] or 0)]
             self.outcomes.append("a start order")
         elif found := re.search(r"run (.*) without the other nodes.*\nthen start (.*), and admit", text):
             first = self.named_in(found[1]) + self.named_in(found[2])
+        if "add them one at a time" in text:
+            first += [node for node in voters if node not in first][: max(0, len(voters) // 2 + 1 - len(first))]
         self.start(first)
         for node in set(self.history.members) - set(first):
             self.cluster.start(node)

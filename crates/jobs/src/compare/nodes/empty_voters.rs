@@ -23,6 +23,7 @@ pub(crate) struct ApplicationCluster {
 
 /// Why an application's nodes get no recovery.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[allow(missing_docs, reason = "the messages describe the variants")]
 pub enum NoRestart {
     #[error("no recovery is needed: these nodes can elect a leader")]
     CanElect,
@@ -108,7 +109,7 @@ impl ApplicationCluster {
         }
         let needs_ids = self.groups.iter().any(Cluster::needs_ids);
         needs_ids.then(|| {
-            format!("not all members have the same vote, so these steps may not fit: {WRITE_IDS}")
+            format!("the safe order depends on which node is which member, so first {WRITE_IDS}")
         })
     }
 
