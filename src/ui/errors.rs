@@ -112,7 +112,9 @@ fn for_finding(finding: Finding, context: &Context) -> Box<Failure> {
 /// stopping it would lose them, so the hint explains how to save them instead.
 fn hints_to_stop_server(path: &Path) -> Vec<Step> {
     let Some(pid) = OsFs.deleted_file(path).and_then(|(holder, _)| holder.pid) else {
-        return vec![Step::say("or stop the server first")];
+        return vec![Step::say(
+            "or stop the server first, once `raftlog verify --live` has found no damage",
+        )];
     };
     vec![
         Step::say(format!("process {pid} still has deleted files of this directory open")),

@@ -25,6 +25,7 @@ pub(crate) mod range;
 pub(crate) mod reach;
 pub(crate) mod remedy;
 pub mod report;
+pub(crate) mod running;
 pub(crate) mod session;
 pub(crate) mod shared_flags;
 pub(crate) mod step;

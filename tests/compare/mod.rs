@@ -3,6 +3,7 @@
 mod healthy;
 mod logs;
 mod lost_commits;
+mod members;
 mod old_leaders;
 mod plan;
 mod quorums;

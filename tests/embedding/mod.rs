@@ -14,6 +14,7 @@ mod own_raft;
 mod own_records;
 mod own_store;
 mod purged_by_snapshot;
+mod purged_members;
 mod renamed_state;
 mod restart;
 mod restored_leader;

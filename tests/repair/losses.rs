@@ -215,16 +215,18 @@ fn wrong_region_sizes_in_a_header_cost_no_entry() {
 #[test]
 fn a_vote_may_be_lost_with_the_end_of_its_file() {
     let case = Case::of("repair-doubts");
-    for (source, state) in
-        [("cut.db", "lost"), ("cut-metadata", "commit-before"), ("last-batch", "commit-before")]
-    {
+    for (source, state, remedy) in [
+        ("cut.db", "lost", Some("rejoin")),
+        ("cut-metadata", "commit-before", None),
+        ("last-batch", "commit-before", Some("new-replica")),
+    ] {
         let report = case.json(&format!("repair {source} --out {source}.new"));
         assert_eq!(
             json!([report["exit_code"], report["result"]["state"]]),
             json!([4, state]),
             "{report}"
         );
-        assert_eq!(report["remedy"]["name"], "rejoin");
+        assert_eq!(report["remedy"]["name"].as_str(), remedy);
     }
 }
 

@@ -30,6 +30,7 @@ pub mod migrate;
 pub mod node;
 #[doc(hidden)]
 pub mod plan;
+mod rehearsal;
 pub mod repair;
 pub mod rewind;
 #[doc(hidden)]

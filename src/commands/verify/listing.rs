@@ -10,7 +10,8 @@ use crate::commands::verify::steps::{next_steps, step_for_unfinished, step_to_di
 use crate::commands::verify::{Verify, failure};
 use crate::commands::{compact, compare};
 use crate::gate;
-use crate::model::{Findings, Order, Severity};
+use crate::model::{Order, Severity};
+use crate::store::servers::all;
 use crate::store::{Found, Level, journal};
 use crate::ui::destination::archives_in;
 use crate::ui::errors;
@@ -28,6 +29,7 @@ use crate::ui::report::start::{self, BackupNote, VerdictWithStart, VerdictsWithS
 use crate::ui::report::status::Status;
 use crate::ui::report::table::detail;
 use crate::ui::report::{Exit, Paint, Source, SourceFile, Sources, StoreVerdict, words};
+use crate::ui::running::steps_to_save;
 use crate::ui::session::{Answer, Session, exit_for_severity};
 use crate::ui::step::{self, Next, Step, append_alike};
 use crate::verify::{Problem, Report};
@@ -221,8 +223,9 @@ impl<'l> Listing<'l> {
         if is_from_findings {
             plan = finding_parts::before_plan(&diagnosis.causes(), findings, plan);
         }
+        let plan = self.after_stop(plan, options);
         if !is_at_end && !is_one_line {
-            let mut own = Next(self.after_stop(plan.clone(), findings));
+            let mut own = Next(plan.clone());
             own.explain(findings);
             let steps = step::shown(&own.0, !findings.is_sound(), paint);
             text += &step::block("  next:", &steps, paint);
@@ -242,12 +245,22 @@ impl<'l> Listing<'l> {
     }
 
     /// `steps` for a server that may be running.
-    fn after_stop(&self, mut steps: Vec<Step>, findings: &Findings) -> Vec<Step> {
+    fn after_stop(&self, mut steps: Vec<Step>, options: Options<'_>) -> Vec<Step> {
+        let report = &options.assessment.report;
+        let findings = &report.findings;
         // The conditions for starting a healthy node are no reason to stop it.
         let has_command = steps.iter().any(|it| it.command.is_some());
         let is_due = self.session.live.live && (has_command || !findings.is_sound());
         if let Some(rank) = steps.iter().map(|it| it.rank).min().filter(|_| is_due) {
             steps.insert(0, Step::say(STOP_FIRST).ranked(rank));
+        }
+        if is_due && findings.errors() > 0 && report.archive.is_none() {
+            let name = report.start.as_ref().and_then(|start| start.server);
+            let server = all().find(|server| Some(server.name) == name);
+            steps.splice(
+                ..0,
+                steps_to_save(server, location::command("verify", options.path, " --live")),
+            );
         }
         steps
     }
@@ -256,8 +269,7 @@ impl<'l> Listing<'l> {
         let is_at_end = self.has_steps_at_end();
         // `min_by_key` picks the first store if several are equally bad.
         let worst = self.plans.drain(..).min_by_key(|(severity, _)| Reverse(*severity));
-        let steps = self
-            .after_stop(worst.filter(|_| is_at_end).unwrap_or_default().1, &self.answer.findings);
+        let steps = worst.filter(|_| is_at_end).unwrap_or_default().1;
         let to_plan = self.step_to_plan();
         let Listing { session, arguments, answer, sources, .. } = self;
         answer.text = text_of(self.blocks, arguments.paths.len(), session.out);

@@ -587,7 +587,7 @@ fn conflict_text(conflict: &Conflict, paint: Paint) -> String {
         ),
         ConflictKind::Forked => format!(
             "{} at index {index}: term {} in {path_a}, term {} in {path_b}, and each side may have \
-             committed entries that the other does not have. This happens after a forced recovery \
+             committed entries that the other does not have. This happens after a restore or a forced recovery \
              (peers.json or --force-new-cluster), or when nodes were started without their logs. \
              Back up every node, do not run any two of them at the same time, and choose a side \
              before you move a data directory aside\n",

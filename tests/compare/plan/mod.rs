@@ -6,7 +6,9 @@ mod failed_reads;
 mod later_terms;
 mod lost_logs;
 mod parted_histories;
+mod printed_steps;
 mod properties;
+mod restored;
 mod sole_voters;
 
 use serde_json::Value;

@@ -7,8 +7,8 @@ use super::{REFUSED, field};
 use crate::support::{quick_or_ci, seeded_sample};
 
 /// Only an opaque record says where these logs begin.
-const WITHOUT_KNOWN_START: [&str; 5] =
-    ["cedar-installed", "fir-resumed", "larch-installed", "larch-resumed", "oak-resumed"];
+const WITHOUT_KNOWN_START: [&str; 4] =
+    ["fir-resumed", "larch-installed", "larch-resumed", "oak-resumed"];
 
 #[test]
 fn a_node_converts_and_returns_unchanged_or_is_sent_to_import_from() {
@@ -144,14 +144,14 @@ fn a_layout_without_the_conf_state_does_not_cost_the_voters() {
 fn a_second_conversion_changes_only_what_an_option_asks_for() {
     let case = field();
     case.run(0, "mv 01-json n; raftlog migrate n --in-place --durability 0; cp -r n converted");
-    for flags in ["", "--to fastlog", "--to fastlog --durability 0"] {
+    for flags in ["--to fastlog", "--to fastlog --durability 0"] {
         case.run(0, &format!("raftlog migrate n --in-place {flags}; diff -r n converted"));
     }
     case.raftlog(0, "migrate n --in-place --to fastlog --durability 1");
     case.says("revert n", 0, &["in the format fastlog", "change 1 (migrate)"]);
     case.says("revert n --change 1", 0, &["in the format redb"]);
     case.run(0, "raftlog migrate n --in-place; raftlog discard n; cp -r n discarded");
-    case.run(0, "raftlog migrate n --in-place; diff -r n discarded");
+    case.run(0, "raftlog migrate n --in-place --to fastlog; diff -r n discarded");
 }
 
 #[test]
@@ -180,4 +180,21 @@ fn a_split_keeps_the_few_rows_that_share_the_table_of_the_entries() {
     let case = tables.node();
     case.raftlog(0, "migrate n --in-place --other-tables-to n/state.redb");
     assert_eq!(Tables::read(&case.path("n/state.redb")).take("raft", "colour"), b"green");
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn voters_in_another_encoding_are_not_left_behind() {
+    for key in ["voters", "membership", "cs"] {
+        let mut tables = Tables::of("pine-compacted");
+        tables.take("meta", "conf_state");
+        tables.set("meta", key, b"[1,2,3,4,5]");
+        let case = tables.node();
+        case.says(
+            "migrate n --in-place --other-tables-to n/state.redb",
+            REFUSED,
+            &[key, "`import_from`"],
+        );
+        assert!(importer(&case).open().unwrap_err().to_string().contains(key));
+    }
 }

@@ -191,3 +191,18 @@ fn nodes_of_release_7_keep_running_and_roll_back_correctly_or_not_at_all() {
     choose("hazel-steady");
     case.says(&rollback(&case, "--allow-loss stable-keys"), REFUSED, &["\"conf_state\""]);
 }
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_record_about_the_old_snapshot_is_not_left_outdated() {
+    for (name, table, key) in
+        [("pine-kept", "meta", "snapshot_meta"), ("alder-compacted", "raft_state", "snapshot_crc")]
+    {
+        let mut tables = Tables::of(name);
+        tables.set(table, key, br#"{"index":200,"term":5}"#);
+        let case = tables.node();
+        case.raftlog(0, "migrate n --in-place --other-tables-to n/state.redb");
+        run_on(adapter(&case), Compaction::WithoutSnapshot);
+        case.says(&rollback(&case, ""), REFUSED, &[key, "`export_to`"]);
+    }
+}

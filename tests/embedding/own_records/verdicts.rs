@@ -126,3 +126,21 @@ fn a_repair_keeps_a_purge_mark_of_the_application() {
     assert!(report["error"].is_null(), "{report}");
     assert_eq!(Tables::read(&case.path("new.redb")), tables);
 }
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_record_explains_an_empty_log_under_any_name() {
+    let mut tables = Tables::of("pine-steady").without_entries(0..=300);
+    tables.node().raftlog(1, "verify n");
+    tables.set("meta", "checkpoint", &[298u64, 5].map(u64::to_be_bytes).concat());
+    tables.node().raftlog(0, "verify n");
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_backup_with_a_hole_replaces_a_healthy_node_only_with_consent() {
+    let damaged = Tables::of("pine-steady").without_entries(260..=270).node();
+    damaged.raftlog(3, "backup n hole.tgz");
+    let restore = format!("restore {} n --in-place", damaged.path("hole.tgz").display());
+    Tables::of("pine-steady").node().says(&restore, REFUSED, &["--allow-loss"]);
+}

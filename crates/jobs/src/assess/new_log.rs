@@ -5,11 +5,12 @@ use std::sync::Arc;
 
 use crate::assess::candidates::{Assessor, every_advice, is_repair, plan_of};
 use crate::assess::{Cost, Error, Fix, Means, Need, procedures};
-use crate::change::{Goal, Installation};
+use crate::change::{Change, Goal, Installation};
 use crate::event::Observer;
 use crate::model::change::Losses;
 use crate::model::remedy::{Advice, Loss, Lost, Rejoin, Remedy, RepairEffect};
 use crate::model::{IoError, Rule};
+use crate::rehearsal::REHEARSED;
 use crate::repair::{self, BaseUse, Repaired, Wholeness};
 use crate::store::servers::questions::Need as Lack;
 use crate::store::servers::{Advisor, Voters};
@@ -19,6 +20,7 @@ use crate::verify::{Answer, Report};
 use crate::vfs::graft::Graft;
 use crate::vfs::overlay::Overlay;
 use crate::vfs::{Clock, Fs};
+use crate::{gate, rehearsal};
 
 /// The path of a new log that exists only in an overlay.
 pub(super) const IN_MEMORY: &str = "/raftlog-trial";
@@ -143,7 +145,13 @@ impl Assessor<'_> {
             Ok(repaired) if !repaired.repair.is_needed() && repaired.account.is_settled() => None,
             Ok(repaired) => match repaired.advice.as_ref().map(|it| &it.remedy) {
                 _ if repaired.replaces_source && !has_own_steps(repaired) => {
-                    return Ok(Some(self.installing(trial, repaired, voters)));
+                    if self.would_be_refused(repaired, voters)? {
+                        plan.first()
+                            .is_none_or(|advice| is_repair(advice))
+                            .then(|| rejoin(&trial.description, voters))
+                    } else {
+                        return Ok(Some(self.installing(trial, repaired, voters)));
+                    }
                 }
                 // These remedies are about a new log, which the node cannot use.
                 None | Some(Remedy::RestoreOrContinue | Remedy::StartAfterLeader { .. }) => {
@@ -159,6 +167,33 @@ impl Assessor<'_> {
             }
             _ => Ok(None),
         }
+    }
+
+    /// Writes the new log in memory, and asks the gate whether the server could start on it.
+    fn would_be_refused(
+        &mut self,
+        repaired: &Repaired,
+        voters: Voters,
+    ) -> Result<bool, StoreError> {
+        if !rehearsal::is_small(repaired.repair.entries, repaired.repair.payload_bytes) {
+            return Ok(false);
+        }
+        let memory: Arc<dyn Fs> = Arc::new(Overlay::new(Arc::clone(self.fs)));
+        let mut assessor =
+            Assessor::new(self.request, &memory, self.clock, self.path, self.observer);
+        let result = Path::new(REHEARSED);
+        let trial = match assessor.salvage(Some(result), voters == Voters::Sole) {
+            Ok(trial) => trial,
+            Err(Error::Repair(repair::Error::Cancelled)) => return Err(StoreError::Stopped),
+            Err(error) => {
+                return Ok(matches!(error, Error::Repair(repair::Error::Mismatch { .. })));
+            }
+        };
+        let judged = assessor.judge(|gate, node, observer| {
+            let change = trial.installation(result).change(node, gate.open)?;
+            gate.judge(node, &Change { goal: trial.goal(), ..change }, observer)
+        })?;
+        Ok(matches!(judged, Some(Err(gate::Error::NoStart { .. }))))
     }
 
     /// With the format or the encoding from the operator, a salvage may still find entries.

@@ -186,6 +186,7 @@ impl Assessor<'_> {
             }
             // Carrying it out asks for the node's id.
             Err(rewind::Error::Refused(Refusal::UnknownMember(_))) => {}
+            Err(rewind::Error::Mismatch(_)) => return Ok(None),
             Err(error) if rebuild.uses_bases && !is_too_old(&error) => {
                 self.refused_base = Some(error);
                 return Ok(None);

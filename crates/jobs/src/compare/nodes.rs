@@ -13,6 +13,7 @@ mod ahead;
 mod backups;
 mod comparison;
 pub(crate) mod empty_voters;
+mod histories;
 mod left_out;
 mod lost_commits;
 mod merge;
@@ -48,6 +49,7 @@ pub use subject::Compared;
 use crate::compare::group::Side;
 use crate::compare::nodes::ahead::GroupsAhead;
 use crate::compare::nodes::empty_voters::ApplicationCluster;
+use crate::compare::nodes::histories::{Fork, Histories};
 use crate::compare::nodes::merge::LogMerge;
 use crate::compare::nodes::subject::{Entrant, Origin};
 use crate::compare::nodes::verdict::judge;
@@ -380,9 +382,21 @@ pub(crate) fn compare_nodes(
         left_out.push(reason);
     }
     identify_applications(nodes, &mut contents);
-    let superseded_backups = backups::superseded(nodes, &contents);
+    let mut superseded_backups = backups::superseded(nodes, &contents);
+    let Histories { earlier_backups, fork } = Histories::of(nodes, &contents, &superseded_backups)?;
+    if let Some(Fork { conflict, .. }) = &fork {
+        superseded_backups.retain(|path| *path != conflict.a.path && *path != conflict.b.path);
+    }
+    superseded_backups.extend_from_slice(&earlier_backups);
     let reasons = left_out::left_out(&contents, nodes, &superseded_backups);
-    for (reason, found) in left_out.iter_mut().zip(reasons) {
+    for ((reason, mut found), node) in left_out.iter_mut().zip(reasons).zip(nodes) {
+        if earlier_backups.iter().any(|path| path == node.path) {
+            let reason = "a backup from before the cluster was restored".to_owned();
+            found = Some(LeftOut { kind: LeftOutKind::OtherCluster, reason });
+        } else if fork.is_some() && !superseded_backups.iter().any(|path| path == node.path) {
+            // Across a restore, indexes and terms do not show which copy of a node is older.
+            found.take_if(|found| found.kind == LeftOutKind::Copy);
+        }
         *reason = reason.take().or(found);
     }
     let mut comparison = loop {
@@ -398,7 +412,7 @@ pub(crate) fn compare_nodes(
         if let (true, Some(error)) = (compared.is_empty(), failure.take()) {
             return Err(error.into());
         }
-        match compare_logs(&compared, group, observer) {
+        match compare_logs(&compared, group, fork.as_ref(), observer) {
             Ok(result) => break result,
             // The entries of one node cannot be read. Compare the other nodes again without it.
             Err(Failure { node: Some(at), error: Error::Store(error) }) => {
@@ -477,6 +491,7 @@ impl ComparedNode<'_> {
 fn compare_logs(
     nodes: &[ComparedNode<'_>],
     group: Option<&GroupId>,
+    mut fork: Option<&Fork>,
     observer: &mut dyn Observer,
 ) -> Result<Comparison, Failure> {
     let mut present = Vec::from_iter(nodes.iter().flat_map(ComparedNode::groups).cloned());
@@ -511,7 +526,14 @@ fn compare_logs(
                 let outlines = outlines::read(nodes, group, &mut sides, &mut meter, observer)?;
                 untold.extend(outlines::merge(&mut merge, (nodes, group), &outlines));
             }
-            objections.extend(objections::of(nodes, group, &merge));
+            // A conflict between entries is the better evidence.
+            fork.take_if(|_| merge.impossible.is_some());
+            if let Some(fork) = fork.filter(|fork| fork.conflict.group == *group) {
+                merge.diverged = Some(fork.conflict.clone());
+                objections.push(fork.objection());
+            } else {
+                objections.extend(objections::of(nodes, group, &merge));
+            }
             let members = node::Cluster::of_nodes(nodes.iter().map(|node| node.content), group);
             let (mut views, mut verdict, joint) = judge(nodes, &members, group, merge);
             of_application.extend(members.is_application.then(|| members.clone()));
@@ -609,6 +631,7 @@ fn compare_logs(
         returning: returning(nodes, &outcome.cluster),
         superseded_backups: Vec::new(),
         is_running: false,
+        why_separate: fork.map(|fork| fork.why.clone()),
         application,
         outcome,
         joint_groups,

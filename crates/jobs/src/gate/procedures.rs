@@ -37,7 +37,7 @@ pub(super) fn for_older_files(
         _ => "If this node has other voters, start it".to_owned(),
     };
     let condition = if is_backup {
-        "no other voter has run since the backup, or if you are restoring all of them from backups \
+        "no other voter has run since the backup, or if this node has not run since the backup, or if you are restoring all of them from backups \
          of the same time"
     } else {
         "it has had no contact with them since the reverted change, or if you are reverting all of \

@@ -34,8 +34,8 @@ pub struct Cluster {
     hidden_nonvoters: usize,
     /// Whether the nodes with entries are all the voters, so that an empty node is none.
     has_all_voters: bool,
-/// Whether an unidentified node has older voters, and may or may not be one of them.
-has_nameless_rival: bool,
+    /// Whether an unidentified node has older voters, and may or may not be one of them.
+    has_nameless_rival: bool,
 }
 
 /// Why a node cannot lead, no matter who votes for it.
@@ -111,7 +111,8 @@ impl Cluster {
             given_voter_count: 0,
             is_application: is_application(nodes),
             hidden_nonvoters: 0,
-            has_all_voters: false, has_nameless_rival: false,
+            has_all_voters: false,
+            has_nameless_rival: false,
         };
         if cluster.is_application {
             let possible = cluster
@@ -119,9 +120,11 @@ impl Cluster {
                 .iter_mut()
                 .flat_map(|node| std::mem::take(&mut node.possible_nonvoters));
             cluster.hidden_nonvoters = BTreeSet::from_iter(possible).len();
-let nameless = nodes.iter().zip(&cluster.nodes).filter(|(_, facts)| facts.id.is_none());
-let mut memberships = nameless.filter_map(|(given, _)| given.log?.membership.as_ref());
-cluster.has_nameless_rival = cluster.membership.as_ref().is_some_and(|newest| memberships.any(|own| own.voter_sets() != newest.voter_sets()));
+            let nameless = nodes.iter().zip(&cluster.nodes).filter(|(_, facts)| facts.id.is_none());
+            let mut memberships = nameless.filter_map(|(given, _)| given.log?.membership.as_ref());
+            cluster.has_nameless_rival = cluster.membership.as_ref().is_some_and(|newest| {
+                memberships.any(|own| own.voter_sets() != newest.voter_sets())
+            });
         }
         let with_entries = (0..nodes.len())
             .filter(|node| cluster.is_voter(*node) && cluster.recency(*node).is_some());
@@ -144,7 +147,9 @@ cluster.has_nameless_rival = cluster.membership.as_ref().is_some_and(|newest| me
     pub(crate) fn needs_ids(&self) -> bool {
         let is_joint = self.voter_sets().len() > 1;
         self.is_application
-            && (self.hidden_nonvoters > 0 || self.has_nameless_rival || is_joint && self.nodes.iter().any(|node| node.id.is_none()))
+            && (self.hidden_nonvoters > 0
+                || self.has_nameless_rival
+                || is_joint && self.nodes.iter().any(|node| node.id.is_none()))
     }
 
     /// Like [`Cluster::is_majority`], but the unidentified nodes of an application count as the voters that are needed.

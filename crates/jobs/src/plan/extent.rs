@@ -181,3 +181,49 @@ impl Planner<'_> {
         }))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::IndexRange;
+
+    /// A log with the entries 11 to 20 of term 2, and 21 to 30 of term 4.
+    fn log(commit: Option<u64>) -> Extent {
+        let run = |first, last, term| {
+            (IndexRange::new(LogIndex(first), LogIndex(last)).unwrap(), Term(term))
+        };
+        Extent {
+            end: (Term(4), LogIndex(30)),
+            compacted: Some(LogIndex(10)),
+            commit: commit.map(LogIndex),
+            terms: [run(11, 20, 2), run(21, 30, 4)].into_iter().collect(),
+            ..Extent::default()
+        }
+    }
+
+    #[test]
+    fn a_log_covers_a_state_only_if_its_files_prove_it() {
+        let cases = [
+            ("beyond the log", 31, Some(4), Some(30), false),
+            ("compacted, in any term", 10, Some(9), None, true),
+            ("the same entry", 25, Some(4), None, true),
+            ("the entry of a deposed leader", 15, Some(3), None, false),
+            ("a later term, as in figure 8", 25, Some(3), None, false),
+            ("without a term or a commit index", 25, None, None, false),
+            ("committed", 25, None, Some(25), true),
+            ("just after the commit index", 25, None, Some(24), true),
+            ("the same, but the first of a term", 21, None, Some(20), false),
+            ("two after the commit index", 25, None, Some(23), false),
+        ];
+        for (name, index, term, commit, expected) in cases {
+            let state = StateEnd { index: LogIndex(index), term: term.map(Term), revision: 0 };
+            assert_eq!(log(commit).covers(state), expected, "{name}");
+        }
+    }
+
+    #[test]
+    fn a_log_covers_what_its_own_state_has_applied() {
+        let state = Some(StateEnd::of_snapshot(LogIndex(25), Term(4)));
+        assert!(Extent { state, ..log(None) }.covers(StateEnd::of_snapshot(LogIndex(25), Term(9))));
+    }
+}

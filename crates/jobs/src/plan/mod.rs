@@ -133,6 +133,8 @@ struct Cluster<'c> {
     remote: Vec<&'c NodeView>,
     /// Whether a damaged node has committed writes that all ready voters lack.
     are_voters_outdated: bool,
+    /// The newest intact store of the nodes. It is read only if a node is damaged, or a file was given.
+    newest_store: Option<IntactStore>,
 }
 
 impl Planner<'_> {
@@ -153,6 +155,9 @@ impl Planner<'_> {
         {
             return Ok(Some(prepared));
         }
+        if let Some(why) = comparison.as_ref().and_then(|found| found.why_separate.clone()) {
+            return Ok(Some(Plan::Choose(why)));
+        }
         if is_sound
             && self.voters.is_none()
             && !self.nodes.iter().any(|path| self.waits_for_leader(path, observer))
@@ -164,6 +169,11 @@ impl Planner<'_> {
             return Ok(restart.ok().map(|restart| {
                 Plan::Recover(Box::new(Recovery::of_restart(restart, &cluster, self)))
             }));
+        }
+        if let Some(choice) = self.settle_history(&mut cluster, observer)? {
+            // A file that could not be read may be the newest.
+            self.failed_reads.check()?;
+            return Ok(Some(choice));
         }
         let objection = self.objection_to_start(&cluster, observer)?;
         cluster.are_voters_outdated = matches!(objection, Some(Objection::Outdated { .. }));
@@ -285,7 +295,15 @@ impl Planner<'_> {
             .filter(|view| !is_copy(view))
             .take(voters.saturating_sub(members.len()))
             .collect();
-        Ok(Cluster { members, comparison, given, voters, remote, are_voters_outdated: false })
+        Ok(Cluster {
+            members,
+            comparison,
+            given,
+            voters,
+            remote,
+            are_voters_outdated: false,
+            newest_store: None,
+        })
     }
 
     /// What was compared of the node or file at `path`.
@@ -362,16 +380,7 @@ impl Planner<'_> {
         if !has_damaged_member && files.is_empty() {
             return Ok(None);
         }
-        let stores =
-            cluster.members.iter().filter_map(|member| self.intact_store(member, observer));
-        let mut stores = Vec::from_iter(stores);
-        stores.sort_by_key(|store| store.end.recency());
-        let store = stores.pop();
-        if let Some(newest) = &store
-            && let Some(plan) = self.separate_histories(newest, &stores, &files, observer)?
-        {
-            return Ok(Some(plan));
-        }
+        let store = &cluster.newest_store;
         let extents = self.extents(cluster, store.as_ref())?;
         let mut plan = None;
         if has_damaged_member {

@@ -23,6 +23,7 @@ impl NewestState {
         let of_survivors = survivors
             .iter()
             .filter_map(|survivor| Some((&survivor.member.path, survivor.extent.state?)));
+        // Not `StateEnd::recency`: the history is settled by now, and the snapshot of a log has no revision.
         let (node, end) =
             of_survivors.chain(of_store).max_by_key(|(_, end)| (end.index, end.term))?;
         let logs = survivors.iter().map(|survivor| &survivor.extent).chain(extents.all());

@@ -22,8 +22,8 @@ use crate::plan::newest_state::NewestState;
 use crate::plan::survivor::{IntactStore, Survivor, Way, can_salvage_all, salvage};
 use crate::plan::{Backup, Cluster, Member, Plan, Planner, is_of_other_cluster, procedures};
 use crate::rewind::Purpose;
+use crate::store::StoreError;
 use crate::store::target::Target;
-use crate::store::{ StoreError};
 
 /// A recovery from the node for which the given files can save the most.
 pub struct Recovery {

@@ -1,23 +1,14 @@
-//! Finds the given nodes and files that a restore separates.
-//!
-//! A restored etcd may keep its ids, but counts its entries and terms anew, so these do not show which side
-//! is newer. Its revisions go on, and the rows of a store show where two histories part.
+//! Finds the stores without a usable log that a restore separates from the other given files. The comparison
+//! has done the same for the intact nodes.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use crate::event::Observer;
-use crate::plan::{IntactStore, Member, Plan, Planner};
-use crate::rewind::input::{State, StateEnd};
+use crate::plan::{Cluster, IntactStore, Member, Plan, Planner};
+use crate::rewind::input::State;
 use crate::store::StoreError;
 use crate::store::etcd_wal::SavedStore;
-
-/// An entry raises the revision by one at most, so only a restore lets `later` gain more.
-fn is_restore_between(earlier: StateEnd, later: StateEnd) -> bool {
-    let entries = later.index.0.saturating_sub(earlier.index.0);
-    // The store of a new member is empty until the leader has sent its own.
-    earlier.revision > 0 && later.revision.saturating_sub(earlier.revision) > entries
-}
 
 fn choice_after_restore(later: &Path, earlier: &Path) -> Plan {
     Plan::Choose(format!(
@@ -44,15 +35,39 @@ fn choice_after_rollback(stores: &[(&Path, SavedStore)]) -> Result<Option<Plan>,
 }
 
 impl Planner<'_> {
+    /// The plan if the stores do not have one history. Otherwise notes the newest one in `cluster`.
+    pub(super) fn settle_history(
+        &self,
+        cluster: &mut Cluster<'_>,
+        observer: &mut dyn Observer,
+    ) -> Result<Option<Plan>, StoreError> {
+        let files = self.given_files(cluster);
+        if cluster.damaged().is_empty() && files.is_empty() || cluster.needs_decision() {
+            return Ok(None);
+        }
+        let mut stores = Vec::from_iter(
+            cluster.members.iter().filter_map(|member| self.intact_store(member, observer)),
+        );
+        stores.sort_by_key(|store| store.end.recency());
+        cluster.newest_store = stores.pop();
+        // The logs show that such a store is damaged, and a majority needs none of it.
+        let has_wrong_data = cluster.has_majority()
+            && cluster.comparison.is_some_and(|found| !found.wrong_data.is_empty());
+        match cluster.newest_store.as_ref().filter(|_| !has_wrong_data) {
+            Some(newest) => self.separate_histories(newest, &stores, &files, observer),
+            None => Ok(None),
+        }
+    }
+
     /// The plan if the `newest` store of the nodes, their `others` and the `files` do not have one history.
-    pub(super) fn separate_histories(
+    fn separate_histories(
         &self,
         newest: &IntactStore,
         others: &[IntactStore],
         files: &[&PathBuf],
         observer: &mut dyn Observer,
     ) -> Result<Option<Plan>, StoreError> {
-        if let Some(old) = others.iter().find(|other| is_restore_between(other.end, newest.end)) {
+        if let Some(old) = others.iter().find(|other| newest.end.is_restored_after(other.end)) {
             return Ok(Some(choice_after_restore(&newest.node, &old.node)));
         }
         let files =
@@ -61,10 +76,10 @@ impl Planner<'_> {
         for file in &files {
             let store = file.newest_state().and_then(State::open_store);
             let Some((store, end)) = store.zip(file.state_end()) else { continue };
-            if is_restore_between(end, newest.end) {
+            if newest.end.is_restored_after(end) {
                 return Ok(Some(Plan::LeaveOut(file.name.clone())));
             }
-            if is_restore_between(newest.end, end) {
+            if end.is_restored_after(newest.end) {
                 return Ok(Some(choice_after_restore(&file.name, &newest.node)));
             }
             stores.push((file.name.as_path(), store));

@@ -635,7 +635,12 @@ impl Job<'_> {
         let found = open_with(self.redb);
         let groups_differ = match &found {
             Ok(OpenStore { store, .. }) => {
-                store.groups()? != self.salvage.groups() || store.profile().schema == SCHEMA_NAME
+                // Without entries, the records alone may suggest another encoding.
+                let has_other_schema =
+                    origin.as_ref().is_some_and(|origin| origin.schema != store.profile().schema);
+                store.groups()? != self.salvage.groups()
+                    || store.profile().schema == SCHEMA_NAME
+                    || has_other_schema && repair.entries == 0
             }
             Err(error) => {
                 matches!(

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use crate::model::{  EntryKind, GroupId,    };
+use crate::model::{EntryKind, GroupId};
 use crate::node::{CHANGES_MAX, Cluster, Membership, MembershipReader, NodeState};
 use crate::repair::{Account, Error, Job, Repair, rule_check};
 use crate::store::servers::Voters;
-use crate::store::snapshots::{Proven, };
+use crate::store::snapshots::Proven;
 
 impl Job<'_> {
     /// The voters of all groups together. `node` is the source as the usual reader sees it, if that

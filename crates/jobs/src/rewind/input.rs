@@ -62,6 +62,13 @@ impl StateEnd {
         StateEnd { index, term: Some(term), revision: 0 }
     }
 
+    /// An entry raises the revision by one at most, so only a restore lets this state gain more.
+    pub fn is_restored_after(self, earlier: StateEnd) -> bool {
+        let entries = self.index.0.saturating_sub(earlier.index.0);
+        // The store of a new member is empty until the leader has sent its own.
+        earlier.revision > 0 && self.revision.saturating_sub(earlier.revision) > entries
+    }
+
     /// Orders the states of one cluster. After a restore, etcd counts its entries anew, but not its revisions.
     pub fn recency(&self) -> (u64, LogIndex) {
         (self.revision, self.index)
@@ -415,6 +422,15 @@ impl Input {
         if let Some(index) = self.applied.filter(|applied| is_sound && *applied >= needs_after) {
             let store = SavedStore::open(self.fs.as_ref(), &path)?;
             let term = store.map(|store| store.term()).transpose()?.flatten();
+            // Without its `.snap` file, the store serves as a saved one does, which gets a new one.
+            if findings
+                .iter()
+                .any(|finding| finding.is_error() && finding.code == Rule::BROKEN_SNAPSHOT)
+                && snapshot.as_ref().is_none_or(|note| note.id.is_none())
+                && needs_after > LogIndex(0)
+            {
+                return self.add_store_as_saved(path, index);
+            }
             let (members, files) =
                 (opened.store.applied_members(), Some(self.files(path, Kind::Store(snapshot))));
             let revision = node.state.map_or(0, |mark| mark.revision);

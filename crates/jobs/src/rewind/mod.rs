@@ -54,14 +54,16 @@ use std::sync::Arc;
 use crate::change::{self, Fingerprint, Installation, Node};
 use crate::event::Observer;
 use crate::inspect::UtcTime;
-use crate::live;
 use crate::model::LogIndex;
 use crate::model::change::Losses;
+use crate::rehearsal::REHEARSED;
 use crate::source::NamedSource;
 use crate::store::servers::keys::Scratch;
 use crate::store::target::{PartialTarget, Target};
 use crate::store::{Level, OpenOptions};
+use crate::vfs::overlay::Overlay;
 use crate::vfs::{Clock, Fs};
+use crate::{live, rehearsal};
 use directory::Directory;
 use input::{Input, Opening};
 use plan::Plan;
@@ -213,17 +215,27 @@ impl Request {
         rewound.member = directory.member();
         rewound.conditions = procedures::conditions(&plan);
         rewound.conditions.extend(plan.unproven_base());
-        let Some((fs, target)) = target else { return Ok(rewound) };
+        let write = |fs: &Arc<dyn Fs>, top: &Path, observer: &mut dyn Observer| {
+            if let Some(replayed) = replayed {
+                replayed.write(&plan, fs.as_ref(), top, observer)?;
+            }
+            directory.write(&plan, (fs, top), observer)?;
+            directory.check(&plan, (fs, top), clock, observer)
+        };
+        let Some((fs, target)) = target else {
+            if can_be_rehearsed(&plan) {
+                let memory: Arc<dyn Fs> = Arc::new(Overlay::new(Arc::clone(fs)));
+                directory::create_dirs(memory.as_ref(), REHEARSED.as_ref())?;
+                write(&memory, REHEARSED.as_ref(), observer)?;
+            }
+            return Ok(rewound);
+        };
         let mut sources =
             self.bases.iter().map(PathBuf::as_path).chain([if own.is_backup { node } else { top }]);
         sources.try_for_each(|source| target.refuse_overlap(source))?;
         let out = target.path().to_owned();
         let partial = PartialTarget::directory(target)?;
-        if let Some(replayed) = replayed {
-            replayed.write(&plan, fs.as_ref(), partial.path(), observer)?;
-        }
-        directory.write(&plan, (fs, partial.path()), observer)?;
-        rewound.findings.merge(directory.check(&plan, (fs, partial.path()), clock, observer)?);
+        rewound.findings.merge(write(fs, partial.path(), observer)?);
         let needs_command = rewound.replaces_node && !own.is_backup && !self.is_in_place;
         let apply = needs_command.then(|| {
             let fingerprint =
@@ -254,4 +266,12 @@ impl Request {
             other => Error::Mismatch(other.to_string()),
         })
     }
+}
+
+fn can_be_rehearsed(plan: &Plan<'_>) -> bool {
+    let mut logs =
+        plan.chain.agreeing.iter().copied().chain([plan.node()]).filter_map(Input::summary);
+    let state = plan.state.files.as_ref();
+    logs.all(|log| rehearsal::is_small(log.entries, log.payload_bytes))
+        && state.is_none_or(|files| rehearsal::fits_in_memory(files.fs.as_ref(), &files.path))
 }

@@ -150,12 +150,12 @@ impl<'p> Plan<'p> {
         Ok(self.recorded_last_term()?.or(latest).unwrap_or_default())
     }
 
-    /// The ids, the term and the vote of the new node. A recovery replaces a term that was lost.
+    /// The ids, the term and the vote of the new node. A node that will be alone replaces a term that was lost.
     pub fn log_state(&self) -> Result<LogState, Error> {
         let opened = self.node().opened().ok_or(Error::OtherServer)?;
         let mut state = opened.store.state(&GroupId::Unnamed)?;
         let term = self.last_term()?;
-        if self.purpose == Purpose::Recovery && state.hard.term < Some(term) {
+        if !self.keeps_members() && state.hard.term < Some(term) {
             crate::repair::set_term(&mut state, term);
         }
         Ok(state)

@@ -119,7 +119,8 @@ static FACTS: Facts = Facts {
             form: SavedForm::Plain,
             restore: |file, _| format!("consul snapshot restore {file}"),
         }),
-        snapshot_command: Some("consul snapshot save backup.snap"),
+        export_while_running: Some("save at least the keys with `consul kv export`"),
+snapshot_command: Some("consul snapshot save backup.snap"),
         ..Facts::NONE.operation
     },
     ..Facts::NONE

@@ -225,7 +225,9 @@ pub struct OperationFacts {
     pub after_going_back: Option<&'static str>,
     /// The command that saves the state of a running server into a file that raftlog can verify.
     pub snapshot_command: Option<&'static str>,
-    /// The file that this command writes.
+    /// How else its data is saved while it runs. It continues a sentence.
+    pub export_while_running: Option<&'static str>,
+    /// The file that the snapshot command writes.
     pub saved: Option<Saved>,
 }
 
@@ -426,6 +428,7 @@ impl Facts {
             after_start: None,
             after_going_back: None,
             snapshot_command: None,
+            export_while_running: None,
             saved: None,
         },
         space: SpaceFacts {

@@ -51,7 +51,8 @@ fn meaning(comparison: &Comparison) -> String {
     match concern {
         Concern::Conflict(conflict) => {
             let sides = list(&[&conflict.a.path, &conflict.b.path]);
-            format!("{sides} have conflicting logs at entry {}", conflict.index)
+            if comparison.why_separate.is_some() { return format!("{sides} have two histories"); }
+format!("{sides} have conflicting logs at entry {}", conflict.index)
         }
         Concern::SeparateQuorums => {
             "the nodes disagree about the voters, and can split into two clusters".to_owned()
@@ -205,7 +206,8 @@ pub fn text(comparison: &Comparison, paint: Paint) -> String {
     let shown = causes(comparison);
     let printed: Findings = shown.iter().copied().cloned().collect();
     let mut notes = Vec::from_iter(shown.iter().map(|it| causes::sentence(it, Path::new(""))));
-    notes.extend(comparison.serious_conflict().map(|it| conflict_text(it, paint)));
+    let conflict = comparison.serious_conflict().filter(|_| comparison.why_separate.is_none());
+    notes.extend(conflict.map(|conflict| conflict_text(conflict, paint)));
     for node in by_path(comparison) {
         let reason =
             node.left_out.as_ref().map(|it| format!("{} is left out: {}", node.path, it.reason));
@@ -243,6 +245,10 @@ fn group_notes(
     printed: &Findings,
     paint: Paint,
 ) -> String {
+    // Indexes of two histories cannot be compared.
+    if comparison.why_separate.is_some() {
+        return String::new();
+    }
     let cluster = &comparison.outcome.cluster;
     let mut nodes = Vec::from_iter(cluster.compared_in(&verdict.group));
     nodes.order_by(|a, b| a.path.cmp(&b.path));
@@ -289,6 +295,7 @@ fn relation(comparison: &Comparison, node: &NodeView) -> Relation {
         (Some(error), _) => Relation::Damaged(error.code),
         (_, Some(index)) => Relation::LogDiffers(index.0),
         _ if is_hindered => Relation::CannotStart,
+        _ if comparison.why_separate.is_some() => Relation::Agrees,
         _ if node.no_member_since.is_some() => Relation::NoMember,
         _ if !node.lacks.is_empty() || node.last_index.is_some() && peers.iter().any(is_ahead) => {
             Relation::Behind

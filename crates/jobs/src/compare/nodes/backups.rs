@@ -29,7 +29,12 @@ pub(super) fn superseded(given: &[Entrant<'_>], contents: &[Option<NodeState>]) 
 }
 
 /// The last entry of `log` that no later leader is expected to replace.
-fn settled_index(log: &Log) -> Option<LogIndex> {
+fn settled_index(node: &NodeState, log: &Log) -> Option<LogIndex> {
+    // Such a leader has acknowledged only what is in its state file.
+    let saves_before_reply = node.server.is_some_and(|server| server.entries.saves_before_reply);
+    if saves_before_reply && log.state.snapshot.is_some() && log.is_only_voter() != Some(true) {
+        return log.committed_index();
+    }
     let open_entries = if log.is_only_voter() == Some(true) { 0 } else { LONG_APPENDS };
     let before_tail = log.last.map(|last| LogIndex(last.index.0.saturating_sub(open_entries)));
     log.committed_index().max(before_tail)
@@ -70,7 +75,7 @@ impl<'n> Readable<'n> {
                 && backup.content.obstacle(&old.group).is_none()
                 && new.state.hard.term >= old.state.hard.term
                 && new.recency() >= old.recency()
-                && new.recency().map(|(_, index)| index) >= settled_index(old)
+                && new.recency().map(|(_, index)| index) >= settled_index(backup.content, old)
                 && !self.contradicts(backup, old)
         };
         !are_in_different_clusters(self.content, backup.content)
@@ -79,7 +84,7 @@ impl<'n> Readable<'n> {
 
     /// Whether this node has replaced entries of the log `old` in a way that Raft does not.
     fn contradicts(&self, backup: &Readable<'_>, old: &Log) -> bool {
-        let settled = settled_index(old);
+        let settled = settled_index(backup.content, old);
         let last = old.last.map(|last| last.index);
         [settled, last].into_iter().flatten().any(|index| {
             let Some(own) = self.entry_at(old, index) else { return false };

@@ -43,6 +43,9 @@ pub struct Comparison {
     pub is_running: bool,
     /// Set if the nodes are those of an application on openraft or raft-rs.
     pub(crate) application: Option<ApplicationCluster>,
+    /// What shows two histories in logs that have no entry in common.
+    #[doc(hidden)]
+    pub why_separate: Option<String>,
     /// What the summaries among the nodes cannot tell.
     pub untold: Vec<Untold>,
     /// What was compared besides the logs.

@@ -53,9 +53,9 @@ pub(super) fn object(
                 whole = whole.say(caution);
             }
             whole.steps.extend(order.steps.iter().cloned());
-if cluster.groups.iter().any(|verdict| verdict.voters.is_none()) {
-whole = whole.say("if the first nodes elect no leader, the cluster has more voters: add them one at a time");
-}
+            if cluster.groups.iter().any(|verdict| verdict.voters.is_none()) {
+                whole = whole.say("if the first nodes elect no leader, the cluster has more voters: add them one at a time");
+            }
             *finding = finding.clone().with_remedy(Remedy::from(whole));
         }
     }

@@ -92,6 +92,19 @@ fn ids_by_name(nodes: &[NamedNode<'_>], members: &BTreeSet<String>) -> Option<Ve
                 || (has_all_members || node.is_empty()) && last_number_in(id) != Some(0)
         })
     };
+    // Kubernetes names its pods `NAME-0`, `NAME-1` and so on, while ids usually begin at 1.
+    let precedes_member = |name: &String| {
+        let Some(number) =
+            last_number_in(name).filter(|number| name.contains(&format!("-{number}")))
+        else {
+            return false;
+        };
+        members.iter().any(|member| last_number_in(member) == number.checked_add(1))
+    };
+    let begins_at_zero = members.iter().any(|member| last_number_in(member) == Some(0));
+    if names.iter().all(precedes_member) && !begins_at_zero {
+        return None;
+    }
     if fit(&names) {
         return Some(names);
     }
@@ -100,11 +113,6 @@ fn ids_by_name(nodes: &[NamedNode<'_>], members: &BTreeSet<String>) -> Option<Ve
     let mut seen = BTreeSet::new();
     let are_distinct =
         numbers.iter().zip(nodes).all(|(number, node)| seen.insert((number, node.is_backup)));
-    let is_member = |id: Option<u64>| id.is_some_and(|id| members.contains(&id.to_string()));
-    // Kubernetes names its pods `NAME-0`, `NAME-1` and so on, while ids usually begin at 1.
-    let may_be_ordinals = names.iter().zip(&numbers).all(|(name, number)| {
-        name.contains(&format!("-{number}")) && is_member(number.checked_add(1))
-    });
     let may_count_from_one = members.contains("0") && !numbers.contains(&0);
-    (fit(&ids) && are_distinct && !may_be_ordinals && !may_count_from_one).then_some(ids)
+    (fit(&ids) && are_distinct && !may_count_from_one).then_some(ids)
 }

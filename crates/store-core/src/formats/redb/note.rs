@@ -189,6 +189,8 @@ impl RedbNote {
         self.node = None;
         self.source_end = None;
         self.anchor = None;
+        self.split_snapshots.clear();
+        self.purged_membership = None;
         self = self.with_facts_of(RedbNote::default());
         if let Some(description) = self.described.take() {
             return RedbNote { described: Some(description.into_redb()), ..self };

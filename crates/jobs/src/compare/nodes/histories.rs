@@ -1,0 +1,203 @@
+//! Finds nodes that a restore or a recovery separates, although their logs have no index in common. Logs that
+//! overlap show this by their entries.
+//!
+//! A restored cluster may keep its ids, but counts its terms anew, and etcd its entries too. etcd's revisions
+//! go on, and the rows of two stores show where their histories part.
+
+use crate::compare::nodes::left_out::are_in_different_clusters;
+use crate::compare::nodes::procedures::choose_side;
+use crate::compare::nodes::subject::{Entrant, Origin};
+use crate::compare::nodes::{Conflict, ConflictKind, ConflictSide};
+use crate::model::{Finding, GroupId, LogIndex, Rule, Term};
+use crate::node::{Log, NodeState};
+use crate::rewind::input::StateEnd;
+use crate::store::etcd_wal::SavedStore;
+use crate::store::open::terms_may_fall;
+use crate::store::servers::questions::Objection;
+use crate::store::{Format, StoreError};
+use crate::vfs::parent_of;
+
+/// A node without errors.
+struct Witness<'n> {
+    given: &'n Entrant<'n>,
+    source: Origin<'n>,
+    node: &'n NodeState,
+    log: &'n Log,
+}
+
+/// Two histories among the given nodes.
+pub(super) struct Fork {
+    pub conflict: Conflict,
+    pub why: String,
+    /// The nodes on the side of `conflict.a`, and the others.
+    sides: [String; 2],
+}
+
+/// Which of the given nodes belong together.
+#[derive(Default)]
+pub(super) struct Histories {
+    /// The backups from before a restore that every given node has had.
+    pub earlier_backups: Vec<String>,
+    pub fork: Option<Fork>,
+}
+
+impl<'n> Witness<'n> {
+    fn of(given: &'n Entrant<'n>, node: Option<&'n NodeState>) -> Option<Witness<'n>> {
+        let node = node.filter(|node| node.damage.errors() + node.broken.errors() == 0)?;
+        let log = node.log(&GroupId::Unnamed).filter(|log| log.recency().is_some())?;
+        Some(Witness { given, source: given.opened.ok()?, node, log })
+    }
+
+    fn end(&self) -> (Term, LogIndex) {
+        self.log.recency().unwrap_or_default()
+    }
+
+    /// Whether its log begins after that of `other` has ended.
+    fn begins_after(&self, other: &Witness<'_>) -> bool {
+        let (_, own_last) = self.end();
+        let (_, other_last) = other.end();
+        self.log.first.map_or(own_last, |first| first.index) > other_last
+    }
+
+    fn state(&self) -> Option<StateEnd> {
+        let mark = self.node.state?;
+        Some(StateEnd { index: LogIndex(mark.applied), term: None, revision: mark.revision })
+    }
+
+    fn store(&self) -> Result<Option<SavedStore>, StoreError> {
+        let layout = self.node.server.and_then(|server| server.operation.undo?.own_layout);
+        let snapshots = self.source.store().and_then(|source| source.snapshots);
+        let (Some(layout), Some(snapshots), Some(_)) = (layout, snapshots, self.node.state) else {
+            return Ok(None);
+        };
+        SavedStore::open(snapshots.fs(), &parent_of(snapshots.dir()).join(layout.database))
+    }
+
+    /// A leader has all entries that were committed in earlier terms, so it never writes below them.
+    fn has_bypassed(&self, longer: &Witness<'_>) -> bool {
+        let (term, last) = self.end();
+        let has_true_terms = |node: &Witness<'_>| {
+            let traits = node.source.traits();
+            traits.holds_terms
+                && traits.format != Format::Dqlite
+                && !terms_may_fall(&node.log.state)
+        };
+        let (other_last_term, _) = longer.end();
+        let other_term = longer.log.state.hard.term.map(|stored| stored.max(other_last_term));
+        has_true_terms(self)
+            && has_true_terms(longer)
+            && other_term.is_some_and(|other_term| other_term < term)
+            && longer.log.committed_index() >= Some(last)
+    }
+
+    /// What shows that this node does not merely lag behind `longer`.
+    fn why_apart_from(&self, longer: &Witness<'_>) -> Result<Option<&'static str>, StoreError> {
+        if !longer.begins_after(self) || are_in_different_clusters(self.node, longer.node) {
+            return Ok(None);
+        }
+        if let Some((own, other)) = self.state().zip(longer.state())
+            && (own.is_restored_after(other) || other.is_restored_after(own))
+        {
+            return Ok(Some("their revisions do not fit their entries"));
+        }
+        if let Some((own, other)) = self.store()?.zip(longer.store()?)
+            && (own.has_diverged_from(&other)? || other.has_diverged_from(&own)?)
+        {
+            return Ok(Some("their stores have different writes at one revision"));
+        }
+        Ok(self
+            .has_bypassed(longer)
+            .then_some("the shorter log has the later term, but lacks committed entries"))
+    }
+
+    fn is_apart_from(&self, other: &Witness<'_>) -> Result<bool, StoreError> {
+        Ok(self.why_apart_from(other)?.is_some() || other.why_apart_from(self)?.is_some())
+    }
+
+    /// Only a restore gives a store more revisions than it has applied entries.
+    fn is_from_before(&self, node: &Witness<'_>) -> bool {
+        let surplus = |state: StateEnd| i128::from(state.revision) - i128::from(state.index.0);
+        self.state().zip(node.state()).is_some_and(|(own, other)| surplus(other) > surplus(own))
+    }
+}
+
+impl Histories {
+    /// `superseded` are backups that add nothing.
+    pub fn of(
+        given: &[Entrant<'_>],
+        contents: &[Option<NodeState>],
+        superseded: &[String],
+    ) -> Result<Histories, StoreError> {
+        let readable = given.iter().zip(contents);
+        let mut witnesses =
+            Vec::from_iter(readable.filter_map(|(given, node)| Witness::of(given, node.as_ref())));
+        // The backup of a restored node may only seem older than its node.
+        let is_restored = |witness: &Witness<'_>| {
+            witness.state().is_some_and(|state| state.revision > state.index.0.saturating_add(1))
+        };
+        witnesses.retain(|witness| {
+            is_restored(witness) || superseded.iter().all(|path| path != witness.given.path)
+        });
+        let (backups, nodes): (Vec<_>, Vec<_>) =
+            witnesses.iter().partition(|witness| witness.given.is_backup);
+        let mut earlier_backups = Vec::new();
+        for backup in backups {
+            let mut is_earlier = !nodes.is_empty();
+            for node in &nodes {
+                is_earlier =
+                    is_earlier && backup.is_from_before(node) && backup.is_apart_from(node)?;
+            }
+            earlier_backups.extend(is_earlier.then(|| backup.given.path.to_owned()));
+        }
+        witnesses.retain(|witness| earlier_backups.iter().all(|path| path != witness.given.path));
+        Ok(Histories { earlier_backups, fork: Fork::among(&witnesses)? })
+    }
+}
+
+impl Fork {
+    fn among(witnesses: &[Witness<'_>]) -> Result<Option<Fork>, StoreError> {
+        for shorter in witnesses {
+            for longer in witnesses {
+                if let Some(evidence) = shorter.why_apart_from(longer)? {
+                    return Ok(Some(Fork::between(shorter, longer, evidence, witnesses)));
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    fn between(
+        shorter: &Witness<'_>,
+        longer: &Witness<'_>,
+        evidence: &str,
+        all: &[Witness<'_>],
+    ) -> Fork {
+        let (other, one): (Vec<_>, Vec<_>) =
+            all.iter().partition(|node| node.begins_after(shorter));
+        let sides = [one, other]
+            .map(|side| Vec::from_iter(side.iter().map(|node| node.given.path)).join(" and "));
+        let [a, b] = [shorter, longer].map(|node| {
+            let (term, _) = node.end();
+            ConflictSide { path: node.given.path.to_owned(), term }
+        });
+        let mut why =
+            format!("a restore or a recovery separates {} from {}: {evidence}", a.path, b.path);
+        if longer.is_from_before(shorter) {
+            why += &format!(", and {} seems to be from before the restore", b.path);
+        }
+        let (_, index) = shorter.end();
+        Fork {
+            conflict: Conflict { group: GroupId::Unnamed, index, kind: ConflictKind::Forked, a, b },
+            why,
+            sides,
+        }
+    }
+
+    /// No node may start before the operator has chosen a side.
+    pub fn objection(&self) -> Objection {
+        let [one, other] = &self.sides;
+        let finding = Finding::note(Rule::CONFLICTING_ENTRIES, self.why.clone())
+            .with_remedy(choose_side(one, other));
+        Objection { keep_only: Some(Vec::new()), ..Objection::of(finding) }
+    }
+}

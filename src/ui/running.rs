@@ -1,0 +1,24 @@
+//! What comes before any step that stops a server whose files are damaged.
+
+use crate::store::servers::Owner;
+use crate::ui::step::Step;
+
+/// `check_again` verifies the running node.
+pub fn steps_to_save(server: Option<Owner>, check_again: String) -> Vec<Step> {
+    const KEEP_RUNNING: &str =
+        "do not stop the server yet: its memory may have the only complete copy of the data";
+    let export = server.and_then(|server| server.operation.export_while_running);
+    let export = export.unwrap_or("export the data through its API");
+    let Some(command) = server.and_then(|server| server.operation.snapshot_command) else {
+        return vec![Step::say(format!("{KEEP_RUNNING}. First {export}"))];
+    };
+    vec![
+        // The usual name may be that of the last good backup.
+        Step::both(
+            format!("{KEEP_RUNNING}. First save a snapshot"),
+            command.replace("backup.snap", "before-stop.snap"),
+        ),
+        Step::say(format!("if that fails, {export}")),
+        Step::both("a new snapshot may have repaired the node, so verify it again", check_again),
+    ]
+}

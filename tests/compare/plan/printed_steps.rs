@@ -1,0 +1,164 @@
+//! A printed step is never refused, and never destroys the last copy of the data.
+
+use std::path::{Path, PathBuf};
+
+use fastrand::Rng;
+use raftlog::vfs::os::OsFs;
+use raftlog::vfs::{FileKind, Fs};
+use serde_json::Value;
+
+use super::{PAGE, follow, next_commands};
+use crate::support::case::Case;
+use crate::support::{seeded_sample, used_len};
+
+/// Each fixture, the folder of its cluster, and the nodes.
+const CLUSTERS: [(&str, &str, &str); 14] = [
+    ("repair/census", "etcd-killed", "n1 n2 n3"),
+    ("repair/census", "etcd-later", "n1 n2 n3"),
+    ("repair/etcd-snapshots", "", "n1 n2 n3"),
+    ("repair/cluster-rescues", "consul-snapshots", "n1 n2 n3"),
+    ("repair/cluster-rescues", "vault-cluster", "n1 n2 n3"),
+    ("mixed/cases/healthy-clusters", "nomad", "n1 n2 n3"),
+    ("embedding/members", "survivors", "n1 n2"),
+    ("embedding/members", "raft-rs/healthy", "n1 n2 n3"),
+    ("dqlite/clean", "clean", "n1 n2 n3"),
+    ("repair/sole-voters", "", "consul"),
+    ("repair/lost-ends", "", "etcd"),
+    ("boltdb/dkron-single", "", "dkron-single"),
+    ("raft-wal/nomad-wal", "", "nomad-wal"),
+    ("boltdb/openbao-raft", "", "openbao-raft"),
+];
+
+/// The files of the log and of the state.
+fn data_files(node: &Path) -> Vec<PathBuf> {
+    let mut files = OsFs.walk(node, 1_000).unwrap();
+    files.retain(|(_, found)| found.kind == FileKind::File && found.size_bytes > 1_000);
+    files.into_iter().map(|(path, _)| path).collect()
+}
+
+fn damage(node: &Path, random: &mut Rng) {
+    let files = data_files(node);
+    let Some(kind) = random
+        .choice(std::collections::BTreeSet::from_iter(files.iter().map(|file| file.extension())))
+    else {
+        return;
+    };
+    let alike = Vec::from_iter(files.iter().filter(|file| file.extension() == kind));
+    let file = *random.choice(&alike).unwrap();
+    let mut bytes = std::fs::read(file).unwrap();
+    let start = random.usize(..=used_len(&bytes)) / PAGE * PAGE;
+    let end = bytes.len().min(start + PAGE);
+    match random.u8(..4) {
+        0 => return alike.iter().for_each(|file| std::fs::remove_file(file).unwrap()),
+        1 => bytes.truncate(start),
+        _ => bytes[start..end].fill(0),
+    }
+    std::fs::write(file, bytes).unwrap();
+}
+
+/// The first command that changes a node or plans that, unless the operator must complete it.
+fn first_change(report: &Value) -> Option<String> {
+    let commands =
+        next_commands(report).into_iter().filter_map(|command| command.strip_prefix("raftlog "));
+    let mut changes = commands.filter(|command| {
+        ["repair", "recover", "rewind"].iter().any(|name| command.starts_with(name))
+    });
+    let first = changes.find(|command| !command.contains("BACKUP"))?;
+    if first.contains("--member ID") {
+        return None;
+    }
+    Some(first.replace(" --json", ""))
+}
+
+/// Follows the steps of `check` until they change nothing more.
+fn refusal(case: &Case, check: &str) -> Option<String> {
+    let mut seen = Vec::new();
+    let mut report = case.json(check);
+    while let Some(command) = first_change(&report) {
+        let situation = (command.clone(), report["findings"].take());
+        if seen.contains(&situation) {
+            return Some(format!("`{command}` is printed again"));
+        }
+        seen.push(situation);
+        report = case.json(&command);
+        if [12, 13, 15].map(Value::from).contains(&report["exit_code"]) {
+            return Some(format!("`{command}`: {}", report["error"]["message"]));
+        }
+        if report["command"] != "recover" {
+            report = case.json(check);
+        }
+    }
+    None
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+#[expect(clippy::print_stdout, reason = "a failure shows the seeds")]
+fn no_step_for_seeded_damage_is_refused_or_repeated() {
+    let mut refused = 0;
+    for round in seeded_sample(3, 0..20) {
+        for (position, (fixture, folder, given)) in CLUSTERS.into_iter().enumerate() {
+            let seed = 100 * round + position as u64;
+            let mut random = Rng::with_seed(seed);
+            let case = Case::at(fixture).below(folder);
+            let mut nodes = Vec::from_iter(given.split(' '));
+            let check = if nodes.len() == 1 { "verify" } else { "compare" };
+            random.shuffle(&mut nodes);
+            for node in nodes.iter().take(random.usize(1..=3)) {
+                for _ in 0..random.usize(1..=2) {
+                    damage(&case.path(node), &mut random);
+                }
+            }
+            if let Some(why) = refusal(&case, &format!("{check} {given}")) {
+                println!("seed {seed}, {fixture} {folder}: {why}");
+                case.run(0, &format!("rm -rf /tmp/f{seed}; cp -a --sparse=always . /tmp/f{seed}")); // DEBUG
+                refused += 1;
+            }
+        }
+    }
+    assert_eq!(refused, 0);
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_member_without_its_snap_files_does_not_block_the_plan() {
+    for pages in ["5", "5 21"] {
+        let case = Case::at("repair/census").below("etcd-killed");
+        case.run(0, &format!(
+            "rm -r n1/member/wal n2/member/snap/*.snap; for page in {pages}; do \
+             dd if=/dev/zero of=$(ls n2/member/wal/*.wal) bs=4096 seek=$page count=1 conv=notrunc; done"
+        ));
+        let result = follow(&case, "n1 n2 n3");
+        assert_eq!(result["last_index"], 305);
+        assert_eq!(case.start(result["keep"].as_str().unwrap())["answer"], "yes");
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_sole_voter_is_rebuilt_from_its_store_or_its_newest_snapshot() {
+    let case = Case::at("repair/sole-voters");
+    case.says("verify lost-term", 1, &["up to 131", "--allow-loss entries"]);
+    case.run(0, "raftlog rewind lost-term --before 132 --out copy || [ $? = 3 ]");
+    for node in ["etcd-no-snap", "lost-term"] {
+        assert_eq!(refusal(&case, &format!("verify {node}")), None);
+        assert_eq!(case.start(node)["answer"], "yes", "{node}");
+    }
+    assert!(case.path("lost-term/.raftlog/1/later-writes.sh").exists());
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_running_server_is_saved_before_it_is_stopped() {
+    let case = Case::at("repair/sole-voters");
+    let report = case.report(1, "verify --live no-snapshot");
+    assert!(report["next"][0]["say"].as_str().unwrap().starts_with("do not stop"), "{report}");
+    assert_eq!(
+        next_commands(&report)[..2],
+        ["consul snapshot save before-stop.snap", "raftlog verify no-snapshot --live"]
+    );
+    case.says("verify --live lost-term", 1, &["consul kv export"]);
+    for (code, command) in [(0, "verify --live consul"), (1, "verify no-snapshot")] {
+        assert!(!case.says(command, code, &[]).contains("do not stop"));
+    }
+}
