@@ -52,7 +52,7 @@ _raftlog_flags() {
         'simulate') flags='--engine --durability --strategy --flush --rate --seed --profile --torn --disk --steps --points --states --no-psow --cluster --without --payload-max --shape --process --dir --no-faults --jobs --report --replay --keep --details --strict --pause --wal-dir --lock-timeout --output --progress -q --quiet -v --verbose --live --json --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'summary') flags='--host --live --pause --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'compare') flags='--live --pause --group --unnamed --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
-        'recover') flags='--write --copy-log --member --address --server --group --unnamed --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --allow-loss --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
+        'recover') flags='--write --copy-log --member --address --voters --server --group --unnamed --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --allow-loss --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'repair') flags='--out --in-place --base --sole-voter --remedy --member --allow-loss --from --dry-run --yes --pause --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --live --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'rewind') flags='--before --until --skip --out --in-place --allow-loss --base --member --dry-run --yes --live --pause --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'apply') flags='--expect --at --also --set-aside --keep-in --allow-loss --dry-run --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
@@ -339,6 +339,7 @@ _raftlog_flag() {
         compare:--color) kind=choice choices='auto always never' needed=1 ;;
         recover:--member) kind=text needed=1 ;;
         recover:--address) kind=text needed=1 ;;
+        recover:--voters) kind=text needed=1 ;;
         recover:--server) kind=choice choices='dkron consul nomad vault openbao' needed=1 ;;
         recover:--group) kind=text needed=1 ;;
         recover:--wal-dir) kind=directory needed=1 ;;

@@ -85,9 +85,9 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l payload -d '
 digest\t'the SHA-256'
 hex\t'all bytes in hexadecimal'
 base64\t'all bytes in base64'
-utf8\t'as text, or base64 if it is not text; etcd requests are decoded, with values but without passwords'
-auto\t'decoded if raftlog recognises the application, else base64 (text output shows JSON, text, and the text inside binary data); for etcd only the method, the key and the size of the value; JSON and CSV may include the secrets of Consul and Nomad'
-readable\t'human-readable: decoded with values, or as text, also in JSON arrays of bytes; without tokens and passwords of Consul, etcd and Nomad'"
+utf8\t'as text, or base64 if it is not text; etcd requests are decoded'
+auto\t'decoded if raftlog recognises the application, else base64 (text output shows JSON, text, and the text inside binary data); for etcd only the method, the key and the size of the value'
+readable\t'human-readable: decoded with values, or as text, also in JSON arrays of bytes'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
 loader\t''"
@@ -200,9 +200,9 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l payload -d 'How
 digest\t'the SHA-256'
 hex\t'all bytes in hexadecimal'
 base64\t'all bytes in base64'
-utf8\t'as text, or base64 if it is not text; etcd requests are decoded, with values but without passwords'
-auto\t'decoded if raftlog recognises the application, else base64 (text output shows JSON, text, and the text inside binary data); for etcd only the method, the key and the size of the value; JSON and CSV may include the secrets of Consul and Nomad'
-readable\t'human-readable: decoded with values, or as text, also in JSON arrays of bytes; without tokens and passwords of Consul, etcd and Nomad'"
+utf8\t'as text, or base64 if it is not text; etcd requests are decoded'
+auto\t'decoded if raftlog recognises the application, else base64 (text output shows JSON, text, and the text inside binary data); for etcd only the method, the key and the size of the value'
+readable\t'human-readable: decoded with values, or as text, also in JSON arrays of bytes'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
 loader\t''"
@@ -315,9 +315,9 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l payload -d 'H
 digest\t'the SHA-256'
 hex\t'all bytes in hexadecimal'
 base64\t'all bytes in base64'
-utf8\t'as text, or base64 if it is not text; etcd requests are decoded, with values but without passwords'
-auto\t'decoded if raftlog recognises the application, else base64 (text output shows JSON, text, and the text inside binary data); for etcd only the method, the key and the size of the value; JSON and CSV may include the secrets of Consul and Nomad'
-readable\t'human-readable: decoded with values, or as text, also in JSON arrays of bytes; without tokens and passwords of Consul, etcd and Nomad'"
+utf8\t'as text, or base64 if it is not text; etcd requests are decoded'
+auto\t'decoded if raftlog recognises the application, else base64 (text output shows JSON, text, and the text inside binary data); for etcd only the method, the key and the size of the value'
+readable\t'human-readable: decoded with values, or as text, also in JSON arrays of bytes'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
 loader\t''"
@@ -442,9 +442,9 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l payload -d 'How
 digest\t'the SHA-256'
 hex\t'all bytes in hexadecimal'
 base64\t'all bytes in base64'
-utf8\t'as text, or base64 if it is not text; etcd requests are decoded, with values but without passwords'
-auto\t'decoded if raftlog recognises the application, else base64 (text output shows JSON, text, and the text inside binary data); for etcd only the method, the key and the size of the value; JSON and CSV may include the secrets of Consul and Nomad'
-readable\t'human-readable: decoded with values, or as text, also in JSON arrays of bytes; without tokens and passwords of Consul, etcd and Nomad'"
+utf8\t'as text, or base64 if it is not text; etcd requests are decoded'
+auto\t'decoded if raftlog recognises the application, else base64 (text output shows JSON, text, and the text inside binary data); for etcd only the method, the key and the size of the value'
+readable\t'human-readable: decoded with values, or as text, also in JSON arrays of bytes'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l redb-layout -d 'Layout file that describes where a redb log stores its terms and vote; `inspect --layout` prints one' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
@@ -1855,6 +1855,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -s v -l verbose
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l member -d 'Id of the node, if its files do not record it' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l address -d 'A member\'s new address, or a new id with its address; repeat for each member that moves' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l voters -d 'For an application whose logs do not record its members: how many voters the cluster had' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l server -d 'The server that the nodes belong to, if it cannot be detected from their files' -r -f -a "dkron\t''
 consul\t''
 nomad\t''

@@ -30,6 +30,7 @@ mod maintenance;
 mod memory;
 mod migrate;
 mod ownership;
+mod privacy;
 mod raft_engine;
 mod raft_fastlog;
 mod raft_wal;

@@ -19,10 +19,11 @@ use crate::inspect::{
     self, Contents, EntryItem, EntryQuery, Filter, FollowCallbacks, Known, PayloadMode,
     RecordOptions, Streamed, UtcTime, require_append_times,
 };
-use crate::model::{EntryKind, Findings, IndexRange, LogIndex, Place, Selection};
+use crate::model::{EntryKind, Findings, IndexRange, LogIndex, LogState, Place, Selection};
 use crate::node::Evidence;
 use crate::store::open::kept_log;
 use crate::store::redb::has_known_terms;
+use crate::store::redb::other_tables::other_keys;
 use crate::store::{Located, OpenOptions, OpenStore};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
@@ -40,7 +41,7 @@ use crate::ui::report::history::History;
 use crate::ui::report::output::{Output, Stopped, tell};
 use crate::ui::report::overview::{self, View};
 use crate::ui::report::rollback::Rollback;
-use crate::ui::report::stream::{Form, Items, Stream, shown_time};
+use crate::ui::report::stream::{Form, Items, SHOWS_CONTENTS, Stream, shown_time};
 use crate::ui::report::{Exit, Source, Sources, Summary, json_array, progress, space, words};
 use crate::ui::session::{Answer, Session, exit_for_severity};
 use crate::ui::shared_flags::{self, Shared};
@@ -323,6 +324,10 @@ fn show_overview(
             overview::text_with_gaps(view, &source, shown, &findings, session.out, is_verbose)
         }
     };
+    let shows_keys = view == View::State || session.flags.output.is_json();
+    if shows_keys && !session.flags.messages.quiet && has_data_in_keys(&opened) {
+        tell(SHOWS_CONTENTS);
+    }
     let rollback = Rollback::of(reached.session.fs.as_ref(), opened.store.as_ref(), is_verbose);
     if let Some(rollback) = rollback.as_ref().filter(|_| view == View::Overview) {
         answer.text += &rollback.text(is_verbose, session.out);
@@ -525,7 +530,7 @@ pub(super) fn stream(
         Ok(streamed) => {
             (streamed.worst(), stream.notes() + &about_log + &notes::search_notes(&streamed), None)
         }
-        Err(failure) => (None, String::new(), Some(failure)),
+        Err(failure) => (None, stream.notes(), Some(failure)),
     };
     if failure.is_none()
         && let Some(exit) = session.interruption.exit()
@@ -684,6 +689,8 @@ fn print_items(
             inspect::search_snapshots(
                 opened.into(),
                 options,
+                // The history of a key takes its values from elsewhere than `options.payload`.
+                arguments.selection.payload.unwrap_or(PayloadMode::Readable),
                 &mut |row| above_bar(stream, &|stream| stream.snapshot_row(row)),
                 watch,
             )?;
@@ -781,4 +788,18 @@ fn report_unopened(session: &Session, items: Items, source: &Source, failure: &F
         stream.end(0, summary, Some(failure.note()), exit).and_then(|()| close_output(session));
     session.print_failure(failure);
     session.exit_after(written, exit)
+}
+
+/// Whether the stable keys of an application hold more than the small records of Raft.
+fn has_data_in_keys(opened: &OpenStore) -> bool {
+    const RECORD_BYTES_MAX: usize = 128;
+    let has_data = |state: LogState| {
+        let is_long = state.stable.values().any(|value| value.bytes.len() > RECORD_BYTES_MAX);
+        is_long
+            || state.snapshot.is_some() && !state.stable.is_empty()
+            || !other_keys(&state).is_empty()
+    };
+    let mut groups = opened.store.groups().into_iter().flatten();
+    opened.description.is_of_application()
+        && groups.any(|group| opened.store.state(&group).is_ok_and(has_data))
 }

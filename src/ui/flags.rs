@@ -280,19 +280,14 @@ pub fn payload_mode() -> impl TypedValueParser<Value = PayloadMode> {
             PayloadMode::Digest => "the SHA-256",
             PayloadMode::Hex => "all bytes in hexadecimal",
             PayloadMode::Base64 => "all bytes in base64",
-            PayloadMode::Utf8 => {
-                "as text, or base64 if it is not text; etcd requests are decoded, with values \
-                 but without passwords"
-            }
+            PayloadMode::Utf8 => "as text, or base64 if it is not text; etcd requests are decoded",
             PayloadMode::Auto => {
                 "decoded if raftlog recognises the application, else base64 (text output shows \
                  JSON, text, and the text inside binary data); for etcd only the \
-                 method, the key and the size of the value; JSON and CSV may include the secrets \
-                 of Consul and Nomad"
+                 method, the key and the size of the value"
             }
             PayloadMode::Readable => {
-                "human-readable: decoded with values, or as text, also in JSON arrays of bytes; without tokens and passwords of \
-                 Consul, etcd and Nomad"
+                "human-readable: decoded with values, or as text, also in JSON arrays of bytes"
             }
         })
     })

@@ -180,8 +180,6 @@ fn few_sentences_outside_servers_name_one() {
         "crates/store/src/formats/rocksdb/layouts.rs: Nacos",
         "crates/store/src/formats/rocksdb/read.rs: Nacos",
         "crates/store/src/formats/unread.rs: Consul",
-        "src/ui/flags.rs: Consul",
-        "src/ui/flags.rs: Nomad",
         "src/ui/report/simulation.rs: Dkron",
     ];
     assert_eq!(found.into_iter().collect::<Vec<_>>(), examples);

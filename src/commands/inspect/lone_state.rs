@@ -19,7 +19,7 @@ use crate::ui::quote::quoted;
 use crate::ui::report::contents::Inspected;
 use crate::ui::report::history::History;
 use crate::ui::report::output::tell;
-use crate::ui::report::stream::{Form, Items, Stream};
+use crate::ui::report::stream::{Form, Items, SHOWS_CONTENTS, Stream};
 use crate::ui::report::{Exit, Summary, lone_state, words};
 use crate::ui::session::{Answer, Session, exit_for_severity, write_out};
 use crate::ui::step::Step;
@@ -161,7 +161,11 @@ pub fn search(
     (query, form): (&EntryQuery, Form),
 ) -> Result<Exit> {
     let (path, context) = (&arguments.path, session.context(&arguments.path));
-    let key = query.filter.key.as_deref().filter(|_| form == Form::Text);
+    let key = query
+        .filter
+        .key
+        .as_deref()
+        .filter(|_| form == Form::Text && query.payload.shows_contents());
     let key = key.filter(|_| !matches!(opened.reader.content, Content::Sizes(_)));
     let mut stream =
         Stream::new(output_of(session), form, Items::Entries(query.payload), false, session.out);
@@ -196,6 +200,7 @@ pub fn search(
     if let Some((key, bytes)) = key.zip(value.as_ref()) {
         let text = lone_state::value_text(&readable::text(bytes));
         written = write_out(&text);
+        notes += SHOWS_CONTENTS;
         let is_exact =
             text.as_bytes().strip_suffix(b"\n") == Some(bytes) || text.as_bytes() == bytes;
         if !is_exact && opened.reader.content == Content::Values {

@@ -135,6 +135,7 @@ impl History {
     pub fn snapshot_row(&mut self, row: &SnapshotLine) -> String {
         let start = ["-".to_owned(), row.index.to_string(), "-".to_owned()];
         let value = match &row.data {
+            Value::Null if let Some(digest) = &row.sha256 => (digest.clone(), None),
             Value::Null => (value_text(&Written::Size(row.size_bytes)), None),
             Value::String(text) if text.contains('\0') => {
                 (format!("<{} bytes>", row.size_bytes), None)

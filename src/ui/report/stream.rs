@@ -29,6 +29,9 @@ use crate::ui::report::{
     findings, line, words,
 };
 
+pub(crate) const SHOWS_CONTENTS: &str =
+    "note: this output shows stored data, which may contain secrets\n";
+
 /// The output format of a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Form {
@@ -54,6 +57,7 @@ pub struct Stream {
     output: Output,
     writer: Writer,
     shown_count: u64,
+    shows_contents: bool,
     found: Findings,
     /// Whether the terms of the entries are known.
     has_terms: bool,
@@ -192,7 +196,14 @@ impl Stream {
                 Writer::Csv { names: csv_names(items), writer, requests: None }
             }
         };
-        Stream { output, writer, shown_count: 0, found: Findings::default(), has_terms: true }
+        Stream {
+            output,
+            writer,
+            shows_contents: matches!(items, Items::Entries(mode) if mode.shows_contents()),
+            shown_count: 0,
+            found: Findings::default(),
+            has_terms: true,
+        }
     }
 
     /// For a log whose terms are unknown.
@@ -224,12 +235,16 @@ impl Stream {
         }
     }
 
-    /// What the printed rows leave out.
+    /// What the printed rows leave out, and whether they may contain secrets.
     pub(crate) fn notes(&self) -> String {
-        match &self.writer {
+        let mut notes = match &self.writer {
             Writer::History(history, _) => history.notes(),
             _ => String::new(),
+        };
+        if self.shown_count > 0 && self.shows_contents {
+            notes += SHOWS_CONTENTS;
         }
+        notes
     }
 
     /// Shows each entry's request. The entries must come with their bytes, or decoded.
@@ -359,7 +374,10 @@ impl Stream {
         self.item(row, |row, text| {
             let (index, term, size) =
                 (row.index.to_string(), row.term.to_string(), words::size(row.size_bytes));
-            let data = words::escaped_except_backslashes(&format!("{} {}", row.key, row.data));
+            let value =
+                row.sha256.clone().or_else(|| (!row.data.is_null()).then(|| row.data.to_string()));
+            let data = format!("{} {}", row.key, value.unwrap_or_default());
+            let data = words::escaped_except_backslashes(data.trim_end());
             let data = text.with_highlights(data);
             vec![index, term, row.kind.to_owned(), size, "-".to_owned(), "-".to_owned(), data]
         })

@@ -111,7 +111,6 @@ fn no_step_for_seeded_damage_is_refused_or_repeated() {
             }
             if let Some(why) = refusal(&case, &format!("{check} {given}")) {
                 println!("seed {seed}, {fixture} {folder}: {why}");
-                case.run(0, &format!("rm -rf /tmp/f{seed}; cp -a --sparse=always . /tmp/f{seed}")); // DEBUG
                 refused += 1;
             }
         }

@@ -279,7 +279,7 @@ impl<A: Adapter> Export<A> {
         let (fs, files) = (self.settings.fs.as_ref(), Files(&self.settings.fs));
         let _closed = self.hold(&self.store)?;
         if !matches!(base, Base::Imported(_) | Base::Shared(_)) {
-            Ownership::of(fs, &self.settings.path)?.apply(fs, &self.store)?;
+            Ownership::for_copy(fs, &self.settings.path, &self.store)?.apply(fs, &self.store)?;
         }
         files.sync_tree(&self.store)?;
         let replace = |from: &Path, to: &Path| {

@@ -13,6 +13,7 @@ use raftlog_store_core::io::files::has_bytes_at;
 use raftlog_store_core::io::paths::{absolute, in_resolved_dir, resolved};
 use raftlog_store_core::io::shell::with_suffix;
 use raftlog_store_core::target::placeholder::{self, Placeholder};
+use raftlog_store_core::target::privacy::{allowed_mode, guards_above};
 use raftlog_store_core::target::{Ownership, Target, imported, remove_tree};
 use raftlog_vfs::{
     FileKind, Fs, Held, LockError, LockMode, OpenMode, VfsFile, create_dirs, has_file_system_name,
@@ -272,8 +273,10 @@ impl Files<'_> {
 
     fn copy_permissions(self, from: &Path, to: &Path) -> Result<(), Error> {
         let found = self.0.metadata(from).map_err(failed("access", from))?;
+        let fs = self.0.as_ref();
+        let allowed = allowed_mode(&guards_above(fs, from), &guards_above(fs, to), found.owner);
         // Only root can give a file away. Otherwise the copy stays private, as it was created.
-        let _was_set = self.0.hand_over(to, found.owner, found.mode);
+        let _was_set = fs.hand_over(to, found.owner, found.mode & allowed);
         Ok(())
     }
 

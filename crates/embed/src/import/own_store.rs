@@ -242,7 +242,7 @@ impl<A: Adapter> Import<A> {
             tracing::info!(from = %self.old.display(), to = %new.display(), "imported the log");
             if self.work == Work::Copy {
                 let fs = self.settings.fs.as_ref();
-                Ownership::of(fs, &self.old)?.apply(fs, &with_suffix(new, IMPORTING))?;
+                Ownership::for_copy(fs, &self.old, new)?.apply(fs, &with_suffix(new, IMPORTING))?;
                 // This sync is not needed for safety: the engine synced this directory when it
                 // created the copy, which still has the same name.
                 files.sync_parent(new)?;

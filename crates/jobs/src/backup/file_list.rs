@@ -138,12 +138,6 @@ impl FileList {
         self.files.iter().map(|file| file.metadata.size_bytes).sum()
     }
 
-    /// The read and write permissions that all files and directories have in common.
-    pub fn common_mode(&self) -> u32 {
-        let all = self.directories.iter().chain(&self.files);
-        all.fold(0o666, |mode, found| mode & found.metadata.mode)
-    }
-
     /// Adds the files that FastLog has moved out of the log directory `log` into its own archive
     /// directory. The backup stores them under `archive/` in the log directory.
     pub fn add_fastlog_archive(

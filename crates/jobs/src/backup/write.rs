@@ -61,7 +61,6 @@ impl ArchiveWriter<'_> {
         // From here on, an error drops `sealed`, which removes the unfinished file. The arguments
         // (file and byte counts) are unused in a backup.
         let sealed = target.clone().sealed(1, 0);
-        self.restrict(disk, &partial)?;
         let sink = FingerprintingWriter::new(FileSink::at(file.as_ref(), head_bytes));
         let body = self.write(sink, target.path(), draft)?.finish();
         let head = self.head(draft)?;
@@ -97,17 +96,6 @@ impl ArchiveWriter<'_> {
         progress.begin(Some(draft.manifest.total_bytes()))?;
         draft.complete(&mut |bytes| progress.advance(bytes))?;
         progress.finish()
-    }
-
-    /// Restricts the archive's permissions to users who could read every file in it.
-    fn restrict(&self, disk: &dyn Fs, partial: &Path) -> Result<(), Error> {
-        let found = disk.symlink_metadata(partial).map_err(io_error("access", partial))?;
-        let mode = found.mode & (self.source.list.common_mode() | 0o600);
-        if mode != found.mode {
-            disk.set_attributes(partial, mode, found.modified_unix_ns)
-                .map_err(io_error("set the mode of", partial))?;
-        }
-        Ok(())
     }
 
     /// Reads every file for the second time and packs it, after the manifest if that is complete. The

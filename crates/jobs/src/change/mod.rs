@@ -18,6 +18,7 @@ mod node;
 mod plan;
 mod preview;
 mod procedures;
+mod recorded_modes;
 mod resume;
 mod reversal;
 mod rollback_place;
@@ -41,6 +42,8 @@ pub use discard::{Discarded, Kept, kept_at, kept_bytes, may_be_needed};
 pub use error::Error;
 pub(crate) use files::duplicate;
 pub use imported::ImportedStore;
+#[doc(hidden)]
+pub use recorded_modes::RecordedModes;
 
 pub use installation::{Fingerprint, Installation, replace_with_placeholder};
 pub use lease::Lease;
@@ -71,6 +74,9 @@ pub struct Change {
     /// The owner and mode of the new files, if the node has no file that shows them.
     #[doc(hidden)]
     pub ownership: Option<crate::store::target::Ownership>,
+    /// The modes that a backup records for the new files.
+    #[doc(hidden)]
+    pub recorded_modes: RecordedModes,
     /// Where the new files come from.
     pub(crate) lineage: Lineage,
     /// What the node must be able to do afterwards.

@@ -149,6 +149,9 @@ impl<'n> Plan<'n> {
                 _ => return Err(Error::Unfit(self.node.home.clone(), "the action is unknown")),
             }
         }
+        for (dir, mode) in &change.recorded_modes.narrowed {
+            self.narrow(dir, *mode)?;
+        }
         self.items.order_by(|one, other| one.spot.real.cmp(&other.spot.real));
         // Two remedies may set the same file aside, or a file and its directory.
         self.items.dedup_by(|later, first| {
@@ -228,6 +231,19 @@ impl<'n> Plan<'n> {
             before,
             after: Access { uid, gid, mode },
         });
+        Ok(())
+    }
+
+    /// Takes those permissions for `dir` from its group and from others that `mode` lacks.
+    fn narrow(&mut self, dir: &Path, mode: u32) -> Result<(), Error> {
+        if self.handovers.iter().all(|handover| *handover.path != *dir) {
+            let owner = self.node.fs.metadata(dir).map_err(failed("access", dir))?.owner;
+            self.hand_over(dir.to_owned(), owner.uid, owner.gid)?;
+        }
+        for handover in self.handovers.iter_mut().filter(|handover| *handover.path == *dir) {
+            handover.after.mode &= mode | !0o077;
+        }
+        self.handovers.retain(|handover| handover.before != handover.after);
         Ok(())
     }
 

@@ -123,12 +123,13 @@ impl Stage<'_, '_> {
                 self.after.0.insert(spot.real.clone(), digest);
             }
         }
-        self.complete(&staged, &spot.real)?;
+        self.complete(&staged, &spot.real, &spot.real)?;
         Ok(staged)
     }
 
-    /// Gives everything at or below `staged` the owner for the path `real`, and syncs its files.
-    fn complete(&mut self, staged: &Path, real: &Path) -> Result<(), Error> {
+    /// Gives everything at or below `staged` the owner for the path `real`, and syncs its files. `staged`
+    /// will be at `top`, which is `real` or a directory above it.
+    fn complete(&mut self, staged: &Path, top: &Path, real: &Path) -> Result<(), Error> {
         let fs = self.node.fs.as_ref();
         for (path, kind) in tree(fs, staged)? {
             if kind == FileKind::File {
@@ -137,7 +138,10 @@ impl Stage<'_, '_> {
             }
             self.work.unsynced.add(&path);
         }
-        Ok(self.ownership_for(real)?.apply(fs, staged)?)
+        let choose = |path: &Path, owner, usual| {
+            self.change.recorded_modes.choose(&moved(path, staged, top), owner, usual)
+        };
+        Ok(self.ownership_for(real)?.apply_with(fs, staged, &choose)?)
     }
 
     fn copy_tree(&mut self, source: &Path, staged: &Path) -> Result<(), Error> {
@@ -213,7 +217,7 @@ impl Stage<'_, '_> {
         let logs = self.node.logs.iter().map(|log| log.path.as_path());
         let mut models = [real].into_iter().chain(logs).chain(real.ancestors().skip(1));
         let model = models.find(|path| self.fs().metadata(path).is_ok());
-        Ok(Ownership::of(self.fs(), model.unwrap_or(&self.node.home))?)
+        Ok(Ownership::for_copy(self.fs(), model.unwrap_or(&self.node.home), real)?)
     }
 
     /// Empty directories mean nothing to a server, so they need no place in the journal.
@@ -229,7 +233,9 @@ impl Stage<'_, '_> {
             self.work.unsynced.add(dir);
             top = (owner(dir) != owner(parent_of(dir))).then(|| dir.to_owned()).or(top);
         }
-        Ok(top.iter().try_for_each(|top| ownership.apply(fs, top))?)
+        let choose =
+            |path: &Path, owner, usual| self.change.recorded_modes.choose(path, owner, usual);
+        Ok(top.iter().try_for_each(|top| ownership.apply_with(fs, top, &choose))?)
     }
 
     /// Adds the two swaps that put a barrier at `gate` and remove it. They take the place of the swap for
@@ -263,7 +269,7 @@ impl Stage<'_, '_> {
         let waiting = self.work.place(BARRIERS, anchor, &anchor.join(number.to_string()))?;
         let used = with_suffix(&waiting, ".used");
         self.write_barrier(gate, &moved(real, first, &waiting))?;
-        self.complete(&waiting, real)?;
+        self.complete(&waiting, first, real)?;
         journal.close.push(swap(first, kind_at(waiting)?, old));
 
         // A directory that is to go takes its barrier along, so that the server never finds it empty.

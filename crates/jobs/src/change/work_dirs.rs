@@ -9,6 +9,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use crate::change::files::{Unsynced, exists, failed, files_below};
 use crate::change::{Error, Node};
 use crate::store::journal::{parse_name, resolved};
+use crate::store::target::privacy::{Guard, allowed_mode, guards_above};
 use crate::store::target::{CHANGES_FOLDER, remove_tree};
 use crate::vfs::{Fs, Owner, parent_of};
 
@@ -87,9 +88,12 @@ impl WorkDirs {
             real.strip_prefix(anchor).unwrap_or(Path::new(real.file_name().unwrap_or_default()));
         let path = self.at(anchor)?.join(folder).join(below);
         let fs = self.fs.as_ref();
-        if let Some(top) = self.unsynced.create_dirs(fs, parent_of(&path))? {
-            let created = path.ancestors().skip(1).take_while(|dir| dir.starts_with(&top));
-            created.for_each(|dir| share_with_owner_of(fs, anchor, dir));
+        let created = self.unsynced.create_dirs(fs, parent_of(&path))?;
+        let dirs = path.ancestors().skip(1).take(below.iter().count());
+        for (dir, original) in dirs.zip(real.ancestors()) {
+            if created.as_ref().is_some_and(|top| dir.starts_with(top)) {
+                share_like_parent_of(fs, original, dir, anchor, folder == OLD);
+            }
         }
         Ok(path)
     }
@@ -154,4 +158,24 @@ pub(super) fn share(fs: &dyn Fs, anchor: &Path, path: &Path, owner: Owner) {
         let readable = anchor.mode & if found.mode & 0o100 == 0 { 0o044 } else { 0o055 };
         let _needs_root = fs.hand_over(path, owner, found.mode | readable);
     }
+}
+
+/// Opens `dir` to those who can reach `original`, whose directory it stands for. New files may get stricter
+/// directories than the node has now, so only old ones are shared.
+fn share_like_parent_of(
+    fs: &dyn Fs,
+    original: &Path,
+    dir: &Path,
+    anchor: &Path,
+    is_for_old_files: bool,
+) {
+    // Not the guards of `dir`: a directory above it may be new, and so still private.
+    let of_copy = guards_above(fs, &anchor.join(CHANGES_FOLDER));
+    let (Ok(anchor), Ok(found)) = (fs.metadata(anchor), fs.metadata(dir)) else { return };
+    let parent = fs.metadata(parent_of(original)).unwrap_or(anchor);
+    // The server must still reach the files that were in its private directory.
+    let owner = if Guard::of(&parent).is_some() { parent.owner } else { anchor.owner };
+    let allowed = allowed_mode(&guards_above(fs, original), &of_copy, owner);
+    let readable = if is_for_old_files { parent.mode & allowed & 0o055 } else { 0 };
+    let _needs_root = fs.hand_over(dir, owner, found.mode | readable);
 }

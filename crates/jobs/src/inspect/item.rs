@@ -78,6 +78,12 @@ pub enum PayloadMode {
 }
 
 impl PayloadMode {
+    /// Whether the output has stored data, which may include secrets.
+    #[doc(hidden)]
+    pub fn shows_contents(self) -> bool {
+        !matches!(self, PayloadMode::None | PayloadMode::Digest)
+    }
+
     /// Every mode.
     pub const ALL: [PayloadMode; 7] = [
         PayloadMode::None,

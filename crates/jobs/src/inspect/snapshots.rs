@@ -6,9 +6,10 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::Value;
 
+use crate::archive::Sha;
 use crate::event::{Meter, Observer, Phase};
 use crate::inspect::filter::has_text;
-use crate::inspect::{Data, EntryQuery, Error};
+use crate::inspect::{Data, EntryQuery, Error, PayloadMode};
 use crate::model::{LogIndex, Selection, Term};
 use crate::store::{Input, StoreError};
 
@@ -30,6 +31,24 @@ pub struct SnapshotLine {
     pub size_bytes: u64,
     /// Its value. A job has the form that the server's API takes.
     pub data: Value,
+    /// With `--payload digest`: the SHA-256 of its value.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sha256: Option<String>,
+}
+
+impl SnapshotLine {
+    /// The line as `mode` shows it. `stored` is its value, if `data` is only a rendering of that.
+    pub(crate) fn shown_as(mut self, mode: PayloadMode, stored: Option<&[u8]>) -> SnapshotLine {
+        if mode.shows_contents() {
+            return self;
+        }
+        let data = self.data.take();
+        if mode == PayloadMode::Digest && (stored.is_some() || !data.is_null()) {
+            let digest = Sha::of(&[stored.unwrap_or(data.to_string().as_bytes())]);
+            self.sha256 = Some(data_encoding::HEXLOWER.encode(&digest.0));
+        }
+        self
+    }
 }
 
 /// Passes the rows that `query` selects to `visit`, from the oldest snapshot on. Returns whether the
@@ -40,6 +59,7 @@ pub struct SnapshotLine {
 pub fn search_snapshots(
     source: Input<'_>,
     query: &EntryQuery,
+    mode: PayloadMode,
     visit: &mut dyn FnMut(&SnapshotLine) -> ControlFlow<()>,
     observer: &mut dyn Observer,
 ) -> Result<bool, Error> {
@@ -74,15 +94,19 @@ pub fn search_snapshots(
                             (snapshot.index, snapshot.term, value.len() as u64);
                         let (snapshot, kind, key) =
                             (snapshot.id.clone(), "snapshot", key.to_owned());
-                        has_left = visit(&SnapshotLine {
-                            snapshot,
-                            index,
-                            term,
-                            kind,
-                            key,
-                            size_bytes,
-                            data,
-                        })
+                        has_left = visit(
+                            &SnapshotLine {
+                                snapshot,
+                                index,
+                                term,
+                                kind,
+                                key,
+                                size_bytes,
+                                data,
+                                sha256: None,
+                            }
+                            .shown_as(mode, Some(value)),
+                        )
                         .is_break();
                     }
                 }

@@ -215,10 +215,17 @@ impl KeySources {
             let (snapshot, key) =
                 (self.own.name.to_string_lossy().into_owned(), readable::text(key));
             let (index, term) = (state.index, state.term.unwrap_or_default());
-            visit(
-                &SnapshotLine { snapshot, index, term, kind: "snapshot", key, size_bytes, data },
-                bytes,
-            )
+            let line = SnapshotLine {
+                snapshot,
+                index,
+                term,
+                kind: "snapshot",
+                key,
+                size_bytes,
+                data,
+                sha256: None,
+            };
+            visit(&line.shown_as(query.payload, bytes), bytes)
         };
         match (reader.content, reader.records.zip(self.state_file())) {
             (Content::Kinds(_), Some((records, file))) => {

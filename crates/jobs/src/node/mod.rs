@@ -20,6 +20,7 @@ mod requests;
 pub(crate) mod resuming;
 mod snapshots;
 mod start;
+mod state_end;
 pub(crate) mod tail;
 mod terms;
 mod times;
@@ -43,6 +44,7 @@ pub(crate) use reader::Reader;
 pub use resuming::notes_on_old_leader;
 pub(crate) use snapshots::{changed_values, check_snapshots};
 pub(crate) use start::LOST_ID;
+pub(crate) use state_end::StateEnd;
 pub(crate) use terms::Terms;
 
 #[doc(hidden)]

@@ -9,10 +9,9 @@ use std::path::Path;
 
 use crate::compare::nodes::{Compared, NodeView};
 use crate::model::{LogIndex, Term};
-use crate::node::{Log, Membership, Terms};
+use crate::node::{Log, Membership, StateEnd, Terms};
 use crate::plan::recovery::end_of;
 use crate::plan::{Cluster, IntactStore, Planner, can_vote, views};
-use crate::rewind::input::StateEnd;
 use crate::store::StoreError;
 
 /// How far a log reaches, together with its own state.

@@ -6,9 +6,10 @@ use crate::backup::Foreign;
 use crate::event::Observer;
 use crate::keys::{self, Selection};
 use crate::model::LogIndex;
+use crate::node::StateEnd;
 use crate::plan::extent::{AppliedWrites, Extent, Extents};
 use crate::plan::{Cluster, IntactStore, Plan, Planner, is_of_other_cluster};
-use crate::rewind::input::{Input, StateEnd};
+use crate::rewind::input::Input;
 use crate::store::Level;
 
 /// A snapshot that a server has saved, a node packed with tar, or the backup of a damaged node.

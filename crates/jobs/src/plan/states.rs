@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use crate::event::Observer;
+use crate::node::StateEnd;
 use crate::plan::extent::{AppliedWrites, Extent, Extents};
 use crate::plan::{Plan, Planner};
-use crate::rewind::input::StateEnd;
 use crate::store::etcd_wal::SavedStore;
 
 /// The newest intact snapshot or store of a node or a file.

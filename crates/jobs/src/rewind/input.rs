@@ -11,6 +11,7 @@ use crate::model::{Code, IndexRange, Rule, Severity};
 use crate::model::{
     Entry, EntryKind, Finding, GroupId, HeadRun, LogIndex, LogState, Server, SnapshotNote, Term,
 };
+use crate::node::StateEnd;
 use crate::node::{Log, NodeState, Terms, check_snapshots, watching};
 use crate::rewind::flawed::Flawed;
 use crate::rewind::indexes::{after, next, previous};
@@ -45,34 +46,6 @@ pub(crate) struct State {
     pub revision: u64,
     /// `None` for the empty state.
     pub files: Option<Files>,
-}
-
-/// How far a snapshot or store has come.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct StateEnd {
-    pub index: LogIndex,
-    /// `None` if the state does not record it.
-    pub term: Option<Term>,
-    /// See [`State::revision`].
-    pub revision: u64,
-}
-
-impl StateEnd {
-    pub fn of_snapshot(index: LogIndex, term: Term) -> StateEnd {
-        StateEnd { index, term: Some(term), revision: 0 }
-    }
-
-    /// An entry raises the revision by one at most, so only a restore lets this state gain more.
-    pub fn is_restored_after(self, earlier: StateEnd) -> bool {
-        let entries = self.index.0.saturating_sub(earlier.index.0);
-        // The store of a new member is empty until the leader has sent its own.
-        earlier.revision > 0 && self.revision.saturating_sub(earlier.revision) > entries
-    }
-
-    /// Orders the states of one cluster. After a restore, etcd counts its entries anew, but not its revisions.
-    pub fn recency(&self) -> (u64, LogIndex) {
-        (self.revision, self.index)
-    }
 }
 
 impl State {

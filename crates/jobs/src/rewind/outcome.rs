@@ -14,10 +14,9 @@ use crate::model::remedy::ProcedureStep;
 use crate::model::{
     EntryKind, Finding, Findings, IndexRange, IoError, LogIndex, Rule, Severity, Term,
 };
-use crate::node::{Log, Membership, Terms};
+use crate::node::{Log, Membership, StateEnd, Terms};
 use crate::rewind::chunks::JOINED_BYTES_MAX;
 use crate::rewind::indexes::after;
-use crate::rewind::input::StateEnd;
 use crate::rewind::{BeyondLog, Plan, Purpose, Warning, warnings};
 use crate::store::servers::decoders::Headline;
 use crate::store::servers::{listed, names};

@@ -4,10 +4,11 @@ use crate::event::{EntryCount, Meter, Observer, Phase};
 use crate::model::{
     Entry, EntryKind, Finding, GroupId, IndexRange, LogId, LogIndex, LogState, Rule, Term,
 };
+use crate::node::StateEnd;
 use crate::node::Terms;
 use crate::rewind::chain::Chain;
 use crate::rewind::indexes::{after, next, previous};
-use crate::rewind::input::{Input, State, StateEnd};
+use crate::rewind::input::{Input, State};
 use crate::rewind::{
     Cut, Error, Purpose, Refusal, Request, chunks, own_layout, procedures, replay, skip, until,
 };

@@ -11,6 +11,8 @@ mod name;
 mod ownership;
 #[doc(hidden)]
 pub mod placeholder;
+#[doc(hidden)]
+pub mod privacy;
 mod sink;
 mod space_estimate;
 #[doc(hidden)]
@@ -187,7 +189,7 @@ impl Target {
     /// # Errors
     /// When the metadata of the source cannot be read.
     pub fn with_permissions_of(mut self, source: &Path) -> Result<Target, StoreError> {
-        self.ownership = Some(Ownership::of(self.fs.as_ref(), source)?);
+        self.ownership = Some(Ownership::for_copy(self.fs.as_ref(), source, &self.partial())?);
         Ok(self)
     }
 

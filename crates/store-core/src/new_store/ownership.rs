@@ -4,6 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::api::{StoreError, io_error};
+use crate::new_store::privacy::{allowed_mode, guards_above, guards_within};
 use raftlog_vfs::{FileKind, Fs, Metadata, OpenMode, Owner};
 
 /// Setting the owner fails if a target contains more files and directories than this.
@@ -61,6 +62,21 @@ impl Ownership {
         Ok(Ownership { file, dir })
     }
 
+    /// Like [`Ownership::of`], for a copy at `copy`: see [`allowed_mode`].
+    ///
+    /// # Errors
+    /// When the metadata of the store cannot be read.
+    pub fn for_copy(fs: &dyn Fs, original: &Path, copy: &Path) -> Result<Ownership, StoreError> {
+        let mut ownership = Ownership::of(fs, original)?;
+        let mut guards = guards_above(fs, original);
+        let of_copy = guards_above(fs, copy);
+        ownership.dir.mode &= allowed_mode(&guards, &of_copy, ownership.dir.owner);
+        // A file may stand for one that was in a private subdirectory, or was private there.
+        guards.extend(guards_within(fs, original));
+        ownership.file.mode &= allowed_mode(&guards, &of_copy, ownership.file.owner);
+        Ok(ownership)
+    }
+
     fn for_kind(&self, kind: FileKind) -> OwnerAndMode {
         if kind == FileKind::Dir { self.dir } else { self.file }
     }
@@ -72,6 +88,19 @@ impl Ownership {
     /// # Errors
     /// When the metadata of a file cannot be read, or the file cannot be synced.
     pub fn apply(&self, fs: &dyn Fs, path: &Path) -> Result<(), StoreError> {
+        self.apply_with(fs, path, &|_, _, mode| mode)
+    }
+
+    /// Like [`Ownership::apply`]. `choose` gets each path with its owner and its usual mode, and returns its mode.
+    ///
+    /// # Errors
+    /// As [`Ownership::apply`].
+    pub fn apply_with(
+        &self,
+        fs: &dyn Fs,
+        path: &Path,
+        choose: &dyn Fn(&Path, Owner, u32) -> u32,
+    ) -> Result<(), StoreError> {
         let top = fs.symlink_metadata(path).map_err(io_error("access", path))?;
         let mut names: Vec<(PathBuf, Metadata)> = match top.kind {
             FileKind::Dir => fs.walk(path, FILES_MAX).map_err(io_error("list", path))?,
@@ -80,6 +109,7 @@ impl Ownership {
         names.insert(0, (path.to_owned(), top));
         for (name, found) in names.iter().rev() {
             let OwnerAndMode { owner, mode } = self.for_kind(found.kind);
+            let mode = choose(name, owner, mode);
             if found.kind != FileKind::Link && (found.owner, found.mode) != (owner, mode) {
                 set_owner_and_mode(fs, name, found, owner, mode)?;
             }

@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use crate::backup::manifest::NAMES_MAX;
 use crate::backup::{Manifest, Provenance, VerdictFinding};
-use crate::change::{Change, Lineage, Log, Node};
+use crate::change::{Change, Lineage, Log, Node, RecordedModes};
 use crate::event::Observer;
 use crate::migrate::layout_file::confirmed_in;
 use crate::model::change::Losses;
@@ -128,6 +128,11 @@ impl Unpacked<'_> {
         change.redb_layout = layout;
         change.replaces_other_file = actions.replaces_other_file;
         change.ownership = actions.ownership;
+        // The backup of a single file records no directory.
+        let root =
+            if self.manifest.directories.is_empty() { &place.unpacked_log } else { self.path };
+        change.recorded_modes =
+            RecordedModes::of(fs.as_ref(), self.fs.as_ref(), root, &change.actions)?;
         change.other_files = Vec::from_iter(actions.other_files);
         change.new_log = Some(Log::new(place.log, backup.format()));
         change.lineage = Lineage::Backup {
