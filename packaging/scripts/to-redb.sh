@@ -18,113 +18,438 @@
 #
 # docs/migrate.md says what to do if a step fails.
 set -eu
-usage() { sed -n '2,/^set -eu$/s/^# \{0,1\}//p' "$0"; }
-case $* in '') ;; -h | --help) usage; exit 0 ;; *) usage >&2; exit 2 ;; esac
-: "${DATA:?is the data directory: set it}" "${LOG:?is the path of the redb log: set it}"
-: "${BACKUPS:?is the directory for backups: set it}"
-moved=$(raftlog runbook redb-to-fastlog --moved-to "$LOG")
-NEW_LOG=${NEW_LOG:-${moved:-$LOG.fastlog}} STOP=${STOP:-true} START=${START:-true}
-[ -z "${STATE:-}" ] || REDB_FORMAT=     # a joined file has the format of $STATE
-backed_up=$DATA archive=$BACKUPS/node-before-the-way-back.tar.gz copy=$BACKUPS/node-before-the-way-back.copy
-refuse() { echo "Nothing was changed. $2" >&2; exit "$1"; }
-lenient() { "$@" || { ended=$?; [ "$ended" -eq 3 ] || return "$ended"; }; }   # 3: done, with warnings
-convert() {
-    for key in ${KEYS:-}; do set -- "$@" --redb-key "$key"; done
-    lenient raftlog migrate "$NEW_LOG" "$LOG" --to redb --in-place ${STATE:+--other-tables-from "$STATE"} \
-        ${SCHEMA:+--to-redb-schema "$SCHEMA"} ${REDB_FORMAT:+--redb-format "$REDB_FORMAT"} \
-        ${LAYOUT:+--redb-layout "$LAYOUT"} "$@"
+
+main() {
+    exit_code=0
+    read_arguments "$@"
+    lock_node
+    choose_paths
+    if has_copy && is_converted; then
+        # An earlier run was interrupted after the conversion.
+        source_log=$LOG
+        check_converted_node
+        find_earlier_archive
+    else
+        check_paths
+        rehearse
+        set_earlier_copy_aside
+        choose_archive
+        stop_node
+        copy_node
+        convert_node
+    fi
+    start_and_finish
+    exit "$exit_code"
 }
-flags="For the flags --other-tables-from, --to-redb-schema and --redb-key, set STATE, SCHEMA and KEYS."
-unfinished="If an earlier run was interrupted after the conversion, start the application, and run: raftlog discard '$NEW_LOG' --move-to '$BACKUPS'"
-kib() { du -sk "$@" | awk '{ sum += $1 } END { print sum }'; }
-disk() { df -Pk "$1" | awk -v column="$2" 'NR == 2 { print $column }'; }   # 4: free KiB, 6: mount point
-field() { sed -n "s/.*\"$1\": *\([0-9]*\).*/\1/p" | head -n 1; }
+
+flags_hint="For the flags --other-tables-from, --to-redb-schema and --redb-key, set STATE, SCHEMA and KEYS."
+archive_name=node-before-the-way-back.tar.gz
+archive=
+
+choose_paths() {
+    moved_to=$(current_fastlog)
+    NEW_LOG=${NEW_LOG:-${moved_to:-$LOG.fastlog}}
+    source_log=$NEW_LOG
+    target_log=$LOG
+    backed_up=$DATA
+    copy=$BACKUPS/node-before-the-way-back.copy
+    # A log on a separate disk is archived alone, and without a copy.
+    if [ -d "$NEW_LOG" ] && ! is_inside "$DATA" "$NEW_LOG"; then
+        backed_up=$NEW_LOG
+        copy=
+    fi
+}
+
+backup() {
+    raftlog backup --yes "$backed_up" "$@"
+}
+
+migrate() {
+    for key in ${KEYS:-}; do
+        set -- "$@" --redb-key "$key"
+    done
+    # A merged file has the format of STATE.
+    if [ -n "${STATE:-}" ]; then
+        set -- "$@" --other-tables-from "$STATE"
+    elif [ -n "${REDB_FORMAT:-}" ]; then
+        set -- "$@" --redb-format "$REDB_FORMAT"
+    fi
+    raftlog migrate "$NEW_LOG" "$LOG" --to redb --in-place \
+        ${SCHEMA:+--to-redb-schema "$SCHEMA"} ${LAYOUT:+--redb-layout "$LAYOUT"} "$@"
+}
+
+is_converted() {
+    [ -f "$LOG" ] && [ ! -d "$NEW_LOG" ] && [ -z "$(current_fastlog)" ]
+}
+
+check_paths() {
+    if [ ! -d "$NEW_LOG" ] && [ -e "$NEW_LOG.importing" ]; then
+        refuse 10 "An import was interrupted: start the new application once."
+    fi
+    if [ ! -e "$NEW_LOG" ] && [ -e "$BACKUPS/$archive_name" ]; then
+        refuse_file 10 "$NEW_LOG does not exist.
+If an earlier run was interrupted after the conversion, start the application, and run:
+raftlog discard '$NEW_LOG' --move-to '$BACKUPS'"
+    fi
+    for file in "$NEW_LOG" ${STATE:+"$STATE"}; do
+        [ -e "$file" ] || refuse_file 10 "$file does not exist."
+    done
+    check_backups
+}
+
+rehearse_backup() {
+    capture_live backup - --dry-run
+    check_backup_plan
+}
 
 # An earlier rollback may have used the same directory.
 choose_archive() {
-    [ ! -e "$archive" ] || BACKUPS=$(mktemp -d "$BACKUPS/again.XXXXXX")
-    archive=$BACKUPS/node-before-the-way-back.tar.gz
+    destination=$BACKUPS
+    if [ -e "$destination/$archive_name" ]; then
+        destination=$(mktemp -d "$BACKUPS/again.XXXXXX") || return
+    fi
+    archive=$destination/$archive_name
 }
-has_copy() { [ -f "$copy/source" ] && [ "$(tail -n +2 "$copy/source")" = "$(realpath "$DATA")" ]; }
-# Without its file `source`, a half-removed copy is never packed.
-remove_copy() { [ -z "$copy" ] || { rm -f "$copy/source"; rm -rf "$copy"; }; }
-pack() {
-    [ -e "$archive" ] || lenient raftlog backup --quiet --yes "$backed_up" "$archive" --from-copy "$copy"
-    echo "backed up to $archive"
+
+# If the interrupted run has packed the copy, this run continues in the same directory.
+find_earlier_archive() {
+    destination=$(readlink "$copy/packed-in") || return 0
+    if [ -f "$destination/$archive_name" ]; then
+        archive=$destination/$archive_name
+    fi
 }
+
+# No warning prevents a rollback.
+check_warnings() {
+    true
+}
+
 finish() {
-    pack
-    raftlog discard "$NEW_LOG" --move-to "$BACKUPS"
-    raftlog discard --quiet "$LOG" --move-to "$BACKUPS"      # the file that an import has kept
+    if [ -z "$archive" ]; then
+        choose_archive || return
+    fi
+    pack_copy || return
+    if [ -d "$copy" ]; then
+        ln -sfn "$(realpath "$destination")" "$copy/packed-in" 2> /dev/null || true
+    fi
+    run raftlog discard "$source_log" --move-to "$destination" || return
+    # An import keeps the old redb file.
+    run raftlog discard --quiet "$LOG" --move-to "$destination" || return
     remove_copy
 }
-new_log_bytes() { convert --dry-run ${live:+--live} --json 2> /dev/null | field space_needed_bytes; }
-# A running application (exit 11) is not disturbed: raftlog works on a live copy.
-rehearse() {
-    code=0 live=; plan=$(convert --dry-run 2>&1) || code=$?
-    [ "$code" -ne 11 ] || live=yes
-    if [ -n "$live" ]; then code=0; plan=$(convert --dry-run --live 2>&1) || code=$?; fi
-    backup=0; said=$(raftlog backup --dry-run --yes ${live:+--live} "$backed_up" - 2>&1) || backup=$?
-    [ "$backup" -ne 1 ] || refuse 1 "$said"     # such as a change that was interrupted
-    if [ "$backup" -eq 12 ]; then printf '%s\n' "$said" >&2; refuse 12 "The backup would fail. $flags"; fi
-    # Exit code 14 without a plan concerns the live copy, not the conversion.
-    if [ "$code" -eq 11 ] || { [ "$live,$code" = yes,14 ] && [ -z "$(new_log_bytes)" ]; }; then
-        echo "note: no live copy can be made, so the log is checked only after the stop" >&2
-        return
+
+# BEGIN shared steps. In the repository, edit packaging/scripts/shared.in and run `update` there.
+
+# Output. A full disk or a closed pipe must not end the script while the node is stopped.
+
+say() {
+    if [ -n "$1" ]; then
+        (printf '%s\n' "$1") 2> /dev/null || true
     fi
-    [ "$code" -ne 1 ] || flags=     # no flag helps against damage
-    if [ "$code" -ne 0 ]; then printf '%s\n' "$plan" >&2; refuse "$code" "$flags"; fi
-    free=$(disk "$BACKUPS" 4)
-    [ "$free" -lt $((3 * $(kib -H "$backed_up" "$NEW_LOG"))) ] || return 0
-    # Only packing shows how large the archive is.
-    needed=$(raftlog backup --quiet ${live:+--live} "$backed_up" - 2> /dev/null | wc -c)
-    if [ "$(disk "$BACKUPS" 6)" = "$(disk "$NEW_LOG" 6)" ]; then needed=$((needed + $(new_log_bytes) + 0)); fi
-    [ "$free" -ge $((needed / 1024)) ] || refuse 14 "BACKUPS needs $((needed / 1024)) KiB, but only $free KiB are free."
 }
-# The old files leave after the start, unless the disk lacks room for the log to double and 256 MiB more.
-start_and_finish() {
+
+# refuse CODE MESSAGE
+refuse() {
+    say "Nothing was changed. $2" >&2
+    exit "$1"
+}
+
+# Refuses a missing or unexpected file, but reports an interrupted change if that is the cause.
+refuse_file() {
+    capture raftlog verify "$DATA"
+    case $output in
+        *R137*) refuse 1 "$output" ;;
+        *) refuse "$@" ;;
+    esac
+}
+
+# Runs a command, and sets $output and $code.
+capture() {
     code=0
-    if [ "$(disk "$LOG" 4)" -gt $(($(kib -H "$LOG") + 262144)) ]; then
-        $START || code=$?
-        finish
-    else
-        finish
-        $START || code=$?
+    output=$("$@" 2>&1) || code=$?
+}
+
+# Runs raftlog, prints its output, and sets $code. Exit code 3 means success with warnings.
+run() {
+    capture "$@"
+    # The script moves the old files away, so `raftlog revert` cannot undo a finished run.
+    case $code in
+        0) say "$(without_undo)" ;;
+        3) say "$(without_undo)" >&2 ;;
+        *)
+            say "$output" >&2
+            return "$code"
+            ;;
+    esac
+}
+
+without_undo() {
+    say "$output" | sed '/^undo:/d'
+}
+
+json_number() {
+    sed -n "s/.*\"$1\": *\([0-9]*\).*/\1/p" | head -n 1
+}
+
+# Files and disks.
+
+used_kib() {
+    du -skH "$@" | awk '{ sum += $1 } END { print sum }'
+}
+
+free_kib() {
+    df -Pk "$1" | awk 'NR == 2 { print $4 }'
+}
+
+mount_point() {
+    df -Pk "$1" | awk 'NR == 2 { print $6 }'
+}
+
+# is_inside DIRECTORY PATH
+is_inside() {
+    case $(realpath "$2")/ in
+        "$(realpath "$1")"/*) return 0 ;;
+        *) return 1 ;;
+    esac
+}
+
+# Prints the path of the FastLog that has replaced the redb log, if any.
+current_fastlog() {
+    raftlog runbook redb-to-fastlog --moved-to "$LOG"
+}
+
+has_copy() {
+    [ -f "$copy/source" ] && [ "$(tail -n +2 "$copy/source")" = "$(realpath "$DATA")" ]
+}
+
+# Before the stop.
+
+usage() {
+    sed -n '2,/^set -eu$/s/^# \{0,1\}//p' "$0"
+}
+
+read_arguments() {
+    case $* in
+        '') ;;
+        -h | --help)
+            usage
+            exit 0
+            ;;
+        *)
+            usage >&2
+            exit 2
+            ;;
+    esac
+    : "${DATA:?is the data directory: set it}"
+    : "${LOG:?is the path of the redb log: set it}"
+    : "${BACKUPS:?is the directory for backups: set it}"
+    STOP=${STOP:-true}
+    START=${START:-true}
+}
+
+# The lock is file descriptor 9, which is closed for STOP and START. raftlog inherits it, so that
+# a conversion that outlives a killed script still excludes a second run.
+lock_node() {
+    [ -d "$DATA" ] || refuse 10 "DATA is $DATA, which is not a directory."
+    [ -r "$DATA" ] || refuse 14 "DATA is $DATA, which is not readable."
+    require_command flock
+    exec 9< "$DATA"
+    capture flock -n 9
+    case $code in
+        0) ;;
+        1) refuse 11 "Another run or another program has locked $DATA. Wait until it ends." ;;
+        *) refuse 14 "Cannot lock $DATA: $output" ;;
+    esac
+}
+
+require_command() {
+    command -v "${1%% *}" > /dev/null || refuse 2 "There is no such command: $1"
+}
+
+check_backups() {
+    if [ ! -d "$BACKUPS" ] || [ ! -w "$BACKUPS" ]; then
+        refuse 2 "BACKUPS is $BACKUPS, which is not a writable directory."
     fi
-    exit "$code"
-}
-# resume LOG: an earlier run has converted the node, but has not finished.
-resume() {
-    code=0; said=$(raftlog verify --alone "$1" 2>&1) || code=$?
-    case $code in 0) ;; 3) printf '%s
-' "$said" >&2 ;; 11) START=true ;; *) refuse "$code" "$said" ;; esac
-    start_and_finish
+    if is_inside "$backed_up" "$BACKUPS"; then
+        refuse 12 "BACKUPS is $BACKUPS, which is inside $backed_up."
+    fi
+    if [ -d "$copy" ] && [ -f "$copy/source" ] && ! has_copy; then
+        refuse 12 "$copy is the copy of another node: finish that node first, or use another BACKUPS."
+    fi
 }
 
-[ -d "$DATA" ] || refuse 10 "DATA is $DATA, which is not a directory."
-if has_copy && [ -z "$moved" ] && [ -f "$LOG" ] && [ ! -d "$NEW_LOG" ]; then NEW_LOG=$LOG; choose_archive; resume "$LOG"; fi
-[ -d "$NEW_LOG" ] || [ ! -e "$NEW_LOG.importing" ] || refuse 10 "An import was interrupted: start the new application once."
-[ -e "$NEW_LOG" ] || [ ! -e "$archive" ] || refuse 10 "$NEW_LOG does not exist. $unfinished"
-for old in "$NEW_LOG" ${STATE:+"$STATE"}; do [ -e "$old" ] || refuse 10 "$old does not exist."; done
-if [ ! -d "$BACKUPS" ] || [ ! -w "$BACKUPS" ]; then refuse 2 "BACKUPS is $BACKUPS, which is not a writable directory."; fi
-case $(realpath "$NEW_LOG") in "$(realpath "$DATA")"/*) ;; *) backed_up=$NEW_LOG copy='' ;; esac   # the log is on a separate disk
-case $(realpath "$BACKUPS")/ in "$(realpath "$backed_up")"/*) refuse 12 "BACKUPS is $BACKUPS, which is inside $backed_up." ;; esac
-for line in "$STOP" "$START"; do command -v "${line%% *}" > /dev/null || refuse 2 "There is no such command: $line"; done
-if [ -d "$copy" ] && [ -f "$copy/source" ] && ! has_copy; then refuse 12 "$copy is the copy of another node: finish that node first, or use another BACKUPS."; fi
-rehearse
-if [ -e "$copy" ]; then
-    earlier=$(mktemp -d "$BACKUPS/interrupted.XXXXXX")
-    mv "$copy" "$earlier"
-    echo "note: the copy of an interrupted run is now in $earlier" >&2
-fi
+# Like capture, but uses a live copy if the application is running (exit code 11).
+# Sets $code to "skipped" if only the live copy has failed.
+capture_live() {
+    capture "$@" ${live:+--live}
+    if [ "$code" = 11 ] && [ -z "$live" ]; then
+        live=yes
+        capture "$@" --live
+    fi
+    case $live,$code,$output in
+        yes,11,* | yes,14,*"cannot write a temporary copy"*) code=skipped ;;
+    esac
+}
 
-$STOP
-choose_archive
-lenient raftlog backup --quiet --yes "$backed_up" "$archive" ${copy:+--copy-to "$copy"}
-code=0; convert || code=$?
-case $code in
-0) ;;
-2 | 11 | 12) remove_copy; rm -f "$archive"; refuse "$code" "STOP has run: start the previous application again, or repeat this script. $flags" ;;
-*) pack; remove_copy; exit "$code" ;;
-esac
-start_and_finish
+rehearse() {
+    require_command "$STOP"
+    require_command "$START"
+    live=
+    rehearse_backup
+    rehearse_conversion
+    require_writable "$(dirname "$(realpath "$source_log")")"
+    require_writable "$(dirname "$target_log")"
+}
+
+# The dry run does not check every directory that the conversion changes.
+require_writable() {
+    if [ -d "$1" ] && [ ! -w "$1" ]; then
+        refuse 14 "The conversion would fail, because $1 is not writable."
+    fi
+}
+
+# Judges the captured dry run of the backup.
+check_backup_plan() {
+    case $code in
+        0 | 3) ;;
+        skipped) say "note: no live copy can be made, so the backup is not rehearsed" >&2 ;;
+        1) refuse 1 "$output" ;;
+        *) refuse_plan "The backup would fail." ;;
+    esac
+}
+
+rehearse_conversion() {
+    capture_live migrate --dry-run
+    case $code in
+        0 | 3) check_space ;;
+        skipped) say "note: no live copy can be made, so the log is checked only after the stop" >&2 ;;
+        *) refuse_plan "The conversion would fail." ;;
+    esac
+}
+
+refuse_plan() {
+    say "$output" >&2
+    case $code in
+        1 | 14) refuse "$code" "$1" ;; # No flag helps against damage or an I/O error.
+        *) refuse "$code" "$1 $flags_hint" ;;
+    esac
+}
+
+# BACKUPS receives the archive and the old log, and may share its disk with the new log.
+check_space() {
+    free=$(free_kib "$BACKUPS")
+    if [ "$free" -ge $((3 * $(used_kib "$backed_up" "$source_log"))) ]; then
+        return 0
+    fi
+    # Only packing shows how large the archive is.
+    archive_bytes=$(backup - --quiet ${live:+--live} 2> /dev/null | wc -c)
+    log_bytes=0
+    if [ "$(mount_point "$BACKUPS")" = "$(mount_point "$source_log")" ]; then
+        log_bytes=$(migrate --dry-run ${live:+--live} --json 2> /dev/null | json_number space_needed_bytes)
+    fi
+    needed=$(((archive_bytes + ${log_bytes:-0}) / 1024 + $(used_kib "$source_log")))
+    [ "$free" -ge "$needed" ] || refuse 14 "BACKUPS needs $needed KiB, but only $free KiB are free."
+}
+
+set_earlier_copy_aside() {
+    if [ -e "$copy" ]; then
+        earlier=$(mktemp -d "$BACKUPS/interrupted.XXXXXX")
+        mv "$copy" "$earlier"
+        say "note: the copy of an interrupted run is now in $earlier" >&2
+    fi
+}
+
+# While the node is stopped.
+
+stop_node() {
+    $STOP 9<&-
+}
+
+refuse_after_stop() {
+    refuse "$1" "STOP has run: start the previous application again, or repeat this script.${2:+ $2}"
+}
+
+# STOP may return before the application has released its log.
+copy_node() {
+    run backup "$archive" --quiet --lock-timeout 30s ${copy:+--copy-to "$copy"} || refuse_after_stop "$?"
+}
+
+# Returns only if the node is converted and checked.
+convert_node() {
+    run migrate || exit_code=$?
+    case $code in
+        0) ;;
+        3) check_warnings ;;
+        1 | 13) keep_backup_and_exit ;;
+        2 | 11 | 12)
+            remove_copy
+            rm -f "$archive"
+            refuse_after_stop "$exit_code" "$flags_hint"
+            ;;
+        *)
+            # The failure may have followed the conversion.
+            is_converted || keep_backup_and_exit
+            run raftlog verify "$target_log" || exit "$exit_code"
+            check_warnings
+            say "note: the node is converted despite this failure, so it is started" >&2
+            ;;
+    esac
+}
+
+keep_backup_and_exit() {
+    pack_copy
+    remove_copy
+    exit "$exit_code"
+}
+
+# After the conversion. No failure may prevent START.
+
+# Checks a node that an interrupted run has converted. Its application may already be running.
+check_converted_node() {
+    capture raftlog verify --alone "$target_log"
+    case $code in
+        0) ;;
+        3) say "$output" >&2 ;;
+        11) START=true ;;
+        *) refuse "$code" "$output" ;;
+    esac
+}
+
+# `set -e` does not apply to the left of `||`, so each step of finish needs `|| return`.
+start_and_finish() {
+    if has_room_to_grow; then
+        start_node || exit_code=$?
+        finish || exit_code=$?
+    else
+        finish || exit_code=$?
+        start_node || exit_code=$?
+    fi
+}
+
+# Whether the disk has room for the log to double, and 256 MiB more.
+has_room_to_grow() {
+    [ "$(free_kib "$target_log")" -gt $(($(used_kib "$target_log") + 262144)) ]
+}
+
+start_node() {
+    $START 9<&-
+}
+
+pack_copy() {
+    if [ ! -e "$archive" ]; then
+        run backup "$archive" --quiet --from-copy "$copy" || return
+    fi
+    say "backed up to $archive"
+}
+
+remove_copy() {
+    [ -d "$copy" ] || return 0
+    # Without its file `source`, a half-removed copy is never packed.
+    rm -f "$copy/source" || return
+    find "$copy" -type d ! -perm -700 -exec chmod u+rwx {} \;
+    rm -rf "$copy"
+}
+
+# END shared steps
+
+main "$@"

@@ -235,7 +235,7 @@ fn the_copy_is_packed_if_the_data_directory_is_a_link() {
 fn a_node_with_a_damaged_state_machine_is_not_converted() {
     let case = node();
     case.run(1, &script("head -c 9000 n/raft.redb > n/state.redb;", FORTH));
-    case.run(0, "cmp n/raft.redb original/raft.redb; ! grep START calls");
+    case.run(0, "cmp n/raft.redb original/raft.redb; ! grep -e STOP -e START calls");
 }
 
 #[test]
@@ -299,6 +299,8 @@ fn a_script_keeps_its_copy_until_an_interrupted_conversion_is_finished() {
         case.json("verify n")["findings"].to_string().contains("R137")
     };
     assert!((1..10).any(is_unfinished));
+    // An interrupted split may already have installed the file that STATE names.
+    case.prints(1, &script("touch state.redb; STATE=state.redb", FORTH), "raftlog repair");
     case.prints(1, &script("", FORTH), "raftlog repair");
     assert!(while_stopped(&case).is_empty());
     case.run(0, &script("raftlog repair n --in-place;", FORTH));
@@ -313,4 +315,175 @@ fn the_commands_see_the_data_directory_if_the_log_is_elsewhere() {
     case.run(0, &script("mkdir disk; NEW_LOG=disk/log", FORTH));
     case.run(0, &script("", BACK));
     case.run(0, "raftlog diff n original");
+}
+
+#[test]
+fn both_scripts_contain_the_current_shared_steps() {
+    let update =
+        format!("cp -R '{SCRIPTS}' updated; sh updated/update; diff -r '{SCRIPTS}' updated");
+    assert!(Case::empty().attempt(&update).status.success(), "run packaging/scripts/update");
+}
+
+/// Each script, with a node that it can convert and an empty `backups`.
+fn both_directions() -> [(&'static str, Case); 2] {
+    let converted = node();
+    converted.run(0, "raftlog migrate n --in-place; raftlog discard n");
+    [(FORTH, node()), (BACK, converted)]
+}
+
+/// Like `RUNNING`, for the log that the script `name` converts.
+fn running_before(name: &str) -> String {
+    let log = if name == FORTH { "n/raft.redb" } else { "n/raft.redb.fastlog/anchor.fastlog" };
+    RUNNING.replace("n/raft.redb", log)
+}
+
+/// Runs `action` before the calls of raftlog that match `pattern`, except for dry runs.
+fn intercept(case: &Case, pattern: &str, action: &str) {
+    let choice = format!("case $* in *--dry-run*) ;; {pattern}) {action} ;; esac");
+    let body = format!(r#"real='{}'; {choice}; exec "$real" "$@""#, raftlog_path());
+    install_client(&case.dir, "raftlog", &body);
+}
+
+/// A prefix for a command that must obey file permissions, even as root.
+fn unprivileged() -> Option<&'static str> {
+    ["", "setpriv --bounding-set=-all --inh-caps=-all"].into_iter().find(|prefix| {
+        let probe = format!("touch file; chmod 0 file; {prefix} sh -c '! cat file'");
+        Case::empty().attempt(&probe).status.success()
+    })
+}
+
+#[track_caller]
+fn assert_restarted_once(case: &Case) {
+    assert_eq!(case.stdout(0, "grep -x -e STOP -e START calls"), "STOP\nSTART\n");
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_second_run_is_refused_while_the_first_run_converts() {
+    for (name, case) in both_directions() {
+        let second =
+            format!("mkdir once && DATA=$PWD/n sh '{SCRIPTS}/{name}' 9<&-; echo $? > second");
+        intercept(&case, "migrate*", &second);
+        case.run(0, &script("", name));
+        assert_eq!(case.stdout(0, "cat second"), "11\n");
+        assert_restarted_once(&case);
+        assert_eq!(names_in(&case.path("backups")).len(), 2);
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_converted_node_is_not_stopped_again() {
+    let case = node();
+    case.prints(12, &script("raftlog migrate n --in-place;", FORTH), "already a FastLog");
+    assert!(while_stopped(&case).is_empty());
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_finished_run_leaves_no_lock_and_does_not_advise_revert() {
+    for (name, case) in both_directions() {
+        install_client(&case.dir, "daemon", "sleep 60 >&- 2>&- & echo $! >> daemons");
+        let printed = case.run(0, &script("STOP=daemon START=daemon", name));
+        case.run(0, "trap 'kill $(cat daemons)' EXIT; flock -n n true");
+        assert!(!printed.contains("revert"), "{printed}");
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_script_finishes_if_its_output_cannot_be_written() {
+    for output in ["exec > /dev/full 2>&1;", "mkfifo pipe; exec 8<> pipe > pipe 2>&1 8<&-;"] {
+        for (name, case) in both_directions() {
+            case.run(0, &script(output, name));
+            assert_restarted_once(&case);
+            case.run(0, "raftlog diff n original; test ! -e backups/*.copy");
+        }
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn after_a_failure_of_migrate_only_a_converted_node_is_started() {
+    for (name, case) in both_directions() {
+        intercept(&case, "migrate*", "exit 14");
+        case.run(14, &script("", name));
+        assert_eq!(calls(&case), ["STOP"]);
+        intercept(&case, "migrate*", r#""$real" "$@"; exit 14"#);
+        case.run(14, &script("rm backups/*.tar.gz;", name));
+        assert_restarted_once(&case);
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_node_on_a_small_disk_is_started_if_the_last_phase_fails() {
+    for step in ["*--from-copy*", "discard*"] {
+        for (name, case) in both_directions() {
+            install_client(&case.dir, "df", "echo; echo disk 0 0 100000 0 /");
+            intercept(&case, step, "echo failure >> calls; exit 14");
+            case.run(14, &script("", name));
+            assert_eq!(calls(&case), ["STOP", "failure", "START"]);
+            case.run(0, "test -f backups/*.copy/source");
+        }
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn the_rehearsal_counts_the_space_for_the_old_log() {
+    for (name, case) in both_directions() {
+        install_client(&case.dir, "df", "echo; echo disk 0 0 24 0 $2");
+        case.prints(14, &script("", name), "BACKUPS needs");
+        assert!(while_stopped(&case).is_empty());
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_missing_permission_is_found_before_the_stop() {
+    let Some(user) = unprivileged() else {
+        return skipped_tests::skip("setpriv is needed to drop root privileges");
+    };
+    for (name, case) in both_directions() {
+        for running in [String::new(), running_before(name)] {
+            for fault in ["touch n/key; chmod 0 n/key;", "chmod 555 n;"] {
+                let command = script(&format!("{running} {fault} {user}"), name);
+                case.prints(14, &command, "would fail");
+                case.run(0, "chmod 755 n; rm -f n/key");
+                assert!(while_stopped(&case).is_empty(), "{command}");
+            }
+        }
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn the_copy_of_a_read_only_folder_is_removed() {
+    let Some(user) = unprivileged() else {
+        return skipped_tests::skip("setpriv is needed to drop root privileges");
+    };
+    for (name, case) in both_directions() {
+        case.run(0, &script(&format!("chmod 555 n/snapshots; {user}"), name));
+        case.run(0, "chmod 755 n/snapshots; test ! -e backups/*.copy");
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_script_waits_for_an_application_that_stops_slowly() {
+    for (name, case) in both_directions() {
+        install_client(&case.dir, "stop", "echo STOP >> calls; (sleep 1; kill $NODE) &");
+        case.run(0, &script(&running_before(name), name));
+        assert_restarted_once(&case);
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_resumed_rollback_continues_in_the_same_directory() {
+    let [_, (name, case)] = both_directions();
+    case.run(137, &script("KILL_AT=discard", name));
+    case.run(0, &script("mkdir backups/n.before-1.partial;", name));
+    assert_eq!(names_in(&case.path("backups")), ["n.before-1", "node-before-the-way-back.tar.gz"]);
 }
