@@ -98,7 +98,8 @@ raftlog discard '$NEW_LOG' --move-to '$BACKUPS'"
 }
 
 rehearse_backup() {
-    capture_live backup - --dry-run
+    # The name only has to be unused: a dry run writes no archive.
+    capture_live backup "$BACKUPS/rehearsal.$$.tar.gz" --dry-run
     check_backup_plan
 }
 
@@ -156,11 +157,12 @@ refuse() {
 
 # Refuses a missing or unexpected file, but reports an interrupted change if that is the cause.
 refuse_file() {
-    capture raftlog verify "$DATA"
-    case $output in
-        *R137*) refuse 1 "$output" ;;
-        *) refuse "$@" ;;
-    esac
+    capture raftlog verify --json "$DATA"
+    if has_json_field code R137; then
+        capture raftlog verify "$DATA"
+        refuse 1 "$output"
+    fi
+    refuse "$@"
 }
 
 # Runs a command, and sets $output and $code.
@@ -171,7 +173,13 @@ capture() {
 
 # Runs raftlog, prints its output, and sets $code. Exit code 3 means success with warnings.
 run() {
-    capture "$@"
+    if [ -t 2 ]; then
+        # raftlog draws its progress on the terminal. Without input, it asks no questions.
+        code=0
+        output=$("$@" < /dev/null) || code=$?
+    else
+        capture "$@"
+    fi
     # The script moves the old files away, so `raftlog revert` cannot undo a finished run.
     case $code in
         0) say "$(without_undo)" ;;
@@ -185,6 +193,11 @@ run() {
 
 without_undo() {
     say "$output" | sed '/^undo:/d'
+}
+
+# has_json_field NAME STRING looks in $output.
+has_json_field() {
+    say "$output" | grep -q "\"$1\": *\"$2\""
 }
 
 json_number() {
@@ -247,19 +260,43 @@ read_arguments() {
     START=${START:-true}
 }
 
-# The lock is file descriptor 9, which is closed for STOP and START. raftlog inherits it, so that
-# a conversion that outlives a killed script still excludes a second run.
+# The locks are file descriptors 8 and 9, which are closed for STOP and START. raftlog inherits
+# them, so that a conversion that outlives a killed script still excludes a second run.
 lock_node() {
     [ -d "$DATA" ] || refuse 10 "DATA is $DATA, which is not a directory."
     [ -r "$DATA" ] || refuse 14 "DATA is $DATA, which is not readable."
-    require_command flock
+    if [ -d "$BACKUPS" ] && [ -r "$BACKUPS" ]; then
+        exec 8< "$BACKUPS"
+        try_lock 8 "$BACKUPS" || refuse 11 "Another run has locked $BACKUPS. Wait until it ends."
+    fi
+    lock_data
+}
+
+# Excludes a run with another BACKUPS. A run keeps only a shared lock on DATA, which tells it
+# from an application with an exclusive lock.
+lock_data() {
     exec 9< "$DATA"
-    capture flock -n 9
-    case $code in
-        0) ;;
-        1) refuse 11 "Another run or another program has locked $DATA. Wait until it ends." ;;
-        *) refuse 14 "Cannot lock $DATA: $output" ;;
-    esac
+    if try_lock 9 "$DATA"; then
+        capture flock -n -s 9
+        return 0
+    fi
+    # Another run may be about to make its lock shared.
+    sleep 1
+    capture flock -n -s 9
+    [ "$code" != 0 ] || refuse 11 "Another run or another program has locked $DATA. Wait until it ends."
+    say "warning: another program has locked $DATA, so a second run with another BACKUPS is not detected" >&2
+}
+
+# try_lock DESCRIPTOR DIRECTORY fails only if another process holds the lock.
+try_lock() {
+    capture flock -n "$1"
+    # BusyBox also exits with 1 after an error, but not silently.
+    if [ "$code" = 1 ] && [ -z "$output" ]; then
+        return 1
+    fi
+    if [ "$code" != 0 ]; then
+        say "warning: cannot lock $2, so make sure that no second run starts: $output" >&2
+    fi
 }
 
 require_command() {
@@ -286,10 +323,20 @@ capture_live() {
         live=yes
         capture "$@" --live
     fi
-    case $live,$code,$output in
-        yes,11,* | yes,14,*"cannot write a temporary copy"*) code=skipped ;;
-    esac
+    if [ "$live,$code" = yes,11 ]; then
+        code=skipped
+    elif [ "$live,$code" = yes,14 ] && lacks_room_for_live_copy "$@"; then
+        code=skipped
+    fi
 }
+
+# An unusable TMPDIR is "no-space" too. If the conversion itself lacks space, there is a plan.
+# The subshell keeps the caller's $output and $code.
+lacks_room_for_live_copy() (
+    capture "$@" --live --json
+    has_json_field kind no-space || return 1
+    [ -z "$(say "$output" | json_number space_needed_bytes)" ]
+)
 
 rehearse() {
     require_command "$STOP"
@@ -362,7 +409,7 @@ set_earlier_copy_aside() {
 # While the node is stopped.
 
 stop_node() {
-    $STOP 9<&-
+    $STOP 8<&- 9<&-
 }
 
 refuse_after_stop() {
@@ -424,6 +471,10 @@ start_and_finish() {
         finish || exit_code=$?
         start_node || exit_code=$?
     fi
+    # On a terminal, `run` cannot remove that advice.
+    if [ -t 2 ]; then
+        say "note: ignore any 'undo:' line above: to undo the conversion, run the opposite script" >&2
+    fi
 }
 
 # Whether the disk has room for the log to double, and 256 MiB more.
@@ -432,7 +483,9 @@ has_room_to_grow() {
 }
 
 start_node() {
-    $START 9<&-
+    # The application may lock DATA itself.
+    exec 9<&-
+    $START 8<&-
 }
 
 pack_copy() {
