@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::support::case::Case;
 use crate::support::schema::assert_fits;
-use crate::support::{raftlog, raftlog_path, redb, result_of, text};
+use crate::support::{SECRETS_NOTE, raftlog, raftlog_path, redb, result_of, text};
 
 fn run(store: &str, command: &str, flags: &str) -> (i32, String, String) {
     result_of(&raftlog([command, store].into_iter().chain(flags.split_whitespace())))
@@ -135,7 +135,7 @@ fn the_dump_ends_quietly_when_its_reader_leaves() {
     BufReader::new(child.stdout.take().expect("a pipe")).read_line(&mut first).expect("a line");
     assert!(first.starts_with("HardState"), "{first}");
     let (code, _, err) = result_of(&child.wait_with_output().expect("ends"));
-    assert_eq!((code, err.as_str()), (0, ""));
+    assert_eq!((code, err.as_str()), (0, SECRETS_NOTE));
 }
 
 #[test]

@@ -135,12 +135,13 @@ fn values_are_printed_only_on_request() {
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_planted_value_is_in_no_other_output() {
-    use raft::eraftpb::{ConfState, Entry};
+    use raft::eraftpb::{ConfState, Entry, HardState};
     const VALUE: &str = "planted-secret";
     let case = Case::empty();
     for (node, text) in [("n1", VALUE), ("n2", "planted-secret-too")] {
         let log = raftlog_raft_rs::LogStore::builder(case.path(node)).open().unwrap();
         log.set_conf_state(&ConfState::from((vec![1, 2], vec![]))).unwrap();
+        log.set_hardstate(&HardState { term: 1, ..HardState::default() }).unwrap();
         log.append(&[Entry {
             index: 1,
             term: 1,
@@ -151,7 +152,7 @@ fn a_planted_value_is_in_no_other_output() {
     }
     let forms = [VALUE, "706c616e7465642d736563726574", "cGxhbnRlZC1zZWNy"];
     let commands = "inspect n1 --stats, inspect n1 --entries, inspect n1 --records, dump n1, dump n1 --payload digest, \
-        verify n1, summary n1, diff n1 n2, compare n1 n2, recover n1, repair n1 --dry-run, backup n1 b.tar --dry-run";
+        verify n1, summary n1, diff n1 n2, compare n1 n2, recover n1, repair n1 --out new --dry-run, backup n1 b.tar --dry-run";
     for command in commands.split(", ") {
         let printed = case.run(
             0,

@@ -293,6 +293,7 @@ fn inspect_exits_silently_with_0_on_a_broken_pipe() {
             .arg("inspect")
             .arg(redb("redb-basic", "synth"))
             .args(flags)
+            .arg("--quiet")
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .spawn()

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::support::case::Case;
 use crate::support::etcd_builder::{WalBuilder, bytes, numbers};
-use crate::support::{paste, raftlog_path, result_of};
+use crate::support::{SECRETS_NOTE, paste, raftlog_path, result_of};
 
 /// The rows without their heading, with one space between words.
 fn rows(out: &str) -> Vec<String> {
@@ -22,7 +22,7 @@ fn the_history_of_a_key_has_one_short_row_for_each_entry() {
         "17 set app/payments/k1 pay-new",
         "18 delete-tree app/payments/",
     ];
-    assert_eq!((rows(&out), err.as_str()), (wanted.map(String::from).into(), ""));
+    assert_eq!((rows(&out), err.as_str()), (wanted.map(String::from).into(), SECRETS_NOTE));
     assert_eq!(out.split_whitespace().take(4).collect::<Vec<_>>(), ["index", "op", "key", "value"]);
     let (whole, _) = scene.raftlog(0, "inspect node --key app/payments/k1 --payload readable");
     assert!(whole.contains("\"Value\":\"pay-new\""), "{whole}");
@@ -53,7 +53,7 @@ fn a_pattern_gets_a_note_even_if_something_matches() {
         );
     }
     for flags in ["--grep k1", "--grep \"Op\":\"set\"", "--prefix app/", "--key app/web/k2"] {
-        assert_eq!(scene.raftlog(0, &format!("inspect node {flags}")).1, "", "{flags}");
+        assert_eq!(scene.raftlog(0, &format!("inspect node {flags}")).1, SECRETS_NOTE, "{flags}");
     }
 }
 

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::support;
 use crate::support::archives::unpack;
 use crate::support::case::Case;
-use crate::support::{raftlog, result_of};
+use crate::support::{SECRETS_NOTE, raftlog, result_of};
 
 /// The entries of a data directory, with decoded commands.
 fn entries(dir: &Path) -> Vec<Value> {
@@ -237,7 +237,7 @@ fn a_dump_has_no_empty_columns_and_leads_to_the_payloads() {
     assert_eq!(Vec::from_iter(headings), ["index", "term", "kind", "size"]);
     let (_, flag) = note.trim_end().split_once("add ").expect("a note");
     let (table, note) = case.raftlog(0, &format!("dump msgpack --index 12 {flag}"));
-    assert!(table.contains("key12") && note.is_empty(), "{table}{note}");
+    assert!(table.contains("key12") && note == SECRETS_NOTE, "{table}{note}");
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-use crate::support::{archives, etcd, raftlog, result_of, text};
+use crate::support::{SECRETS_NOTE, archives, etcd, raftlog, result_of, text};
 
 /// Unpacks the data directory of a real server. It exists until the `TempDir` is dropped.
 fn unpack_server(name: &str) -> (tempfile::TempDir, PathBuf) {
@@ -19,12 +19,12 @@ fn inspect(path: &Path, flags: &[&str]) -> (i32, String, String) {
     result_of(&raftlog([&["inspect", text(path), "--entries"], flags].concat()))
 }
 
-/// The entries that `inspect` finds, and what it prints on stderr.
+/// The entries that `inspect` finds, and what it prints on stderr besides the note on secrets.
 fn find_entries(path: &Path, flags: &[&str]) -> (Vec<Value>, String) {
     let (code, out, err) = inspect(path, &[&["--json"], flags].concat());
     assert_eq!(code, 0, "{flags:?}: {err}");
     let lines = out.lines().map(|line| serde_json::from_str::<Value>(line).expect("JSON"));
-    (lines.filter(|line| line["type"] == "entry").collect(), err)
+    (lines.filter(|line| line["type"] == "entry").collect(), err.replace(SECRETS_NOTE, ""))
 }
 
 fn indexes(entries: &[Value]) -> Vec<u64> {

@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::{Value, json};
 
 use crate::support::case::Case;
-use crate::support::{archives, fixtures, problem_codes, run_printed};
+use crate::support::{SECRETS_NOTE, archives, fixtures, problem_codes, run_printed};
 
 fn state_of(scene: &Case, command: &str) -> Value {
     scene.report(0, &format!("inspect {command}"))["result"]["state"].take()
@@ -29,7 +29,7 @@ fn a_snapshot_of_consul_is_described_and_searched() {
         assert_eq!(share(&state, "by_kind", "KVS")[0], Some(6));
         assert_eq!(
             scene.raftlog(0, &format!("inspect {path} --key app/web/k2")),
-            ("keep-2\n".to_owned(), String::new())
+            ("keep-2\n".to_owned(), SECRETS_NOTE.to_owned())
         );
     }
     let found = |flags: &str| scene.lines("snapshot", &format!("inspect saved.snap {flags}"));

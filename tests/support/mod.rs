@@ -502,3 +502,6 @@ pub fn disguise_dkron(raft: &Path) {
 
 /// Dkron never writes a file with this name.
 pub const NOT_DKRONS_FILE: &str = "peers.info";
+
+/// What `dump` and `inspect` print on standard error when they show contents.
+pub const SECRETS_NOTE: &str = "note: this output shows stored data, which may contain secrets\n";

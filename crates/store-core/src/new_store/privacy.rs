@@ -8,24 +8,34 @@ use raftlog_vfs::{FileKind, Fs, Metadata, Owner};
 const GROUP_BITS: u32 = 0o070;
 const OTHER_BITS: u32 = 0o007;
 const ALL_BITS: u32 = 0o7777;
+const ROOT: u32 = 0;
 
 /// A file or directory that not everybody may use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Guard {
-    /// It admits only its owner.
-    Private,
-    /// It also admits this group.
-    Group(u32),
+pub struct Guard {
+    /// The owner, whom it admits.
+    user: u32,
+    /// The group that it also admits.
+    group: Option<u32>,
 }
 
 impl Guard {
+    /// Stands for a directory that cannot be examined.
+    const UNKNOWN: Guard = Guard { user: u32::MAX, group: None };
+
     /// `None` if everybody may read the file, or enter the directory.
     pub fn of(found: &Metadata) -> Option<Guard> {
         let admitted = found.mode & if found.kind == FileKind::Dir { 0o111 } else { 0o444 };
-        if admitted & GROUP_BITS == 0 {
-            return Some(Guard::Private);
-        }
-        (admitted & OTHER_BITS == 0).then_some(Guard::Group(found.owner.gid))
+        let group = (admitted & GROUP_BITS != 0).then_some(found.owner.gid);
+        let is_public = group.is_some() && admitted & OTHER_BITS != 0;
+        (!is_public).then_some(Guard { user: found.owner.uid, group })
+    }
+
+    /// Whether this guard keeps out everybody whom `other` keeps out. No mode keeps out root or the copy's `owner`.
+    fn replaces(self, other: Guard, owner: Owner) -> bool {
+        let admits_no_new_user = [other.user, owner.uid, ROOT].contains(&self.user);
+        let admits_no_new_group = self.group.is_none() || self.group == other.group;
+        self != Guard::UNKNOWN && admits_no_new_user && admits_no_new_group
     }
 }
 
@@ -33,11 +43,11 @@ impl Guard {
 pub fn allowed_mode(of_original: &[Guard], of_copy: &[Guard], owner: Owner) -> u32 {
     let mut allowed = ALL_BITS;
     for guard in of_original {
-        if of_copy.contains(guard) || of_copy.contains(&Guard::Private) {
+        if of_copy.iter().any(|kept| kept.replaces(*guard, owner)) {
             continue;
         }
         allowed &= !OTHER_BITS;
-        if *guard != Guard::Group(owner.gid) {
+        if guard.group != Some(owner.gid) {
             allowed &= !GROUP_BITS;
         }
     }
@@ -50,11 +60,11 @@ pub fn guards_above(fs: &dyn Fs, path: &Path) -> Vec<Guard> {
     let Some((missing, real)) =
         places.find_map(|(missing, place)| Some((missing, fs.canonicalize(place).ok()?)))
     else {
-        return vec![Guard::Private];
+        return vec![Guard::UNKNOWN];
     };
     let directories = real.ancestors().skip(usize::from(missing == 0));
     directories
-        .filter_map(|dir| fs.metadata(dir).map_or(Some(Guard::Private), |found| Guard::of(&found)))
+        .filter_map(|dir| fs.metadata(dir).map_or(Some(Guard::UNKNOWN), |found| Guard::of(&found)))
         .collect()
 }
 
@@ -73,8 +83,35 @@ pub(super) fn guards_within(fs: &dyn Fs, dir: &Path) -> Vec<Guard> {
             Ok(below) if below.is_empty() => {}
             Ok(below) => guards
                 .extend(below.iter().map(|(_, found)| found).chain([&top]).filter_map(Guard::of)),
-            Err(_) => guards.push(Guard::Private),
+            Err(_) => guards.push(Guard::UNKNOWN),
         }
     }
     guards
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_copy_admits_no_new_user_or_group() {
+        let owner = Owner { uid: 10, gid: 20 };
+        let private = |user| Guard { user, group: None };
+        let shared = |user, group| Guard { user, group: Some(group) };
+        for (of_original, of_copy, expected) in [
+            (private(10), None, 0o600),
+            (private(10), Some(private(10)), 0o644),
+            (private(10), Some(private(ROOT)), 0o644),
+            (private(10), Some(private(11)), 0o600),
+            (private(10), Some(shared(10, 20)), 0o600),
+            (shared(10, 20), None, 0o640),
+            (shared(10, 21), None, 0o600),
+            (shared(10, 21), Some(shared(10, 21)), 0o644),
+            (shared(10, 21), Some(shared(11, 21)), 0o600),
+            (Guard::UNKNOWN, Some(Guard::UNKNOWN), 0o600),
+        ] {
+            let mode = 0o644 & allowed_mode(&[of_original], of_copy.as_slice(), owner);
+            assert_eq!(mode, expected, "{of_original:?}, {of_copy:?}");
+        }
+    }
 }
