@@ -41,7 +41,7 @@ const ARCHITECTURE: [(&str, Layers); 4] = [
     (
         "crates/jobs/src",
         &[
-            &["archive", "copy", "decode", "histogram"],
+            &["archive", "copy", "decode", "histogram", "rehearsal"],
             &["change", "node"],
             &["compact", "compare", "dual", "inspect", "live", "migrate", "runbook"],
             &["state_store"],

@@ -12,13 +12,20 @@ pub fn steps_to_save(server: Option<Owner>, check_again: String) -> Vec<Step> {
     let Some(command) = server.and_then(|server| server.operation.snapshot_command) else {
         return vec![Step::say(format!("{KEEP_RUNNING}. First {export}"))];
     };
+    let save = format!(
+        "{KEEP_RUNNING}. If its log or database is damaged, a snapshot can crash it, so first {export}. \
+         Save a snapshot from this server's address, in a directory that only you can read"
+    );
     vec![
         // The usual name may be that of the last good backup.
-        Step::both(
-            format!("{KEEP_RUNNING}. First save a snapshot"),
-            command.replace("backup.snap", "before-stop.snap"),
-        ),
+        Step::both(save, command.replace("backup.snap", "before-stop.snap")),
         Step::say(format!("if that fails, {export}")),
-        Step::both("a new snapshot may have repaired the node, so verify it again", check_again),
+        Step::both(
+            "a new snapshot may have repaired the node, so verify it once more",
+            check_again,
+        ),
+        Step::say(
+            "if the damage remains, go on below. A stop changes the files, so then take the commands from `verify` without --live",
+        ),
     ]
 }

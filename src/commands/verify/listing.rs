@@ -148,7 +148,10 @@ impl<'l> Listing<'l> {
         // Damage is a verdict.
         match failure.filter(|it| it.kind != Kind::Damaged || findings.total() == 0) {
             None => self.show(options, diagnosis, elapsed_ms),
-            Some(failure) => {
+            Some(mut failure) => {
+                if session.live.live && start.is_some() && failure.kind == Kind::NotFound {
+                    failure.hints.splice(..0, saving_steps(options));
+                }
                 let (status, is_node) = (Status::Incomplete, start.is_some());
                 self.blocks.push(Block { status, text: None, is_node });
                 self.failures.push(*failure);
@@ -255,12 +258,7 @@ impl<'l> Listing<'l> {
             steps.insert(0, Step::say(STOP_FIRST).ranked(rank));
         }
         if is_due && findings.errors() > 0 && report.archive.is_none() {
-            let name = report.start.as_ref().and_then(|start| start.server);
-            let server = all().find(|server| Some(server.name) == name);
-            steps.splice(
-                ..0,
-                steps_to_save(server, location::command("verify", options.path, " --live")),
-            );
+            steps.splice(..0, saving_steps(options));
         }
         steps
     }
@@ -427,4 +425,11 @@ fn samples_of(
 fn has_run_since_change(node: &Node, report: &Report) -> bool {
     let change_and_state = node.last_change().zip(report.node.as_ref());
     change_and_state.is_some_and(|(change, state)| gate::has_advanced(change, state) == Some(true))
+}
+
+/// The steps that save the data of the running server.
+fn saving_steps(options: Options<'_>) -> Vec<Step> {
+    let name = options.assessment.report.start.as_ref().and_then(|start| start.server);
+    let server = all().find(|server| Some(server.name) == name);
+    steps_to_save(server, location::command("verify", options.path, " --live"))
 }

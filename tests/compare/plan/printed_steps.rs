@@ -141,7 +141,7 @@ fn a_sole_voter_is_rebuilt_from_its_store_or_its_newest_snapshot() {
     case.run(0, "raftlog rewind lost-term --before 132 --out copy || [ $? = 3 ]");
     for node in ["etcd-no-snap", "lost-term"] {
         assert_eq!(refusal(&case, &format!("verify {node}")), None);
-        assert_eq!(case.start(node)["answer"], "yes", "{node}");
+        assert_eq!(case.start(node)["starts"], "yes", "{node}");
     }
     assert!(case.path("lost-term/.raftlog/1/later-writes.sh").exists());
 }
@@ -159,5 +159,29 @@ fn a_running_server_is_saved_before_it_is_stopped() {
     case.says("verify --live lost-term", 1, &["consul kv export"]);
     for (code, command) in [(0, "verify --live consul"), (1, "verify no-snapshot")] {
         assert!(!case.says(command, code, &[]).contains("do not stop"));
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_running_server_without_a_log_is_saved_first() {
+    let case = Case::at("repair/etcd-old-restore");
+    case.run(0, "truncate -s 0 old/member/wal/*.wal");
+    case.says("verify --live old", 10, &["do not stop", "etcdctl snapshot save before-stop.snap"]);
+    assert!(!case.says("verify --live absent", 10, &[]).contains("do not stop"));
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn the_restore_of_an_old_snapshot_is_not_undone() {
+    let case = Case::at("repair/etcd-old-restore");
+    case.run(0, "for node in old */n?; do raftlog summary $node > $node.json; done");
+    for stage in ["fresh", "idle", "written"] {
+        for suffix in ["", ".json"] {
+            let compare = format!("compare {stage}/n1{suffix} {stage}/n2{suffix}");
+            case.raftlog(0, &compare);
+            let printed = case.says(&format!("{compare} old{suffix}"), 1, &["two histories"]);
+            assert!(!printed.contains("start only"), "{printed}");
+        }
     }
 }

@@ -103,6 +103,7 @@ fn all_commands_print_parts_of_one_plan() {
 fn the_leader_has_every_provable_write_and_any_other_loss_is_announced() {
     for case in seeds().map(damaged_cluster) {
         let provable = last_provable(&case);
+        let first_report = case.json("compare n1 n2 n3");
         let result = follow(&case, "n1 n2 n3");
         let leader = leader(&result);
         let last = last_index(&case, leader);
@@ -114,8 +115,12 @@ fn the_leader_has_every_provable_write_and_any_other_loss_is_announced() {
             &[],
         );
         let plan = &result["plan"];
+        // Repairs alone can leave a healthy cluster without a plan. Their steps have then announced the loss.
+        let was_announced_by_repair = plan.is_null()
+            && first_report["next"].to_string().contains("may have hidden a later entry");
         assert!(
             last == LAST_WRITE
+                || was_announced_by_repair
                 || plan["has_open_end"] == true
                 || plan["lost"][0]["last"] == LAST_WRITE,
             "{result}"

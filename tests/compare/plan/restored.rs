@@ -42,7 +42,8 @@ fn only_a_backup_from_before_a_restore_is_left_out() {
         &["3 nodes agree", "old.tar is left out: a backup from before"],
     );
     assert_two_histories(&case, "../etcd-before/n2 ../etcd-before/n3 new.tar");
-    case.raftlog(0, "compare ../etcd-soon/n1 n2 n3");
+    // An old copy from after the restore has the same history.
+    case.says("compare ../etcd-soon/n1 n2 n3", 1, &["old copy", "start only n2 and n3"]);
 }
 
 #[test]

@@ -215,6 +215,8 @@ impl Request {
         rewound.member = directory.member();
         rewound.conditions = procedures::conditions(&plan);
         rewound.conditions.extend(plan.unproven_base());
+        // A replayed state is written through a file on the disk of its target.
+        let is_rehearsed = target.is_none() && replayed.is_none() && can_be_rehearsed(&plan);
         let write = |fs: &Arc<dyn Fs>, top: &Path, observer: &mut dyn Observer| {
             if let Some(replayed) = replayed {
                 replayed.write(&plan, fs.as_ref(), top, observer)?;
@@ -223,7 +225,7 @@ impl Request {
             directory.check(&plan, (fs, top), clock, observer)
         };
         let Some((fs, target)) = target else {
-            if can_be_rehearsed(&plan) {
+            if is_rehearsed {
                 let memory: Arc<dyn Fs> = Arc::new(Overlay::new(Arc::clone(fs)));
                 directory::create_dirs(memory.as_ref(), REHEARSED.as_ref())?;
                 write(&memory, REHEARSED.as_ref(), observer)?;

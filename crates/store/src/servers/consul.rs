@@ -120,7 +120,7 @@ static FACTS: Facts = Facts {
             restore: |file, _| format!("consul snapshot restore {file}"),
         }),
         export_while_running: Some("save at least the keys with `consul kv export`"),
-snapshot_command: Some("consul snapshot save backup.snap"),
+        snapshot_command: Some("consul snapshot save backup.snap"),
         ..Facts::NONE.operation
     },
     ..Facts::NONE

@@ -4,7 +4,9 @@
 //! A restored cluster may keep its ids, but counts its terms anew, and etcd its entries too. etcd's revisions
 //! go on, and the rows of two stores show where their histories part.
 
-use crate::compare::nodes::left_out::are_in_different_clusters;
+use std::collections::BTreeSet;
+
+use crate::compare::nodes::left_out::{are_in_different_clusters, member_id};
 use crate::compare::nodes::procedures::choose_side;
 use crate::compare::nodes::subject::{Entrant, Origin};
 use crate::compare::nodes::{Conflict, ConflictKind, ConflictSide};
@@ -114,6 +116,21 @@ impl<'n> Witness<'n> {
     }
 
     /// Only a restore gives a store more revisions than it has applied entries.
+    fn is_restored(&self) -> bool {
+        self.state().is_some_and(|state| state.revision > state.index.0.saturating_add(1))
+    }
+
+    /// Whether this node may have had a restore that `longer` has not. The revisions fit if its snapshot was old.
+    fn may_be_restored_without(&self, longer: &Witness<'_>) -> bool {
+        // A restore writes a snapshot of term 1, which stays until the member takes its own.
+        let is_recent = self.log.state.compacted.is_some_and(|snapshot| snapshot.term == Term(1));
+        self.is_restored()
+            && (is_recent || !longer.is_restored())
+            && longer.begins_after(self)
+            && !are_in_different_clusters(self.node, longer.node)
+    }
+
+    /// Entries without a revision use up the surplus that a restore has left.
     fn is_from_before(&self, node: &Witness<'_>) -> bool {
         let surplus = |state: StateEnd| i128::from(state.revision) - i128::from(state.index.0);
         self.state().zip(node.state()).is_some_and(|(own, other)| surplus(other) > surplus(own))
@@ -131,11 +148,8 @@ impl Histories {
         let mut witnesses =
             Vec::from_iter(readable.filter_map(|(given, node)| Witness::of(given, node.as_ref())));
         // The backup of a restored node may only seem older than its node.
-        let is_restored = |witness: &Witness<'_>| {
-            witness.state().is_some_and(|state| state.revision > state.index.0.saturating_add(1))
-        };
         witnesses.retain(|witness| {
-            is_restored(witness) || superseded.iter().all(|path| path != witness.given.path)
+            witness.is_restored() || superseded.iter().all(|path| path != witness.given.path)
         });
         let (backups, nodes): (Vec<_>, Vec<_>) =
             witnesses.iter().partition(|witness| witness.given.is_backup);
@@ -162,7 +176,23 @@ impl Fork {
                 }
             }
         }
-        Ok(None)
+        Ok(witnesses.iter().find_map(|longer| Fork::with_restored_majority(longer, witnesses)))
+    }
+
+    /// One restored node may merely lag. A majority cannot, and a start of `longer` would undo its restore.
+    fn with_restored_majority(longer: &Witness<'_>, all: &[Witness<'_>]) -> Option<Fork> {
+        let voters = longer.log.membership.as_ref()?.voter_count();
+        let is_restored =
+            |node: &&Witness<'_>| !node.given.is_backup && node.may_be_restored_without(longer);
+        let restored = Vec::from_iter(all.iter().filter(is_restored));
+        let ids = BTreeSet::from_iter(restored.iter().filter_map(|node| member_id(node.node)));
+        if ids.len() <= voters / 2 {
+            return None;
+        }
+        let shorter = restored.into_iter().max_by_key(|node| node.end())?;
+        let evidence =
+            "most voters were restored, and nothing shows that the longer log follows that restore";
+        Some(Fork::between(shorter, longer, evidence, all))
     }
 
     fn between(

@@ -81,7 +81,7 @@ static FACTS: Facts = Facts {
     },
     operation: OperationFacts {
         recovers: Recovers::BySteps,
-export_while_running: Some("save the jobs from its API, with GET /v1/jobs"),
+        export_while_running: Some("save the jobs from its API, with GET /v1/jobs"),
         undo: Some(&undo::UNDO),
         keys: Some(&keys::READER),
         state_machine: Some(&jobs::STATE_MACHINE),
