@@ -130,6 +130,6 @@ fn identical_followers_count_if_they_complete_the_cluster() {
     case.says(ALL, 0, &[]);
     copy_tree(&case.dir.join("n2"), &case.dir.join("n2.bak"));
     case.says("compare n1 n2 n2.bak", 3, &[]);
-    case.says("compare n2 n3", 3, &["after its member id"]);
+    case.says("compare n2 n3", 0, &["can elect a leader"]);
     case.run(0, "mv n2 2; mv n3 3; raftlog compare 2 3");
 }

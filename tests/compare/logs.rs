@@ -152,7 +152,7 @@ fn an_old_leaders_tail_is_a_conflict_that_raft_resolves() {
         "{shown}"
     );
     let (n2, n3) = (text(&n2), text(&n3));
-    assert!(shown.contains(&format!("can be leader: {n2}, {n3}\n")), "{shown}");
+    assert!(shown.contains(&format!("can be leader: {n2}, {n3} (if the given")), "{shown}");
 }
 
 #[test]
@@ -801,13 +801,19 @@ fn entries_that_only_a_learner_has_are_reported() {
 
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
-fn copies_of_a_node_count_once_under_any_directory_name() {
+fn identical_logs_count_only_under_the_names_of_different_members() {
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = three_nodes(temp.path());
     for clone in [&n2, &n3] {
         fs::copy(n1.join("raft/raft.db"), clone.join("raft/raft.db")).expect("copied");
     }
-    let (code, report, shown) = compare(&[&n1, &n2, &n3]);
+    let (code, _, shown) = compare(&[&n1, &n2, &n3]);
+    assert_eq!((code, shown.matches("have identical log files").count()), (0, 2), "{shown}");
+    let copies = ["east", "west"].map(|name| temp.path().join(name));
+    for copy in &copies {
+        crate::support::copy_tree(&n1, copy);
+    }
+    let (code, report, shown) = compare(&[&n1, &copies[0], &copies[1]]);
     assert_eq!((code, left_out(&report).len()), (3, 2), "{shown}");
     assert_eq!(report["result"]["groups"][0]["may_lead"], json!([]), "{shown}");
 }

@@ -34,7 +34,7 @@ fn one_survivor_of_raft_rs_has_no_quorum_and_gets_a_plan() {
         );
     }
     case.says("inspect n1", 0, &["3 voter"]);
-    case.says("recover n1 --voters 5", REFUSED, &["the logs record 3 voters"]);
+    case.says("recover n1 --voters 5", REFUSED, &["the number of voters is 3"]);
     case.says("recover n1 n2", REFUSED, &["no recovery is needed"]);
     cluster("raft-rs/with-learner").says("compare n1 n4", 3, &["NO QUORUM"]);
 }
@@ -172,4 +172,41 @@ fn identical_members_count_and_a_new_server_does_not() {
     cluster("survivors").says("compare n1 n2", 0, &[PROMISE, "identical log files"]);
     cluster("not-a-member").says("compare n1 n2", 0, &[PROMISE]);
     Case::of("healthy-clusters").below("openraft-twins").says("compare n2 n3", 0, &[PROMISE]);
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_name_does_not_hide_a_node_that_leads_alone() {
+    for name in ["raft-rs/grown", "openraft/grown-unpurged"] {
+        let case = cluster(name);
+        case.run(0, "mv n1 host3; mv n2 host1; mv n3 host2");
+        case.says("compare host1 host2 host3", 1, &["R139", "host3"]);
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn recover_gives_the_start_order_of_compare() {
+    cluster("openraft/grown").says(
+        "recover n1 n2 n3 --voters 3",
+        REFUSED,
+        &["start only n2 and n3"],
+    );
+    let case = cluster("raft-rs/learner");
+    case.run(0, "mv n1 east; mv n2 south; mv n3 west");
+    let printed = case.says("recover east south west", REFUSED, &["start only"]);
+    assert!(!printed.contains("unchanged"), "{printed}");
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn directories_do_not_prove_the_number_of_voters() {
+    let case = cluster("openraft/lagging");
+    case.run(0, "mkdir empty");
+    case.says("recover n4 empty", 3, &["more than these 2 voters"]);
+    case.says("recover n3 n4 empty", REFUSED, &["--voters COUNT"]);
+    case.says("recover n3 n4 --voters 1", REFUSED, &["more nodes were given"]);
+    let case = cluster("raft-rs/healthy");
+    case.run(0, "mkdir mounted; cp -a n1 mounted");
+    case.says("compare n1 mounted/n1", 3, &["counted as a copy", "cannot elect"]);
 }

@@ -333,7 +333,7 @@ fn nodes_that_need_the_old_leaders_vote_first_raise_their_term() {
     let steps = ["AT RISK", "run n2 without the other nodes", "a term after 2", "then start n1,"];
     Log { voters: &[&[1, 2]], ..LOG }.cluster(&[20, 30]).says("compare n1 n2", 1, &steps);
     let joint = Log { voters: &[&[1, 2], &[1, 2, 3]], ..LOG }.cluster(&[20, 30, 30]);
-    joint.says(ALL, 1, &["run n2 and n3 without the other nodes", "then start n1,"]);
+    joint.says(ALL, 1, &steps);
     let damaged = LOG.cluster(&[20, 30, 30]);
     damaged.remove("n3/log.redb");
     damaged.says(ALL, 1, &steps);

@@ -13,7 +13,7 @@ from collections import Counter
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Any
+from typing import Any, Self
 
 PATIENCE_S = 90
 
@@ -38,7 +38,7 @@ class Cluster:
         self.attempts = 0
         self.transcript = (root / "transcript").open("w", buffering=1)
 
-    def __enter__(self) -> "Cluster":
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -110,6 +110,8 @@ pub fn assert_includes(now: &Value, then: &Value, place: &str) {
                 assert_includes(now, then, &format!("{place}[{at}]"));
             }
         }
+        // Releases up to 0.7.0 did not read the ConfState of raft-rs.
+        (Value::Object(_), Value::Null) if place.ends_with(".membership") => {}
         _ => assert_eq!(now, then, "{place}"),
     }
 }

@@ -24,7 +24,7 @@ pub(super) fn refusal(
         )
         .hint("change them through the application, once the cluster has a leader");
     }
-    let steps = compare::steps_of(comparison.safe_start());
+    let steps = compare::steps_of(comparison.safe_start().or(comparison.cautious_start()));
     let reason = comparison.why_no_restart(arguments.voters.map(usize::from));
     let is_damaged = !comparison.obstacles.is_empty() || comparison.serious_conflict().is_some();
     match (reason.filter(|_| !is_damaged), comparison.node_to_keep()) {
@@ -32,12 +32,26 @@ pub(super) fn refusal(
             let command = session.context(Path::new("")).rerun_with("--voters COUNT");
             let say =
                 "leave out any learner, and give the number of voters, including the lost ones";
-            Failure::new(Kind::Refused, why.to_string()).hints([Step::both(say, command)])
+            let mut hints = vec![Step::both(say, command)];
+            if !steps.is_empty() {
+                hints.push(Step::say("if these are all the voters, no recovery is needed, but the order in which they start matters"));
+                hints.extend(steps);
+            }
+            Failure::new(Kind::Refused, why.to_string()).hints(hints)
         }
         (None | Some(NoRestart::CanElect), Err(why @ Refusal::Doubtful { .. }))
             if !steps.is_empty() =>
         {
             Failure::new(Kind::Refused, why.to_string()).hints(steps)
+        }
+        (Some(NoRestart::CanElect), _) if !steps.is_empty() => Failure::new(
+            Kind::Refused,
+            "no recovery is needed, but the order in which the nodes start matters",
+        )
+        .hints(steps),
+        // Without their ids, the nodes with the most recent log may include a learner.
+        (Some(why @ NoRestart::CanElect), Err(Refusal::CanLead(_))) if comparison.needs_ids() => {
+            Failure::new(Kind::Refused, why.to_string())
         }
         (
             Some(NoRestart::CanElect),

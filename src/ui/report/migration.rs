@@ -34,7 +34,7 @@ pub(crate) fn unconfirmed_text(
     }
     let names = Vec::from_iter(unconfirmed.iter().map(ToString::to_string)).join(", ");
     let advice = if is_in_place {
-        "If the application then fails to start, `raftlog revert` restores the FastLog."
+        "If the application then fails to start or to read its log, `raftlog revert` restores the FastLog."
     } else {
         "Keep the FastLog until the application has started."
     };

@@ -154,7 +154,10 @@ impl Cluster {
 
     /// Like [`Cluster::is_majority`], but the unidentified nodes of an application count as the voters that are needed.
     pub(crate) fn may_elect(&self, is_counted: impl Fn(usize) -> bool) -> bool {
-        if self.needs_ids() {
+        // In joint consensus, too many choices of voters are no majority.
+        let lacks_joint_voters =
+            self.voter_sets().len() > 1 && Some(self.nodes.len()) < self.voter_count;
+        if self.needs_ids() && !lacks_joint_voters {
             return self.reaches_majority(&is_counted, 0, &|_| 0);
         }
         self.is_majority(is_counted)

@@ -161,7 +161,7 @@ impl Planner<'_> {
     ) -> Result<Option<Extent>, StoreError> {
         let subject = self.subject(Path::new(&view.path));
         let (Some(end), Some(subject)) = (end_of(view), subject) else { return Ok(None) };
-        let state =
+        let snapshot =
             view.snapshot.as_ref().map(|known| StateEnd::of_snapshot(known.index, known.term));
         let node = if let Compared::Summary(summary) = subject {
             summary.node_state().ok().map(|(node, _)| node)
@@ -170,6 +170,10 @@ impl Planner<'_> {
             member.and_then(|member| member.assessment.report.node.as_ref())
         };
         let log = node.and_then(|node| node.log(&view.group));
+        // An application keeps its snapshots elsewhere, but purges only what one of them has.
+        let is_application = node.is_some_and(|node| node.application.is_some());
+        let purged = log.and_then(|log| log.state.compacted).filter(|_| is_application);
+        let state = snapshot.or(purged.map(|id| StateEnd::of_snapshot(id.index, id.term)));
         Ok(Some(Extent {
             memberships: log.map(Log::memberships).unwrap_or_default(),
             end,

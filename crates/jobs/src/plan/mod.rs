@@ -24,6 +24,7 @@ use crate::compare::nodes::{
 };
 use crate::event::Observer;
 use crate::model::{Finding, IndexRange, LogIndex, Order, Rule, Severity, Term};
+use crate::plan::newest_state::NewestState;
 use crate::store::{FailedReads, StoreError};
 use crate::vfs::{Clock, Fs};
 use majority::Objection;
@@ -166,6 +167,15 @@ impl Planner<'_> {
         }
         let mut cluster = self.assess_all(of_voters, views(comparison.as_deref()), observer)?;
         if let Some(restart) = self.restart_of_application(&cluster) {
+            if restart.is_ok() {
+                let extents = self.extents(&cluster, None)?;
+                let newest = NewestState::of_intact(&extents);
+                if let Some(choice) =
+                    newest.and_then(|newest| newest.choice_of_history(&[], &extents))
+                {
+                    return Ok(Some(choice));
+                }
+            }
             return Ok(restart.ok().map(|restart| {
                 Plan::Recover(Box::new(Recovery::of_restart(restart, &cluster, self)))
             }));

@@ -30,6 +30,13 @@ impl NewestState {
         Some(NewestState { node: node.clone(), writes: AppliedWrites::of(end, logs) })
     }
 
+    /// Like [`NewestState::of`], if no node needs a salvage.
+    pub fn of_intact(extents: &Extents<'_>) -> Option<NewestState> {
+        let states = extents.intact().filter_map(|(node, log)| Some((node, log.state?)));
+        let (node, end) = states.max_by_key(|(_, end)| (end.index, end.term))?;
+        Some(NewestState { node: node.to_owned(), writes: AppliedWrites::of(end, extents.all()) })
+    }
+
     /// The plan if the most recent log has gone on without its writes.
     pub fn choice_of_history(
         &self,

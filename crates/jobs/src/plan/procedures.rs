@@ -98,21 +98,24 @@ pub(super) fn with_empty_voters(
     if !emptied.is_empty() {
         steps.push(format!(
             "while all nodes are stopped, move aside the data directories of {}, including the state machines. \
-             These nodes start with empty directories, keep their ids and addresses, and must not initialise a new cluster",
+             These nodes start with empty directories, keep their ids and addresses, and must not initialise a new cluster, \
+             not even from a list of voters in their configuration",
             names(&emptied)
         ));
     }
     if let Some(Restart { keep, heir: Some(heir), .. }) = restart {
         steps.push(format!(
-"{keep} cannot lead, so copy all its files except `node-id` into the empty directory of {heir}. If the \
-             application stores a node's id in these files, empty {keep} instead and compare again without it, which \
-             loses the writes that only it has"
-));
+            "{keep} cannot lead, so copy all its files except `node-id` into the empty directory of {heir}, which \
+             must then use the same log engine and codec. If the application stores a node's id in these files, empty \
+             {keep} instead and compare again without it, which loses the writes that only it has"
+        ));
     }
-    steps.push(format!(
-        "start only {first}, and wait until they have a leader and a write succeeds. With more nodes, \
-         one that lacks the data could be elected"
-    ));
+    let mut start =
+        format!("start only {first}, and wait until they have a leader and a write succeeds");
+    if restart.is_none_or(|restart| restart.quorum < restart.voters) {
+        start += ". With more nodes, one that lacks the data could be elected";
+    }
+    steps.push(start);
     steps.push("start the remaining nodes, which receive all data from the leader".to_owned());
     steps
 }

@@ -9,7 +9,9 @@ use crate::api::{
     Profile, Reach, Record, RecordScan, Store, StoreError,
 };
 use raftlog_model::remedy::Remedy;
-use raftlog_model::{Fault, Finding, GroupId, IndexRange, LogId, LogIndex, LogState, Server};
+use raftlog_model::{
+    Durability, Fault, Finding, GroupId, IndexRange, LogId, LogIndex, LogState, Server,
+};
 
 pub(super) struct StoreView {
     pub(super) store: Box<dyn Store>,
@@ -94,6 +96,14 @@ impl Store for StoreView {
     }
 
     fn forgo_heads(&self) {}
+
+    fn durability(&self) -> Option<Durability> {
+        self.store.durability()
+    }
+
+    fn unsplit(&self) -> Option<&dyn Store> {
+        self.store.unsplit()
+    }
 
     fn page_bytes(&self) -> Option<u64> {
         self.store.page_bytes()

@@ -51,8 +51,10 @@ fn meaning(comparison: &Comparison) -> String {
     match concern {
         Concern::Conflict(conflict) => {
             let sides = list(&[&conflict.a.path, &conflict.b.path]);
-            if comparison.why_separate.is_some() { return format!("{sides} have two histories"); }
-format!("{sides} have conflicting logs at entry {}", conflict.index)
+            if comparison.why_separate.is_some() {
+                return format!("{sides} have two histories");
+            }
+            format!("{sides} have conflicting logs at entry {}", conflict.index)
         }
         Concern::SeparateQuorums => {
             "the nodes disagree about the voters, and can split into two clusters".to_owned()

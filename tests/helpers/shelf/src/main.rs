@@ -28,7 +28,7 @@ fn arg(name: &str, default: &str) -> String {
     let prefix = format!("{name}=");
     std::env::args()
         .filter_map(|a| a.strip_prefix(&prefix).map(String::from))
-        .last()
+        .next_back()
         .unwrap_or(default.into())
 }
 fn num(name: &str, default: &str) -> u64 {
@@ -397,7 +397,10 @@ impl Group {
             ["campaign"] => format!("{:?}", self.node.campaign()),
             _ if !is_leader => "not the leader".into(),
             ["put", k, v] => match self.node.propose(vec![], format!("{k}={v}").into_bytes()) {
-                Ok(()) => return Ok(drop(self.waiting.insert(k.to_string(), reply))),
+                Ok(()) => {
+                    self.waiting.insert(k.to_string(), reply);
+                    return Ok(());
+                }
                 Err(e) => e.to_string(),
             },
             ["transfer", to] => (self.node.transfer_leader(to.parse()?), "ok".into()).1,
@@ -436,8 +439,10 @@ impl Group {
     }
 }
 
+type Stores = (Vec<Store>, Option<Arc<Database>>);
+
 /// Opens the logs of all groups, and the database of the state machine. None after an export.
-fn open(names: &[String]) -> R<Option<(Vec<Store>, Option<Arc<Database>>)>> {
+fn open(names: &[String]) -> R<Option<Stores>> {
     let (dir, style, sm) =
         (PathBuf::from(arg("dir", "data")), arg("style", "meta"), arg("sm", "mem"));
     let (path, is_single) = (dir.join("raft.redb"), names == [""]);
@@ -454,7 +459,7 @@ fn open(names: &[String]) -> R<Option<(Vec<Store>, Option<Arc<Database>>)>> {
     }
     if arg("log", "redb") == "direct" {
         builder = builder.import_redb(&path).redb_2();
-        if arg("layout", "") != "" {
+        if !arg("layout", "").is_empty() {
             builder = builder.redb_layout(&std::fs::read_to_string(arg("layout", ""))?);
         } else {
             let (logs, meta) =

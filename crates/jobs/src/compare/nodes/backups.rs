@@ -28,6 +28,14 @@ pub(super) fn superseded(given: &[Entrant<'_>], contents: &[Option<NodeState>]) 
     backups.iter().map(|backup| backup.given.path.to_owned()).collect()
 }
 
+/// Whether the first of the pair is a backup with committed entries that the second has replaced.
+pub(super) fn is_contradicted(pair: [(&NodeState, &Entrant<'_>); 2]) -> bool {
+    let readable =
+        pair.map(|(content, given)| Some(Readable { given, source: given.opened.ok()?, content }));
+    let [Some(backup), Some(node)] = readable else { return false };
+    backup.given.is_backup && backup.content.logs.iter().any(|old| node.contradicts(&backup, old))
+}
+
 /// The last entry of `log` that no later leader is expected to replace.
 fn settled_index(node: &NodeState, log: &Log) -> Option<LogIndex> {
     // Such a leader has acknowledged only what is in its state file.
@@ -93,7 +101,9 @@ impl<'n> Readable<'n> {
             if own.term != saved.term {
                 return settled >= Some(index);
             }
-            own.kind == EntryKind::Command && own.payload_bytes() != saved.payload_bytes()
+            own.kind == EntryKind::Command
+                && !self.content.has_other_encoding_than(backup.content)
+                && own.payload_bytes() != saved.payload_bytes()
         })
     }
 

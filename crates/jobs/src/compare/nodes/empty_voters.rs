@@ -31,9 +31,13 @@ pub enum NoRestart {
         "no log records the voters, so raftlog cannot determine whether these nodes are a majority"
     )]
     UnknownVoters,
-    #[error("the logs record {0} voters: leave out --voters")]
+    #[error("the logs record that the number of voters is {0}: leave out --voters")]
     OtherVoters(usize),
-    #[error("the cluster needs a recovery only if some of these nodes have no vote: {WRITE_IDS}")]
+    #[error(
+        "more nodes were given than the cluster has voters: leave out any learner, or correct --voters"
+    )]
+    TooManyNodes,
+    #[error("the cluster needs a recovery only if some of these nodes are learners: {WRITE_IDS}")]
     UnknownIds,
     #[error("a recovery empties whole nodes, so it needs all their groups: leave out --group")]
     OtherGroups,
@@ -94,13 +98,17 @@ impl ApplicationCluster {
         self.groups.iter().filter(|group| self.nodes().any(|node| group.recency(node).is_some()))
     }
 
+    fn has_known_members(&self) -> bool {
+        self.used_groups().all(|group| group.membership.is_some())
+    }
+
     fn votes(&self, node: usize) -> bool {
         self.used_groups().all(|group| group.is_voter(node))
     }
 
     /// What the operator must check, because the steps count every node as a voter.
     pub(super) fn assumption(&self) -> Option<String> {
-        if self.used_groups().any(|group| group.membership.is_none()) {
+        if !self.has_known_members() {
             return Some(
                 "these steps count every given node as a voter. If one is a learner, run this command again without \
                  it. A learner that is ahead of all voters must start empty, and its later writes are lost"
@@ -135,9 +143,9 @@ impl ApplicationCluster {
     /// The number of voters. `stated` comes from the operator, and `blank` counts the given empty directories.
     fn voter_count(&self, stated: Option<usize>, blank: usize) -> Result<usize, NoRestart> {
         let known = self.used_groups().filter_map(Cluster::voter_count).max();
-        let is_known = self.used_groups().all(|group| group.membership.is_some());
-        match (known.filter(|_| is_known), stated) {
+        match (known.filter(|_| self.has_known_members()), stated) {
             (Some(known), Some(stated)) if known != stated => Err(NoRestart::OtherVoters(known)),
+            (None, Some(count)) if count < self.paths.len() => Err(NoRestart::TooManyNodes),
             (Some(count), _) | (None, Some(count)) => Ok(count),
             (None, None) if blank > 0 => Ok(self.paths.len() + blank),
             (None, None) => Err(NoRestart::UnknownVoters),
@@ -170,7 +178,11 @@ impl ApplicationCluster {
     ) -> Result<Restart, NoRestart> {
         let first_group = self.used_groups().next().ok_or(NoRestart::NoEntries)?;
         let voters = self.voter_count(stated, blank)?;
+        let is_count_assumed = stated.is_none() && !self.has_known_members();
         if self.used_groups().all(|group| self.can_elect(group, voters)) {
+            if is_count_assumed {
+                return Err(NoRestart::UnknownVoters);
+            }
             let is_certain = |group: &Cluster| {
                 !group.needs_ids() || group.is_majority(|node| group.recency(node).is_some())
             };
@@ -210,6 +222,12 @@ impl ApplicationCluster {
         let given_learners = self.paths.len() - given_voters;
         let has_more_learners =
             |members: &Membership| members.servers.len() > members.voter_count() + given_learners;
+        let mut assumption = self.assumption();
+        if is_count_assumed && let Some(text) = &mut assumption {
+            *text += &format!(
+                ". If the cluster has more than these {voters} voters, pass their number to `recover` with --voters"
+            );
+        }
         Ok(Restart {
             keep: self.names(&[keep]).concat(),
             end: first_group.recency(keep).unwrap_or_default(),
@@ -222,12 +240,18 @@ impl ApplicationCluster {
             may_have_other_learners: self
                 .used_groups()
                 .any(|group| group.membership.as_ref().is_none_or(has_more_learners)),
-            assumption: self.assumption(),
+            assumption,
         })
     }
 }
 
 impl Comparison {
+    /// Whether it is unknown which nodes of an application are voters.
+    #[doc(hidden)]
+    pub fn needs_ids(&self) -> bool {
+        self.application.iter().flat_map(|cluster| &cluster.groups).any(Cluster::needs_ids)
+    }
+
     /// Why the nodes of an application get no recovery, if the cluster has this many `voters`.
     #[doc(hidden)]
     pub fn why_no_restart(&self, voters: Option<usize>) -> Option<NoRestart> {

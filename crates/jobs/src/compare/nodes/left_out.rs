@@ -71,6 +71,10 @@ pub(super) fn left_out(
             let is_newer = *other != at && rank(known, *other) > rank(node, at);
             let pair = [(node, given.get(at)?), (known, given.get(*other)?)];
             let why = same_node_evidence(pair).filter(|_| is_newer)?;
+            // Such a backup is no older copy, and the comparison shows where it differs.
+            if node.application.is_some() && super::backups::is_contradicted(pair) {
+                return None;
+            }
             let is_equal = first_twin(at) == first_twin(*other);
             Some(copy_reason((node, is_equal), known, path(other), &why))
         };
@@ -146,11 +150,15 @@ fn may_be_two_members(
         twins.map(|(_, given)| given.opened.ok().and_then(super::backups::directory_name));
     let may_be_own_backup =
         twins.iter().any(|(_, given)| given.is_backup) && one_name == other_name;
+    // Two members may both be called `data`, but hardly both `n1`.
+    let has_same_number = one_name == other_name
+        && one_name
+            .is_some_and(|name| Path::new(&name).to_string_lossy().contains(char::is_numeric));
     !may_be_own_backup
         && is_one_marked == is_other_marked
         && twins.iter().all(|(node, given)| {
             is_application(given)
-                && (may_be_part && node.application.is_some()
+                && (may_be_part && !has_same_number && node.application.is_some()
                     || node.logs.iter().filter_map(Log::last_known_membership).any(is_whole))
         })
 }

@@ -15,6 +15,14 @@ pub(crate) struct NamedNode<'n> {
 }
 
 impl NamedNode<'_> {
+    /// A node with a single member is most likely that member, and then leads alone. A name cannot rule that out.
+    fn lists_only_another_than(&self, id: &str) -> bool {
+        let mut memberships = self.state.logs.iter().filter_map(|log| log.membership.as_ref());
+        !self.is_empty()
+            && memberships
+                .any(|members| matches!(members.servers.as_slice(), [only] if only.id != id))
+    }
+
     fn is_empty(&self) -> bool {
         self.state.logs.iter().all(|log| log.recency().is_none())
     }
@@ -42,7 +50,11 @@ pub(crate) fn identify(nodes: &mut [NamedNode<'_>]) {
             .zip(&stated)
             .all(|(id, stated)| stated.as_ref().is_none_or(|stated| stated == id))
     };
-    let named = ids_by_name(nodes, &members).filter(agrees_with_files).unwrap_or_default();
+    let agrees_with_logs = |ids: &Vec<String>| {
+        ids.iter().zip(&*nodes).all(|(id, node)| !node.lists_only_another_than(id))
+    };
+    let named = ids_by_name(nodes, &members).filter(agrees_with_files).filter(agrees_with_logs);
+    let named = named.unwrap_or_default();
     for (position, (node, stated)) in nodes.iter_mut().zip(stated).enumerate() {
         let is_sole_member =
             |log: &Log| log.membership.as_ref().is_some_and(|own| own.servers.len() == 1);

@@ -108,7 +108,7 @@ impl GroupLayout {
             advice += "; for an application on redb 2, also --redb-format 2";
         }
         if self.is_protobuf() {
-            advice += ". raftlog writes them in protobuf";
+            advice += ". raftlog writes them in protobuf, and no other record of a compaction, such as a first index";
         }
         advice += &format!(". Otherwise, {USE_EXPORT_TO}");
         let name = self.schema.name();
