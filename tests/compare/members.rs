@@ -98,7 +98,11 @@ fn without_a_current_membership_no_leader_is_promised() {
     assert_promises_nothing(&case, "n1", &[]);
     case.says("recover n1", REFUSED, &["raftlog recover n1 --voters COUNT"]);
     case.says("recover n1 --voters 3", 0, &["start only n1 and 1 of"]);
-    case.says("recover n1 n2 --voters 3", REFUSED, &["no recovery is needed"]);
+    case.says(
+        "recover n1 n2 --voters 3",
+        REFUSED,
+        &["no recovery is needed if all these nodes are voters"],
+    );
 }
 
 #[test]

@@ -27,6 +27,9 @@ pub(super) fn refusal(
     let steps = compare::steps_of(comparison.safe_start().or(comparison.cautious_start()));
     let reason = comparison.why_no_restart(arguments.voters.map(usize::from));
     let is_damaged = !comparison.obstacles.is_empty() || comparison.serious_conflict().is_some();
+    let relies_on_count =
+        comparison.outcome.cluster.groups.iter().any(|group| group.voters.is_none())
+            && arguments.voters.is_some();
     match (reason.filter(|_| !is_damaged), comparison.node_to_keep()) {
         (Some(why @ NoRestart::UnknownVoters), _) => {
             let command = session.context(Path::new("")).rerun_with("--voters COUNT");
@@ -38,6 +41,15 @@ pub(super) fn refusal(
                 hints.extend(steps);
             }
             Failure::new(Kind::Refused, why.to_string()).hints(hints)
+        }
+        (Some(NoRestart::CanElect), _) if relies_on_count => {
+            let mut why =
+                "no recovery is needed if all these nodes are voters: leave out any learner"
+                    .to_owned();
+            if !steps.is_empty() {
+                why += ". Do not start them together, but follow these steps";
+            }
+            Failure::new(Kind::Refused, why).hints(steps)
         }
         (None | Some(NoRestart::CanElect), Err(why @ Refusal::Doubtful { .. }))
             if !steps.is_empty() =>

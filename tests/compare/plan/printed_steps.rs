@@ -176,7 +176,10 @@ fn a_running_server_without_a_log_is_saved_first() {
 fn the_restore_of_an_old_snapshot_is_not_undone() {
     let case = Case::at("repair/etcd-old-restore");
     case.run(0, "for node in old */n?; do raftlog summary $node > $node.json; done");
+    case.says("compare idle/n2.json old.json", 1, &["two histories"]);
+    case.says("compare written/n2.json old.json", 0, &["If old.json is from before that restore"]);
     for stage in ["fresh", "idle", "written"] {
+        case.says(&format!("compare {stage}/n2 old"), 1, &["two histories"]);
         for suffix in ["", ".json"] {
             let compare = format!("compare {stage}/n1{suffix} {stage}/n2{suffix}");
             case.raftlog(0, &compare);

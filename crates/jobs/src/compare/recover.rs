@@ -192,7 +192,7 @@ pub(crate) fn choice_with_joint_groups<'c>(
     let verdict = one_history(cluster)?;
     if let Some(path) = verdict.may_lead.first().filter(|_| verdict.voters.is_none()) {
         let why = "no log or snapshot records the voters, so raftlog cannot determine whether the \
-            cluster needs a recovery. Start all its nodes first";
+            cluster needs a recovery. First try to start its nodes, following the steps of `compare`";
         return Err(Refusal::Doubtful { path: path.clone(), why: why.to_owned() });
     }
     if !verdict.may_lead.is_empty() {

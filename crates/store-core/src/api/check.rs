@@ -87,6 +87,14 @@ pub struct StateMark {
     pub contents: Option<(u64, u64)>,
 }
 
+impl StateMark {
+    /// Only a restore gives a store more revisions than it has applied entries.
+    #[doc(hidden)]
+    pub fn shows_restore(&self) -> bool {
+        self.revision > self.applied.saturating_add(1)
+    }
+}
+
 #[doc(hidden)]
 impl Examined {
     /// The result of a check of bytes, each fault with what `remedy` says about it.

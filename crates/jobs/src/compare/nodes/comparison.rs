@@ -188,8 +188,8 @@ impl Comparison {
         {
             (Err(Refusal::CanLead(paths)), _) if self.has_outdated_voters => {
                 let why = "its log contains a membership change that raftlog cannot interpret, so \
-                    raftlog cannot determine whether the cluster needs a recovery. Start all its \
-                    nodes first";
+                    raftlog cannot determine whether the cluster needs a recovery. First try to \
+                    start its nodes, following the steps of `compare`";
                 Err(Refusal::Doubtful { path: paths.join(", "), why: why.to_owned() })
             }
             (Err(Refusal::CanLead(paths)), _)

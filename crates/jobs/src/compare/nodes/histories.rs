@@ -85,6 +85,9 @@ impl<'n> Witness<'n> {
         };
         let (other_last_term, _) = longer.end();
         let other_term = longer.log.state.hard.term.map(|stored| stored.max(other_last_term));
+        // A node that was left out of a restore raises its term in vain.
+        let other_term =
+            if self.may_be_restored_without(longer) { Some(other_last_term) } else { other_term };
         has_true_terms(self)
             && has_true_terms(longer)
             && other_term.is_some_and(|other_term| other_term < term)
@@ -106,6 +109,11 @@ impl<'n> Witness<'n> {
         {
             return Ok(Some("their stores have different writes at one revision"));
         }
+        let is_original =
+            longer.source.store().is_some_and(|source| source.store.was_never_restored());
+        if self.is_restored() && is_original && !longer.is_restored() {
+            return Ok(Some("only the shorter log begins with a restore"));
+        }
         Ok(self
             .has_bypassed(longer)
             .then_some("the shorter log has the later term, but lacks committed entries"))
@@ -115,9 +123,8 @@ impl<'n> Witness<'n> {
         Ok(self.why_apart_from(other)?.is_some() || other.why_apart_from(self)?.is_some())
     }
 
-    /// Only a restore gives a store more revisions than it has applied entries.
     fn is_restored(&self) -> bool {
-        self.state().is_some_and(|state| state.revision > state.index.0.saturating_add(1))
+        self.node.state.is_some_and(|mark| mark.shows_restore())
     }
 
     /// Whether this node may have had a restore that `longer` has not. The revisions fit if its snapshot was old.

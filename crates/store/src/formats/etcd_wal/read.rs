@@ -702,6 +702,12 @@ impl Store for EtcdWalStore {
         Some(Reach { doubtful_to, needs_state_at })
     }
 
+    fn was_never_restored(&self) -> bool {
+        let replay = &self.log.replay;
+        let has_first_entry = replay.written.first().is_some_and(|(index, _)| *index == 1);
+        has_first_entry && replay.past.restored_at.is_none()
+    }
+
     fn applied(&self) -> Option<LogIndex> {
         self.database.as_ref()?.applied.map(LogIndex)
     }
