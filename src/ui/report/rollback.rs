@@ -3,6 +3,7 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use crate::migrate::layout_file;
 use crate::store::embedded::{Departure, RollbackGap, RollbackRoute, is_interpreted};
 use crate::store::{Format, Store};
 use crate::ui::report::overview::LABEL_COLUMNS;
@@ -54,7 +55,11 @@ impl Rollback {
         let group = store.groups().ok()?.into_iter().next()?;
         let state = store.state(&group).ok()?;
         let gaps = match store.format() {
-            Format::FastLog => RollbackGap::all_of(&state)?,
+            Format::FastLog => {
+                let supplied =
+                    layout_file::text_in(&state).and_then(|text| layout_file::parse(text).ok());
+                RollbackGap::all_of(&state, supplied)?
+            }
             Format::Redb
                 if with_redb && is_interpreted(&state) && !store.unread().needs_layout() =>
             {

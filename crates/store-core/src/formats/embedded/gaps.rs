@@ -10,13 +10,11 @@ use crate::formats::embedded::raft_rs::{self, USE_EXPORT_TO, USE_IMPORT_FROM};
 use crate::formats::embedded::rows::entry_at;
 use crate::formats::embedded::way_back::old_records::OldRecords;
 use crate::formats::embedded::{GroupLayout, KeyNote, Marks, Record, RustLibrary};
-use crate::formats::redb::described::RecordedLayout;
+use crate::formats::redb::described::{LogLayout, RecordedLayout};
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::ends::refresh_after;
 use crate::formats::redb::other_tables::stale::Change;
-use crate::formats::redb::other_tables::{
-    LAYOUT_KEY, RedbFile, Row, is_log_key, rows_of_small_tables,
-};
+use crate::formats::redb::other_tables::{RedbFile, Row, is_log_key, rows_of_small_tables};
 use crate::formats::redb::words::{Words, parts_of_key};
 use raftlog_model::{GroupId, IndexRange, LogId, LogIndex, LogState, StableValue, Term};
 use raftlog_vfs::Fs;
@@ -94,11 +92,11 @@ impl RollbackGap {
     }
 
     /// The gaps of a group in FastLog. `None` if it is not an application's, or if its conversion has
-    /// recorded none.
-    pub fn all_of(state: &LogState) -> Option<Vec<RollbackGap>> {
+    /// recorded none. `supplied` is the layout that the application has given to the group.
+    pub fn all_of(state: &LogState, supplied: Option<LogLayout>) -> Option<Vec<RollbackGap>> {
         let note = RedbNote::read(&state.note);
         let layout = GroupLayout::of(state);
-        let has_supplied_layout = state.stable.contains_key(LAYOUT_KEY);
+        let has_supplied_layout = supplied.is_some();
         let was_converted = note.left_with.is_some() || !note.seen.is_empty();
         let mut gaps = match note.rollback_gaps {
             Some(gaps) => gaps,
@@ -112,8 +110,12 @@ impl RollbackGap {
             }
             None => layout.as_ref()?.unknown_keys(state),
         };
-        if has_supplied_layout {
-            gaps.retain(|gap| gap.route != RollbackRoute::Layout);
+        if let Some(supplied) = supplied {
+            // It may be the layout of a node that had never compacted its log.
+            let lacks_compaction = !RecordedLayout::describes_compaction(supplied);
+            gaps.retain(|gap| {
+                gap.route != RollbackRoute::Layout || gap.follows_purge && lacks_compaction
+            });
         } else if let Some(layout) = layout {
             // The application may have declared a key since.
             gaps.retain(|gap| gap.record().is_none_or(|record| layout.is_guessed(state, record)));

@@ -11,7 +11,7 @@ use crate::formats::embedded::raft_rs::{STORED_WHOLE, is_only_metadata, is_opaqu
 use crate::formats::embedded::{GroupLayout, Record as AdapterRecord, RedbPlace, RustLibrary};
 use crate::formats::redb::described::field::{Field, Step, Value};
 use crate::formats::redb::described::key::{GROUP, KeyPattern};
-use crate::formats::redb::described::layout::{Record, Role};
+use crate::formats::redb::described::layout::{LogLayout, Record, Role};
 use crate::formats::redb::described::recorded::RecordedLayout;
 use crate::formats::redb::described::records::{Records, candidate_of};
 use crate::formats::redb::layout::{KeyForm, Layout, ValueForm};
@@ -140,6 +140,14 @@ impl RecordedLayout {
             }));
         }
         places
+    }
+
+    /// Whether `layout` has a place for a purge mark or a snapshot.
+    pub(in crate::formats) fn describes_compaction(layout: LogLayout) -> bool {
+        layout.has_purge_mark()
+            || RecordedLayout::new(layout, BTreeMap::new())
+                .record_for(AdapterRecord::Snapshot)
+                .is_some()
     }
 
     /// The record that has the numbers of a record of an adapter, or else its name.
