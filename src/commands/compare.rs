@@ -119,6 +119,10 @@ pub fn run(session: &Session, arguments: &Compare) -> Result<Exit> {
         if let Some(steps) = planned {
             answer.next = Next(steps);
         }
+        if comparison.standing() != Standing::Sound {
+            answer.next.0 =
+                plan::after_doubt(Some(&comparison), std::mem::take(&mut answer.next.0));
+        }
         if replaces_remedy {
             answer.advice = None;
         }
@@ -240,7 +244,8 @@ pub fn steps_without_leader(session: &Session, options: Options<'_>) -> Option<V
         | Plan::NeedsBackup => true,
         Plan::Start { .. } | Plan::Restore { .. } | Plan::KeepOnly(_) => false,
     };
-    replaces_own_steps.then(|| arguments.steps_of(&plan, compared.comparison.as_ref()))
+    let comparison = compared.comparison.as_ref();
+    replaces_own_steps.then(|| plan::after_doubt(comparison, arguments.steps_of(&plan, comparison)))
 }
 
 /// The node that the operator has called `name`.

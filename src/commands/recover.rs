@@ -17,7 +17,7 @@ use crate::compare::nodes::Comparison;
 use crate::compare::recover::{self, Peers, Plan, Recovery, Refusal, Survivor};
 use crate::compare::summary::relocated;
 use crate::model::remedy::{Advice, Remedy};
-use crate::model::{Order, Server};
+use crate::model::{Finding, Order, Rule, Server};
 use crate::node::NodeState;
 use crate::store::servers::questions::{Means, RecoveryStep};
 use crate::store::servers::snapshots::undialable;
@@ -30,7 +30,7 @@ use crate::ui::nodes::{Given, Home, Located, Stored};
 use crate::ui::quote::{group_flag, quoted, quoted_path};
 use crate::ui::report::Paint;
 use crate::ui::report::{Exit, words};
-use crate::ui::session::Session;
+use crate::ui::session::{Answer, Session};
 use crate::ui::shared_flags::{self, Shared};
 use crate::ui::step::Step;
 use crate::ui::{location, remedy};
@@ -90,148 +90,178 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
             return Err(Failure::new(Kind::Usage, "--address lists a member twice")
                 .hint("give each id once"));
         }
-        let compare::Compared { mut comparison, nodes } = compare::open_and_compare(
+        let compared = compare::open_and_compare(
             session,
             &arguments.compare,
             &mut answer.sources,
             Kind::Refused,
         )?;
-        if !arguments.copy_log
-            && let Some(plan) = session.plan(
-                &nodes,
-                comparison.as_mut(),
-                arguments.member.as_ref(),
-                arguments.voters.map(usize::from),
-            )?
-            && !comparison.as_ref().is_some_and(|found| plan.is_optional_for_recovery(found))
-        {
-            let comparison = comparison.as_ref();
-            if arguments.address.is_empty() {
-                return damaged::follow(session, arguments, &plan, comparison, &nodes, answer);
-            }
-            damaged::refuse_new_addresses(arguments, &plan, comparison)?;
+        let doubt =
+            compared.comparison.as_ref().and_then(|found| found.doubt_about_history.clone());
+        let outcome = recover_from(session, arguments, compared, answer);
+        match doubt {
+            Some(doubt) => with_doubt(&doubt, outcome, answer, session.out),
+            None => outcome,
         }
-        let Some(comparison) = comparison else { return Err(compare::none_opened(nodes)) };
-        if let Some(node) = nodes.iter().find(|node| node.is_partly_changed()) {
-            answer.advice = node.read.as_ref().err().and_then(|failure| failure.advice.clone());
-            let name = words::path(&node.name);
-            let message = format!("raftlog was interrupted while it changed {name}");
-            let again = Step::both(
-                "then run this command again",
-                session.context(&node.name).command_line(),
-            );
-            let steps = compare::steps_to_finish(&nodes).into_iter().chain([again]);
-            return Err(Failure::new(Kind::Refused, message).hints(steps));
-        }
-        if arguments.copy_log {
-            return writing::copy_log(session, &nodes, arguments.loss.allowed(), answer);
-        }
-        if comparison.is_of_application() {
-            answer.advice = first_remedy(&nodes, Some(&comparison));
-            return Err(application::refusal(session, arguments, &comparison, &nodes));
-        }
-        let refused = |why: &Refusal| refused(why, arguments, &nodes);
-        let mut servers = nodes.iter().filter_map(Given::server).peekable();
-        let all_unsupported = servers.peek().is_some() && recover::is_hopeless(servers);
-        // Why each node that could not be opened is in the way, and what to do about it.
-        let unopened = nodes
-            .iter()
-            .filter_map(|node| Some((&node.name, node.read.as_ref().err()?.advice.clone())));
-        let unopened: Vec<_> = unopened.collect();
-        if all_unsupported {
-            return Err(refused(&Refusal::UnknownProgram));
-        }
-        refuse_file_without_log(session, arguments, &nodes)?;
-        let is_repair = |advice: &Advice| matches!(advice.remedy, Remedy::Repair(_));
-        if let Some((path, advice)) =
-            unopened.iter().find(|(_, advice)| !advice.as_ref().is_some_and(is_repair))
-        {
-            answer.advice.clone_from(advice);
-            let message = format!(
-                "{} cannot be read, and `repair` cannot help. Restore its log, or treat the node \
-                 as lost and leave it out of the command",
-                path.display()
-            );
-            let hint = location::command("verify", path, "");
-            return Err(Failure::new(Kind::Refused, message).command(hint));
-        }
-        let planned = plan(session, arguments, &comparison, &nodes);
-        let new_addresses =
-            planned.as_ref().map(|(_, addresses)| addresses.clone()).unwrap_or_default();
-        let planned = planned.map(|(plan, _)| plan);
-        let mut plan =
-            planned.inspect_err(|_| answer.advice = first_remedy(&nodes, Some(&comparison)))?;
-        let Plan { recovery, other_peers, removed, steps, .. } = &mut plan;
-        let files = writing::files(session, recovery.peers.iter().chain(&*other_peers), steps);
-        let kept = node_called(&nodes, &recovery.keep);
-        let home = kept.and_then(|node| node.home.as_ref());
-        // On its own machine, the node is the only one given.
-        let write_there = kept.filter(|_| home.is_some() && !files.is_empty()).map(|node| {
-            let member =
-                arguments.member.iter().map(|id| format!(" --member {}", quoted(id.as_ref())));
-            let server = arguments.server.map(|server| format!(" --server {}", server.id()));
-            let address = |(id, address): &Address| {
-                format!(" --address {}", quoted(format!("{id}={address}").as_ref()))
-            };
-            let addresses = new_addresses.iter().map(address);
-            node.at_home(
-                "recover",
-                &member
-                    .chain(server)
-                    .chain(addresses)
-                    .chain([" --write".to_owned()])
-                    .collect::<String>(),
-            )
-        });
-        let has_copies =
-            nodes.len() > 1 && steps.iter().any(|it| matches!(it.means, Means::CopyLog(_)));
-        let elsewhere = nodes
-            .iter()
-            .find(|node| node.home.is_some() && (!other_peers.is_empty() || has_copies));
-        let not_here =
-            write_there.clone().or(elsewhere.map(|_| Step::say("run the command without --write")));
-        if let Some(step) = not_here.filter(|_| arguments.write) {
-            let message = format!(
-                "{} is not the node's directory, so peers.json cannot be written here",
-                elsewhere.map_or(recovery.keep.clone(), |node| node.name.display().to_string())
-            );
-            return Err(Failure::new(Kind::Refused, message).hints([step]));
-        }
-        if arguments.write {
-            if files.is_empty() {
-                let message = "this server uses no peers.json: to see the recovery steps, run the \
-                               command without --write";
-                return Err(Failure::new(Kind::Usage, message));
-            }
-            writing::write(session, &nodes, &files)?;
-            recovery.peers.iter_mut().chain(&mut *other_peers).for_each(|it| it.written = true);
-        }
-        let write = write_there.clone().and_then(|step| step.command);
-        let write = write.unwrap_or_else(|| session.context(Path::new("")).rerun_with("--write"));
-        let steps: Vec<Step> =
-            steps.iter().map(|step| worded(step, (!arguments.write).then_some(&write))).collect();
-        recovery.steps = steps.iter().map(Step::to_string).collect();
-        answer.text = headline(&recovery.keep, arguments.write, session.out)
-            + &text(recovery, steps, other_peers, removed, home, session.out);
-        answer.is_plan = !arguments.write;
-        answer.exit = if recovery.lost.is_empty() { Exit::Ok } else { Exit::Warnings };
-        let lost = recovery.lost.iter().find(|lost| Some(lost.last()) <= recovery.last_index);
-        answer.next.steps(lost.zip(kept).map(|(lost, node)| {
-            node.reading(
-                "inspect",
-                &format!(" --entries --index {}..{} --payload auto", lost.first(), lost.last()),
-            )
-        }));
-        answer.next.steps(nodes.iter().enumerate().map(|(at, node)| {
-            let number = if nodes.len() > 1 { (at + 1).to_string() } else { String::new() };
-            node.at_home("backup", &format!(" NEW{number}.tar.gz"))
-        }));
-        answer.next.steps(write_there);
-        let located = Located::new(plan, comparison.status(), &nodes, comparison.untold);
-        answer.text += &session.out.folded(&located.text());
-        answer.result = Some(located);
-        Ok(())
     })
+}
+
+/// Puts `doubt` before the plan or the refusal, which both assume that the nodes share one history.
+fn with_doubt<R>(
+    doubt: &str,
+    outcome: Result<()>,
+    answer: &mut Answer<R>,
+    paint: Paint,
+) -> Result<()> {
+    if let Err(mut failure) = outcome {
+        failure.message = format!("{doubt}. Otherwise: {}", failure.message);
+        return Err(failure);
+    }
+    let warning =
+        format!("{} {}\n", paint.warning("warning:"), words::escaped_except_backslashes(doubt));
+    answer.text.insert_str(0, &paint.folded(&warning));
+    answer.findings.push(Finding::note(Rule::UNCHECKED, doubt.to_owned()));
+    Ok(())
+}
+
+fn recover_from(
+    session: &Session,
+    arguments: &Recover,
+    compared: compare::Compared,
+    answer: &mut Answer<Located<Plan>>,
+) -> Result<()> {
+    let compare::Compared { mut comparison, nodes } = compared;
+    if !arguments.copy_log
+        && let Some(plan) = session.plan(
+            &nodes,
+            comparison.as_mut(),
+            arguments.member.as_ref(),
+            arguments.voters.map(usize::from),
+        )?
+        && !comparison.as_ref().is_some_and(|found| plan.is_optional_for_recovery(found))
+    {
+        let comparison = comparison.as_ref();
+        if arguments.address.is_empty() {
+            return damaged::follow(session, arguments, &plan, comparison, &nodes, answer);
+        }
+        damaged::refuse_new_addresses(arguments, &plan, comparison)?;
+    }
+    let Some(comparison) = comparison else { return Err(compare::none_opened(nodes)) };
+    if let Some(node) = nodes.iter().find(|node| node.is_partly_changed()) {
+        answer.advice = node.read.as_ref().err().and_then(|failure| failure.advice.clone());
+        let name = words::path(&node.name);
+        let message = format!("raftlog was interrupted while it changed {name}");
+        let again =
+            Step::both("then run this command again", session.context(&node.name).command_line());
+        let steps = compare::steps_to_finish(&nodes).into_iter().chain([again]);
+        return Err(Failure::new(Kind::Refused, message).hints(steps));
+    }
+    if arguments.copy_log {
+        return writing::copy_log(session, &nodes, arguments.loss.allowed(), answer);
+    }
+    if comparison.is_of_application() {
+        answer.advice = first_remedy(&nodes, Some(&comparison));
+        return Err(application::refusal(session, arguments, &comparison, &nodes));
+    }
+    let refused = |why: &Refusal| refused(why, arguments, &nodes);
+    let mut servers = nodes.iter().filter_map(Given::server).peekable();
+    let all_unsupported = servers.peek().is_some() && recover::is_hopeless(servers);
+    // Why each node that could not be opened is in the way, and what to do about it.
+    let unopened = nodes
+        .iter()
+        .filter_map(|node| Some((&node.name, node.read.as_ref().err()?.advice.clone())));
+    let unopened: Vec<_> = unopened.collect();
+    if all_unsupported {
+        return Err(refused(&Refusal::UnknownProgram));
+    }
+    refuse_file_without_log(session, arguments, &nodes)?;
+    let is_repair = |advice: &Advice| matches!(advice.remedy, Remedy::Repair(_));
+    if let Some((path, advice)) =
+        unopened.iter().find(|(_, advice)| !advice.as_ref().is_some_and(is_repair))
+    {
+        answer.advice.clone_from(advice);
+        let message = format!(
+            "{} cannot be read, and `repair` cannot help. Restore its log, or treat the node \
+                 as lost and leave it out of the command",
+            path.display()
+        );
+        let hint = location::command("verify", path, "");
+        return Err(Failure::new(Kind::Refused, message).command(hint));
+    }
+    let planned = plan(session, arguments, &comparison, &nodes);
+    let new_addresses =
+        planned.as_ref().map(|(_, addresses)| addresses.clone()).unwrap_or_default();
+    let planned = planned.map(|(plan, _)| plan);
+    let mut plan =
+        planned.inspect_err(|_| answer.advice = first_remedy(&nodes, Some(&comparison)))?;
+    let Plan { recovery, other_peers, removed, steps, .. } = &mut plan;
+    let files = writing::files(session, recovery.peers.iter().chain(&*other_peers), steps);
+    let kept = node_called(&nodes, &recovery.keep);
+    let home = kept.and_then(|node| node.home.as_ref());
+    // On its own machine, the node is the only one given.
+    let write_there = kept.filter(|_| home.is_some() && !files.is_empty()).map(|node| {
+        let member = arguments.member.iter().map(|id| format!(" --member {}", quoted(id.as_ref())));
+        let server = arguments.server.map(|server| format!(" --server {}", server.id()));
+        let address = |(id, address): &Address| {
+            format!(" --address {}", quoted(format!("{id}={address}").as_ref()))
+        };
+        let addresses = new_addresses.iter().map(address);
+        node.at_home(
+            "recover",
+            &member
+                .chain(server)
+                .chain(addresses)
+                .chain([" --write".to_owned()])
+                .collect::<String>(),
+        )
+    });
+    let has_copies =
+        nodes.len() > 1 && steps.iter().any(|it| matches!(it.means, Means::CopyLog(_)));
+    let elsewhere =
+        nodes.iter().find(|node| node.home.is_some() && (!other_peers.is_empty() || has_copies));
+    let not_here =
+        write_there.clone().or(elsewhere.map(|_| Step::say("run the command without --write")));
+    if let Some(step) = not_here.filter(|_| arguments.write) {
+        let message = format!(
+            "{} is not the node's directory, so peers.json cannot be written here",
+            elsewhere.map_or(recovery.keep.clone(), |node| node.name.display().to_string())
+        );
+        return Err(Failure::new(Kind::Refused, message).hints([step]));
+    }
+    if arguments.write {
+        if files.is_empty() {
+            let message = "this server uses no peers.json: to see the recovery steps, run the \
+                               command without --write";
+            return Err(Failure::new(Kind::Usage, message));
+        }
+        writing::write(session, &nodes, &files)?;
+        recovery.peers.iter_mut().chain(&mut *other_peers).for_each(|it| it.written = true);
+    }
+    let write = write_there.clone().and_then(|step| step.command);
+    let write = write.unwrap_or_else(|| session.context(Path::new("")).rerun_with("--write"));
+    let steps: Vec<Step> =
+        steps.iter().map(|step| worded(step, (!arguments.write).then_some(&write))).collect();
+    recovery.steps = steps.iter().map(Step::to_string).collect();
+    answer.text = headline(&recovery.keep, arguments.write, session.out)
+        + &text(recovery, steps, other_peers, removed, home, session.out);
+    answer.is_plan = !arguments.write;
+    answer.exit = if recovery.lost.is_empty() { Exit::Ok } else { Exit::Warnings };
+    let lost = recovery.lost.iter().find(|lost| Some(lost.last()) <= recovery.last_index);
+    answer.next.steps(lost.zip(kept).map(|(lost, node)| {
+        node.reading(
+            "inspect",
+            &format!(" --entries --index {}..{} --payload auto", lost.first(), lost.last()),
+        )
+    }));
+    answer.next.steps(nodes.iter().enumerate().map(|(at, node)| {
+        let number = if nodes.len() > 1 { (at + 1).to_string() } else { String::new() };
+        node.at_home("backup", &format!(" NEW{number}.tar.gz"))
+    }));
+    answer.next.steps(write_there);
+    let located = Located::new(plan, comparison.status(), &nodes, comparison.untold);
+    answer.text += &session.out.folded(&located.text());
+    answer.result = Some(located);
+    Ok(())
 }
 
 /// Refuses a file such as a saved snapshot, which is intact although it does not open as a node.

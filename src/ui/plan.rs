@@ -158,6 +158,15 @@ impl Session {
     }
 }
 
+/// Puts the doubt about the history of the nodes before `steps`, which assume that they share one.
+pub fn after_doubt(comparison: Option<&Comparison>, steps: Vec<Step>) -> Vec<Step> {
+    let Some(doubt) = comparison.and_then(|found| found.doubt_about_history.as_ref()) else {
+        return steps;
+    };
+    let check = Step::say(format!("{doubt}. Otherwise go on below")).escaped();
+    [check].into_iter().chain(steps).collect()
+}
+
 /// The steps of `plan` for the `given` paths. `flags` are those that `compare` and `recover` must repeat.
 pub fn steps(
     plan: &Plan,

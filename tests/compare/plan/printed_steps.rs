@@ -176,15 +176,33 @@ fn a_running_server_without_a_log_is_saved_first() {
 fn the_restore_of_an_old_snapshot_is_not_undone() {
     let case = Case::at("repair/etcd-old-restore");
     case.run(0, "for node in old */n?; do raftlog summary $node > $node.json; done");
-    case.says("compare idle/n2.json old.json", 1, &["two histories"]);
-    case.says("compare written/n2.json old.json", 0, &["If old.json is from before that restore"]);
     for stage in ["fresh", "idle", "written"] {
-        case.says(&format!("compare {stage}/n2 old"), 1, &["two histories"]);
         for suffix in ["", ".json"] {
+            let pair = format!("{stage}/n2{suffix} old{suffix}");
+            case.says(&format!("compare {pair}"), 1, &["two histories"]);
+            case.says(&format!("recover {pair}"), 12, &["do not share one history"]);
             let compare = format!("compare {stage}/n1{suffix} {stage}/n2{suffix}");
             case.raftlog(0, &compare);
             let printed = case.says(&format!("{compare} old{suffix}"), 1, &["two histories"]);
             assert!(!printed.contains("start only"), "{printed}");
         }
     }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_doubt_about_a_restore_comes_before_all_advice() {
+    const DOUBT: &str =
+        "n2.json was restored from a snapshot. If old.json is from before that restore";
+    let case = Case::at("repair/etcd-old-restore");
+    // Like a log without its first segment, a summary of 0.7.0 does not show how its cluster began.
+    case.run(0, r#"raftlog summary old | sed 's/,"never_restored":true//' > old.json"#);
+    case.run(0, "raftlog summary written/n2 > n2.json");
+    case.says("compare old.json n2.json", 0, &["if they share one history", DOUBT]);
+    let refusal = case.report(12, "recover old.json n2.json");
+    assert!(refusal["error"]["message"].as_str().unwrap().starts_with(DOUBT), "{refusal}");
+
+    case.run(0, "rm -r written/n1/member/wal");
+    let report = case.json("compare old.json n2.json written/n1");
+    assert!(report["next"][0]["say"].as_str().unwrap().starts_with(DOUBT), "{report}");
 }

@@ -383,7 +383,8 @@ pub(crate) fn compare_nodes(
     }
     identify_applications(nodes, &mut contents);
     let mut superseded_backups = backups::superseded(nodes, &contents);
-    let Histories { earlier_backups, fork } = Histories::of(nodes, &contents, &superseded_backups)?;
+    let Histories { earlier_backups, fork, doubt } =
+        Histories::of(nodes, &contents, &superseded_backups)?;
     if let Some(Fork { conflict, .. }) = &fork {
         superseded_backups.retain(|path| *path != conflict.a.path && *path != conflict.b.path);
     }
@@ -426,6 +427,11 @@ pub(crate) fn compare_nodes(
         }
     };
     comparison.superseded_backups = superseded_backups;
+    // Nothing is in doubt once the entries show a conflict.
+    if let Some(doubt) = doubt.filter(|_| comparison.serious_conflict().is_none()) {
+        comparison.outcome.findings.push(Finding::note(Rule::UNCHECKED, doubt.clone()));
+        comparison.doubt_about_history = Some(doubt);
+    }
     let outcome = &mut comparison.outcome;
     for view in &mut outcome.cluster.nodes {
         let node = nodes.iter().find(|node| node.path == view.path);
@@ -632,6 +638,7 @@ fn compare_logs(
         superseded_backups: Vec::new(),
         is_running: false,
         why_separate: fork.map(|fork| fork.why.clone()),
+        doubt_about_history: None,
         application,
         outcome,
         joint_groups,

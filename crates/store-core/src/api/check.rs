@@ -85,6 +85,8 @@ pub struct StateMark {
     /// The revision before which it has dropped old values, and a digest of all that is left. `None`
     /// while it is dropping them.
     pub contents: Option<(u64, u64)>,
+    /// Whether its log reaches back to the start of a cluster that was not created by a restore.
+    pub was_never_restored: bool,
 }
 
 impl StateMark {

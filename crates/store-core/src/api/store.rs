@@ -160,11 +160,6 @@ pub trait Store: LogSource + RecordScan {
     fn withheld_bytes(&self, _index: LogIndex) -> Option<u64> {
         None
     }
-    /// Whether the files reach back to the start of a cluster that was not created by a restore.
-    #[doc(hidden)]
-    fn was_never_restored(&self) -> bool {
-        false
-    }
     /// The last index that was applied to the state machine database next to the log. All entries
     /// up to this index are committed. Returns `None` if the index is not known.
     fn applied(&self) -> Option<LogIndex> {

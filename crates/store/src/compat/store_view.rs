@@ -105,10 +105,6 @@ impl Store for StoreView {
         self.store.unsplit()
     }
 
-    fn was_never_restored(&self) -> bool {
-        self.store.was_never_restored()
-    }
-
     fn page_bytes(&self) -> Option<u64> {
         self.store.page_bytes()
     }

@@ -132,6 +132,9 @@ fn agreement(comparison: &Comparison, count: usize) -> String {
         };
     match doubt {
         Some(doubt) => format!("{checked} (the quorum is not checked: {doubt})"),
+        None if comparison.doubt_about_history.is_some() => {
+            format!("{checked}, if they share one history")
+        }
         None => checked,
     }
 }

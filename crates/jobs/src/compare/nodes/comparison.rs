@@ -46,6 +46,9 @@ pub struct Comparison {
     /// What shows two histories in logs that have no entry in common.
     #[doc(hidden)]
     pub why_separate: Option<String>,
+    /// What the operator must check first, if the files leave open whether they share one history.
+    #[doc(hidden)]
+    pub doubt_about_history: Option<String>,
     /// What the summaries among the nodes cannot tell.
     pub untold: Vec<Untold>,
     /// What was compared besides the logs.

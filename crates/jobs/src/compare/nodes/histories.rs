@@ -40,6 +40,8 @@ pub(super) struct Histories {
     /// The backups from before a restore that every given node has had.
     pub earlier_backups: Vec<String>,
     pub fork: Option<Fork>,
+    /// What the operator must check, if the files fit both a restore and a node that lags.
+    pub doubt: Option<String>,
 }
 
 impl<'n> Witness<'n> {
@@ -109,8 +111,7 @@ impl<'n> Witness<'n> {
         {
             return Ok(Some("their stores have different writes at one revision"));
         }
-        let is_original =
-            longer.source.store().is_some_and(|source| source.store.was_never_restored());
+        let is_original = longer.node.state.is_some_and(|mark| mark.was_never_restored);
         if self.is_restored() && is_original && !longer.is_restored() {
             return Ok(Some("only the shorter log begins with a restore"));
         }
@@ -170,8 +171,31 @@ impl Histories {
             earlier_backups.extend(is_earlier.then(|| backup.given.path.to_owned()));
         }
         witnesses.retain(|witness| earlier_backups.iter().all(|path| path != witness.given.path));
-        Ok(Histories { earlier_backups, fork: Fork::among(&witnesses)? })
+        let fork = Fork::among(&witnesses)?;
+        // In a healthy cluster that was once restored, every old backup would raise the doubt.
+        witnesses.retain(|witness| superseded.iter().all(|path| path != witness.given.path));
+        let doubt = doubt_about_restore(&witnesses).filter(|_| fork.is_none());
+        Ok(Histories { earlier_backups, fork, doubt })
     }
+}
+
+/// A restore shows in a store only for some time, so a longer log may or may not have had it.
+fn doubt_about_restore(witnesses: &[Witness<'_>]) -> Option<String> {
+    witnesses.iter().find_map(|restored| {
+        let doubtful = witnesses.iter().filter(|longer| restored.may_be_restored_without(longer));
+        let paths = Vec::from_iter(doubtful.map(|longer| longer.given.path));
+        let (verb, pronoun) = match paths.len() {
+            0 => return None,
+            1 => ("is", "it"),
+            _ => ("are", "them"),
+        };
+        Some(format!(
+            "{} was restored from a snapshot. If {} {verb} from before that restore, do not start \
+             {pronoun}, and run this command again without {pronoun}",
+            restored.given.path,
+            paths.join(" and ")
+        ))
+    })
 }
 
 impl Fork {

@@ -59,22 +59,7 @@ pub(super) fn objections(peers: &Peers<'_>) -> Vec<Objection> {
         };
         findings.extend(found.map(|found| Finding::note(Rule::UNCHECKED, found)));
     }
-    findings.extend(doubt_about_restore(&stores));
     findings.into_iter().map(Objection::of).collect()
-}
-
-/// A restore shows in a store only for some time, so a store without that sign may or may not have had it.
-fn doubt_about_restore(stores: &[(&Peer<'_>, StateMark)]) -> Option<Finding> {
-    let (restored, _) = stores.iter().find(|(_, mark)| mark.shows_restore())?;
-    let (other, _) = stores
-        .iter()
-        .max_by_key(|(_, mark)| mark.applied)
-        .filter(|(_, mark)| !mark.shows_restore())?;
-    let message = format!(
-        "{} was restored from a snapshot. If {} is from before that restore, do not start it",
-        restored.path, other.path
-    );
-    Some(Finding::note(Rule::UNCHECKED, message))
 }
 
 /// The paths of the members whose data may be wrong. Each of `differing` has the number of stores
