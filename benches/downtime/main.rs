@@ -1,11 +1,13 @@
 //! Measures how long a node is down for a conversion and for a rollback: `cargo bench --bench downtime`.
 //!
-//! `ENTRIES` and `ROUNDS` set the size. `OTHER` names a directory with the `raftlog` and the two scripts of
-//! another release, which are then measured in alternation. The baseline is `cp` and `sync` of the FastLog.
+//! `ENTRIES` and `ROUNDS` set the size, and `ONLY` names one encoding. `OTHER` names a directory with the
+//! `raftlog` and the two scripts of another release, which are then measured in alternation.
 
 #![allow(clippy::disallowed_methods, clippy::print_stdout, reason = "an ordinary program")]
 
-mod redb_store;
+mod application;
+mod on_openraft;
+mod on_raft_rs;
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -14,12 +16,38 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use raftlog_openraft::{Codec, Json, LogStore, Postcard, Switch};
-use redb_store::{RedbStore, Types};
+use application::Application;
+use on_openraft::OnOpenraft;
+use on_raft_rs::OnRaftRs;
+use raftlog_openraft::{Json, Postcard};
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
-const BASELINE: &str = "cp and sync";
+const COPY_OF_FASTLOG: &str = "cp and sync of the FastLog";
+const COPY_OF_NODE: &str = "cp, sync and cmp of the node";
+const MIGRATE: &str = "migrate SRC DST";
+const IN_PLACE: &str = "migrate --in-place";
+const COPY_TO: &str = "backup --copy-to";
+const TO_FASTLOG: &str = "to-fastlog.sh";
+const TO_REDB: &str = "to-redb.sh";
+const IMPORT: &str = "import_from";
+const BULK_APPEND: &str = "the store's own bulk append";
+const EXPORT_ALL: &str = "export_to, all entries are new";
+const EXPORT_NONE: &str = "export_to, no entry is new";
+
+/// Each step, the step with which it is compared, and the highest ratio that meets its target.
+const ROWS: [(&str, &str, Option<f64>); 9] = [
+    (IMPORT, IN_PLACE, Some(3.0)),
+    (EXPORT_ALL, BULK_APPEND, Some(2.0)),
+    (EXPORT_NONE, BULK_APPEND, Some(2.0)),
+    (COPY_TO, IN_PLACE, Some(0.5)),
+    (COPY_TO, COPY_OF_NODE, None),
+    (MIGRATE, COPY_OF_FASTLOG, None),
+    (IN_PLACE, COPY_OF_FASTLOG, None),
+    (TO_FASTLOG, COPY_OF_FASTLOG, None),
+    (TO_REDB, COPY_OF_FASTLOG, None),
+];
+const OF_OTHER_RELEASE: &str = ", other release";
 
 /// A directory with `raftlog`, and one with its scripts.
 struct Release {
@@ -31,7 +59,8 @@ struct Release {
 /// Has the directory `original` with the log, which is copied to `node` for each measurement.
 struct Bench {
     dir: tempfile::TempDir,
-    times: BTreeMap<String, Vec<Duration>>,
+    /// The seconds of each step in each round.
+    times: BTreeMap<String, Vec<f64>>,
 }
 
 impl Bench {
@@ -53,7 +82,7 @@ impl Bench {
     }
 
     fn record(&mut self, name: String, time: Duration) {
-        self.times.entry(name).or_default().push(time);
+        self.times.entry(name).or_default().push(time.as_secs_f64());
     }
 
     /// The time from `STOP` to `START`. The script sees a running node, because `locked` is open and locked until `STOP`.
@@ -76,71 +105,96 @@ impl Bench {
 
     fn measure_release(&mut self, release: &Release) -> Result<()> {
         let label = release.label;
-        self.reset(release)?;
         let commands = [
-            (format!("migrate SRC DST{label}"), "raftlog migrate node backups/log --to fastlog"),
-            (BASELINE.to_owned(), "cp -R backups/log backups/copy; sync -f backups"),
-            (format!("migrate --in-place{label}"), "raftlog migrate node --to fastlog --in-place"),
+            (MIGRATE, "raftlog migrate node backups/log --to fastlog"),
+            (COPY_OF_FASTLOG, "cp -R backups/log backups/copy; sync -f backups"),
+            (
+                COPY_OF_NODE,
+                "cp -R node backups; sync -f backups; cmp node/raft.redb backups/node/raft.redb",
+            ),
+            // The next two are the commands of `to-fastlog.sh`, in its order.
+            (
+                COPY_TO,
+                "raftlog backup node backups/node.tar.gz --quiet --copy-to backups/node.copy",
+            ),
+            (IN_PLACE, "raftlog migrate node --to fastlog --in-place"),
         ];
-        for (name, command) in commands {
+        self.reset(release)?;
+        for (step, command) in commands {
             let time = self.shell(release, command)?;
-            self.record(name, time);
+            self.record(format!("{step}{label}"), time);
         }
         self.reset(release)?;
-        for (script, locked) in [
-            ("to-fastlog.sh", "node/raft.redb"),
-            ("to-redb.sh", "node/raft.redb.fastlog/anchor.fastlog"),
-        ] {
+        for (script, locked) in
+            [(TO_FASTLOG, "node/raft.redb"), (TO_REDB, "node/raft.redb.fastlog/anchor.fastlog")]
+        {
             let time = self.downtime(release, script, locked)?;
             self.record(format!("{script}{label}"), time);
         }
         Ok(())
     }
 
-    fn measure_import<K: Codec>(&mut self) -> Result<()> {
-        let node = self.dir.path().join("node");
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build()?;
-        let start = Instant::now();
-        let builder = LogStore::<Types, K>::builder(node.join("raft.redb.fastlog"));
-        let open = |path: PathBuf| async move { RedbStore::<K>::open(&path) };
-        let log = runtime.block_on(builder.import_from(node.join("raft.redb"), open))?;
-        self.record("import_from".to_owned(), start.elapsed());
-        Ok(runtime.block_on(log.close())?)
+    fn measure_adapter<A: Application>(&mut self, release: &Release) -> Result<()> {
+        let log = self.dir.path().join("node/raft.redb");
+        self.reset(release)?;
+        self.record(IMPORT.to_owned(), A::import(&log)?);
+        self.record(EXPORT_NONE.to_owned(), A::export(&log)?);
+        // Without the imported store, the export has to append every entry.
+        self.reset(release)?;
+        A::import(&log)?;
+        self.shell(release, "rm node/raft.redb.imported; sync -f node")?;
+        self.record(EXPORT_ALL.to_owned(), A::export(&log)?);
+        Ok(())
     }
 
-    fn print(&mut self, encoding: &str) {
-        self.times.values_mut().for_each(|times| times.sort());
-        let median = |times: &[Duration]| times[times.len() / 2].as_secs_f64();
-        let baseline = median(&self.times[BASELINE]);
-        for (name, times) in &self.times {
-            let seconds = median(times);
-            let range = format!("{:.2?} to {:.2?}", times[0], times[times.len() - 1]);
-            println!(
-                "| {encoding} | {name} | {seconds:.2} s | {range} | {:.1} |",
-                seconds / baseline
-            );
+    /// A ratio is the median of the ratios within each round, because the speed of a disk drifts.
+    fn print(&self, encoding: &str) {
+        for label in ["", OF_OTHER_RELEASE] {
+            for (step, baseline, target) in ROWS {
+                let step = format!("{step}{label}");
+                let Some(times) = self.times.get(&step) else { continue };
+                let base_times = &self.times[&format!("{baseline}{label}")];
+                let ratios = times.iter().zip(base_times).map(|(time, base)| time / base);
+                let [lowest, ratio, highest] = spread(ratios.collect());
+                let [_, time, _] = spread(times.clone());
+                let [_, base_time, _] = spread(base_times.clone());
+                let target = target.map(|target| target.to_string()).unwrap_or_default();
+                println!(
+                    "| {encoding} | {step} | {time:.2} s | {baseline} | {base_time:.2} s | \
+                     {ratio:.2} | {lowest:.2} to {highest:.2} | {target} |"
+                );
+            }
         }
     }
+}
+
+/// The lowest, the median and the highest value.
+fn spread(mut values: Vec<f64>) -> [f64; 3] {
+    values.sort_by(f64::total_cmp);
+    [0, values.len() / 2, values.len() - 1].map(|position| values[position])
 }
 
 fn setting(name: &str, default: u64) -> Result<u64> {
     Ok(std::env::var(name).map_or(Ok(default), |text| text.parse())?)
 }
 
-fn measure<K: Codec>(own: &Release, other: Option<&Release>) -> Result<()> {
+fn measure<A: Application>(own: &Release, other: Option<&Release>) -> Result<()> {
+    if std::env::var("ONLY").is_ok_and(|name| name != A::NAME) {
+        return Ok(());
+    }
     let mut bench =
         Bench { dir: tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?, times: BTreeMap::new() };
-    let original = bench.dir.path().join("original");
-    fs::create_dir(&original)?;
-    redb_store::write::<K>(&original.join("raft.redb"), setting("ENTRIES", 1_000_000)?)?;
+    let original = bench.dir.path().join("original/raft.redb");
     for _ in 0..setting("ROUNDS", 3)?.max(1) {
-        for release in [own].into_iter().chain(other) {
+        bench.shell(own, "rm -rf original node backups; mkdir original; sync -f original")?;
+        let time = A::bulk_append(&original, setting("ENTRIES", 1_000_000)?)?;
+        bench.record(BULK_APPEND.to_owned(), time);
+        for release in other.into_iter().chain([own]) {
             bench.measure_release(release)?;
         }
-        bench.reset(own)?;
-        bench.measure_import::<K>()?;
+        bench.measure_adapter::<A>(own)?;
     }
-    bench.print(K::NAME);
+    bench.print(A::NAME);
     Ok(())
 }
 
@@ -152,8 +206,10 @@ fn main() -> Result<()> {
     };
     let other = std::env::var_os("OTHER").map(fs::canonicalize).transpose()?;
     let other =
-        other.map(|dir| Release { label: ", other release", binaries: dir.clone(), scripts: dir });
-    println!("| encoding | step | median | range | ratio |\n|---|---|--:|--:|--:|");
-    measure::<Json>(&own, other.as_ref())?;
-    measure::<Postcard>(&own, other.as_ref())
+        other.map(|dir| Release { label: OF_OTHER_RELEASE, binaries: dir.clone(), scripts: dir });
+    println!("| encoding | step | time | baseline | its time | ratio | range | target |");
+    println!("|---|---|--:|---|--:|--:|--:|--:|");
+    measure::<OnOpenraft<Json>>(&own, other.as_ref())?;
+    measure::<OnOpenraft<Postcard>>(&own, other.as_ref())?;
+    measure::<OnRaftRs>(&own, other.as_ref())
 }
