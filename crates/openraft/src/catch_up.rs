@@ -5,21 +5,10 @@ use std::fmt::Display;
 use std::ops::Range;
 use std::path::Path;
 
-use serde::Serialize;
-use serde::de::DeserializeOwned;
-
-use crate::store::{self, Store};
+use crate::rows::{FastLogRows, Form, OwnRows, index_of};
 use crate::types::Types;
 use crate::{Codec, Error};
-use raftlog_embed::Group;
-
-/// A read from the program's store cannot be limited in bytes, and large entries may follow small ones.
-const READ_ENTRIES_MAX: usize = 16;
-/// About how many bytes are read or appended at once.
-const BATCH_BYTES: usize = 1 << 20;
-const BATCH_ENTRIES_MAX: usize = 4096;
-/// A log that was never purged begins below this index, usually at 0 or 1.
-const FIRST_INDEX_LIMIT: u64 = 256;
+use raftlog_embed::{Group, Progress};
 
 /// The last purged entry, and the last entry.
 pub(crate) type Ends<T> = (Option<<T as Types>::LogId>, Option<<T as Types>::LogId>);
@@ -57,107 +46,54 @@ fn after<T: Types>(id: &Option<T::LogId>) -> u64 {
     id.as_ref().map_or(0, |id| T::plain(id).index.0.saturating_add(1))
 }
 
-fn index_of<T: Types>(entry: &T::Entry) -> u64 {
-    T::plain(&T::log_id_of(entry)).index.0
-}
-
-/// An entry that cannot be encoded is refused when it is appended or compared.
-fn encoded_bytes<K: Codec>(entry: &impl Serialize) -> usize {
-    K::encode(entry).map_or(BATCH_BYTES, |bytes| bytes.len().max(1))
-}
-
-/// One of the two logs, with a cursor over its entries.
-pub(crate) struct Side<'s, T: Types, K, S> {
-    store: &'s mut S,
-    path: &'s Path,
+/// Everything in a log but its entries.
+pub(crate) struct Outline<T: Types> {
     vote: Option<T::Vote>,
     ends: Ends<T>,
     committed: Option<T::LogId>,
-    unread: Range<u64>,
-    buffer: std::vec::IntoIter<T::Entry>,
-    read_entries: usize,
-    fastlog: Option<Store<T, K>>,
 }
 
-impl<'s, T: Calls<S>, K: Codec, S> Side<'s, T, K, S> {
-    /// Reads everything but the entries. The cursor is before the first entry.
+/// One of the two logs.
+pub(crate) struct Side<'s, T: Types, S> {
+    store: &'s mut S,
+    path: &'s Path,
+    outline: Outline<T>,
+}
+
+impl<'s, T: Calls<S>, S> Side<'s, T, S> {
     pub(crate) async fn read(store: &'s mut S, path: &'s Path) -> Result<Self, Error> {
         let vote = T::vote(store).await.map_err(failed(path, "read the vote"))?;
         let ends = T::ends(store).await.map_err(failed(path, "read the ends of the log"))?;
         let committed = T::committed(store).await.map_err(failed(path, "read the commit index"))?;
-        Ok(Side {
-            store,
-            path,
-            vote,
-            unread: indexes::<T>(&ends),
-            ends,
-            committed,
-            buffer: Default::default(),
-            read_entries: 2,
-            fastlog: None,
-        })
+        Ok(Side { store, path, outline: Outline { vote, ends, committed } })
     }
 
-    /// Reads the entries from `group`, in batches of a limited size. Each short read would load a whole frame.
-    pub(crate) fn on_fastlog(self, group: Group) -> Self {
-        Side { fastlog: Some(Store::from(group)), ..self }
+    pub(crate) fn into_outline(self) -> Outline<T> {
+        self.outline
     }
 
-    async fn entries(&mut self, range: Range<u64>) -> Result<Vec<T::Entry>, String> {
-        let Some(log) = &self.fastlog else { return T::entries(self.store, range).await };
-        log.entries_up_to(store::indexes(&range), BATCH_BYTES).await.map_err(|why| why.to_string())
+    fn indexes(&self) -> Range<u64> {
+        indexes::<T>(&self.outline.ends)
     }
 
-    fn seek(&mut self, index: u64) {
-        self.buffer = Default::default();
-        self.unread.start = index.max(indexes::<T>(&self.ends).start);
+    /// The entries from `index` on, or all if the log begins later.
+    fn rows_from<K: Codec>(&mut self, index: u64) -> OwnRows<'_, T, K, S> {
+        let Range { start, end } = self.indexes();
+        OwnRows::new(self.store, self.path, index.max(start)..end)
     }
 
-    async fn next(&mut self) -> Result<Option<T::Entry>, Error> {
-        if self.buffer.len() == 0 && !self.unread.is_empty() {
-            self.fill().await.map_err(failed(self.path, "read entries"))?;
-        }
-        Ok(self.buffer.next())
+    async fn take_vote(&mut self, wanted: Option<T::Vote>) -> Result<(), Error> {
+        let Some(vote) = vote_to_save::<T>(wanted, self.outline.vote.take()) else { return Ok(()) };
+        T::save_vote(self.store, &vote).await.map_err(failed(self.path, "save the vote"))
     }
 
-    async fn fill(&mut self) -> Result<(), String> {
-        let Range { start, end } = self.unread;
-        let count = if self.fastlog.is_some() { BATCH_ENTRIES_MAX } else { self.read_entries };
-        let mut asked = start..end.min(start.saturating_add(count as u64));
-        let mut entries = self.entries(asked.clone()).await?;
-        while entries.is_empty() && start == 0 && asked.end < end.min(FIRST_INDEX_LIMIT) {
-            asked.end += 1;
-            entries = self.entries(asked.clone()).await?;
-        }
-        // A store may return fewer entries than it is asked for.
-        let first = entries.first().map(index_of::<T>);
-        let is_in_order = first.is_some_and(|first| {
-            (first == start || start == 0)
-                && (first..asked.end).take(entries.len()).eq(entries.iter().map(index_of::<T>))
-        });
-        match entries.last() {
-            Some(last) if is_in_order => {
-                self.unread.start = index_of::<T>(last).saturating_add(1);
-                self.read_entries =
-                    (BATCH_BYTES / encoded_bytes::<K>(last)).clamp(1, READ_ENTRIES_MAX);
-                self.buffer = entries.into_iter();
-                Ok(())
-            }
-            _ => Err(format!(
-                "one of the entries {start} to {} is missing or has a wrong index",
-                asked.end - 1
-            )),
-        }
-    }
-
-    async fn next_batch(&mut self) -> Result<Vec<T::Entry>, Error> {
-        let (mut batch, mut bytes) = (Vec::new(), 0);
-        while bytes < BATCH_BYTES && batch.len() < BATCH_ENTRIES_MAX {
-            let Some(entry) = self.next().await? else { break };
-            bytes += encoded_bytes::<K>(&entry);
-            batch.push(entry);
-        }
-        Ok(batch)
+    async fn take_committed(&mut self, wanted: Option<T::LogId>) -> Result<(), Error> {
+        let Some(committed) = wanted.filter(|id| Some(id) != self.outline.committed.as_ref())
+        else {
+            return Ok(());
+        };
+        let saved = T::save_committed(self.store, committed).await;
+        saved.map_err(failed(self.path, "save the commit index"))
     }
 
     async fn purge(
@@ -206,30 +142,39 @@ impl<S, Id, E: Display, F: AsyncFnMut(&mut S, Id) -> Result<(), E>> BeforePurge<
     }
 }
 
-/// Truncates `to` at its first entry that conflicts with `from`. Returns the last entry that remains.
-async fn truncate_conflict<T: Calls<S> + Calls<D>, K: Codec, S, D>(
-    from: &mut Side<'_, T, K, S>,
-    to: &mut Side<'_, T, K, D>,
+/// Truncates `to` at its first entry that conflicts with the FastLog `group`, which has the `ends`. Returns
+/// the last entry that remains.
+async fn truncate_conflict<T: Calls<S>, K: Codec, S>(
+    group: &Group,
+    ends: &Ends<T>,
+    to: &mut Side<'_, T, S>,
+    progress: &mut Progress,
 ) -> Result<Option<T::LogId>, Error> {
-    let first = indexes::<T>(&from.ends).start;
-    // The purge mark of `from` is the earliest possible conflict, and a truncation needs the id before it.
-    to.seek(first.saturating_sub(2));
-    let mut kept = to.ends.0.clone();
-    while let Some(entry) = to.next().await? {
-        let (id, after) = (T::log_id_of(&entry), index_of::<T>(&entry).saturating_add(1));
-        let matches = match after.cmp(&first) {
+    let Range { start: first, end } = indexes::<T>(ends);
+    let (mut kept, last) = to.outline.ends.clone();
+    let mut wanted = FastLogRows::<T, K>::new(group, first..end, Form::AsRead);
+    // The purge mark of the FastLog is the earliest possible conflict, and a truncation needs the id before it.
+    let mut stored = to.rows_from::<K>(first.saturating_sub(2));
+    let conflict = loop {
+        let Some((id, row)) = stored.next().await? else { return Ok(last) };
+        let index = index_of::<T>(&id);
+        let matches = match index.saturating_add(1).cmp(&first) {
             Ordering::Less => true,
-            Ordering::Equal => from.ends.0.as_ref() == Some(&id),
-            Ordering::Greater => from.next().await?.is_some_and(|it| is_same::<_, K>(&it, &entry)),
+            Ordering::Equal => ends.0.as_ref() == Some(&id),
+            Ordering::Greater => {
+                wanted.next().await?.is_some_and(|wanted| is_same::<T, K>(wanted.bytes, row))
+            }
         };
         if !matches {
-            let truncated = <T as Calls<D>>::truncate(to.store, kept.clone(), id).await;
-            truncated.map_err(failed(to.path, "truncate the log"))?;
-            return Ok(kept);
+            break id;
         }
+        progress.reach(index, end.saturating_sub(1));
         kept = Some(id);
-    }
-    Ok(to.ends.1.clone())
+    };
+    drop(stored);
+    let truncated = T::truncate(to.store, kept.clone(), conflict).await;
+    truncated.map_err(failed(to.path, "truncate the log"))?;
+    Ok(kept)
 }
 
 /// The vote that takes the place of `stored`. It is never lower, because a store may refuse that.
@@ -258,83 +203,114 @@ fn is_copy_of_vote<T: Types>(original: Option<T::Vote>, copy: Option<T::Vote>) -
     }
 }
 
-/// Makes the log `to`, which is empty or an earlier state of `from`, equal to `from`. It gets the calls
-/// that openraft makes on a follower, because a store may refuse any others.
-pub(crate) async fn catch_up<T: Calls<S> + Calls<D>, K: Codec, S, D>(
-    mut from: Side<'_, T, K, S>,
-    mut to: Side<'_, T, K, D>,
-    hook: &mut impl BeforePurge<D, T::LogId>,
+/// Makes the new FastLog `to`, whose entries are in `group`, equal to the program's store `from`.
+pub(crate) async fn copy_in<T: Calls<S> + Calls<A>, K: Codec, S, A>(
+    mut from: Side<'_, T, S>,
+    mut to: Side<'_, T, A>,
+    group: &Group,
+    progress: &mut Progress,
 ) -> Result<(), Error> {
-    if let Some(vote) = vote_to_save::<T>(from.vote.take(), to.vote.take()) {
-        let saved = <T as Calls<D>>::save_vote(to.store, &vote).await;
-        saved.map_err(failed(to.path, "save the vote"))?;
+    to.take_vote(from.outline.vote.take()).await?;
+    if let Some(purged) = from.outline.ends.0.clone() {
+        to.purge(purged, &mut NoHook { advice: "" }).await?;
     }
-    let next = after::<T>(&truncate_conflict(&mut from, &mut to).await?);
-    let mut purge = if from.ends.0 == to.ends.0 { None } else { from.ends.0.clone() };
+    from.rows_from::<K>(0).append_to(group, progress).await?;
+    to.take_committed(from.outline.committed).await
+}
+
+/// Makes the program's store `to`, which is empty or an earlier state of the FastLog `from`, equal to it. The
+/// store gets the calls that openraft makes on a follower, because it may refuse any others.
+pub(crate) async fn catch_up<T: Calls<S>, K: Codec, S>(
+    from: Outline<T>,
+    group: &Group,
+    mut to: Side<'_, T, S>,
+    hook: &mut impl BeforePurge<S, T::LogId>,
+    progress: &mut Progress,
+) -> Result<(), Error> {
+    to.take_vote(from.vote).await?;
+    let kept = truncate_conflict::<T, K, S>(group, &from.ends, &mut to, progress).await?;
+    let next = after::<T>(&kept);
+    let mut purge = if from.ends.0 == to.outline.ends.0 { None } else { from.ends.0.clone() };
     // A follower that lacks purged entries installs a snapshot. Any other purges after it has committed.
-    if let Some(last) = purge.take_if(|last| T::plain(last).index.0 >= next) {
+    if let Some(last) = purge.take_if(|last| index_of::<T>(last) >= next) {
         to.purge(last, hook).await?;
     }
-    from.seek(next);
+    let Range { start, end } = indexes::<T>(&from.ends);
+    let mut missing = FastLogRows::<T, K>::new(group, next.max(start)..end, Form::AsStored);
     loop {
-        let batch = from.next_batch().await?;
-        if batch.is_empty() {
-            break;
-        }
-        <T as Calls<D>>::append(to.store, batch)
-            .await
-            .map_err(failed(to.path, "append entries"))?;
+        let rows = missing.next_batch().await?;
+        let Some(last) = rows.last() else { break };
+        progress.reach(last.index, end - 1);
+        let entries = rows.into_iter().map(|row| row.decode::<T, K>(group));
+        let entries =
+            entries.collect::<Result<_, _>>().map_err(failed(group.path(), "read entries"))?;
+        T::append(to.store, entries).await.map_err(failed(to.path, "append entries"))?;
     }
-    if from.committed != to.committed
-        && let Some(committed) = from.committed.take()
-    {
-        let saved = <T as Calls<D>>::save_committed(to.store, committed).await;
-        saved.map_err(failed(to.path, "save the commit index"))?;
-    }
+    to.take_committed(from.committed).await?;
     if let Some(last) = purge {
         to.purge(last, hook).await?;
     }
     Ok(())
 }
 
-/// Whether two values have the same encoding. A hash map in a value has its items in any order, so the
-/// encodings of such a value only have to consist of the same bytes.
-fn is_same<V: Serialize + DeserializeOwned, K: Codec>(one: &V, other: &V) -> bool {
+/// Whether two encodings are of the same entry. A hash map in an entry has its items in any order, so the
+/// encodings of such an entry only have to consist of the same bytes.
+fn is_same<T: Types, K: Codec>(mut one: Vec<u8>, mut other: Vec<u8>) -> bool {
     /// The chance that two items come out in the same order this many times is negligible.
     const TRIES: usize = 40;
-    let (Ok(mut one), Ok(mut other)) = (K::encode(one), K::encode(other)) else { return false };
     if one == other {
         return true;
     }
-    let again = || K::encode(&K::decode::<V>(&one).ok()?).ok();
+    let again = || K::encode(&K::decode::<T::Entry>(&one).ok()?).ok();
     let has_no_order = (0..TRIES).any(|_| again().is_some_and(|again| again != one));
     one.sort_unstable();
     other.sort_unstable();
     has_no_order && one == other
 }
 
-/// The first thing in which two logs differ.
-pub(crate) async fn difference<T: Calls<S> + Calls<D>, K: Codec, S, D>(
-    mut one: Side<'_, T, K, S>,
-    mut other: Side<'_, T, K, D>,
+/// Which of the two logs is the copy of the other.
+#[derive(Clone, Copy)]
+pub(crate) enum Direction {
+    Import,
+    Export,
+}
+
+/// The first thing in which the program's store `own` differs from the FastLog with this outline and `group`.
+pub(crate) async fn difference<T: Calls<S>, K: Codec, S>(
+    mut own: Side<'_, T, S>,
+    fastlog: Outline<T>,
+    group: &Group,
+    direction: Direction,
+    progress: &mut Progress,
 ) -> Result<Option<String>, Error> {
-    if !is_copy_of_vote::<T>(one.vote.take(), other.vote.take()) {
+    let has_same_vote = match direction {
+        Direction::Import => is_copy_of_vote::<T>(own.outline.vote.take(), fastlog.vote),
+        Direction::Export => is_copy_of_vote::<T>(fastlog.vote, own.outline.vote.take()),
+    };
+    if !has_same_vote {
         return Ok(Some("the vote".to_owned()));
     }
     // Without entries after the purge mark, a store may name the mark as its last entry, none, or one
     // that an interrupted purge has left. openraft starts on all of these.
-    let has_entries = !one.unread.is_empty() || !other.unread.is_empty();
-    if one.ends.0 != other.ends.0 || (has_entries && one.ends.1 != other.ends.1) {
+    let range = indexes::<T>(&fastlog.ends);
+    let has_entries = !own.indexes().is_empty() || !range.is_empty();
+    let Outline { ends, committed, .. } = &own.outline;
+    if ends.0 != fastlog.ends.0 || (has_entries && ends.1 != fastlog.ends.1) {
         return Ok(Some("the last purged or the last entry".to_owned()));
     }
     // openraft lets a store do without the commit index.
-    if one.committed.is_some() && other.committed.is_some() && one.committed != other.committed {
+    if committed.is_some() && fastlog.committed.is_some() && *committed != fastlog.committed {
         return Ok(Some("the committed entry".to_owned()));
     }
-    while let Some(entry) = one.next().await? {
-        if !other.next().await?.is_some_and(|found| is_same::<_, K>(&entry, &found)) {
-            return Ok(Some(format!("entry {}", index_of::<T>(&entry))));
+    let last_index = range.end.saturating_sub(1);
+    let mut ours = FastLogRows::<T, K>::new(group, range, Form::AsRead);
+    let mut theirs = own.rows_from::<K>(0);
+    while let Some((id, row)) = theirs.next().await? {
+        let index = index_of::<T>(&id);
+        if !ours.next().await?.is_some_and(|found| is_same::<T, K>(found.bytes, row)) {
+            return Ok(Some(format!("entry {index}")));
         }
+        progress.reach(index, last_index);
     }
     Ok(None)
 }

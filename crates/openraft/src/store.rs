@@ -45,7 +45,11 @@ pub(crate) fn indexes(range: &impl RangeBounds<u64>) -> Option<IndexRange> {
 }
 
 /// Reads the entries of `range` from the disk, until they have `bytes_max` bytes.
-fn read_from_disk(group: &Group, range: IndexRange, bytes_max: usize) -> Result<Vec<Entry>, Error> {
+pub(crate) fn read_from_disk(
+    group: &Group,
+    range: IndexRange,
+    bytes_max: usize,
+) -> Result<Vec<Entry>, Error> {
     let mut attempts = 0;
     'again: loop {
         let (mut entries, mut bytes) = (Vec::new(), 0);
@@ -66,6 +70,41 @@ fn read_from_disk(group: &Group, range: IndexRange, bytes_max: usize) -> Result<
         }
         return Ok(entries);
     }
+}
+
+pub(crate) fn encode_entry<T: Types, K: Codec>(entry: &T::Entry) -> Result<Vec<u8>, String> {
+    K::encode(entry).map_err(|why| {
+        let index = T::plain(&T::log_id_of(entry)).index;
+        format!("cannot encode entry {index} in {}: {why}", K::NAME)
+    })
+}
+
+pub(crate) fn decode_entry<T: Types, K: Codec>(
+    group: &Group,
+    index: LogIndex,
+    row: &[u8],
+) -> Result<T::Entry, Error> {
+    K::decode(row).map_err(|why| {
+        group.codec_error(&format!("entry {index} does not decode in {}: {why}", K::NAME))
+    })
+}
+
+/// Must precede the append of each encoded entry. Refuses a `row` that does not decode to an entry with its
+/// own id, and tells the group of a change of members.
+pub(crate) fn admit<T: Types, K: Codec>(
+    group: &Group,
+    index: LogIndex,
+    row: &[u8],
+    is_own_id: impl FnOnce(&T::LogId) -> bool,
+) -> Result<(), Error> {
+    let entry = check_readable::<K, T::Entry>(row, |found| is_own_id(&T::log_id_of(found)))
+        .map_err(|why| {
+            group.codec_error(&format!("entry {index} was not stored, because {why}"))
+        })?;
+    if let Some(sets) = T::voter_sets(&entry) {
+        group.note_change(index, sets > 1);
+    }
+    Ok(())
 }
 
 impl<T: Types, K: Codec> Store<T, K> {
@@ -120,29 +159,14 @@ impl<T: Types, K: Codec> Store<T, K> {
         range: Option<IndexRange>,
         is_limited: bool,
     ) -> Result<Vec<T::Entry>, Error> {
-        self.entries_up_to(range, if is_limited { LIMITED_READ_BYTES } else { usize::MAX }).await
-    }
-
-    /// The entries of `range`. A read from the disk ends once it has `bytes_max` bytes.
-    pub(crate) async fn entries_up_to(
-        &self,
-        range: Option<IndexRange>,
-        bytes_max: usize,
-    ) -> Result<Vec<T::Entry>, Error> {
+        let bytes_max = if is_limited { LIMITED_READ_BYTES } else { usize::MAX };
         let Some(range) = range else { return Ok(Vec::new()) };
         let entries = match self.group.engine().entries_in_memory(self.group.number(), range) {
             Some(entries) => entries,
             None => self.off_runtime(move |group| read_from_disk(group, range, bytes_max)).await?,
         };
-        let decode = |entry: &Entry| {
-            K::decode(&self.group.row(entry)?).map_err(|why| {
-                self.group.codec_error(&format!(
-                    "entry {} does not decode in {}: {why}",
-                    entry.index,
-                    K::NAME
-                ))
-            })
-        };
+        let decode =
+            |entry: &Entry| decode_entry::<T, K>(&self.group, entry.index, &self.group.row(entry)?);
         entries.iter().map(decode).collect()
     }
 
@@ -198,19 +222,8 @@ impl<T: Types, K: Codec> Store<T, K> {
             let id = T::plain(&log_id);
             // A leader may send entries again that a snapshot has replaced here.
             if purged.is_none_or(|purged| id.index > purged.index) {
-                let unfit = |why| format!("cannot encode entry {} in {}: {why}", id.index, K::NAME);
-                let row = K::encode(&entry).map_err(|why| group.codec_error(&unfit(why)))?;
-                check_readable::<K, _>(&row, |found| T::log_id_of(found) == log_id).map_err(
-                    |why| {
-                        group.codec_error(&format!(
-                            "entry {} was not stored, because {why}",
-                            id.index
-                        ))
-                    },
-                )?;
-                if let Some(sets) = T::voter_sets(&entry) {
-                    group.note_change(id.index, sets > 1);
-                }
+                let row = encode_entry::<T, K>(&entry).map_err(|why| group.codec_error(&why))?;
+                admit::<T, K>(group, id.index, &row, |found| *found == log_id)?;
                 rows.push((id, row));
             }
         }

@@ -4,7 +4,9 @@ use std::fmt::Display;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use crate::catch_up::{BeforePurge, Calls, NoHook, Side, catch_up, difference, failed};
+use crate::catch_up::{
+    BeforePurge, Calls, Direction, NoHook, Side, catch_up, copy_in, difference, failed,
+};
 use crate::threads::unblock;
 use crate::{Builder, Codec, Error};
 use raftlog_embed::{Adapter, Export, Import, Work};
@@ -45,6 +47,7 @@ where
     let import = Arc::new(unblock(move || Import::begin(builder, old)).await?);
     if import.work() != Work::Nothing {
         let source = import.old();
+        let mut progress = import.progress();
         let mut logs = open(source.to_owned()).await.map_err(failed(source, "open the store"))?;
         let ids: Vec<GroupId> = logs.iter().map(|(id, _)| id.clone()).collect();
         let copies = || {
@@ -56,12 +59,17 @@ where
             let mut stores = copies().await?;
             for ((id, log), store) in logs.iter_mut().zip(&mut stores) {
                 let group = store.group().clone();
-                let from = Side::<T, K, S>::read(log, source).await?;
-                let to =
-                    Side::<T, K, A>::read(store, group.path()).await?.on_fastlog(group.clone());
+                let own = Side::<T, S>::read(log, source).await?;
+                let copy = Side::<T, A>::read(store, group.path()).await?;
+                progress.begin(work, id);
                 if work == Work::Copy {
-                    catch_up(from, to, &mut NoHook { advice: "" }).await?;
-                } else if let Some(found) = difference(from, to).await? {
+                    copy_in::<T, K, S, A>(own, copy, &group, &mut progress).await?;
+                    continue;
+                }
+                let copy = copy.into_outline();
+                let found =
+                    difference::<T, K, S>(own, copy, &group, Direction::Import, &mut progress);
+                if let Some(found) = found.await? {
                     return Err(import.differ(&in_group(id, &found)));
                 }
             }
@@ -95,6 +103,7 @@ where
     if let Some(path) = export.shared_store() {
         drop(open(path.to_owned(), names.clone()).await.map_err(failed(path, "open the store"))?);
     }
+    let mut progress = export.progress();
     // The store is opened again for the comparison, so that it answers from its files.
     for &work in export.work().steps() {
         export = unblock(move || export.prepare(work).map(|()| export)).await?;
@@ -111,11 +120,18 @@ where
         }
         for ((id, store), log) in groups.iter_mut().zip(&mut logs) {
             let group = store.group().clone();
-            let from = Side::<T, K, A>::read(store, group.path()).await?.on_fastlog(group.clone());
-            let to = Side::<T, K, S>::read(log, target).await?;
+            let fastlog = Side::<T, A>::read(store, group.path()).await?.into_outline();
+            let own = Side::<T, S>::read(log, target).await?;
+            progress.begin(work, id);
             if work == Work::Copy {
-                catch_up(from, to, &mut hook).await.map_err(|it| export.with_way_out(it))?;
-            } else if let Some(found) = difference(from, to).await? {
+                let copied =
+                    catch_up::<T, K, S>(fastlog, &group, own, &mut hook, &mut progress).await;
+                copied.map_err(|error| export.with_way_out(error))?;
+                continue;
+            }
+            let found =
+                difference::<T, K, S>(own, fastlog, &group, Direction::Export, &mut progress);
+            if let Some(found) = found.await? {
                 return Err(export.differ(&in_group(id, &found)));
             }
         }

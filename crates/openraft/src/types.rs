@@ -39,14 +39,14 @@ fn decode<K: Codec, V: DeserializeOwned>(bytes: &[u8]) -> Result<V, String> {
     K::decode(bytes).map_err(|why| why.to_string())
 }
 
-/// Refuses `bytes` unless they decode to a value that `fits`. A codec may encode what it cannot decode,
+/// Decodes `bytes`, and refuses them unless their value `fits`. A codec may encode what it cannot decode,
 /// and once that is acknowledged, the node can never read its log again.
 pub(crate) fn check_readable<K: Codec, V: DeserializeOwned>(
     bytes: &[u8],
     fits: impl FnOnce(&V) -> bool,
-) -> Result<(), String> {
+) -> Result<V, String> {
     let why = match decode::<K, V>(bytes) {
-        Ok(found) if fits(&found) => return Ok(()),
+        Ok(found) if fits(&found) => return Ok(found),
         Ok(_) => "it decodes to a different value".to_owned(),
         Err(why) => why,
     };

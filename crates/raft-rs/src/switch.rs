@@ -9,8 +9,8 @@ use raft::eraftpb::{ConfState, Entry, HardState, Snapshot};
 use raft::storage::MemStorage;
 use raft::{GetEntriesContext, Storage, StorageError};
 
-use crate::{Builder, Error, Groups, LogStore, Record, log_id};
-use raftlog_embed::{Export, Import, Work};
+use crate::{Builder, Error, Groups, LogStore, Persisting, Record, log_id};
+use raftlog_embed::{Export, Import, Progress, Work};
 use raftlog_fastlog::Batch;
 use raftlog_model::GroupId;
 
@@ -155,7 +155,11 @@ fn next_entries(store: &impl Storage, left: &mut Range<u64>) -> raft::Result<Vec
     Ok(entries)
 }
 
-fn copy_in((from, path): (&impl Storage, &Path), to: &LogStore) -> Result<(), Error> {
+fn copy_in(
+    (from, path): (&impl Storage, &Path),
+    to: &LogStore,
+    progress: &mut Progress,
+) -> Result<(), Error> {
     let outline = Outline::of(from).map_err(failed(path, "read the state"))?;
     let (group, mut batch, mut left) = (&to.group, Batch::new(), outline.indexes.clone());
     if let Some(term) = outline.base_term.filter(|_| outline.base() > 0) {
@@ -167,9 +171,15 @@ fn copy_in((from, path): (&impl Storage, &Path), to: &LogStore) -> Result<(), Er
         group.set_record(&mut batch, Record::Snapshot, &to.encoded(&snapshot)?)?;
     }
     group.engine().write(batch)?;
+    let mut previous: Option<Persisting> = None;
     while !left.is_empty() {
-        to.append(&next_entries(from, &mut left).map_err(failed(path, "read entries"))?)?;
+        let entries = next_entries(from, &mut left).map_err(failed(path, "read entries"))?;
+        // The disk writes one batch while the next is read and encoded.
+        let submitted = to.submit_parts(None, &entries, None)?;
+        previous.replace(submitted).map(Persisting::wait).transpose()?;
+        progress.reach(left.start - 1, left.end - 1);
     }
+    previous.map(Persisting::wait).transpose()?;
     to.set_conf_state(&outline.members)?;
     to.set_hardstate(&outline.hard)
 }
@@ -179,6 +189,7 @@ fn first_mismatch(
     log: &LogStore,
     (store, path): (&impl Storage, &Path),
     mut range: Range<u64>,
+    progress: &mut Progress,
 ) -> Result<Option<u64>, Error> {
     while !range.is_empty() {
         // FastLog chooses the length of the batch, because a store may ignore the limit in bytes.
@@ -192,6 +203,7 @@ fn first_mismatch(
         if let Some((entry, _)) = ours.iter().zip(&theirs).find(|(one, other)| one != other) {
             return Ok(Some(entry.index));
         }
+        progress.reach(range.start - 1, range.end - 1);
     }
     Ok(None)
 }
@@ -230,7 +242,11 @@ fn restart_log(
 
 /// Makes the log `to`, which is empty or an earlier state of `from`, equal to `from`. It gets the writes
 /// of a follower, because a store may refuse any others.
-fn catch_up(from: &LogStore, (to, path): (&mut impl WritableStorage, &Path)) -> Result<(), Error> {
+fn catch_up(
+    from: &LogStore,
+    (to, path): (&mut impl WritableStorage, &Path),
+    progress: &mut Progress,
+) -> Result<(), Error> {
     let own = from.group.path();
     let ours = Outline::of(from).map_err(failed(own, "read the state"))?;
     let theirs = Outline::of(to).map_err(failed(path, "read the state"))?;
@@ -247,12 +263,13 @@ fn catch_up(from: &LogStore, (to, path): (&mut impl WritableStorage, &Path)) -> 
     } else {
         let common_end = if is_longer { end - 1 } else { theirs.indexes.end };
         let common = start.max(theirs.indexes.start)..common_end;
-        first_mismatch(from, (&*to, path), common)?.unwrap_or(common_end).max(start)
+        first_mismatch(from, (&*to, path), common, progress)?.unwrap_or(common_end).max(start)
     };
     let mut left = next..end;
     while !left.is_empty() {
         let entries = next_entries(from, &mut left).map_err(failed(own, "read entries"))?;
         to.append(&entries).map_err(failed(path, "append entries"))?;
+        progress.reach(left.start - 1, end - 1);
     }
     // A node commits entries before it takes a snapshot, and takes the snapshot before it compacts.
     to.set_hardstate(&ours.hard).map_err(failed(path, "save the HardState"))?;
@@ -274,6 +291,7 @@ fn catch_up(from: &LogStore, (to, path): (&mut impl WritableStorage, &Path)) -> 
 fn difference(
     log: &LogStore,
     (store, path): (&impl Storage, &Path),
+    progress: &mut Progress,
 ) -> Result<Option<String>, Error> {
     let own = log.group.path();
     let ours = Outline::of(log).map_err(failed(own, "read the state"))?;
@@ -306,7 +324,8 @@ fn difference(
     {
         return Ok(Some("the snapshot".to_owned()));
     }
-    Ok(first_mismatch(log, (store, path), ours.indexes)?.map(|index| format!("entry {index}")))
+    Ok(first_mismatch(log, (store, path), ours.indexes, progress)?
+        .map(|index| format!("entry {index}")))
 }
 
 fn in_group(id: &GroupId, difference: &str) -> String {
@@ -321,15 +340,17 @@ fn import<S: Storage, E: Display>(
     let import = Import::begin(builder, old)?;
     if import.work() != Work::Nothing {
         let path = import.old();
+        let mut progress = import.progress();
         let logs = open(path.to_owned()).map_err(failed(path, "open the store"))?;
         let ids: Vec<GroupId> = logs.iter().map(|(id, _)| id.clone()).collect();
         // The copy is opened again for the comparison, so that it answers from its files.
         for &work in import.work().steps() {
             let copies = import.copies(&ids)?;
             for ((id, log), copy) in logs.iter().zip(&copies) {
+                progress.begin(work, id);
                 if work == Work::Copy {
-                    copy_in((log, path), copy)?;
-                } else if let Some(found) = difference(copy, (log, path))? {
+                    copy_in((log, path), copy, &mut progress)?;
+                } else if let Some(found) = difference(copy, (log, path), &mut progress)? {
                     return Err(import.differ(&in_group(id, &found)));
                 }
             }
@@ -352,6 +373,7 @@ fn export<S: WritableStorage, E: Display>(
     if let Some(path) = export.shared_store() {
         drop(open(path.to_owned(), names.clone()).map_err(failed(path, "open the store"))?);
     }
+    let mut progress = export.progress();
     // The store is opened again for the comparison, so that it answers from its files.
     for &work in export.work().steps() {
         export.prepare(work)?;
@@ -366,9 +388,11 @@ fn export<S: WritableStorage, E: Display>(
             return Err(export.differ("the number of groups"));
         }
         for ((id, log), store) in groups.iter().zip(&mut stores) {
+            progress.begin(work, id);
             if work == Work::Copy {
-                catch_up(log, (store, path)).map_err(|it| export.with_way_out(it))?;
-            } else if let Some(found) = difference(log, (store, path))? {
+                catch_up(log, (store, path), &mut progress)
+                    .map_err(|error| export.with_way_out(error))?;
+            } else if let Some(found) = difference(log, (store, path), &mut progress)? {
                 return Err(export.differ(&in_group(id, &found)));
             }
         }

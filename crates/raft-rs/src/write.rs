@@ -63,7 +63,7 @@ impl LogStore {
         self.submit_parts(snapshot, ready.entries(), ready.hs())
     }
 
-    fn submit_parts(
+    pub(crate) fn submit_parts(
         &self,
         snapshot: Option<&Snapshot>,
         entries: &[Entry],

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use crate::builder::Settings;
 use crate::import::redb_log::{open_checked, refuse_damage, unstopped};
-use crate::import::warn;
+use crate::import::{Progress, Work, warn};
 use crate::keys::NAME_IT;
 use crate::records::Records;
 use crate::{Error, Types, node_record};
@@ -102,6 +102,10 @@ impl OldGroup {
         }
         Ok(())
     }
+}
+
+fn last_index(state: &LogState) -> u64 {
+    state.bounds.map_or(0, |bounds| bounds.last().0)
 }
 
 fn cannot_import(path: &Path, obstacle: &str) -> Error {
@@ -238,7 +242,9 @@ impl<'s> Source<'s> {
         let (program, store) = (&self.settings.program, self.store.as_ref());
         let mut sink = Box::new(FastLogSink::create(target, None)?);
         let record = node_record::for_import(self.settings, self.path, is_split);
+        let mut progress = Progress::new(&self.settings.clock, self.path);
         for (id, OldGroup { state, layout, range }) in &self.groups {
+            progress.begin(Work::Copy, id);
             let mut state = state.clone();
             if layout.codec() == ValueCodec::Raw {
                 // The records of raft-rs are known even if some rows are not.
@@ -276,6 +282,7 @@ impl<'s> Source<'s> {
                 if bytes >= BATCH_BYTES || batch.len() >= BATCH_ENTRIES {
                     sink.append(&std::mem::take(&mut batch))?;
                     bytes = 0;
+                    progress.reach(entry_id.index.0, last_index(&state));
                 }
             }
             sink.append(&batch)?;
@@ -332,7 +339,9 @@ impl<'s> Source<'s> {
         if copy.groups()? != self.store.groups()? {
             return Ok(Some("their groups".to_owned()));
         }
+        let mut progress = Progress::new(&self.settings.clock, self.path);
         for (id, old) in &self.groups {
+            progress.begin(Work::Compare, id);
             let mut state = copy.state(id)?;
             // The copy was not opened yet, so only the old log has shown the program's keys.
             for record in program.records() {
@@ -367,6 +376,7 @@ impl<'s> Source<'s> {
                 }) {
                     return Ok(Some(format!("entry {}", entry.index)));
                 }
+                progress.reach(entry.index.0, last_index(&old.state));
             }
             if let Some(extra) = copied.next().transpose()? {
                 return Ok(Some(format!("entry {}", extra.entry.index)));

@@ -16,7 +16,7 @@ use crate::import::base::{Base, is_numbered, without_keys};
 use crate::import::closed::{ClosedStore, Listing};
 use crate::import::files::{EXPORTED, Files, OldLog, failed};
 use crate::import::own_store::{Work, state_machine_of, stores};
-use crate::import::{take_over, two_logs};
+use crate::import::{Progress, take_over, two_logs};
 use crate::neighbours::REDB;
 use crate::{Adapter, Builder, Error, node_record};
 use raftlog_model::GroupId;
@@ -163,6 +163,8 @@ impl<A: Adapter> Export<A> {
         let Some(Base::Imported(base) | Base::Shared(base)) = &self.base else { return Ok(()) };
         let closed = self.hold(base)?;
         self.refuse_outdated_state()?;
+        #[cfg(feature = "tracing")]
+        tracing::info!(from = %base.display(), to = %self.store.display(), "copying the store");
         files.copy_tree(base, &self.store)?;
         self.copied = closed.into_listing();
         Ok(())
@@ -189,6 +191,11 @@ impl<A: Adapter> Export<A> {
     /// What is left to do.
     pub fn work(&self) -> Work {
         self.work
+    }
+
+    /// Starts to measure the progress of that work.
+    pub fn progress(&self) -> Progress {
+        Progress::new(&self.settings.clock, &self.old)
     }
 
     /// Where the program's own store is to be opened.

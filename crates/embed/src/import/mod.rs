@@ -13,6 +13,7 @@ mod copy;
 mod export;
 pub(crate) mod files;
 pub(crate) mod own_store;
+mod progress;
 mod redb_log;
 
 use std::path::Path;
@@ -27,6 +28,7 @@ use raftlog_store_core::io::strict_reads::with_strict_reads;
 
 pub use export::Export;
 pub use own_store::{Import, Work};
+pub use progress::Progress;
 
 /// Makes the FastLog hold the log that is at `old`, if there is one.
 pub(crate) fn take_over(settings: &Settings, old: &Path) -> Result<(), Error> {

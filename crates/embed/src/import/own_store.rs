@@ -10,7 +10,7 @@ use crate::groups::Log;
 use crate::import::closed::ClosedStore;
 use crate::import::files::{Files, IMPORTING, ImportLock, OldLog};
 use crate::import::redb_log::unstopped;
-use crate::import::two_logs;
+use crate::import::{Progress, two_logs};
 use crate::{Adapter, Builder, Error, node_record};
 use raftlog_model::{GroupId, LogState};
 use raftlog_store_core::api::RedbSchema;
@@ -198,6 +198,11 @@ impl<A: Adapter> Import<A> {
     /// What is left to do.
     pub fn work(&self) -> Work {
         self.work
+    }
+
+    /// Starts to measure the progress of that work.
+    pub fn progress(&self) -> Progress {
+        Progress::new(&self.settings.clock, &self.old)
     }
 
     /// Where the program's own store is.

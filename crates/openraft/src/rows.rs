@@ -1,0 +1,250 @@
+//! Reads and writes the entries of an import or an export as *rows*, that is, in the program's codec.
+//!
+//! The program's store and its entries may be bound to the calling thread, but bytes are not. So FastLog's
+//! half of the work runs on another thread, one batch ahead of the store or behind it.
+
+use std::marker::PhantomData;
+use std::ops::Range;
+use std::path::Path;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use crate::catch_up::{Calls, failed};
+use crate::store::{admit, decode_entry, encode_entry, indexes, read_from_disk};
+use crate::threads::{Task, unblock};
+use crate::types::Types;
+use crate::{Codec, Error};
+use raftlog_embed::{Group, Progress};
+use raftlog_fastlog::policy::Ack;
+use raftlog_fastlog::{Batch, Ticket};
+use raftlog_model::{LogId, LogIndex};
+
+/// A read from the program's store cannot be limited in bytes, and large entries may follow small ones.
+const READ_ENTRIES_MAX: usize = 16;
+/// About how many bytes are read from FastLog or appended at once.
+const BATCH_BYTES: usize = 1 << 20;
+const BATCH_ENTRIES_MAX: usize = 4096;
+/// A log that was never purged begins below this index, usually at 0 or 1.
+const FIRST_INDEX_LIMIT: u64 = 256;
+
+pub(crate) fn index_of<T: Types>(id: &T::LogId) -> u64 {
+    T::plain(id).index.0
+}
+
+/// Refuses the indexes that a read of `asked` has `found`, unless they are its beginning.
+fn check_order(asked: &Range<u64>, found: impl Iterator<Item = u64>) -> Result<Range<u64>, String> {
+    let found = Vec::from_iter(found);
+    let first = found.first().copied().filter(|first| *first == asked.start || asked.start == 0);
+    match first {
+        Some(first) if (first..asked.end).take(found.len()).eq(found.iter().copied()) => {
+            Ok(first..first + found.len() as u64)
+        }
+        _ => Err(format!(
+            "one of the entries {} to {} is missing or has a wrong index",
+            asked.start,
+            asked.end - 1
+        )),
+    }
+}
+
+/// A cursor over the entries in the program's store.
+pub(crate) struct OwnRows<'s, T: Types, K, S> {
+    store: &'s mut S,
+    path: &'s Path,
+    unread: Range<u64>,
+    buffer: std::vec::IntoIter<T::Entry>,
+    /// How many entries the next read asks for.
+    read_entries: usize,
+    codec: PhantomData<fn() -> K>,
+}
+
+impl<'s, T: Calls<S>, K: Codec, S> OwnRows<'s, T, K, S> {
+    pub(crate) fn new(store: &'s mut S, path: &'s Path, unread: Range<u64>) -> Self {
+        let buffer = Default::default();
+        OwnRows { store, path, unread, buffer, read_entries: 2, codec: PhantomData }
+    }
+
+    pub(crate) async fn next(&mut self) -> Result<Option<(T::LogId, Vec<u8>)>, Error> {
+        if self.buffer.len() == 0 && !self.unread.is_empty() {
+            self.fill().await.map_err(failed(self.path, "read entries"))?;
+        }
+        let Some(entry) = self.buffer.next() else { return Ok(None) };
+        let row = encode_entry::<T, K>(&entry).map_err(failed(self.path, "read entries"))?;
+        self.read_entries = (BATCH_BYTES / row.len().max(1)).clamp(1, READ_ENTRIES_MAX);
+        Ok(Some((T::log_id_of(&entry), row)))
+    }
+
+    async fn fill(&mut self) -> Result<(), String> {
+        let Range { start, end } = self.unread;
+        let mut asked = start..end.min(start.saturating_add(self.read_entries as u64));
+        let mut entries = T::entries(self.store, asked.clone()).await?;
+        while entries.is_empty() && start == 0 && asked.end < end.min(FIRST_INDEX_LIMIT) {
+            asked.end += 1;
+            entries = T::entries(self.store, asked.clone()).await?;
+        }
+        // A store may return fewer entries than it is asked for.
+        let found = entries.iter().map(|entry| index_of::<T>(&T::log_id_of(entry)));
+        self.unread.start = check_order(&asked, found)?.end;
+        self.buffer = entries.into_iter();
+        Ok(())
+    }
+
+    /// Empty at the end of the log.
+    async fn next_batch(&mut self) -> Result<Vec<(LogId, Vec<u8>)>, Error> {
+        let mut batch = Vec::new();
+        let mut bytes = 0;
+        while bytes < BATCH_BYTES && batch.len() < BATCH_ENTRIES_MAX {
+            let Some((id, row)) = self.next().await? else { break };
+            bytes += row.len();
+            batch.push((T::plain(&id), row));
+        }
+        Ok(batch)
+    }
+
+    /// Appends the remaining entries to the FastLog `group`, and waits until they are written.
+    pub(crate) async fn append_to(
+        mut self,
+        group: &Group,
+        progress: &mut Progress,
+    ) -> Result<(), Error> {
+        let not_appended = failed::<Error>(group.path(), "append entries");
+        let last_index = self.unread.end.saturating_sub(1);
+        let mut batch = self.next_batch().await?;
+        let mut previous: Option<Ticket> = None;
+        while let Some((last, _)) = batch.last() {
+            progress.reach(last.index.0, last_index);
+            let target = group.clone();
+            let submitting = unblock(move || submit::<T, K>(&target, batch));
+            let next = self.next_batch().await;
+            let submitted = submitting.await.map_err(&not_appended)?;
+            // The engine would let more batches wait for the disk, and keep them all in memory.
+            written(previous.replace(submitted)).await.map_err(&not_appended)?;
+            batch = next?;
+        }
+        written(previous).await.and_then(|()| group.tell_witness()).map_err(not_appended)
+    }
+}
+
+fn submit<T: Types, K: Codec>(group: &Group, rows: Vec<(LogId, Vec<u8>)>) -> Result<Ticket, Error> {
+    for (id, row) in &rows {
+        admit::<T, K>(group, id.index, row, |found| T::plain(found) == *id)?;
+    }
+    let mut batch = Batch::new();
+    group.append(&mut batch, rows)?;
+    // No node acts on a copy before it is closed, which syncs it.
+    let _must_be_durable = group.prepare_for_crash(&mut batch)?;
+    Ok(group.engine().submit(batch)?)
+}
+
+async fn written(ticket: Option<Ticket>) -> Result<(), Error> {
+    if let Some(ticket) = ticket {
+        ticket.reaching(Ack::Written).await?;
+    }
+    Ok(())
+}
+
+/// An entry of a FastLog.
+pub(crate) struct Row {
+    pub(crate) index: u64,
+    pub(crate) bytes: Vec<u8>,
+}
+
+/// In which form the rows of a FastLog are read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Form {
+    AsStored,
+    /// Decoded and encoded again, so that a comparison sees what the program will read.
+    AsRead,
+}
+
+/// A cursor over the entries of a FastLog, which another thread reads ahead.
+pub(crate) struct FastLogRows<T, K> {
+    /// That thread holds the lock while it reads.
+    group: Arc<Mutex<Option<Group>>>,
+    form: Form,
+    end: u64,
+    reading: Option<Task<Result<Vec<Row>, Error>>>,
+    buffer: std::vec::IntoIter<Row>,
+    types: PhantomData<fn() -> (T, K)>,
+}
+
+impl<T, K> Drop for FastLogRows<T, K> {
+    fn drop(&mut self) {
+        // An unfinished read must not keep the log open, because the caller may open it again at once.
+        self.group.lock().unwrap_or_else(PoisonError::into_inner).take();
+    }
+}
+
+impl<T: Types, K: Codec> FastLogRows<T, K> {
+    pub(crate) fn new(group: &Group, unread: Range<u64>, form: Form) -> Self {
+        let mut rows = FastLogRows {
+            group: Arc::new(Mutex::new(Some(group.clone()))),
+            form,
+            end: unread.end,
+            reading: None,
+            buffer: Default::default(),
+            types: PhantomData,
+        };
+        rows.read_ahead(unread.start);
+        rows
+    }
+
+    fn read_ahead(&mut self, start: u64) {
+        if start >= self.end {
+            return;
+        }
+        let asked = start..self.end.min(start.saturating_add(BATCH_ENTRIES_MAX as u64));
+        let shared = Arc::clone(&self.group);
+        let form = self.form;
+        self.reading = Some(unblock(move || {
+            let group = shared.lock().unwrap_or_else(PoisonError::into_inner);
+            let Some(group) = group.as_ref() else { return Ok(Vec::new()) };
+            let rows = read::<T, K>(group, &asked, form).map_err(|why| why.to_string());
+            let check = |rows: Vec<Row>| {
+                check_order(&asked, rows.iter().map(|row| row.index))?;
+                Ok(rows)
+            };
+            rows.and_then(check).map_err(failed(group.path(), "read entries"))
+        }));
+    }
+
+    /// Empty at the end of the log. A cursor is read either with this function, or with `next`.
+    pub(crate) async fn next_batch(&mut self) -> Result<Vec<Row>, Error> {
+        let Some(reading) = self.reading.take() else { return Ok(Vec::new()) };
+        let rows = reading.await?;
+        if let Some(last) = rows.last() {
+            self.read_ahead(last.index.saturating_add(1));
+        }
+        Ok(rows)
+    }
+
+    pub(crate) async fn next(&mut self) -> Result<Option<Row>, Error> {
+        if self.buffer.len() == 0 {
+            self.buffer = self.next_batch().await?.into_iter();
+        }
+        Ok(self.buffer.next())
+    }
+}
+
+impl Row {
+    pub(crate) fn decode<T: Types, K: Codec>(&self, group: &Group) -> Result<T::Entry, Error> {
+        decode_entry::<T, K>(group, LogIndex(self.index), &self.bytes)
+    }
+}
+
+fn read<T: Types, K: Codec>(
+    group: &Group,
+    asked: &Range<u64>,
+    form: Form,
+) -> Result<Vec<Row>, Error> {
+    let Some(range) = indexes(asked) else { return Ok(Vec::new()) };
+    let mut rows = Vec::new();
+    for stored in read_from_disk(group, range, BATCH_BYTES)? {
+        let mut row = Row { index: stored.index.0, bytes: group.row(&stored)?.into_owned() };
+        if form == Form::AsRead {
+            let entry = row.decode::<T, K>(group)?;
+            row.bytes = encode_entry::<T, K>(&entry).map_err(|why| group.codec_error(&why))?;
+        }
+        rows.push(row);
+    }
+    Ok(rows)
+}
