@@ -75,6 +75,6 @@ pub use servers::{Owner, Recognised};
 pub use target::{LogSink, SpaceEstimator};
 
 #[doc(hidden)]
-pub use api::{Barrier, BatchListener, Batches, EntryBatch, Reach, StateMark, place_of};
+pub use api::{Barrier, BatchListener, Batches, EntryBatch, LogOrigin, Reach, StateMark, place_of};
 #[doc(hidden)]
 pub use compat::root::*;

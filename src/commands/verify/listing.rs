@@ -10,7 +10,8 @@ use crate::commands::verify::steps::{next_steps, step_for_unfinished, step_to_di
 use crate::commands::verify::{Verify, failure};
 use crate::commands::{compact, compare};
 use crate::gate;
-use crate::model::{Order, Severity};
+use crate::model::remedy::Precaution;
+use crate::model::{Finding, Order, Severity};
 use crate::store::servers::all;
 use crate::store::{Found, Level, journal};
 use crate::ui::destination::archives_in;
@@ -149,7 +150,9 @@ impl<'l> Listing<'l> {
         match failure.filter(|it| it.kind != Kind::Damaged || findings.total() == 0) {
             None => self.show(options, diagnosis, elapsed_ms),
             Some(mut failure) => {
-                if session.live.live && start.is_some() && failure.kind == Kind::NotFound {
+                // A directory that has lost all of its Raft files may no longer show its server.
+                let may_be_node = start.is_some() || !failure.seen.is_empty();
+                if session.live.live && may_be_node && failure.kind == Kind::NotFound {
                     failure.hints.splice(..0, saving_steps(options));
                 }
                 let (status, is_node) = (Status::Incomplete, start.is_some());
@@ -259,6 +262,9 @@ impl<'l> Listing<'l> {
         }
         if is_due && findings.errors() > 0 && report.archive.is_none() {
             steps.splice(..0, saving_steps(options));
+        } else if findings.iter().any(is_held_by_process) {
+            // The log in that process is of no use if the snapshots were deleted with it.
+            steps.splice(..0, saving_steps(options).into_iter().take(1).map(Step::for_a_person));
         }
         steps
     }
@@ -425,6 +431,10 @@ fn samples_of(
 fn has_run_since_change(node: &Node, report: &Report) -> bool {
     let change_and_state = node.last_change().zip(report.node.as_ref());
     change_and_state.is_some_and(|(change, state)| gate::has_advanced(change, state) == Some(true))
+}
+
+fn is_held_by_process(finding: &Finding) -> bool {
+    finding.precautions().any(|precaution| *precaution == Precaution::KeepRunning)
 }
 
 /// The steps that save the data of the running server.

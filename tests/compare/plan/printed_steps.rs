@@ -196,7 +196,7 @@ fn a_doubt_about_a_restore_comes_before_all_advice() {
         "n2.json was restored from a snapshot. If old.json is from before that restore";
     let case = Case::at("repair/etcd-old-restore");
     // Like a log without its first segment, a summary of 0.7.0 does not show how its cluster began.
-    case.run(0, r#"raftlog summary old | sed 's/,"never_restored":true//' > old.json"#);
+    case.run(0, r#"raftlog summary old | sed 's/,"origin":{[^}]*}//' > old.json"#);
     case.run(0, "raftlog summary written/n2 > n2.json");
     case.says("compare old.json n2.json", 0, &["if they share one history", DOUBT]);
     let refusal = case.report(12, "recover old.json n2.json");
@@ -205,4 +205,50 @@ fn a_doubt_about_a_restore_comes_before_all_advice() {
     case.run(0, "rm -r written/n1/member/wal");
     let report = case.json("compare old.json n2.json written/n1");
     assert!(report["next"][0]["say"].as_str().unwrap().starts_with(DOUBT), "{report}");
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn damage_on_either_side_does_not_hide_a_restore() {
+    let overwrite =
+        "printf %0200d 7 | dd bs=1 seek=2000 conv=notrunc of=$(ls $node/member/wal/*.wal)";
+    let damages = [overwrite, "rm $node/member/snap/db", "rm -r $node/member/wal"];
+    for damage in damages {
+        for damaged in ["old", "n2 n3", "old n2 n3"] {
+            let case = Case::at("repair/etcd-compacted-before-restore");
+            case.run(0, &format!("for node in {damaged}; do {damage}; done"));
+            let report = case.report(12, "recover old n2 n3");
+            let message = report["error"]["message"].as_str().unwrap();
+            assert!(
+                message.contains("do not share one history"),
+                "{damage} on {damaged}: {report}"
+            );
+            assert_eq!(
+                first_change(&case.json("compare old n2 n3")),
+                None,
+                "{damage} on {damaged}"
+            );
+        }
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn members_that_lag_since_a_restore_share_its_history() {
+    let case = Case::at("repair/etcd-compacted-before-restore");
+    case.run(0, "for node in later n2 n3; do raftlog summary $node > $node.json; done");
+    for suffix in ["", ".json"] {
+        let report = case.json(&format!("compare later{suffix} n2{suffix} n3{suffix}"));
+        assert_eq!(report["result"]["status"], "at-risk", "{report}");
+        assert!(report["next"][0]["say"].as_str().unwrap().starts_with("keep all nodes stopped"));
+        case.says(&format!("compare later{suffix} n3{suffix}"), 0, &["can elect a leader\n"]);
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_running_server_without_its_raft_directory_is_saved_first() {
+    let case = Case::at("repair/sole-voters");
+    case.run(0, "rm -rf consul/raft consul/serf/remote.snapshot");
+    case.says("verify --live consul", 10, &["do not stop the server yet"]);
 }

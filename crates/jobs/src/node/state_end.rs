@@ -1,6 +1,7 @@
 //! The position of a snapshot or store in its history.
 
 use crate::model::{LogIndex, Term};
+use crate::store::StateMark;
 
 /// How far a snapshot or store has come.
 #[derive(Clone, Copy, Debug)]
@@ -22,6 +23,10 @@ impl StateEnd {
         let entries = self.index.0.saturating_sub(earlier.index.0);
         // The store of a new member is empty until the leader has sent its own.
         earlier.revision > 0 && self.revision.saturating_sub(earlier.revision) > entries
+    }
+
+    pub fn shows_restore(self) -> bool {
+        StateMark { applied: self.index.0, revision: self.revision, contents: None }.shows_restore()
     }
 
     /// Orders the states of one cluster. After a restore, etcd counts its entries anew, but not its revisions.

@@ -85,8 +85,6 @@ pub struct StateMark {
     /// The revision before which it has dropped old values, and a digest of all that is left. `None`
     /// while it is dropping them.
     pub contents: Option<(u64, u64)>,
-    /// Whether its log reaches back to the start of a cluster that was not created by a restore.
-    pub was_never_restored: bool,
 }
 
 impl StateMark {
@@ -94,6 +92,30 @@ impl StateMark {
     #[doc(hidden)]
     pub fn shows_restore(&self) -> bool {
         self.revision > self.applied.saturating_add(1)
+    }
+}
+
+/// What the oldest entries in the files show about the history to which a log belongs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[doc(hidden)]
+pub struct LogOrigin {
+    /// Whether a restore has created the cluster. `None` if the files do not reach back to its start.
+    pub is_restored: Option<bool>,
+    /// The index and a checksum of the oldest request, if it is committed. Each request has an id of its
+    /// own, so two histories never have the same one.
+    pub first_request: Option<(u64, u32)>,
+}
+
+impl LogOrigin {
+    /// Whether the two logs come from the same start of a cluster. `None` if that is unknown.
+    pub fn is_shared_with(&self, other: &LogOrigin) -> Option<bool> {
+        if let Some((own, other)) = self.first_request.zip(other.first_request)
+            && own.0 == other.0
+        {
+            return Some(own == other);
+        }
+        let (is_restored, is_other_restored) = self.is_restored.zip(other.is_restored)?;
+        (is_restored != is_other_restored).then_some(false)
     }
 }
 

@@ -21,7 +21,9 @@ pub use self::redb::{Names, RedbFormat, RedbOrigin, RedbSchema};
 pub use self::redb::{PrintedLayout, Unread};
 #[doc(hidden)]
 pub use batch::{BatchListener, Batches, EntryBatch, FileBytes, batches_of};
-pub use check::{Checked, ENCRYPTED_PAYLOADS, Examined, Level, SUPERSEDED_RECORDS, StateMark};
+pub use check::{
+    Checked, ENCRYPTED_PAYLOADS, Examined, Level, LogOrigin, SUPERSEDED_RECORDS, StateMark,
+};
 pub use entries::{Entries, HeadPiece, HeadRuns, Heads, Located, LocatedHead};
 pub use error::{Choice, NO_SUCH_PATH, StoreError};
 pub use error::{

@@ -160,6 +160,11 @@ pub trait Store: LogSource + RecordScan {
     fn withheld_bytes(&self, _index: LogIndex) -> Option<u64> {
         None
     }
+    /// What the files show about the start of the cluster.
+    #[doc(hidden)]
+    fn origin(&self) -> super::LogOrigin {
+        super::LogOrigin::default()
+    }
     /// The last index that was applied to the state machine database next to the log. All entries
     /// up to this index are committed. Returns `None` if the index is not known.
     fn applied(&self) -> Option<LogIndex> {

@@ -105,6 +105,10 @@ impl Store for StoreView {
         self.store.unsplit()
     }
 
+    fn origin(&self) -> crate::api::LogOrigin {
+        self.store.origin()
+    }
+
     fn page_bytes(&self) -> Option<u64> {
         self.store.page_bytes()
     }

@@ -1,8 +1,8 @@
-//! Finds nodes that a restore or a recovery separates, although their logs have no index in common. Logs that
-//! overlap show this by their entries.
+//! Finds nodes that a restore or a recovery separates, even if their logs have no index in common or are damaged.
 //!
-//! A restored cluster may keep its ids, but counts its terms anew, and etcd its entries too. etcd's revisions
-//! go on, and the rows of two stores show where their histories part.
+//! A restored cluster may keep its ids, but counts its terms anew, and etcd its entries too. The oldest entries
+//! of etcd's log show how its cluster began. Its revisions go on, and the rows of two stores show where their
+//! histories part.
 
 use std::collections::BTreeSet;
 
@@ -18,7 +18,7 @@ use crate::store::servers::questions::Objection;
 use crate::store::{Format, StoreError};
 use crate::vfs::parent_of;
 
-/// A node without errors.
+/// A node with a log. Damage must not hide a restore, because the plan would then give up the damaged side.
 struct Witness<'n> {
     given: &'n Entrant<'n>,
     source: Origin<'n>,
@@ -30,6 +30,8 @@ struct Witness<'n> {
 pub(super) struct Fork {
     pub conflict: Conflict,
     pub why: String,
+    /// Whether a node has errors, which could pass for the cause of a conflict between entries.
+    pub has_damaged_node: bool,
     /// The nodes on the side of `conflict.a`, and the others.
     sides: [String; 2],
 }
@@ -46,20 +48,33 @@ pub(super) struct Histories {
 
 impl<'n> Witness<'n> {
     fn of(given: &'n Entrant<'n>, node: Option<&'n NodeState>) -> Option<Witness<'n>> {
-        let node = node.filter(|node| node.damage.errors() + node.broken.errors() == 0)?;
+        let node = node?;
         let log = node.log(&GroupId::Unnamed).filter(|log| log.recency().is_some())?;
         Some(Witness { given, source: given.opened.ok()?, node, log })
+    }
+
+    fn is_damaged(&self) -> bool {
+        self.node.damage.errors() + self.node.broken.errors() > 0
     }
 
     fn end(&self) -> (Term, LogIndex) {
         self.log.recency().unwrap_or_default()
     }
 
+    /// The last entry that it is known to have had. A damaged log may end before its store.
+    fn last_index(&self) -> LogIndex {
+        let (_, last) = self.end();
+        self.state().map_or(last, |state| last.max(state.index))
+    }
+
     /// Whether its log begins after that of `other` has ended.
     fn begins_after(&self, other: &Witness<'_>) -> bool {
-        let (_, own_last) = self.end();
-        let (_, other_last) = other.end();
-        self.log.first.map_or(own_last, |first| first.index) > other_last
+        self.log.first.map_or(self.last_index(), |first| first.index) > other.last_index()
+    }
+
+    /// `None` if the logs do not show it.
+    fn shares_origin_with(&self, other: &Witness<'_>) -> Option<bool> {
+        self.source.log_origin().is_shared_with(&other.source.log_origin())
     }
 
     fn state(&self) -> Option<StateEnd> {
@@ -82,6 +97,7 @@ impl<'n> Witness<'n> {
         let has_true_terms = |node: &Witness<'_>| {
             let traits = node.source.traits();
             traits.holds_terms
+                && !node.is_damaged()
                 && traits.format != Format::Dqlite
                 && !terms_may_fall(&node.log.state)
         };
@@ -98,7 +114,16 @@ impl<'n> Witness<'n> {
 
     /// What shows that this node does not merely lag behind `longer`.
     fn why_apart_from(&self, longer: &Witness<'_>) -> Result<Option<&'static str>, StoreError> {
-        if !longer.begins_after(self) || are_in_different_clusters(self.node, longer.node) {
+        if are_in_different_clusters(self.node, longer.node)
+            || self.last_index() > longer.last_index()
+        {
+            return Ok(None);
+        }
+        if self.shares_origin_with(longer) == Some(false) {
+            return Ok(Some("their logs come from different starts of the cluster"));
+        }
+        // Logs that overlap are compared entry by entry.
+        if !longer.begins_after(self) {
             return Ok(None);
         }
         if let Some((own, other)) = self.state().zip(longer.state())
@@ -111,8 +136,7 @@ impl<'n> Witness<'n> {
         {
             return Ok(Some("their stores have different writes at one revision"));
         }
-        let is_original = longer.node.state.is_some_and(|mark| mark.was_never_restored);
-        if self.is_restored() && is_original && !longer.is_restored() {
+        if self.is_restored() && longer.was_never_restored() {
             return Ok(Some("only the shorter log begins with a restore"));
         }
         Ok(self
@@ -125,7 +149,12 @@ impl<'n> Witness<'n> {
     }
 
     fn is_restored(&self) -> bool {
-        self.node.state.is_some_and(|mark| mark.shows_restore())
+        let is_in_store = self.node.state.is_some_and(|mark| mark.shows_restore());
+        is_in_store || self.source.log_origin().is_restored == Some(true)
+    }
+
+    fn was_never_restored(&self) -> bool {
+        self.source.log_origin().is_restored == Some(false) && !self.is_restored()
     }
 
     /// Whether this node may have had a restore that `longer` has not. The revisions fit if its snapshot was old.
@@ -135,11 +164,16 @@ impl<'n> Witness<'n> {
         self.is_restored()
             && (is_recent || !longer.is_restored())
             && longer.begins_after(self)
+            && self.shares_origin_with(longer) != Some(true)
             && !are_in_different_clusters(self.node, longer.node)
     }
 
-    /// Entries without a revision use up the surplus that a restore has left.
+    /// Which of two histories is the earlier one, if `node` has the other.
     fn is_from_before(&self, node: &Witness<'_>) -> bool {
+        if self.is_restored() != node.is_restored() {
+            return node.is_restored();
+        }
+        // Entries without a revision use up the surplus that a restore has left.
         let surplus = |state: StateEnd| i128::from(state.revision) - i128::from(state.index.0);
         self.state().zip(node.state()).is_some_and(|(own, other)| surplus(other) > surplus(own))
     }
@@ -232,8 +266,16 @@ impl Fork {
         evidence: &str,
         all: &[Witness<'_>],
     ) -> Fork {
-        let (other, one): (Vec<_>, Vec<_>) =
-            all.iter().partition(|node| node.begins_after(shorter));
+        let is_on_other_side = |node: &&Witness<'_>| {
+            let is_with_shorter = node.shares_origin_with(shorter);
+            let is_with_longer = node.shares_origin_with(longer);
+            match (is_with_shorter, is_with_longer) {
+                (Some(false), _) => true,
+                (_, Some(false)) => false,
+                _ => node.begins_after(shorter),
+            }
+        };
+        let (other, one): (Vec<_>, Vec<_>) = all.iter().partition(is_on_other_side);
         let sides = [one, other]
             .map(|side| Vec::from_iter(side.iter().map(|node| node.given.path)).join(" and "));
         let [a, b] = [shorter, longer].map(|node| {
@@ -242,13 +284,16 @@ impl Fork {
         });
         let mut why =
             format!("a restore or a recovery separates {} from {}: {evidence}", a.path, b.path);
-        if longer.is_from_before(shorter) {
-            why += &format!(", and {} seems to be from before the restore", b.path);
+        // Of two restored clusters, either may be the earlier one.
+        if shorter.is_restored() != longer.is_restored() {
+            let earlier = if shorter.is_restored() { &b.path } else { &a.path };
+            why += &format!(", and {earlier} seems to be from before the restore");
         }
         let (_, index) = shorter.end();
         Fork {
             conflict: Conflict { group: GroupId::Unnamed, index, kind: ConflictKind::Forked, a, b },
             why,
+            has_damaged_node: shorter.is_damaged() || longer.is_damaged(),
             sides,
         }
     }

@@ -7,7 +7,7 @@ use crate::event::Observer;
 use crate::model::{GroupId, IndexRange, LogIndex, Term};
 use crate::node::{NodeState, Terms};
 use crate::store::journal::{self, GroupEnd, Status};
-use crate::store::{Input, Level, Recognised, StoreError};
+use crate::store::{Input, Level, LogOrigin, Recognised, StoreError};
 use crate::vfs::Fs;
 
 /// A node to compare.
@@ -112,6 +112,13 @@ impl<'s> Origin<'s> {
         match self {
             Origin::Store(source) => source.description,
             Origin::Summary(_, read) => &read.description,
+        }
+    }
+
+    pub fn log_origin(self) -> LogOrigin {
+        match self {
+            Origin::Store(source) => source.store.origin(),
+            Origin::Summary(_, read) => read.origin,
         }
     }
 

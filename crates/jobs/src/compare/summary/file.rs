@@ -21,6 +21,7 @@ use crate::compare::summary::file::node::NodeNote;
 use crate::compare::summary::file::state::StateNote;
 use crate::model::{GroupId, LogId, LogIndex, Rule, Term};
 use crate::node::application::Application;
+use crate::store::LogOrigin;
 
 const VERSION: u64 = 1;
 /// A larger file is no summary.
@@ -80,6 +81,18 @@ pub struct SummaryFile {
     /// `checksum`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     application: Option<Application>,
+    /// What the oldest entries show about the start of the cluster. Releases up to 0.7.0 lack this field, so
+    /// it is outside `checksum`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    origin: Option<OriginNote>,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
+struct OriginNote {
+    /// Whether a restore has created the cluster; null if the log does not reach back to its start.
+    restored: Option<bool>,
+    /// The index and the XXH32 of the oldest request.
+    first_request: Option<(u64, u32)>,
 }
 
 impl Summary {
@@ -105,6 +118,7 @@ impl Summary {
             starts_despite: Vec::new(),
             resumable: None,
             application: None,
+            origin: None,
         };
         file.checksum = crc32fast::hash(file.compact().as_bytes());
         file.state = self.read.as_ref().ok().and_then(|read| read.node.state).map(StateNote::of);
@@ -121,6 +135,10 @@ impl Summary {
                 Some(groups.iter().map(|group| group.name().map(str::to_owned)).collect());
         }
         file.application = self.read.as_ref().ok().and_then(|read| read.node.application.clone());
+        let origin = self.read.as_ref().ok().map(|read| read.origin);
+        file.origin = origin.filter(|origin| *origin != LogOrigin::default()).map(|origin| {
+            OriginNote { restored: origin.is_restored, first_request: origin.first_request }
+        });
         file.compact() + "\n"
     }
 
@@ -150,6 +168,7 @@ impl Summary {
         let harmless = file.starts_despite.drain(..).filter_map(|it| Rule::parse(&it)).collect();
         let resumable = file.resumable.take();
         let application = file.application.take();
+        let origin = file.origin.take();
         let found = crc32fast::hash(file.compact().as_bytes());
         if expected != found {
             return Err(NoSummary::Damaged(format!("its checksum is {found}, not {expected}")));
@@ -159,6 +178,9 @@ impl Summary {
             node.map(|node| node.read(&host, state, codes, harmless).map(Box::new)).transpose()?;
         if let Some(read) = &mut read {
             read.node.application = application;
+            if let Some(OriginNote { restored, first_request }) = origin {
+                read.origin = LogOrigin { is_restored: restored, first_request };
+            }
         }
         if let (Some(read), Some(names)) = (&mut read, resumable) {
             let groups =

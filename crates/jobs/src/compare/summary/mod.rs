@@ -19,7 +19,7 @@ use crate::model::{Findings, GroupId, IndexRange};
 use crate::node::{Log, NodeState};
 use crate::store::open::memberships;
 use crate::store::redb::has_known_terms;
-use crate::store::{Format, Input, Level, Recognised, Store};
+use crate::store::{Format, Input, Level, LogOrigin, Recognised, Store};
 use crate::vfs::{FileKind, Fs, OpenMode};
 
 #[doc(hidden)]
@@ -52,6 +52,7 @@ pub(crate) struct Summarized {
     /// Only its paths and its format.
     pub description: Recognised,
     pub traits: Traits,
+    pub origin: LogOrigin,
     pub likeness: Likeness,
     pub(super) outlines: BTreeMap<GroupId, Outline>,
     /// The damage that was found while the entries were read.
@@ -185,6 +186,7 @@ impl Summary {
             node,
             description,
             traits,
+            origin: source.store.origin(),
             likeness,
             outlines,
             entry_findings,

@@ -510,8 +510,6 @@ impl Database {
             // An empty store is at revision 1.
             revision: values.newest_revision.max(begun).max(compacted).max(1),
             contents: values.digest.as_ref().map(|it| (compacted, it.digest())),
-            // Only the log can show this.
-            was_never_restored: false,
         });
         faults.extend(found.faults.into_iter().filter(|fault| !self.faults.contains(fault)));
         if found.unreported_faults > 0 {

@@ -10,6 +10,7 @@ use crate::formats::etcd_wal::request::bytes_in;
 use crate::formats::etcd_wal::v2::is_refused_request;
 use raftlog_model::bytes::{Field, fields};
 use raftlog_model::{IndexRange, LogIndex};
+use xxhash_rust::xxh32::xxh32;
 
 /// An entry that sets the cluster's version is shorter.
 const VERSION_ENTRY_BYTES_MAX: usize = 128;
@@ -35,6 +36,8 @@ pub struct Past {
     /// If the member was restored from a saved snapshot: the entry up to which its store stands in
     /// for the log. The restored keys are in no entry.
     pub restored_at: Option<u64>,
+    /// The index and the XXH32 of the oldest request in the files.
+    pub first_request: Option<(u64, u32)>,
 }
 
 impl Past {
@@ -45,6 +48,10 @@ impl Past {
         while self.v2_requests.pop_back_if(|index| *index >= entry.index).is_some() {}
         while self.member_changes.pop_if(|index| *index >= entry.index).is_some() {}
         let payload = entry.payload.clone().and_then(|it| record.get(it)).unwrap_or_default();
+        if self.first_request.is_none_or(|(index, _)| index >= entry.index) {
+            let is_request = entry.code == NORMAL_ENTRY && !payload.is_empty();
+            self.first_request = is_request.then(|| (entry.index, xxh32(payload, 0)));
+        }
         if entry.code != NORMAL_ENTRY {
             self.members_changed_at = entry.index;
             if self.member_changes.len() < MEMBER_CHANGES_MAX {

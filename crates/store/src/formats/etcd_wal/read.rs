@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use crate::api::follow::Follow;
 use crate::api::{
-    Checked, Entries, Examined, Format, HeadPiece, HeadRuns, Heads, Level, LocatedHead, LogSource,
-    OpeningWatch, Profile, Reach, Record, RecordScan, SUPERSEDED_RECORDS, Space, StateMark, Store,
+    Checked, Entries, Examined, Format, HeadPiece, HeadRuns, Heads, Level, LocatedHead, LogOrigin,
+    LogSource, OpeningWatch, Profile, Reach, Record, RecordScan, SUPERSEDED_RECORDS, Space, Store,
     StoreError, StoreFile, fault_with_message, reject_named_group,
 };
 use crate::formats::etcd_wal::changed::{PutReader, Puts, Rows, ValueCheck};
@@ -255,12 +255,6 @@ impl EtcdWalStore {
         self.findings.push(finding);
     }
 
-    fn was_never_restored(&self) -> bool {
-        let replay = &self.log.replay;
-        let has_first_entry = replay.written.first().is_some_and(|(index, _)| *index == 1);
-        has_first_entry && replay.past.restored_at.is_none()
-    }
-
     /// Opening the store has checked every record, so both levels report the same log faults. The
     /// full level also checks the key-value store; the quick level does so only if that store is
     /// small.
@@ -307,9 +301,7 @@ impl EtcdWalStore {
                     )?);
                 }
             }
-            checked_bytes = checked_bytes.saturating_add(read);
-            let was_never_restored = self.was_never_restored();
-            state = mark.map(|mark| StateMark { was_never_restored, ..mark });
+            (checked_bytes, state) = (checked_bytes.saturating_add(read), mark);
         }
         let _too_late_to_stop = progress(checked_bytes);
         let later = faults.drain(self.findings.len()..).map(|it| self.with_store_remedy(it.into()));
@@ -708,6 +700,17 @@ impl Store for EtcdWalStore {
         self.log.entries = self.log.replay.entries_after(start, first_segment);
         let doubtful_to = self.log.replaced_up_to().unwrap_or(self.start.index());
         Some(Reach { doubtful_to, needs_state_at })
+    }
+
+    fn origin(&self) -> LogOrigin {
+        let replay = &self.log.replay;
+        let has_first_entry = replay.written.first().is_some_and(|(index, _)| *index == 1);
+        let is_restored = replay.past.restored_at.is_some();
+        let is_committed = |(index, _): &(u64, u32)| *index <= self.log.commit_index();
+        LogOrigin {
+            is_restored: (is_restored || has_first_entry).then_some(is_restored),
+            first_request: replay.past.first_request.filter(is_committed),
+        }
     }
 
     fn applied(&self) -> Option<LogIndex> {

@@ -123,6 +123,7 @@ impl NodeNote {
                 holds_extensions,
                 is_in_use: self.written_by_server,
             },
+            origin: Default::default(),
             likeness: Likeness { log: self.log_digest, directory: self.directory_digest },
             outlines,
             entry_findings: FindingNote::read_all(self.entry_findings, host),

@@ -16,15 +16,10 @@ pub(super) struct StateNote {
     digest: Option<[u32; 2]>,
     /// CRC-32 of the compact JSON of this object, with the checksum 0.
     checksum: u32,
-    /// Whether the log begins with a cluster that was not created by a restore. Releases up to 0.7.0 lack
-    /// this field, so it is outside `checksum`.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    never_restored: bool,
 }
 
 impl StateNote {
-    pub(super) fn of(mark: StateMark) -> StateNote {
-        let StateMark { applied, revision, contents, was_never_restored } = mark;
+    pub(super) fn of(StateMark { applied, revision, contents }: StateMark) -> StateNote {
         let half = |number: u64| u32::try_from(number & 0xffff_ffff).unwrap_or_default();
         let digest = contents.map(|(_, digest)| [half(digest >> 32), half(digest)]);
         let note = StateNote {
@@ -33,11 +28,9 @@ impl StateNote {
             compacted: contents.map(|it| it.0),
             digest,
             checksum: 0,
-            never_restored: false,
         };
         StateNote {
             checksum: crc32fast::hash(&serde_json::to_vec(&note).unwrap_or_default()),
-            never_restored: was_never_restored,
             ..note
         }
     }
@@ -48,7 +41,6 @@ impl StateNote {
             applied: self.applied,
             revision: self.revision,
             contents: self.compacted.zip(digest),
-            was_never_restored: self.never_restored,
         };
         (StateNote::of(mark).checksum == self.checksum)
             .then_some(mark)
