@@ -1,7 +1,7 @@
 //! The explanations that `raftlog explain` prints for finding codes, exit codes, migration losses
 //! and simulation checks. The texts are in `docs/codes.md`.
 
-use crate::model::{Code, Rule};
+use crate::model::{Code, Order, Rule};
 use crate::simulate::Check;
 use crate::ui::report::table::labelled;
 use crate::ui::report::words::wrap;
@@ -10,8 +10,11 @@ use crate::ui::report::{Exit, Paint};
 pub(crate) use crate::migrate::LossName;
 
 /// The source of the texts. Each topic has a heading and three bullets: cause, risk and remedy.
-/// The cause and the remedy may end in a nested list.
+/// The cause and the remedy may end in a nested list. A remedy may link to shared remedies.
 const PAGE: &str = include_str!("../../../docs/codes.md");
+
+/// The chapter of [`PAGE`] whose paragraphs are printed after each remedy that links to them.
+const SHARED_REMEDIES: &str = "Shared remedies";
 
 /// Cause, risk and remedy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -126,18 +129,61 @@ impl Explanation {
     }
 
     fn text(self, name: &str, about: &str, paint: Paint) -> String {
-        /// Maximum line width, with or without a terminal. Longer lines are hard to read.
-        const COLUMNS: usize = 96;
         let mut text = format!("{}  {about}\n", paint.strong(name));
-        let width = paint.width.unwrap_or(COLUMNS).min(COLUMNS);
-        let text_width = width.saturating_sub("  remedy  ".len()).max(20);
-        let Explanation { cause, risk, remedy } = self;
-        for (label, words) in [("  cause", cause), ("  risk", risk), ("  remedy", remedy)] {
-            let wrapped = wrap_with_list(&without_links(words), text_width);
+        let width = text_width(paint, "  remedy  ");
+        let remedy = with_shared_remedies(self.remedy);
+        let parts = [("  cause", self.cause), ("  risk", self.risk), ("  remedy", remedy.as_str())];
+        for (label, words) in parts {
+            let wrapped = wrap_with_list(&without_links(words), width);
             text.push_str(&labelled(Paint::PLAIN, label, "  remedy".len(), &wrapped));
         }
         text
     }
+}
+
+/// The columns that remain for a text after `indent`.
+fn text_width(paint: Paint, indent: &str) -> usize {
+    /// Maximum line width, with or without a terminal. Longer lines are hard to read.
+    const COLUMNS: usize = 96;
+    let width = paint.width.unwrap_or(COLUMNS).min(COLUMNS);
+    width.saturating_sub(indent.len()).max(20)
+}
+
+/// The heading and the text of each section in a chapter of [`PAGE`].
+fn sections_of(title: &str) -> Vec<(&'static str, &'static str)> {
+    let mut sections = Vec::new();
+    for chapter in PAGE.split("\n## ") {
+        if chapter.lines().next() != Some(title) {
+            continue;
+        }
+        for section in chapter.split("\n### ").skip(1) {
+            if let Some((heading, body)) = section.split_once('\n') {
+                sections.push((heading, body.trim()));
+            }
+        }
+    }
+    sections
+}
+
+/// The end of a Markdown link to `heading`, which may have only letters, spaces and hyphens.
+fn link_to(heading: &str) -> String {
+    format!("](#{})", heading.to_lowercase().replace(' ', "-"))
+}
+
+/// `remedy`, followed by the shared remedies that it links to, in the order of its links.
+fn with_shared_remedies(remedy: &str) -> String {
+    let mut linked = Vec::new();
+    for (heading, body) in sections_of(SHARED_REMEDIES) {
+        if let Some(position) = remedy.find(link_to(heading).as_str()) {
+            linked.push((position, format!("\n{heading}: {body}")));
+        }
+    }
+    linked.order();
+    let mut text = remedy.to_owned();
+    for (_, shared) in linked {
+        text.push_str(&shared);
+    }
+    text
 }
 
 /// Turns each Markdown link into its text, followed by the page of the manual.
@@ -204,8 +250,9 @@ mod tests {
 
     #[test]
     fn the_page_lists_exactly_the_topics_each_with_cause_risk_and_remedy() {
+        let (topics, _) = PAGE.split_once("\n## Shared remedies\n").expect("shared remedies");
         let headings: Vec<&str> =
-            PAGE.lines().filter_map(|line| line.strip_prefix("### ")).collect();
+            topics.lines().filter_map(|line| line.strip_prefix("### ")).collect();
         let rules = Rule::ALL.iter().map(|rule| format!("{rule}: {}", rule.title()));
         let others = Topic::all().into_iter().filter_map(|topic| match topic {
             Topic::Rule(_) => None,
@@ -223,11 +270,34 @@ mod tests {
     }
 
     #[test]
+    fn shared_remedies_follow_a_remedy_once_and_in_the_order_of_its_links() {
+        assert_eq!(with_shared_remedies("Nothing to do."), "Nothing to do.");
+        let remedy = "[A](#rejoin-or-restore), [b](#repair-from-a-base), [c](#rejoin-or-restore).";
+        let text = with_shared_remedies(remedy);
+        let lines: Vec<&str> = text.lines().collect();
+        assert_eq!(lines.len(), 3, "{text}");
+        assert_eq!(lines[0], remedy);
+        assert!(lines[1].starts_with("Rejoin or restore: If the cluster"), "{text}");
+        assert!(lines[2].starts_with("Repair from a base: `raftlog repair"), "{text}");
+    }
+
+    #[test]
+    fn every_shared_remedy_is_one_paragraph_that_several_topics_link_to() {
+        let shared = sections_of(SHARED_REMEDIES);
+        assert!(!shared.is_empty());
+        for (heading, body) in shared {
+            assert!(PAGE.matches(link_to(heading).as_str()).count() > 1, "{heading}");
+            assert!(body.ends_with('.') && !body.contains('\n'), "{heading}: {body}");
+            assert!(!body.contains("](#"), "a link in a shared remedy is not followed: {body}");
+        }
+    }
+
+    #[test]
     fn a_list_is_printed_item_by_item_with_a_hanging_indent() {
         let wrapped = wrap_with_list("Two cases:\n  - one two three\n  - four", 10);
         assert_eq!(wrapped, "Two cases:\n- one two\n  three\n- four");
         let text = Topic::Rule(Code::DOUBTFUL_MEMBERS).text(Paint::PLAIN);
-        assert_eq!(text.matches("\n          - ").count(), 10, "{text}");
+        assert_eq!(text.matches("\n          - ").count(), 8, "{text}");
     }
 
     #[test]
