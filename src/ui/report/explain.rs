@@ -1,5 +1,5 @@
-//! The explanations that `raftlog explain` prints for finding codes, exit codes, migration losses
-//! and simulation checks. The texts are in `docs/codes.md`.
+//! The explanations that `raftlog explain` prints for finding codes, exit codes, migration losses,
+//! simulation checks and concepts. The texts are in `docs/codes.md`.
 
 use crate::model::{Code, Order, Rule};
 use crate::simulate::Check;
@@ -15,6 +15,69 @@ const PAGE: &str = include_str!("../../../docs/codes.md");
 
 /// The chapter of [`PAGE`] whose paragraphs are printed after each remedy that links to them.
 const SHARED_REMEDIES: &str = "Shared remedies";
+
+/// The chapter of [`PAGE`] that has a paragraph for each [`Concept`].
+const CONCEPTS_CHAPTER: &str = "Concepts";
+
+/// The width of the list of topics.
+const LIST_COLUMNS: usize = 80;
+
+/// A word of raftlog's output that is not a code. The released enum [`Topic`] cannot grow.
+struct Concept {
+    /// Its name in the list of topics, in suggestions and in completions.
+    name: &'static str,
+    /// Its heading in [`PAGE`].
+    heading: &'static str,
+    /// Its other names.
+    aliases: &'static [&'static str],
+}
+
+/// `level-1` names two levels: it looks like `level-0`, but `simulate --keep` writes it for level -1.
+const CONCEPTS: &[Concept] = &[
+    Concept { name: "durability", heading: "durability", aliases: &["level", "levels"] },
+    Concept {
+        name: "high",
+        heading: "level 1 (high)",
+        aliases: &["1", "level1", "level 1", "level-1", "level_1"],
+    },
+    Concept {
+        name: "mid",
+        heading: "level 0 (mid)",
+        aliases: &["0", "level0", "level 0", "level-0", "level_0"],
+    },
+    Concept {
+        name: "low",
+        heading: "level -1 (low)",
+        aliases: &["-1", "level-1", "level -1", "level--1", "level_-1"],
+    },
+    Concept { name: "strategy", heading: "strategy", aliases: &["strategies"] },
+    Concept { name: "disk-first", heading: "disk-first", aliases: &["DiskFirst", "disk_first"] },
+    Concept { name: "mem-first", heading: "mem-first", aliases: &["MemFirst", "mem_first"] },
+    Concept { name: "fastlog", heading: "fastlog", aliases: &[] },
+    Concept { name: "HardState", heading: "HardState", aliases: &["hard-state", "hard_state"] },
+];
+
+impl Concept {
+    /// Whether `word` is one of its names, in any case.
+    fn is_named(&self, word: &str) -> bool {
+        let is_alias = self.aliases.iter().any(|alias| alias.eq_ignore_ascii_case(word));
+        is_alias || self.name.eq_ignore_ascii_case(word)
+    }
+
+    fn text(&self, paint: Paint) -> String {
+        let mut text = format!("{}\n", paint.strong(self.heading));
+        let width = text_width(paint, "  ");
+        for (heading, body) in sections_of(CONCEPTS_CHAPTER) {
+            if heading != self.heading {
+                continue;
+            }
+            for line in wrap(&without_links(body), Some(width)) {
+                text.push_str(&format!("  {line}\n"));
+            }
+        }
+        text
+    }
+}
 
 /// Cause, risk and remedy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -101,12 +164,51 @@ fn rule_text(rule: Rule, paint: Paint) -> String {
     Explanation::under(&name).text(&name, &about, paint)
 }
 
-/// The texts of all that `word` names. See [`Topic::named`], which has only the released codes.
+/// The texts of all that `word` names. [`Topic::named`] lacks the concepts and the later codes.
 pub(crate) fn texts(word: &str, paint: Paint) -> Vec<String> {
-    match Rule::ALL.iter().find(|rule| rule.to_string().eq_ignore_ascii_case(word)) {
-        Some(rule) => vec![rule_text(*rule, paint)],
-        None => Topic::named(word).iter().map(|topic| topic.text(paint)).collect(),
+    if let Some(rule) = Rule::ALL.iter().find(|rule| rule.to_string().eq_ignore_ascii_case(word)) {
+        return vec![rule_text(*rule, paint)];
     }
+    let mut found = Vec::new();
+    for topic in Topic::named(word) {
+        found.push(topic.text(paint));
+    }
+    for concept in CONCEPTS {
+        if concept.is_named(word) {
+            found.push(concept.text(paint));
+        }
+    }
+    found
+}
+
+/// The names of all topics and concepts, sorted. Of the rules, it has only the released codes.
+pub(crate) fn names() -> Vec<&'static str> {
+    let mut all: Vec<&'static str> = Topic::all().into_iter().map(Topic::name).collect();
+    all.extend(CONCEPTS.iter().map(|concept| concept.name));
+    all.order();
+    all.dedup();
+    all
+}
+
+/// The few names that resemble or contain the unknown `word`, the most similar first.
+pub(crate) fn closest(word: &str) -> Vec<String> {
+    const NAMES_MAX: usize = 3;
+    let mut candidates: Vec<String> = names().into_iter().map(str::to_owned).collect();
+    candidates.extend(Rule::ALL.iter().map(|rule| rule.to_string()));
+    let typed = word.to_lowercase();
+    let mut similar: Vec<(usize, String)> = Vec::new();
+    for name in candidates {
+        let lowercase = name.to_lowercase();
+        let distance = strsim::osa_distance(&typed, &lowercase);
+        let is_misspelt = distance <= typed.len() / 2;
+        let is_part = typed.len() > 2 && lowercase.contains(typed.as_str());
+        if is_misspelt || is_part {
+            similar.push((distance, name));
+        }
+    }
+    similar.order();
+    similar.dedup();
+    similar.into_iter().take(NAMES_MAX).map(|(_, name)| name).collect()
 }
 
 impl Explanation {
@@ -225,23 +327,44 @@ pub(crate) fn risk_of(rule: Rule) -> &'static str {
 /// The list of everything that can be explained.
 pub fn list() -> String {
     let mut text = String::from("rules\n");
-    for code in Rule::ALL {
-        text.push_str(&format!("  {code}  {}\n", code.title()));
+    for rule in Rule::ALL {
+        text.push_str(&titled_lines(&rule.to_string(), rule.title()));
     }
-    text.push_str("exit names (or their numbers)\n ");
-    for exit in Exit::ALL {
-        text.push_str(&format!(" {} ({})", exit.name(), exit.code()));
-    }
-    text.push_str("\nchecks of simulate\n");
+    text.push_str("exit names (or their numbers)\n");
+    let exits = Exit::ALL.iter().map(|exit| format!("{} ({})", exit.name(), exit.code()));
+    text.push_str(&filled_lines(exits));
+    text.push_str("checks of simulate\n");
     for check in Check::ALL {
-        text.push_str(&format!("  {check}  {}\n", check.title()));
+        text.push_str(&titled_lines(&check.to_string(), check.title()));
     }
-    text.push_str("losses\n ");
-    for loss in LossName::ALL {
-        text.push_str(&format!(" {loss}"));
-    }
-    text.push('\n');
+    text.push_str("losses\n");
+    text.push_str(&filled_lines(LossName::ALL.iter().map(|loss| loss.to_string())));
+    text.push_str("concepts (high, mid and low are the durability levels 1, 0 and -1)\n");
+    text.push_str(&filled_lines(CONCEPTS.iter().map(|concept| concept.name.to_owned())));
     text
+}
+
+/// A code and its title for the list of topics. A long title continues below its first word.
+fn titled_lines(code: &str, title: &str) -> String {
+    let label = format!("  {code}  ");
+    let lines = wrap(title, Some(LIST_COLUMNS.saturating_sub(label.len())));
+    let line_break = format!("\n{}", " ".repeat(label.len()));
+    format!("{label}{}\n", lines.join(line_break.as_str()))
+}
+
+/// Indented lines for the list of topics, each with as many whole `items` as fit.
+fn filled_lines(items: impl Iterator<Item = String>) -> String {
+    let mut text = String::new();
+    let mut line = String::from(" ");
+    for item in items {
+        if line.len() + " ".len() + item.len() > LIST_COLUMNS {
+            text.push_str(&format!("{line}\n"));
+            line = String::from(" ");
+        }
+        line.push(' ');
+        line.push_str(&item);
+    }
+    format!("{text}{line}\n")
 }
 
 #[cfg(test)]
@@ -290,6 +413,26 @@ mod tests {
             assert!(body.ends_with('.') && !body.contains('\n'), "{heading}: {body}");
             assert!(!body.contains("](#"), "a link in a shared remedy is not followed: {body}");
         }
+    }
+
+    #[test]
+    fn the_page_lists_exactly_the_concepts_each_with_one_paragraph() {
+        let sections = sections_of(CONCEPTS_CHAPTER);
+        let headings: Vec<&str> = sections.iter().map(|(heading, _)| *heading).collect();
+        let expected: Vec<&str> = CONCEPTS.iter().map(|concept| concept.heading).collect();
+        assert_eq!(headings, expected);
+        for (heading, body) in sections {
+            assert!(body.ends_with('.') && !body.contains('\n'), "{heading}: {body}");
+        }
+    }
+
+    #[test]
+    fn the_closest_names_resemble_or_contain_the_word() {
+        assert_eq!(closest("lockd"), ["locked"]);
+        assert_eq!(closest("Snapshot"), ["snapshot-marker"]);
+        assert_eq!(closest("140"), ["R140"]);
+        assert_eq!(closest("R999"), ["R109", "R119", "R129"]);
+        assert!(closest("xyzzy").is_empty());
     }
 
     #[test]
