@@ -1,5 +1,12 @@
 //! Gives a sole voter a log on which its Raft library starts. No leader fills a hole in such a log, or
 //! sends the entries up to its commit index. So the log ends before the hole, with a lower commit index.
+//!
+//! The log is not truncated in these cases, and the node then needs a backup:
+//!
+//! - The first entries after the snapshot or the last purge are lost, or the current term is lost.
+//! - The redb file has other tables with rows, or a key records that later entries were applied.
+//! - The dropped entries may have removed other voters.
+//! - The application's commit record cannot be written, as with the schema `layout`.
 
 use crate::event::{Meter, Observer, Phase};
 use crate::model::{Entry, GroupId, IndexRange, LogIndex};

@@ -3,6 +3,10 @@
 //! Every committed entry is on a majority. So a node that has all entries of all other voters lacks no
 //! committed one, and no leader remembers a later position of it. Nodes that have each lost the end of
 //! another group have no other way out, because none of them could rejoin.
+//!
+//! A node with other voters must still rejoin if a base knows of an election in which the node may
+//! have cast a lost vote, if the bases disagree about the last entries, or if a redb file may have
+//! lost a table.
 
 use crate::repair::{Account, Repair};
 use crate::store::Format;

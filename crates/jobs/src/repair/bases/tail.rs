@@ -1,5 +1,8 @@
 //! Chooses the entries after the node's last readable one. No later entry proves them, and a base may end
 //! in entries that were never committed. The node would apply those if its commit index covers them.
+//!
+//! If the node has lost its newest term too, its log may get uncommitted entries of the term
+//! before, which the next leader replaces.
 
 use std::cmp::Reverse;
 

@@ -1,4 +1,8 @@
 //! The state is always the node's own, but the bases show how likely it is to be the newest.
+//!
+//! Lost records of `fastlog` or `raft-fastlog` may have included a vote or a key. The log may then
+//! be installed with consent if the node has written its vote again since, or has continued in the
+//! same term and no base knows of a later leader. Otherwise a node with other voters must rejoin.
 
 use std::collections::BTreeSet;
 

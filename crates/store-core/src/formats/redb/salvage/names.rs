@@ -22,6 +22,7 @@ use crate::formats::redb::tables::Table;
 use raftlog_model::{Entry, EntryKind, GroupId, IndexRange, LogIndex, Order, SharedBytes, Term};
 
 /// Limit on pairwise log comparisons. Logs that are still unmatched at the limit get new names.
+/// A file with more than 1,000 lost names can reach the limit.
 const COMPARISONS_MAX: usize = 1_000_000;
 
 /// A file's tables, including the logs that are missing from its damaged table list.
