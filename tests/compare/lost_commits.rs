@@ -1,4 +1,12 @@
 //! What `compare` sees of a cluster's losses, in any order of its arguments.
+//!
+//! If no file records a commit index, a tail that a majority lacks gives these results (R128):
+//!
+//! - A warning with a start order, if the terms or votes prove an old copy, if a follower has
+//!   entries that their leader lacks, or if the tail is long.
+//! - A note with a start order, if the tail is short.
+//! - A note, if the majority was copied with `--live`.
+//! - No finding, if Vault's leader has not applied the entries, and so has not acknowledged them.
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,16 @@
 //! A restored leader of openraft must not resume on a log that lacks its own entries (R140).
+//!
+//! The result depends on the node that has a granted vote and lacks entries of that vote's term:
+//!
+//! - It has the name of the member in its vote: `AT RISK`, with a start order.
+//! - Its id is unknown: `AT RISK` if a majority of the voters lacks committed entries, or if its
+//!   log still ends where a restore in place has truncated it, which a summary does not show.
+//!   Otherwise a note with the same start order. Without a voter list, the given nodes count as the
+//!   voters.
+//! - It has the name of another member: as for an unknown id without a recorded restore, unless
+//!   another such node has the leader's name.
+//! - It was copied with `--live`, or is a summary from 0.6.0 or earlier: a note.
+//! - It is the FastLog of a running or killed node, and will hold an election: no finding.
 
 use std::collections::BTreeSet;
 use std::fs;

@@ -3,6 +3,9 @@
 //! All that a state has applied was committed. A longer log may still lack these writes, because it may
 //! end with the entries of a deposed leader. So may a log that ends in a later term, as in figure 8 of the
 //! Raft paper. Only the term of the state's last entry decides.
+//!
+//! A store of etcd 3.4 records no term, so the commit index of a log must reach its last entry. If
+//! no log shows the term of that entry, the store is kept, and the plan announces the lost entries.
 
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -1,5 +1,9 @@
 //! Decides how a cluster with damaged nodes gets a leader again. Each node is assessed with all other
 //! nodes and backups as its bases. `compare`, `recover` and `verify --base` print parts of this plan.
+//!
+//! A node that may start only after the others have elected a leader does not count for the
+//! majority. If every voter was given, a backup serves only as a base, and so does a copy of a
+//! node.
 
 mod extent;
 mod histories;

@@ -1,5 +1,8 @@
 //! Finds the stores without a usable log that a restore separates from the other given files. The comparison
 //! has done the same for the intact nodes.
+//!
+//! A file of etcd is from before a restore if a node has an intact store with a later write, at a
+//! revision that the file has not compacted.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

@@ -22,7 +22,7 @@ use crate::verify::Report;
 use crate::vfs::overlay::Overlay;
 use crate::vfs::{Clock, Fs};
 
-/// A larger log is read as it is.
+/// Logs are salvaged in memory. A larger log is used only as far as it can be read without a salvage.
 const IN_MEMORY_BYTES_MAX: u64 = 1 << 30;
 const IN_MEMORY: &str = "/raftlog-survivor";
 

@@ -1,5 +1,9 @@
 //! Finds nodes that must not be compared: they belong to another cluster, or are copies of other
 //! nodes.
+//!
+//! Two logs with identical bytes usually count as one voter. Both can count if they are identified
+//! as different members, if they are an application's redb logs, or if they are FastLogs and as
+//! many nodes were given as the cluster has.
 
 use std::cmp::Reverse;
 use std::path::Path;

@@ -2,6 +2,9 @@
 //!
 //! Raft never leaves such files, also not while the members change: every majority that can elect a
 //! leader overlaps the one that has committed an entry.
+//!
+//! The `.snap` files of an etcd member without a log and a store are no evidence of a loss, because
+//! they contain no keys.
 
 use std::cmp::Reverse;
 
