@@ -1,4 +1,10 @@
 //! A layout that a FastLog, a backup or a journal records, so that nobody has to confirm it again.
+//!
+//! - The layout of a FastLog serves its rollback, the redb log beside it, and each redb log or
+//!   backup that is compared with it.
+//! - The layout of a backup serves the log in that backup, and the same comparisons.
+//! - The layout of a journal serves the node's redb log and its old files, until they are
+//!   discarded.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,5 +1,8 @@
 //! Reads rows and records with a layout, and notices a layout that belongs to another file. Raft's rules
 //! are not checked here: the values go through the same checks as those of any other log.
+//!
+//! A layout does not match the file if most rows lack a field or have a wrong index, or if a record
+//! cannot be read or contradicts the log.
 
 use crate::codec::ValueCodec;
 use crate::formats::redb::described::field::{Field, Step, Value};

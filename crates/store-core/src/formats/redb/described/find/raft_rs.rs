@@ -1,4 +1,7 @@
 //! Finds the ConfState and the snapshot of raft-rs, which belong to the log in any table.
+//!
+//! The ConfState goes with the log from any table of up to 64 rows, even if the layout omits it.
+//! A conversion that would leave it behind is refused.
 
 use super::gather::gather;
 use crate::api::StoreError;
