@@ -170,9 +170,8 @@ fn assert_fails_again(planted: &Planted, seed: u64, violation: &Violation) {
     );
 }
 
-/// Asserts that the planted bugs selected by `which` are caught. Unless `RAFTLOG_TESTS` is `deep`,
-/// only every fourth of them is tried. Prints how many images each search took (run with
-/// `--nocapture` to see this).
+/// Asserts that every planted bug selected by `which` is caught. Prints how many images each search
+/// took (run with `--nocapture` to see this).
 #[allow(clippy::print_stdout)]
 fn assert_found(which: impl Fn(&Planted) -> bool) {
     let mut missed = Vec::new();
