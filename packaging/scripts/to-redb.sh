@@ -16,6 +16,30 @@
 #   KEYS          only if the FastLog does not record the roles of some keys: the values of
 #                 --redb-key, such as "purged=last_purged_log_id other=epoch"
 #
+# Before STOP, the script rehearses the backup and the conversion on a live copy, to find a missing
+# layout, consent, permission or space. Any failure ends the script, unless only the live copy has
+# failed: then the script prints a note and continues.
+#
+# After STOP, it waits up to 30 seconds for the application to release its log, copies the node to
+# BACKUPS, and runs `raftlog migrate --in-place`. Once the node is converted and checked,
+# START runs even if another step fails. START must return and leave the application running.
+#
+# After START, it packs the copy, moves the old files to BACKUPS, and removes the copy. If the log's
+# disk lacks room for the new log to double and 256 MiB more, these steps run before START.
+#
+# Files in BACKUPS:
+#
+#   node-before-the-way-back.copy     the temporary copy
+#   node-before-the-way-back.tar.gz   the archive
+#   *.before-*                        a directory with the FastLog and STATE
+#   interrupted.*                     the copy that an interrupted run has left
+#
+# The script locks BACKUPS and DATA with flock, so a second run exits with 11. DATA is released
+# before START, and BACKUPS when the script and its current raftlog command have ended. The
+# application inherits neither lock. The script warns and continues if flock is missing, if a
+# directory cannot be locked, or if the application holds an exclusive lock on DATA. A shared lock
+# on DATA counts as another run, so stop such an application first.
+#
 # docs/migrate.md says what to do if a step fails.
 set -eu
 

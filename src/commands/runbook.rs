@@ -31,6 +31,8 @@ pub struct Runbook {
     #[arg(value_parser = one_of(&runbook::Name::ALL, runbook::Name::as_str))]
     pub name: runbook::Name,
     /// The nodes of the cluster, as NAME or NAME=DATA_DIR [default: one node]
+    ///
+    /// In an inventory, a node without a path uses the server's default data directory.
     #[arg(long, value_name = "NODE", value_delimiter = ',')]
     pub nodes: Vec<runbook::Node>,
     /// What to print: sh for the script, md for the script with explanations, ansible for a
@@ -39,6 +41,14 @@ pub struct Runbook {
     #[arg(value_parser = one_of(&runbook::Render::ALL, runbook::Render::as_str))]
     pub render: Option<runbook::Render>,
     /// Switch one node at a time, followers first, without downtime (Consul, Nomad and Vault)
+    ///
+    /// The cluster needs at least three servers, and --nodes must list every voter. Set the API
+    /// address of each node: ADDRESS_1 and so on, or `address` for each host in the inventory.
+    /// Unseal Vault after each start. A rollback also proceeds one node at a time.
+    ///
+    /// Set VAULT_TOKEN, CONSUL_HTTP_TOKEN or NOMAD_TOKEN, so that the leader transfers leadership
+    /// before it stops. Without a token, writes wait for one election, and Vault does not report
+    /// whether every node is a voter.
     #[arg(long)]
     pub rolling: bool,
     /// Used by the generated scripts: list files in a node's log location that do not belong to the
