@@ -29,7 +29,8 @@ pub(crate) fn normalised(path: impl Into<PathBuf>) -> PathBuf {
     path.into().components().collect()
 }
 
-/// Opens a log, and creates it if its directory is missing or empty.
+/// Opens a log, and creates it if its directory is missing or empty. A directory with only
+/// `lost+found` counts as empty.
 #[must_use]
 pub struct Builder<A> {
     pub(crate) settings: Settings,
@@ -108,6 +109,9 @@ impl<A: Adapter> Builder<A> {
     /// holds such data. Open the log before the state machine.
     ///
     /// With `import_from`, the whole old store moves to `path`, which must be in the same directory.
+    ///
+    /// The log refuses to open if the store is lost, or if the log records another store that still
+    /// exists. A redb file beside that store is accepted if it has applied more entries.
     pub fn other_tables_to(mut self, path: impl Into<PathBuf>) -> Builder<A> {
         self.settings.other_tables = Some(normalised(path));
         self
@@ -133,6 +137,8 @@ impl<A: Adapter> Builder<A> {
     /// group that is opened. `raftlog migrate` then knows the program's tables and records for a
     /// rollback, also on a node that never had a redb log. `raftlog inspect --layout` prints this text
     /// for a redb log. It replaces the text of an earlier start, and only the tool parses it.
+    ///
+    /// Create the layout file on a node that has purged its log and has been through several terms.
     pub fn redb_layout(mut self, text: &str) -> Builder<A> {
         self.settings.redb_layout = Some(text.to_owned());
         self
@@ -182,6 +188,10 @@ impl<A: Adapter> Builder<A> {
     /// Says that the file or directory at `path`, such as the store of the state machine, is not this
     /// node's log. A new log may then be created beside it, but still beside no other store. Call it
     /// once for each such path.
+    ///
+    /// The check covers the directories of the new and the old log, and recognises a placeholder
+    /// and a Raft log in redb. With `import_from`, it also recognises any redb or SQLite file, and
+    /// a store of RocksDB, LevelDB, sled, fjall, LMDB, raft-engine, raft-log or hiqlite-wal.
     pub fn beside(mut self, path: impl Into<PathBuf>) -> Builder<A> {
         self.settings.no_logs.push(normalised(path));
         self
