@@ -64,6 +64,8 @@ pub struct Inspect {
     /// List the entries, one per line; as text, with each request and its key
     ///
     /// Every flag that selects entries implies this one. CSV and JSON also have the request and the key.
+    /// An etcd transaction shows what it puts and deletes if its conditions are met. Each chunk of
+    /// a large value shows the whole request.
     #[arg(long)]
     pub entries: bool,
     /// Show term, vote, commit index and all other state keys
@@ -77,6 +79,8 @@ pub struct Inspect {
     ///
     /// For a snapshot or a store file, this shows the keys by prefix. For etcd, it also shows how
     /// much space a defragmentation would free.
+    ///
+    /// JSON lists at most 100 prefixes and 100 keys, in result.keys.
     #[arg(long, conflicts_with_all = ENTRY_FLAGS, conflicts_with = "limit")]
     pub stats: bool,
     /// Print the layout file of a redb log, which describes where its terms and vote are stored
@@ -108,10 +112,15 @@ pub struct EntryArgs {
     #[arg(alias = "to-index", conflicts_with = "index")]
     pub to: Option<u64>,
     /// Only the last N matching entries of each group
+    ///
+    /// This flag applies after the other flags that select entries, whereas --limit counts the
+    /// lines of all groups.
     #[arg(short = 'n', long, alias = "tail", value_name = "N")]
     #[arg(value_parser = range::number)]
     pub last: Option<u64>,
     /// Only these terms, in the same range syntax as --index
+    ///
+    /// Both flags also accept a range in the form in which raftlog prints it.
     #[arg(long, value_name = "RANGE", value_parser = range::range)]
     #[arg(hide_short_help = true)]
     pub term: Option<Selection>,
@@ -122,13 +131,22 @@ pub struct EntryArgs {
     /// Only entries that contain this text
     ///
     /// The match is literal and case-sensitive. Entries are shown in full, in readable form.
+    ///
+    /// In an application's log, the raw bytes are searched too. serde writes a vector of bytes as
+    /// an array of numbers, so such an array is searched as bytes. An array of fewer than 8 bytes
+    /// also needs a field name such as data, key or value.
     #[arg(long, value_name = "TEXT")]
     pub grep: Option<String>,
     /// The history of this key, job or variable; see also --prefix
     ///
     /// The full name must match, and no character is special. Each entry that writes or deletes the
-    /// key is shown as a row with the operation, the key and the value. In a snapshot, this prints
-    /// the value.
+    /// key is shown as a row with the operation, the key and the value. Long values are
+    /// truncated, and binary values are shown by their size; --payload readable prints whole
+    /// entries instead. Both branches of an etcd transaction are shown, separated by |.
+    ///
+    /// In a snapshot, this prints the value with its control characters escaped, and exits with 0
+    /// if the key is missing. For etcd it adds the revisions, for Dkron it prints the job as JSON,
+    /// and for Nomad it prints the job, node or other object with this name.
     #[arg(long, value_name = "KEY")]
     pub key: Option<String>,
     /// Like --key, for all names that begin with this text
@@ -137,15 +155,21 @@ pub struct EntryArgs {
     pub prefix: Option<String>,
     /// Only entries since this time: 2h, yesterday, 14:00; see also --until
     ///
-    /// Say how long ago, as in 90m, 2h or "3 days", or give a time: yesterday, 14:00, "2026-12-20
-    /// 14:00", or with a zone 2026-12-20T14:00:00+01:00. A time without a zone is in UTC, as are
-    /// all times that raftlog shows.
+    /// Give a time span before now (90m, 1d12h, "3 days"), a day (today, yesterday, 2026-12-20), a
+    /// time ("yesterday 14:00", "2026-12-20 14:00"), or seconds since 1970 (@1797775200). 14:00 and
+    /// "friday 14:00" mean the most recent such time.
+    ///
+    /// A time may have a zone: 14:00+01:00, 2026-12-20T14:00:00+01:00, "2026/12/20 14:00:00 +0100"
+    /// or "Sun Dec 20 14:00:00 CET 2026". A time as journalctl prints it, "Dec 20 14:00:00", is in
+    /// this machine's zone. Any other time without a zone is in UTC, as are all times that raftlog
+    /// shows.
     #[arg(long, value_name = "TIME")]
     #[arg(value_parser = When::of, allow_hyphen_values = true)]
     pub since: Option<When>,
     /// Only entries until this time, in the same syntax as --since
     ///
-    /// A date without a time includes the whole day.
+    /// The whole of the last unit is included: a date includes the whole day, and 14:00 extends to
+    /// 14:00:59.999.
     #[arg(long, value_name = "TIME")]
     #[arg(value_parser = When::of, allow_hyphen_values = true, hide_short_help = true)]
     pub until: Option<When>,
@@ -156,9 +180,14 @@ pub struct EntryArgs {
     /// Keep printing new entries while the server writes them
     ///
     /// This works with fastlog, raft-wal and etcd-wal. An entry appears once it is fully written.
+    /// If a conflict replaces entries, or if the entire log is replaced, the output continues at
+    /// the first index that differs. If the log disappears, raftlog waits for it to reappear.
     #[arg(short, long)]
     pub follow: bool,
     /// How to show payloads [default: none, or readable when you search]
+    ///
+    /// With auto, a terminal shows as much of each payload as fits on its line, and all of it if
+    /// only one entry is selected. readable always shows the whole payload.
     #[arg(long, value_name = "MODE")]
     #[arg(value_parser = payload_mode(), hide_short_help = true)]
     pub payload: Option<PayloadMode>,

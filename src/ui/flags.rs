@@ -78,6 +78,8 @@ pub struct StoreArgs {
     #[arg(long, value_name = "DIR", hide_short_help = true)]
     pub wal_dir: Vec<PathBuf>,
     /// Wait this long for a store that is in use: 500ms, 5s, 2m
+    ///
+    /// A duration may also combine units or contain a space, as in 1m30s or "250 ms".
     #[arg(long, value_name = "TIME", default_value = "0s", value_parser = duration)]
     #[arg(hide_short_help = true)]
     pub lock_timeout: Duration,
