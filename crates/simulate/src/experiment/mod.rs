@@ -3,6 +3,12 @@
 //!
 //! The rest of this crate tests thousands of crashes of a tiny log. The experiment shows one crash of
 //! a log with the engine's default settings.
+//!
+//! The crash comes just after an entry has arrived, so modes with disk-first have not acknowledged
+//! that entry. Entries that arrive while the log is busy share one append, so a mode can exceed its
+//! estimated speed. The power cut loses everything that is neither synced nor written back, and
+//! tears no write. `load.rs` has the rate, the length and the limits of a run, `run.rs` the moment
+//! of the vote, and `machine.rs` the kernel's write-back.
 
 mod keep;
 mod load;
