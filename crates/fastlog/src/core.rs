@@ -8,6 +8,19 @@
 //!
 //! The functions on the append path are inlined and rare cases are marked as cold, because the
 //! processor often mispredicts jumps and returns after a system call.
+//!
+//! At level 1 with disk first, `FastLog::write` takes these steps:
+//!
+//! 1. The caller collects its entries in a batch. `Batch::append` encodes them in their on-disk
+//!    form.
+//! 2. `Core::accept` locks the state. `State::accept` validates the batch against all previously
+//!    accepted batches. `Tail::add` assigns the batch its position and completes its frame headers.
+//! 3. One of the calling threads takes the writer out of the state (`Core::take_writer`), together
+//!    with all waiting batches. The other threads wait in `Core::wait`.
+//! 4. The thread with the writer unlocks the state. `Writer::write` writes all batches and then
+//!    syncs once.
+//! 5. The same thread locks the state again and makes the entries visible to readers
+//!    (`State::record_flush`). It then releases the writer and wakes the other threads.
 
 mod base;
 mod chores;

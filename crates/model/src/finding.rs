@@ -1,4 +1,28 @@
 //! A finding: one value from the code that finds it to the screen.
+//!
+//! For a damaged page in a BoltDB file, the sequence is:
+//!
+//! 1. `containers/bolt` detects the damaged bytes. `Store::examine` returns a `Finding`, which
+//!    includes a remedy if only the reader can determine the remedy. If the store cannot be opened
+//!    at all, the `OpenError` contains the finding and a description of what was recognised.
+//! 2. `node/reader.rs` collects the findings.
+//! 3. `servers/advice.rs` adds a remedy to each finding that has none. It recommends a repair or a
+//!    copy if the format's `Facts` indicate that this helps, and otherwise that the node rejoin its
+//!    cluster. The server may then replace the remedy with its own procedure.
+//! 4. `verify/request.rs` asks the server whether it will start, and returns a `Report`.
+//! 5. `assess` turns the remedies into options. It runs a repair, a rewind or the gate without
+//!    writing, to learn what each option loses, and ranks the options in `assess/fix.rs`.
+//! 6. `commands/verify/listing.rs` chooses the exit code.
+//! 7. `ui/options.rs` and `ui/remedy.rs` turn the options into steps, and `ui/location.rs` adds the
+//!    flags that locate the node to each step's command. `ui/finding_parts.rs` puts the precautions
+//!    before the steps.
+//! 8. `ui/report/findings.rs` prints the result as text, and `ui/report/envelope.rs` as JSON.
+//!
+//! The code that creates a finding marks the beginning of its detail with `FaultKind::DETAIL`.
+//!
+//! Manifests and summaries store a finding as a `StoredFinding`, which can also hold a code from a
+//! later release. A stored finding has a single text, so its detail and its advice are shown as
+//! part of the message.
 
 use std::fmt;
 use std::ops::Range;

@@ -1,7 +1,14 @@
-//! The record of a change that raftlog makes to a node. `docs/architecture.md` describes the files.
+//! The record of a change that raftlog makes to a node.
 //!
 //! A journal is written once, before the first rename. Only its name changes afterwards. How far a
 //! change has got follows from which of its files exist.
+//!
+//! Change number N has these files in `.raftlog`:
+//!
+//! - `N.applying`, `N.applied`, `N.reverting` or `N.reverted` is the journal, a JSON file. It lists
+//!   each rename, and the digests of the node before and after the change.
+//! - `N/old/` has the replaced files, under the paths that they had in the node.
+//! - `N/new/`, `N/barriers/` and `N/result` are files that are not installed yet.
 
 use std::ffi::OsString;
 use std::io;

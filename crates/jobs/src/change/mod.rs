@@ -4,6 +4,10 @@
 //! (`plan`), prepares their new contents beside them (`stage`), writes a journal, and renames the
 //! files (`switch`). The journal alone is enough to finish the renames or to take them back
 //! (`resume`).
+//!
+//! The actions of a change are defined in `crates/model/src/change.rs`, and `Installation` derives
+//! them from the result of a job. `stage` copies each new file to the file system of its
+//! destination, syncs it and reads it back.
 
 mod discard;
 mod error;

@@ -3,6 +3,10 @@
 //! The gate sees the node as it is and as it would be, and does not know which command has asked. It
 //! refuses a result on which the server cannot start (`start`), and finds out what the operator must allow
 //! (`loss`, `identity`). `undo` applies the same comparison to the old files of earlier changes.
+//!
+//! `change/preview.rs` provides the overlay that shows the result. A change states only where its
+//! files come from (`Lineage`), and whether the server must start afterwards (`Goal`). Only this
+//! crate sets these two; a command uses a named constructor of `Change`.
 
 mod identity;
 mod later_state;

@@ -1,6 +1,9 @@
 //! Digests that stand for the entries of the source, so that the comparison need not read it again.
 //!
 //! The hash is XXH3 with 128 bits. It guards against bugs and faulty disks, not against forgery.
+//!
+//! A digest covers the index, term, kind, payload, extensions and append time, and the fields that
+//! only the source's format has, as far as the target stores them.
 
 use xxhash_rust::xxh3::xxh3_128;
 

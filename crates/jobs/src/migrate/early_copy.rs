@@ -2,6 +2,20 @@
 //!
 //! The early copy has no influence on the plan. It assumes that each group is copied whole, and it is
 //! used only if the finished plan confirms that. Otherwise it is removed, and the copy starts again.
+//!
+//! Nothing is created if it is already known that a loss needs consent. In these cases the result
+//! is the same, but the source is read more than once:
+//!
+//! - The source is not redb or BoltDB, or the target is not FastLog. The files are then checked
+//!   before their entries are read.
+//! - Groups share a redb table, or their tables are in another order than their names. The target
+//!   needs the groups one by one, in order.
+//! - The target also gets other tables. They are copied first, and only after the plan.
+//! - Entries before a hole are left out. The copy starts again after the hole.
+//! - An interrupted run has left `NAME.partial`. `--yes` replaces it only after the source has
+//!   passed the check.
+//! - Little space is free. A copy that may not fit waits for the plan. An early start needs about
+//!   twice the size of the source for FastLog, and up to ten times for redb.
 
 mod progress;
 

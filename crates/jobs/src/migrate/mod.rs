@@ -22,6 +22,26 @@
 //! assert_eq!(done.migration.copied.map(|copied| copied.entries), Some(350));
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
+//!
+//! # The path of an entry
+//!
+//! 1. The caller opens the source with `OpenStore::open`, which recognises it by its content and
+//!    takes a shared lock. The request fills in the settings that depend on the source, such as a
+//!    redb schema.
+//! 2. The check of the source decodes the entries on a second thread, and passes them on in batches
+//!    (`Store::examine_with_entries`). `early_copy.rs` writes these batches while the plan is made,
+//!    and `copy.rs` reads whatever is still missing.
+//! 3. A sink (`LogSink`) writes the entries to `NAME.partial`. FastLog's sink writes through the
+//!    engine, so migration needs no separate encoder. A large FastLog or redb target is synced in
+//!    the background as it grows.
+//! 4. `comparison.rs` compares the digests of the entries, and the state of each group directly.
+//!    `EntryRef::normalised` defines what counts as equal, for the digests and for `diff`.
+//!
+//! An `EntryBatch` holds the pages or frames that were read, and the position of each entry in
+//! them. A job sees each entry as a borrowed `EntryRef`, which costs no allocation and no reference
+//! count. `migrate`, `diff`, `compare`, the search and the dump all read through
+//! `LogSource::batches`. FastLog, BoltDB and redb in a named encoding fill a batch directly. For
+//! other readers, the default implementation wraps `LogSource::entries`.
 
 mod append_times;
 mod comparison;
