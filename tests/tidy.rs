@@ -272,7 +272,7 @@ fn every_source_file_is_compiled() {
 fn every_function_named_in_the_developer_pages_exists() {
     let code: String =
         ["src", "crates"].into_iter().flat_map(sources).map(|(_, text)| text).collect();
-    for page in ["docs/architecture.md", "docs/tests.md", "docs/adding-a-format.md"] {
+    for page in ["docs/architecture.md", "docs/adding-a-format.md"] {
         let text = fs::read_to_string(root().join(page)).expect(page);
         for word in text.split('`').skip(1).step_by(2) {
             let name = word.rsplit("::").next().expect("a name");

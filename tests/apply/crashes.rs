@@ -1,5 +1,19 @@
 //! The executor on the simulated disk: a power cut, a kill, a full disk or an I/O error at each of its
 //! calls, for every kind of change. `trial` has the rules that each resulting state must meet.
+//!
+//! Each change is followed by `revert` and `discard --move-to`, and the power is also cut during
+//! each recovery. A model that is independent of the code under test checks each resulting state:
+//!
+//! - A server finds all the old files, all the new files, or a barrier that prevents it from
+//!   starting. There is one exception. If a directory replaces a file on a file system without an
+//!   atomic exchange, such as NFS, the path does not exist between the two renames.
+//! - An unfinished change is reported. Finishing the change produces exactly the new files, and
+//!   reverting it produces exactly the old files.
+//! - If a server has written to the node in the meantime, no command undoes that write, and a
+//!   single command resolves the unfinished change.
+//!
+//! One test removes each sync in turn, and requires that these checks then fail. Another test tries
+//! to open logs that are protected by a barrier with redb 2, redb 5, FastLog and both adapters.
 
 mod cases;
 mod files;

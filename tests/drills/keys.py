@@ -231,7 +231,7 @@ def main() -> int:
     options, broken = parser.parse_args(), 0
     for server in options.servers:
         if not SERVERS[server].is_installed():
-            print(f"skipped: {server} is not installed; docs/tests.md says how to get it")
+            print(f"skipped: {server} is not installed; tests/drills/README.md says how to get it")
             continue
         for scene, seed in ((scene, seed) for scene in options.scenes for seed in options.seeds):
             with tempfile.TemporaryDirectory() as temporary:

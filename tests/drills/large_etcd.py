@@ -141,7 +141,7 @@ def main() -> None:
     parser.add_argument("--port", type=int, default=15500)
     options = parser.parse_args()
     if not LargeEtcd.is_installed():
-        print("skipped: etcd 3.6 is not installed; docs/tests.md says how to get it")
+        print("skipped: etcd 3.6 is not installed; tests/drills/README.md says how to get it")
         return
     with tempfile.TemporaryDirectory() as temporary:
         etcd = LargeEtcd((options.keep or Path(temporary)).resolve(), options.port, 1, False)

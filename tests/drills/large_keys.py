@@ -165,7 +165,7 @@ def main() -> None:
     for shape in options.shapes:
         needed = ["etcd-3.4", "consul"] if shape == "emergency" else ["etcd-3.6"]
         if not all(SERVERS[it].is_installed() for it in needed):
-            print(f"skipped: {shape} needs {' and '.join(needed)}; docs/tests.md says how to install servers")
+            print(f"skipped: {shape} needs {' and '.join(needed)}; tests/drills/README.md says how to install servers")
             continue
         print(shape)
         with tempfile.TemporaryDirectory() as temporary:

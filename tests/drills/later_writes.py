@@ -235,7 +235,7 @@ def main() -> bool:
     total: Counter[str] = Counter()
     for server in options.servers:
         if not SERVERS[server].is_installed():
-            print(f"skipped: {server} is not installed; docs/tests.md says how to get it")
+            print(f"skipped: {server} is not installed; tests/drills/README.md says how to get it")
             continue
         for seed in range(options.seeds + 1):
             with tempfile.TemporaryDirectory() as temporary:

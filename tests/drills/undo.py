@@ -142,7 +142,7 @@ def main() -> bool:
     options = parser.parse_args()
     names = [name for name in options.servers if SERVERS[name].is_installed()]
     for name in sorted(set(options.servers) - set(names)):
-        print(f"skipped: {name} is not installed; docs/tests.md says how to get it")
+        print(f"skipped: {name} is not installed; tests/drills/README.md says how to get it")
     chosen = [it for name in names for it in shapes(name, options.seed) if re.search(options.scenes, str(it))]
     counts: dict[tuple[str, str], Counter] = defaultdict(Counter)
     with tempfile.TemporaryDirectory() as temporary, ThreadPoolExecutor(options.jobs) as pool:

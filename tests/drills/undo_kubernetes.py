@@ -117,7 +117,7 @@ def main() -> None:
     parser.add_argument("--port", type=int, default=15000)
     options = parser.parse_args()
     if not (SERVERS[options.etcd].is_installed() and all(map(shutil.which, ["kube-apiserver", "kubectl", "etcdctl", "openssl"]))):
-        print(f"skipped: Kubernetes or {options.etcd} is not installed; docs/tests.md says how to get them")
+        print(f"skipped: Kubernetes or {options.etcd} is not installed; tests/drills/README.md says how to get them")
         return
     with tempfile.TemporaryDirectory() as temporary:
         etcd = SERVERS[options.etcd](Path(temporary), options.port, 1, False)

@@ -4,6 +4,14 @@
 //! memory. A round has one fault and a key of its own, so a wrong answer names its fault.
 //!
 //! The seed fixes the faults. Threads and timers are real, so two runs differ in their details.
+//!
+//! Four clients write and perform linearizable reads while messages are delayed and reordered, and
+//! the nodes take snapshots and purge their logs. A fault is a process kill or a power cut. It
+//! affects a follower, the leader, all nodes, or a leader that is handing the cluster over to
+//! another voter. The cluster must accept writes again after each round and at the end.
+//!
+//! The checker is that of the crate todc-utils. If the history is not linearizable, the command
+//! prints the calls involved and exits with 1.
 
 mod check;
 mod clients;
