@@ -6,6 +6,7 @@ use std::time::Duration;
 use crate::Result;
 
 pub const TERM: u64 = 3;
+pub const ENTRIES_OF_A_READ: u64 = 1_000;
 const VALUE_BYTES: usize = 128;
 
 /// Each function takes the path of the redb log, and returns how long the application had to wait.
@@ -15,6 +16,8 @@ pub trait Application {
 
     /// Creates the log through the application's own store, which gets all entries in one call.
     fn bulk_append(path: &Path, count: u64) -> Result<Duration>;
+    /// Reads every entry through the application's own store, as any import has to.
+    fn bulk_read(path: &Path) -> Result<Duration>;
     fn import(path: &Path) -> Result<Duration>;
     fn export(path: &Path) -> Result<Duration>;
 }

@@ -31,13 +31,15 @@ const COPY_TO: &str = "backup --copy-to";
 const TO_FASTLOG: &str = "to-fastlog.sh";
 const TO_REDB: &str = "to-redb.sh";
 const IMPORT: &str = "import_from";
+const BULK_READ: &str = "the store's own read of all entries";
 const BULK_APPEND: &str = "the store's own bulk append";
 const EXPORT_ALL: &str = "export_to, all entries are new";
 const EXPORT_NONE: &str = "export_to, no entry is new";
 
 /// Each step, the step with which it is compared, and the highest ratio that meets its target.
-const ROWS: [(&str, &str, Option<f64>); 9] = [
+const ROWS: [(&str, &str, Option<f64>); 10] = [
     (IMPORT, IN_PLACE, Some(3.0)),
+    (IMPORT, BULK_READ, None),
     (EXPORT_ALL, BULK_APPEND, Some(2.0)),
     (EXPORT_NONE, BULK_APPEND, Some(2.0)),
     (COPY_TO, IN_PLACE, Some(0.5)),
@@ -136,6 +138,8 @@ impl Bench {
 
     fn measure_adapter<A: Application>(&mut self, release: &Release) -> Result<()> {
         let log = self.dir.path().join("node/raft.redb");
+        self.reset(release)?;
+        self.record(BULK_READ.to_owned(), A::bulk_read(&log)?);
         self.reset(release)?;
         self.record(IMPORT.to_owned(), A::import(&log)?);
         self.record(EXPORT_NONE.to_owned(), A::export(&log)?);

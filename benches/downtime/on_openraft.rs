@@ -17,7 +17,7 @@ use raftlog_openraft::{Codec, LogStore, Switch};
 use redb::{Database, ReadOnlyTable, ReadableDatabase, ReadableTable, TableDefinition};
 use serde::{Deserialize, Serialize};
 
-use crate::application::{Application, TERM, fastlog_of, values};
+use crate::application::{Application, ENTRIES_OF_A_READ, TERM, fastlog_of, values};
 
 const LOG: TableDefinition<u64, &[u8]> = TableDefinition::new("raft_log");
 const META: TableDefinition<&str, &[u8]> = TableDefinition::new("raft_meta");
@@ -65,6 +65,19 @@ impl<K: Codec> Application for OnOpenraft<K> {
             let mut store = open::<K>(path.to_owned()).await?;
             store.save_vote(&Vote::new_committed(TERM, 1)).await?;
             store.blocking_append(entries).await?;
+            drop(store);
+            Ok(start.elapsed())
+        })
+    }
+
+    fn bulk_read(path: &Path) -> crate::Result<Duration> {
+        block_on(async {
+            let start = Instant::now();
+            let mut store = open::<K>(path.to_owned()).await?;
+            let mut next = 0;
+            while !store.try_get_log_entries(next..next + ENTRIES_OF_A_READ).await?.is_empty() {
+                next += ENTRIES_OF_A_READ;
+            }
             drop(store);
             Ok(start.elapsed())
         })
@@ -137,8 +150,9 @@ impl<K: Codec> RaftLogStorage<Types> for RedbStore<K> {
     }
 
     async fn read_vote(&mut self) -> Stored<Option<Vote<u64>>> {
-        let records = self.0.begin_read().expect("a transaction").open_table(META);
-        let row = records.expect("the records").get("vote").expect("a row");
+        let records =
+            self.0.begin_read().expect("a transaction").open_table(META).expect("the records");
+        let row = records.get("vote").expect("a row");
         Ok(row.map(|row| K::decode(row.value()).expect("a vote")))
     }
 

@@ -10,7 +10,7 @@ use raft::{GetEntriesContext, RaftState, Storage, StorageError};
 use raftlog_raft_rs::{LogStore, Switch, WritableStorage};
 use redb::{Database, ReadOnlyTable, ReadableDatabase, ReadableTable, TableDefinition};
 
-use crate::application::{Application, TERM, fastlog_of, values};
+use crate::application::{Application, ENTRIES_OF_A_READ, TERM, fastlog_of, values};
 
 const LOG: TableDefinition<u64, &[u8]> = TableDefinition::new("raft_log");
 const META: TableDefinition<&str, &[u8]> = TableDefinition::new("raft_meta");
@@ -35,6 +35,18 @@ impl Application for OnRaftRs {
             commit: count,
             ..HardState::default()
         })?;
+        drop(store);
+        Ok(start.elapsed())
+    }
+
+    fn bulk_read(path: &Path) -> crate::Result<Duration> {
+        let start = Instant::now();
+        let store = RedbStore::open(path.to_owned())?;
+        let end = store.last_index()? + 1;
+        for low in (1..end).step_by(ENTRIES_OF_A_READ as usize) {
+            let high = end.min(low + ENTRIES_OF_A_READ);
+            store.entries(low, high, None, GetEntriesContext::empty(false))?;
+        }
         drop(store);
         Ok(start.elapsed())
     }
@@ -71,8 +83,9 @@ impl RedbStore {
     }
 
     fn record<M: Message + Default>(&self, key: &str) -> M {
-        let records = self.0.begin_read().expect("a transaction").open_table(META);
-        let row = records.expect("the records").get(key).expect("a row");
+        let records =
+            self.0.begin_read().expect("a transaction").open_table(META).expect("the records");
+        let row = records.get(key).expect("a row");
         row.map(|row| M::parse_from_bytes(row.value()).expect("a record")).unwrap_or_default()
     }
 

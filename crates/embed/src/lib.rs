@@ -28,7 +28,7 @@ pub use error::Error;
 pub use group::Group;
 pub use groups::Groups;
 #[doc(hidden)]
-pub use import::{Export, Import, Progress, Work};
+pub use import::{Export, Import, Progress, RowDigest, Work};
 pub use program::{Adapter, Program};
 #[doc(hidden)]
 pub use program::{Types, Value};

@@ -5,10 +5,11 @@ use std::fmt::Display;
 use std::ops::Range;
 use std::path::Path;
 
-use crate::rows::{FastLogRows, Form, OwnRows, index_of};
+use crate::rows::{FastLogRows, Form, OwnRows, index_of, is_same};
+use crate::threads::unblock;
 use crate::types::Types;
 use crate::{Codec, Error};
-use raftlog_embed::{Group, Progress};
+use raftlog_embed::{Group, Progress, RowDigest};
 
 /// The last purged entry, and the last entry.
 pub(crate) type Ends<T> = (Option<<T as Types>::LogId>, Option<<T as Types>::LogId>);
@@ -162,7 +163,7 @@ async fn truncate_conflict<T: Calls<S>, K: Codec, S>(
             Ordering::Less => true,
             Ordering::Equal => ends.0.as_ref() == Some(&id),
             Ordering::Greater => {
-                wanted.next().await?.is_some_and(|wanted| is_same::<T, K>(wanted.bytes, row))
+                wanted.next().await?.is_some_and(|wanted| is_same::<T, K>(&wanted.bytes, &row))
             }
         };
         if !matches {
@@ -203,19 +204,21 @@ fn is_copy_of_vote<T: Types>(original: Option<T::Vote>, copy: Option<T::Vote>) -
     }
 }
 
-/// Makes the new FastLog `to`, whose entries are in `group`, equal to the program's store `from`.
+/// Makes the new FastLog `to`, whose entries are in `group`, equal to the program's store `from`. Returns
+/// the digest of [`OwnRows::append_to`].
 pub(crate) async fn copy_in<T: Calls<S> + Calls<A>, K: Codec, S, A>(
     mut from: Side<'_, T, S>,
     mut to: Side<'_, T, A>,
     group: &Group,
     progress: &mut Progress,
-) -> Result<(), Error> {
+) -> Result<Option<RowDigest>, Error> {
     to.take_vote(from.outline.vote.take()).await?;
     if let Some(purged) = from.outline.ends.0.clone() {
         to.purge(purged, &mut NoHook { advice: "" }).await?;
     }
-    from.rows_from::<K>(0).append_to(group, progress).await?;
-    to.take_committed(from.outline.committed).await
+    let digest = from.rows_from::<K>(0).append_to(group, progress).await?;
+    to.take_committed(from.outline.committed).await?;
+    Ok(digest)
 }
 
 /// Makes the program's store `to`, which is empty or an earlier state of the FastLog `from`, equal to it. The
@@ -253,25 +256,10 @@ pub(crate) async fn catch_up<T: Calls<S>, K: Codec, S>(
     Ok(())
 }
 
-/// Whether two encodings are of the same entry. A hash map in an entry has its items in any order, so the
-/// encodings of such an entry only have to consist of the same bytes.
-fn is_same<T: Types, K: Codec>(mut one: Vec<u8>, mut other: Vec<u8>) -> bool {
-    /// The chance that two items come out in the same order this many times is negligible.
-    const TRIES: usize = 40;
-    if one == other {
-        return true;
-    }
-    let again = || K::encode(&K::decode::<T::Entry>(&one).ok()?).ok();
-    let has_no_order = (0..TRIES).any(|_| again().is_some_and(|again| again != one));
-    one.sort_unstable();
-    other.sort_unstable();
-    has_no_order && one == other
-}
-
 /// Which of the two logs is the copy of the other.
-#[derive(Clone, Copy)]
 pub(crate) enum Direction {
-    Import,
+    /// With the digest of the entries, if this run has copied them.
+    Import(Option<Box<RowDigest>>),
     Export,
 }
 
@@ -284,7 +272,7 @@ pub(crate) async fn difference<T: Calls<S>, K: Codec, S>(
     progress: &mut Progress,
 ) -> Result<Option<String>, Error> {
     let has_same_vote = match direction {
-        Direction::Import => is_copy_of_vote::<T>(own.outline.vote.take(), fastlog.vote),
+        Direction::Import(_) => is_copy_of_vote::<T>(own.outline.vote.take(), fastlog.vote),
         Direction::Export => is_copy_of_vote::<T>(fastlog.vote, own.outline.vote.take()),
     };
     if !has_same_vote {
@@ -302,12 +290,20 @@ pub(crate) async fn difference<T: Calls<S>, K: Codec, S>(
     if committed.is_some() && fastlog.committed.is_some() && *committed != fastlog.committed {
         return Ok(Some("the committed entry".to_owned()));
     }
+    if let Direction::Import(Some(digest)) = direction {
+        let copy = group.clone();
+        let mut progress = progress.clone();
+        let matching = unblock(move || digest.matches(&copy, &mut progress));
+        if matching.await.map_err(failed(group.path(), "read entries"))? {
+            return Ok(None);
+        }
+    }
     let last_index = range.end.saturating_sub(1);
     let mut ours = FastLogRows::<T, K>::new(group, range, Form::AsRead);
     let mut theirs = own.rows_from::<K>(0);
     while let Some((id, row)) = theirs.next().await? {
         let index = index_of::<T>(&id);
-        if !ours.next().await?.is_some_and(|found| is_same::<T, K>(found.bytes, row)) {
+        if !ours.next().await?.is_some_and(|found| is_same::<T, K>(&found.bytes, &row)) {
             return Ok(Some(format!("entry {index}")));
         }
         progress.reach(index, last_index);

@@ -13,7 +13,7 @@ use crate::store::{admit, decode_entry, encode_entry, indexes, read_from_disk};
 use crate::threads::{Task, unblock};
 use crate::types::Types;
 use crate::{Codec, Error};
-use raftlog_embed::{Group, Progress};
+use raftlog_embed::{Group, Progress, RowDigest};
 use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{Batch, Ticket};
 use raftlog_model::{LogId, LogIndex};
@@ -30,6 +30,24 @@ pub(crate) fn index_of<T: Types>(id: &T::LogId) -> u64 {
     T::plain(id).index.0
 }
 
+/// Whether two encodings are of the same entry. A hash map in an entry has its items in any order, so the
+/// encodings of such an entry only have to consist of the same bytes.
+pub(crate) fn is_same<T: Types, K: Codec>(one: &[u8], other: &[u8]) -> bool {
+    /// The chance that two items come out in the same order this many times is negligible.
+    const TRIES: usize = 40;
+    if one == other {
+        return true;
+    }
+    let again = || K::encode(&K::decode::<T::Entry>(one).ok()?).ok();
+    let has_no_order = (0..TRIES).any(|_| again().is_some_and(|again| again != one));
+    let sorted = |row: &[u8]| {
+        let mut bytes = row.to_vec();
+        bytes.sort_unstable();
+        bytes
+    };
+    has_no_order && sorted(one) == sorted(other)
+}
+
 /// Refuses the indexes that a read of `asked` has `found`, unless they are its beginning.
 fn check_order(asked: &Range<u64>, found: impl Iterator<Item = u64>) -> Result<Range<u64>, String> {
     let found = Vec::from_iter(found);
@@ -43,6 +61,28 @@ fn check_order(asked: &Range<u64>, found: impl Iterator<Item = u64>) -> Result<R
             asked.start,
             asked.end - 1
         )),
+    }
+}
+
+/// Rows in one buffer. Small allocations that another thread frees would make both threads wait for the
+/// allocator's lock.
+#[derive(Default)]
+struct PackedRows {
+    bytes: Vec<u8>,
+    places: Vec<(LogId, Range<usize>)>,
+}
+
+impl PackedRows {
+    fn push(&mut self, id: LogId, row: &[u8]) {
+        let start = self.bytes.len();
+        self.bytes.extend_from_slice(row);
+        self.places.push((id, start..self.bytes.len()));
+    }
+
+    fn iter(&self) -> impl Iterator<Item = (LogId, &[u8])> {
+        self.places
+            .iter()
+            .map(|(id, place)| (*id, self.bytes.get(place.clone()).unwrap_or_default()))
     }
 }
 
@@ -89,50 +129,63 @@ impl<'s, T: Calls<S>, K: Codec, S> OwnRows<'s, T, K, S> {
     }
 
     /// Empty at the end of the log.
-    async fn next_batch(&mut self) -> Result<Vec<(LogId, Vec<u8>)>, Error> {
-        let mut batch = Vec::new();
-        let mut bytes = 0;
-        while bytes < BATCH_BYTES && batch.len() < BATCH_ENTRIES_MAX {
+    async fn next_batch(&mut self) -> Result<PackedRows, Error> {
+        let mut batch = PackedRows::default();
+        while batch.bytes.len() < BATCH_BYTES && batch.places.len() < BATCH_ENTRIES_MAX {
             let Some((id, row)) = self.next().await? else { break };
-            bytes += row.len();
-            batch.push((T::plain(&id), row));
+            batch.push(T::plain(&id), &row);
         }
         Ok(batch)
     }
 
-    /// Appends the remaining entries to the FastLog `group`, and waits until they are written.
+    /// Appends the remaining entries to the FastLog `group`, and waits until they are written. Returns their
+    /// digest, unless the codec reads one of them back as another entry.
     pub(crate) async fn append_to(
         mut self,
         group: &Group,
         progress: &mut Progress,
-    ) -> Result<(), Error> {
+    ) -> Result<Option<RowDigest>, Error> {
         let not_appended = failed::<Error>(group.path(), "append entries");
         let last_index = self.unread.end.saturating_sub(1);
+        let mut digest = RowDigest::default();
+        let mut are_read_back = true;
         let mut batch = self.next_batch().await?;
         let mut previous: Option<Ticket> = None;
-        while let Some((last, _)) = batch.last() {
+        while let Some((last, _)) = batch.places.last() {
             progress.reach(last.index.0, last_index);
+            batch.iter().for_each(|(id, row)| digest.add(id, row));
             let target = group.clone();
-            let submitting = unblock(move || submit::<T, K>(&target, batch));
+            let submitting = unblock(move || submit::<T, K>(&target, &batch));
             let next = self.next_batch().await;
             let submitted = submitting.await.map_err(&not_appended)?;
+            are_read_back &= submitted.is_read_back;
             // The engine would let more batches wait for the disk, and keep them all in memory.
-            written(previous.replace(submitted)).await.map_err(&not_appended)?;
+            written(previous.replace(submitted.ticket)).await.map_err(&not_appended)?;
             batch = next?;
         }
-        written(previous).await.and_then(|()| group.tell_witness()).map_err(not_appended)
+        written(previous).await.and_then(|()| group.tell_witness()).map_err(not_appended)?;
+        Ok(are_read_back.then_some(digest))
     }
 }
 
-fn submit<T: Types, K: Codec>(group: &Group, rows: Vec<(LogId, Vec<u8>)>) -> Result<Ticket, Error> {
-    for (id, row) in &rows {
-        admit::<T, K>(group, id.index, row, |found| T::plain(found) == *id)?;
+struct Submitted {
+    ticket: Ticket,
+    /// Whether each row decodes to an entry with the same encoding.
+    is_read_back: bool,
+}
+
+fn submit<T: Types, K: Codec>(group: &Group, rows: &PackedRows) -> Result<Submitted, Error> {
+    let mut is_read_back = true;
+    for (id, row) in rows.iter() {
+        let entry = admit::<T, K>(group, id.index, row, |found| T::plain(found) == id)?;
+        is_read_back =
+            is_read_back && K::encode(&entry).is_ok_and(|again| is_same::<T, K>(&again, row));
     }
     let mut batch = Batch::new();
-    group.append(&mut batch, rows)?;
+    group.append(&mut batch, rows.iter().map(|(id, row)| (id, row.to_vec())).collect())?;
     // No node acts on a copy before it is closed, which syncs it.
     let _must_be_durable = group.prepare_for_crash(&mut batch)?;
-    Ok(group.engine().submit(batch)?)
+    Ok(Submitted { ticket: group.engine().submit(batch)?, is_read_back })
 }
 
 async fn written(ticket: Option<Ticket>) -> Result<(), Error> {

@@ -96,7 +96,7 @@ pub(crate) fn admit<T: Types, K: Codec>(
     index: LogIndex,
     row: &[u8],
     is_own_id: impl FnOnce(&T::LogId) -> bool,
-) -> Result<(), Error> {
+) -> Result<T::Entry, Error> {
     let entry = check_readable::<K, T::Entry>(row, |found| is_own_id(&T::log_id_of(found)))
         .map_err(|why| {
             group.codec_error(&format!("entry {index} was not stored, because {why}"))
@@ -104,7 +104,7 @@ pub(crate) fn admit<T: Types, K: Codec>(
     if let Some(sets) = T::voter_sets(&entry) {
         group.note_change(index, sets > 1);
     }
-    Ok(())
+    Ok(entry)
 }
 
 impl<T: Types, K: Codec> Store<T, K> {

@@ -1,5 +1,6 @@
 //! The import from any store, and the export to any store.
 
+use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -54,6 +55,7 @@ where
             let (import, ids) = (Arc::clone(&import), ids.clone());
             unblock(move || import.copies(&ids))
         };
+        let mut digests = BTreeMap::new();
         // The copy is opened again for the comparison, so that it answers from its files.
         for &work in import.work().steps() {
             let mut stores = copies().await?;
@@ -63,12 +65,13 @@ where
                 let copy = Side::<T, A>::read(store, group.path()).await?;
                 progress.begin(work, id);
                 if work == Work::Copy {
-                    copy_in::<T, K, S, A>(own, copy, &group, &mut progress).await?;
+                    let digest = copy_in::<T, K, S, A>(own, copy, &group, &mut progress).await?;
+                    digests.extend(digest.map(|digest| (id.clone(), Box::new(digest))));
                     continue;
                 }
                 let copy = copy.into_outline();
-                let found =
-                    difference::<T, K, S>(own, copy, &group, Direction::Import, &mut progress);
+                let direction = Direction::Import(digests.remove(id));
+                let found = difference::<T, K, S>(own, copy, &group, direction, &mut progress);
                 if let Some(found) = found.await? {
                     return Err(import.differ(&in_group(id, &found)));
                 }

@@ -1,6 +1,7 @@
 //! Copies and compares logs through the trait `Storage`, for the import from any store and the export to
 //! any store.
 
+use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -9,9 +10,11 @@ use raft::eraftpb::{ConfState, Entry, HardState, Snapshot};
 use raft::storage::MemStorage;
 use raft::{GetEntriesContext, Storage, StorageError};
 
-use crate::{Builder, Error, Groups, LogStore, Persisting, Record, log_id};
-use raftlog_embed::{Export, Import, Progress, Work};
-use raftlog_fastlog::Batch;
+use crate::beside::beside;
+use crate::{Builder, Error, Groups, LogStore, Record, log_id};
+use raftlog_embed::{Export, Import, Progress, RowDigest, Work};
+use raftlog_fastlog::policy::Ack;
+use raftlog_fastlog::{Batch, Ticket};
 use raftlog_model::GroupId;
 
 /// How many entries, and about how many bytes, are read at once.
@@ -139,8 +142,11 @@ fn snapshot_of(store: &impl Storage, outline: &Outline) -> raft::Result<Option<S
     }
 }
 
-/// Reads the next entries of `left`, and takes them out of it.
+/// Reads the next entries of `left`, and takes them out of it. Returns none only if it is empty.
 fn next_entries(store: &impl Storage, left: &mut Range<u64>) -> raft::Result<Vec<Entry>> {
+    if left.is_empty() {
+        return Ok(Vec::new());
+    }
     let end = left.end.min(left.start.saturating_add(AT_ONCE.0));
     let entries = store.entries(left.start, end, AT_ONCE.1, GetEntriesContext::empty(false))?;
     let indexes = entries.iter().map(|entry| entry.index);
@@ -155,11 +161,26 @@ fn next_entries(store: &impl Storage, left: &mut Range<u64>) -> raft::Result<Vec
     Ok(entries)
 }
 
+/// Appends `entries` to the new log without waiting for the disk, and adds them to `digest`.
+fn submit(to: &LogStore, entries: &[Entry], digest: &mut RowDigest) -> Result<Ticket, Error> {
+    let mut rows = Vec::new();
+    for entry in entries {
+        let id = log_id(entry.index, entry.term);
+        let row = to.encoded(entry)?;
+        digest.add(id, &row);
+        rows.push((id, row));
+    }
+    let mut batch = Batch::new();
+    to.group.append(&mut batch, rows)?;
+    Ok(to.group.engine().submit(batch)?)
+}
+
+/// Returns the digest of the copied entries.
 fn copy_in(
     (from, path): (&impl Storage, &Path),
     to: &LogStore,
     progress: &mut Progress,
-) -> Result<(), Error> {
+) -> Result<RowDigest, Error> {
     let outline = Outline::of(from).map_err(failed(path, "read the state"))?;
     let (group, mut batch, mut left) = (&to.group, Batch::new(), outline.indexes.clone());
     if let Some(term) = outline.base_term.filter(|_| outline.base() > 0) {
@@ -171,41 +192,63 @@ fn copy_in(
         group.set_record(&mut batch, Record::Snapshot, &to.encoded(&snapshot)?)?;
     }
     group.engine().write(batch)?;
-    let mut previous: Option<Persisting> = None;
-    while !left.is_empty() {
-        let entries = next_entries(from, &mut left).map_err(failed(path, "read entries"))?;
-        // The disk writes one batch while the next is read and encoded.
-        let submitted = to.submit_parts(None, &entries, None)?;
-        previous.replace(submitted).map(Persisting::wait).transpose()?;
-        progress.reach(left.start - 1, left.end - 1);
+    let mut read = || next_entries(from, &mut left).map_err(failed(path, "read entries"));
+    let mut digest = RowDigest::default();
+    let mut previous: Option<Ticket> = None;
+    let mut entries = read()?;
+    while let Some(last) = entries.last() {
+        progress.reach(last.index, outline.indexes.end - 1);
+        let (submitted, next) = beside(|| submit(to, &entries, &mut digest), &mut read);
+        // The engine would let more batches wait for the disk, and keep them all in memory.
+        previous.replace(submitted?).map(|ticket| ticket.wait_for(Ack::Written)).transpose()?;
+        entries = next?;
     }
-    previous.map(Persisting::wait).transpose()?;
+    previous.map(|ticket| ticket.wait_for(Ack::Written)).transpose()?;
     to.set_conf_state(&outline.members)?;
-    to.set_hardstate(&outline.hard)
+    to.set_hardstate(&outline.hard)?;
+    Ok(digest)
+}
+
+/// Passes the entries of `range` to `visit` in batches, until it returns an index. Meanwhile another thread
+/// reads the next batch. FastLog chooses the length of a batch, because a store may ignore the limit in bytes.
+fn find_in_batches(
+    log: &LogStore,
+    mut range: Range<u64>,
+    progress: &mut Progress,
+    mut visit: impl FnMut(&[Entry]) -> Result<Option<u64>, Error>,
+) -> Result<Option<u64>, Error> {
+    let last_index = range.end.saturating_sub(1);
+    let mut read =
+        || next_entries(log, &mut range).map_err(failed(log.group.path(), "read entries"));
+    let mut entries = read()?;
+    while let Some(last) = entries.last() {
+        let (next, found) = beside(&mut read, || visit(&entries));
+        if let Some(index) = found? {
+            return Ok(Some(index));
+        }
+        progress.reach(last.index, last_index);
+        entries = next?;
+    }
+    Ok(None)
 }
 
 /// The first index of `range` at which the two logs have different entries.
 fn first_mismatch(
     log: &LogStore,
     (store, path): (&impl Storage, &Path),
-    mut range: Range<u64>,
+    range: Range<u64>,
     progress: &mut Progress,
 ) -> Result<Option<u64>, Error> {
-    while !range.is_empty() {
-        // FastLog chooses the length of the batch, because a store may ignore the limit in bytes.
-        let start = range.start;
-        let ours =
-            next_entries(log, &mut range).map_err(failed(log.group.path(), "read entries"))?;
-        let (mut batch, mut theirs) = (start..range.start, Vec::new());
+    find_in_batches(log, range, progress, |ours| {
+        let start = ours.first().map_or(0, |entry| entry.index);
+        let mut batch = start..start + ours.len() as u64;
+        let mut theirs = Vec::new();
         while !batch.is_empty() {
             theirs.extend(next_entries(store, &mut batch).map_err(failed(path, "read entries"))?);
         }
-        if let Some((entry, _)) = ours.iter().zip(&theirs).find(|(one, other)| one != other) {
-            return Ok(Some(entry.index));
-        }
-        progress.reach(range.start - 1, range.end - 1);
-    }
-    Ok(None)
+        let mismatch = ours.iter().zip(&theirs).find(|(one, other)| one != other);
+        Ok(mismatch.map(|(entry, _)| entry.index))
+    })
 }
 
 /// Removes all entries of `to`, and lets it begin where `from` does. Returns the next index to append.
@@ -265,12 +308,10 @@ fn catch_up(
         let common = start.max(theirs.indexes.start)..common_end;
         first_mismatch(from, (&*to, path), common, progress)?.unwrap_or(common_end).max(start)
     };
-    let mut left = next..end;
-    while !left.is_empty() {
-        let entries = next_entries(from, &mut left).map_err(failed(own, "read entries"))?;
-        to.append(&entries).map_err(failed(path, "append entries"))?;
-        progress.reach(left.start - 1, end - 1);
-    }
+    find_in_batches(from, next..end, progress, |entries| {
+        to.append(entries).map_err(failed(path, "append entries"))?;
+        Ok(None)
+    })?;
     // A node commits entries before it takes a snapshot, and takes the snapshot before it compacts.
     to.set_hardstate(&ours.hard).map_err(failed(path, "save the HardState"))?;
     let is_applied = restarts && stored.get_metadata().index == ours.base();
@@ -287,10 +328,12 @@ fn catch_up(
     to.set_hardstate(&ours.hard).map_err(failed(path, "save the HardState"))
 }
 
-/// The first thing in which the FastLog `log` differs from the program's store.
+/// The first thing in which the FastLog `log` differs from the program's store. `copied` is the digest of the
+/// store's entries, if this run has just read them.
 fn difference(
     log: &LogStore,
     (store, path): (&impl Storage, &Path),
+    copied: Option<&RowDigest>,
     progress: &mut Progress,
 ) -> Result<Option<String>, Error> {
     let own = log.group.path();
@@ -324,6 +367,11 @@ fn difference(
     {
         return Ok(Some("the snapshot".to_owned()));
     }
+    if let Some(digest) = copied
+        && digest.matches(&log.group, progress).map_err(failed(own, "read entries"))?
+    {
+        return Ok(None);
+    }
     Ok(first_mismatch(log, (store, path), ours.indexes, progress)?
         .map(|index| format!("entry {index}")))
 }
@@ -343,14 +391,17 @@ fn import<S: Storage, E: Display>(
         let mut progress = import.progress();
         let logs = open(path.to_owned()).map_err(failed(path, "open the store"))?;
         let ids: Vec<GroupId> = logs.iter().map(|(id, _)| id.clone()).collect();
+        let mut digests = BTreeMap::new();
         // The copy is opened again for the comparison, so that it answers from its files.
         for &work in import.work().steps() {
             let copies = import.copies(&ids)?;
             for ((id, log), copy) in logs.iter().zip(&copies) {
                 progress.begin(work, id);
                 if work == Work::Copy {
-                    copy_in((log, path), copy, &mut progress)?;
-                } else if let Some(found) = difference(copy, (log, path), &mut progress)? {
+                    digests.insert(id, copy_in((log, path), copy, &mut progress)?);
+                } else if let Some(found) =
+                    difference(copy, (log, path), digests.get(id), &mut progress)?
+                {
                     return Err(import.differ(&in_group(id, &found)));
                 }
             }
@@ -392,7 +443,7 @@ fn export<S: WritableStorage, E: Display>(
             if work == Work::Copy {
                 catch_up(log, (store, path), &mut progress)
                     .map_err(|error| export.with_way_out(error))?;
-            } else if let Some(found) = difference(log, (store, path), &mut progress)? {
+            } else if let Some(found) = difference(log, (store, path), None, &mut progress)? {
                 return Err(export.differ(&in_group(id, &found)));
             }
         }

@@ -63,7 +63,7 @@ impl LogStore {
         self.submit_parts(snapshot, ready.entries(), ready.hs())
     }
 
-    pub(crate) fn submit_parts(
+    fn submit_parts(
         &self,
         snapshot: Option<&Snapshot>,
         entries: &[Entry],

@@ -10,6 +10,7 @@
 mod base;
 mod closed;
 mod copy;
+mod digest;
 mod export;
 pub(crate) mod files;
 pub(crate) mod own_store;
@@ -26,6 +27,7 @@ use raftlog_store_core::formats::redb::other_tables::has_other_tables;
 use raftlog_store_core::io::shell::with_suffix;
 use raftlog_store_core::io::strict_reads::with_strict_reads;
 
+pub use digest::RowDigest;
 pub use export::Export;
 pub use own_store::{Import, Work};
 pub use progress::Progress;

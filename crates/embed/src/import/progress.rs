@@ -13,6 +13,7 @@ use raftlog_vfs::Clock;
 const INTERVAL: Duration = Duration::from_secs(1);
 
 /// The progress of one import or export, over all its steps and groups.
+#[derive(Clone)]
 #[cfg_attr(not(feature = "tracing"), expect(dead_code, reason = "only events read the fields"))]
 pub struct Progress {
     clock: Arc<dyn Clock>,
