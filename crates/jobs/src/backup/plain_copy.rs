@@ -8,7 +8,7 @@ use crate::backup::copy_record::CopyRecord;
 use crate::backup::file_list::ListedFile;
 use crate::backup::pack::{Prepared, changed, plan_of, prepare};
 use crate::backup::source::LockedSource;
-use crate::backup::verdict::verdict_at;
+use crate::backup::verdict::{verdict_at, verdict_without_entries};
 use crate::backup::{Error, Planned, Request, Stop, io_error};
 use crate::change::{self, duplicate};
 use crate::event::Observer;
@@ -69,10 +69,17 @@ impl Request {
         prepared: &mut Prepared,
         observer: &mut dyn Observer,
     ) -> Result<bool, Error> {
-        let level = if prepared.source.logs.is_empty() { Level::Quick } else { Level::Full };
+        let has_one_log = prepared.source.logs.is_empty();
+        let level = if has_one_log { Level::Quick } else { Level::Full };
+        // Even a quick pass over the entries of a large log takes longer than its copy.
+        let skips_entries = !level.reads_whole(prepared.source.list.bytes());
         let examiner = &mut |opened: OpenStore, observer: &mut dyn Observer| {
-            verdict_at(level, (&opened).into(), self.wording, observer)
-                .map_continue(|verdict| (opened, verdict))
+            let checked = if skips_entries {
+                verdict_without_entries((&opened).into(), self.wording, observer)
+            } else {
+                verdict_at(level, (&opened).into(), self.wording, observer)
+            };
+            checked.map_continue(|verdict| (opened, verdict))
         };
         let verdict = prepared.source.verdict(&prepared.fs, examiner, observer)?;
         Ok(verdict.errors == 0 && verdict.not_judged.is_none())

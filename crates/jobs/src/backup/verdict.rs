@@ -6,7 +6,7 @@ use crate::backup::{Checked, Packed, Verdict, VerdictFinding};
 use crate::event::Observer;
 use crate::model::remedy::Wording;
 use crate::model::{Finding, Findings, Rule, Severity};
-use crate::node::NodeState;
+use crate::node::{NodeState, damage_outside_entries};
 use crate::store::servers::recorded_without_secrets;
 use crate::store::{Input, Level, StoreError};
 use crate::vfs::Fs;
@@ -26,8 +26,26 @@ pub(super) fn verdict_at(
     wording: Wording,
     observer: &mut dyn Observer,
 ) -> ControlFlow<(), Verdict> {
-    ControlFlow::Continue(match NodeState::read(source, level, None, None, observer) {
-        Ok(node) => Verdict::of(level, &node.findings().worded(wording)),
+    let read = NodeState::read(source, level, None, None, observer);
+    verdict_of(level, read.map(|node| node.findings()), wording)
+}
+
+/// The verdict on all of a store but its entries.
+pub(super) fn verdict_without_entries(
+    source: Input<'_>,
+    wording: Wording,
+    observer: &mut dyn Observer,
+) -> ControlFlow<(), Verdict> {
+    verdict_of(Level::Quick, damage_outside_entries(source, observer), wording)
+}
+
+fn verdict_of(
+    level: Level,
+    checked: Result<Findings, StoreError>,
+    wording: Wording,
+) -> ControlFlow<(), Verdict> {
+    ControlFlow::Continue(match checked {
+        Ok(findings) => Verdict::of(level, &findings.worded(wording)),
         Err(StoreError::Stopped) => return ControlFlow::Break(()),
         Err(error) => Verdict::not_judged(&error.to_string()),
     })

@@ -39,7 +39,7 @@ pub(crate) use entries::EntryVisitor;
 pub use identity::{Evidence, Identity};
 pub(crate) use membership::{CHANGES_MAX, MembershipReader};
 pub use opening::{lock_note, watching};
-pub(crate) use reader::Reader;
+pub(crate) use reader::{Reader, damage_outside_entries};
 #[doc(hidden)]
 pub use resuming::notes_on_old_leader;
 pub(crate) use snapshots::{changed_values, check_snapshots};

@@ -71,6 +71,18 @@ pub(super) fn read(
     Ok(reader.into_node(logs))
 }
 
+/// The damage that a quick check of the store and its snapshots finds without a pass over the entries.
+pub(crate) fn damage_outside_entries(
+    source: Input<'_>,
+    observer: &mut dyn Observer,
+) -> Result<Findings, StoreError> {
+    let reader = Reader::new(source, Level::Quick, None, observer)?;
+    let mut findings = reader.damage.findings;
+    findings.extend(source.description.findings.iter().cloned());
+    findings.extend(reader.snapshots.findings);
+    Ok(findings)
+}
+
 fn stopped(_: Stopped) -> StoreError {
     StoreError::Stopped
 }
