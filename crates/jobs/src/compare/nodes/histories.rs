@@ -74,6 +74,10 @@ impl<'n> Witness<'n> {
 
     /// `None` if the logs do not show it.
     fn shares_origin_with(&self, other: &Witness<'_>) -> Option<bool> {
+        // Each node has its own ciphertext of an entry.
+        if self.node.encrypts_entries() || other.node.encrypts_entries() {
+            return None;
+        }
         self.source.log_origin().is_shared_with(&other.source.log_origin())
     }
 
