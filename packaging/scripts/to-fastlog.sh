@@ -85,7 +85,7 @@ backup() {
 }
 
 migrate() {
-    with_layout raftlog migrate "$LOG" "$NEW_LOG" --to fastlog --in-place --strict \
+    with_layout raftlog_without_undo migrate "$LOG" "$NEW_LOG" --to fastlog --in-place --strict \
         ${STATE:+--other-tables-to "$STATE"} "$@"
 }
 
@@ -205,10 +205,9 @@ run() {
     else
         capture "$@"
     fi
-    # The script moves the old files away, so `raftlog revert` cannot undo a finished run.
     case $code in
-        0) say "$(without_undo)" ;;
-        3) say "$(without_undo)" >&2 ;;
+        0) say "$output" ;;
+        3) say "$output" >&2 ;;
         *)
             say "$output" >&2
             return "$code"
@@ -216,8 +215,9 @@ run() {
     esac
 }
 
-without_undo() {
-    say "$output" | sed '/^undo:/d'
+# The script moves the old files away, so `raftlog revert` cannot undo a finished run.
+raftlog_without_undo() {
+    RAFTLOG_HIDE_UNDO=1 raftlog "$@"
 }
 
 # has_json_field NAME STRING looks in $output.
@@ -495,10 +495,6 @@ start_and_finish() {
     else
         finish || exit_code=$?
         start_node || exit_code=$?
-    fi
-    # On a terminal, `run` cannot remove that advice.
-    if [ -t 2 ]; then
-        say "note: ignore any 'undo:' line above: to undo the conversion, run the opposite script" >&2
     fi
 }
 

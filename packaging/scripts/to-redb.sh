@@ -98,7 +98,7 @@ migrate() {
     elif [ -n "${REDB_FORMAT:-}" ]; then
         set -- "$@" --redb-format "$REDB_FORMAT"
     fi
-    raftlog migrate "$NEW_LOG" "$LOG" --to redb --in-place \
+    raftlog_without_undo migrate "$NEW_LOG" "$LOG" --to redb --in-place \
         ${SCHEMA:+--to-redb-schema "$SCHEMA"} ${LAYOUT:+--redb-layout "$LAYOUT"} "$@"
 }
 
@@ -204,10 +204,9 @@ run() {
     else
         capture "$@"
     fi
-    # The script moves the old files away, so `raftlog revert` cannot undo a finished run.
     case $code in
-        0) say "$(without_undo)" ;;
-        3) say "$(without_undo)" >&2 ;;
+        0) say "$output" ;;
+        3) say "$output" >&2 ;;
         *)
             say "$output" >&2
             return "$code"
@@ -215,8 +214,9 @@ run() {
     esac
 }
 
-without_undo() {
-    say "$output" | sed '/^undo:/d'
+# The script moves the old files away, so `raftlog revert` cannot undo a finished run.
+raftlog_without_undo() {
+    RAFTLOG_HIDE_UNDO=1 raftlog "$@"
 }
 
 # has_json_field NAME STRING looks in $output.
@@ -494,10 +494,6 @@ start_and_finish() {
     else
         finish || exit_code=$?
         start_node || exit_code=$?
-    fi
-    # On a terminal, `run` cannot remove that advice.
-    if [ -t 2 ]; then
-        say "note: ignore any 'undo:' line above: to undo the conversion, run the opposite script" >&2
     fi
 }
 

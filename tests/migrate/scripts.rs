@@ -116,7 +116,9 @@ fn the_archive_of_a_copy_equals_that_of_the_stopped_node() {
 #[test]
 fn a_node_is_not_copied_while_it_runs_or_if_it_has_a_link() {
     let case = node();
-    case.run(11, &format!("{RUNNING} raftlog backup n b.tar.gz --copy-to copy"));
+    let printed = case.run(11, &format!("{RUNNING} raftlog backup n b.tar.gz --copy-to copy"));
+    let mut hints = printed.lines().filter(|line| line.starts_with("hint:"));
+    assert!(hints.all(|hint| !hint.ends_with("--live")), "{printed}");
     case.run(0, "mkdir disk; mv n/raft.redb disk; ln -s ../disk/raft.redb n");
     case.run(
         0,
