@@ -274,7 +274,7 @@ _raftlog_flag() {
         diff:--redb-file-pattern) kind=text needed=1 ;;
         diff:--color) kind=choice choices='auto always never' needed=1 ;;
         simulate:--engine) kind=choice choices='fastlog raft-fastlog' needed=1 ;;
-        simulate:--durability | simulate:--raft-duration) kind=list choices='-1 0 1' needed=1 ;;
+        simulate:--durability | simulate:--raft-duration) kind=list choices='-1 0 1 all' needed=1 ;;
         simulate:--strategy) kind=list choices='disk-first mem-first' needed=1 ;;
         simulate:--flush) kind=text needed=1 ;;
         simulate:--rate) kind=text needed=1 ;;
@@ -548,7 +548,7 @@ _raftlog_argument() {
         discard:0) kind=path ;;
         export:0) kind=path ;;
         runbook:0) kind=choice choices='dkron-fastlog dkron-boltdb redb-to-fastlog consul-wal consul-boltdb nomad-wal nomad-boltdb vault-wal vault-boltdb' ;;
-        explain:0) kind=choice choices='R101 R102 R103 R104 R105 R106 R107 R108 R109 R110 R111 R112 R113 R114 R115 R116 R117 R118 R119 R120 R121 R122 R123 R124 R125 R126 R127 R128 R129 R130 S01 S02 S03 S04 S05 S06 S07 S08 S09 S10 S11 S12 S13 S14 S15 S16 S17 S18 appended-at cancelled commit-index entry-kind extensions findings groups hole internal io locked mismatch not-found ok other-tables partial payloads refused snapshot-marker stable-keys stale-state-machine state-machine superseded-records term unknown-fields unsupported usage vote-candidate warnings' ;;
+        explain:0) kind=choice choices='HardState R101 R102 R103 R104 R105 R106 R107 R108 R109 R110 R111 R112 R113 R114 R115 R116 R117 R118 R119 R120 R121 R122 R123 R124 R125 R126 R127 R128 R129 R130 S01 S02 S03 S04 S05 S06 S07 S08 S09 S10 S11 S12 S13 S14 S15 S16 S17 S18 appended-at cancelled commit-index disk-first durability entry-kind extensions fastlog findings groups high hole internal io locked low mem-first mid mismatch not-found ok other-tables partial payloads refused snapshot-marker stable-keys stale-state-machine state-machine strategy superseded-records term unknown-fields unsupported usage vote-candidate warnings' ;;
         schema:0) kind=choice choices='inspect verify migrate compact backup restore diff compare recover simulate repair formats bench summary rewind export apply revert discard ls get dump' ;;
         completions:0) kind=choice choices='bash elvish fish powershell zsh' ;;
         man:0) kind=directory ;;

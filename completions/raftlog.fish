@@ -32,31 +32,31 @@ complete -c raftlog -n "__fish_raftlog_needs_command" -s V -l version -d 'Print 
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "inspect" -d 'Show a log, its statistics, or its entries by key, text or time'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "show" -d 'Show a log, its statistics, or its entries by key, text or time'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "status" -d 'Show a log, its statistics, or its entries by key, text or time'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "dump" -d 'Print the HardState (term, vote and commit index) and the entries'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "dump" -d 'Dump the HardState (term, vote and commit index) and the entries'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "ls" -d 'List the keys in a node, a backup or a snapshot, as of any entry'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "get" -d 'Print the value of a key, as of any entry'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "verify" -d 'Check stores or backups for damage'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "check" -d 'Check stores or backups for damage'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "migrate" -d 'Copy a log into another format, and compare the copy with the source'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "convert" -d 'Copy a log into another format, and compare the copy with the source'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "verify" -d 'Verify stores or backups: find damage, and say what to do'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "check" -d 'Verify stores or backups: find damage, and say what to do'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "migrate" -d 'Convert a log, such as redb to FastLog, and compare the copy'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "convert" -d 'Convert a log, such as redb to FastLog, and compare the copy'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "compact" -d 'Shrink a log file that is mostly free space'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "backup" -d 'Pack a store or data directory into an archive'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "backup" -d 'Back up a store or data directory into an archive'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "restore" -d 'Verify an archive, then write its files into a new directory'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "diff" -d 'Compare two stores of any formats, entry by entry'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "simulate" -d 'Compare durability levels: what each can lose, and how fast it is'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "simulate" -d 'Simulate crashes: what each durability level can lose'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "summary" -d 'Print a summary of a node, to run compare on another machine'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "compare" -d 'Compare the nodes of a cluster, and show which can lead'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "recover" -d 'Recover a cluster that lost its quorum, or has new addresses'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "repair" -d 'Fix a damaged node, or copy what is still readable into a new store'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "rewind" -d 'Write a copy of a node as it was before an entry, or without one entry'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "apply" -d 'Install a result that repair, rewind, compact or migrate has written'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "repair" -d 'Fix a damaged node, or copy what is readable into a new store'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "rewind" -d 'Copy a node as it was before an entry, or without one entry'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "apply" -d 'Install a result of repair, rewind, compact or migrate'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "revert" -d 'Restore the files that the last change to a node replaced'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "discard" -d 'Delete the old files that were kept for a rollback'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "export" -d 'Print keys or jobs as JSON, or as a script that restores them'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "runbook" -d 'Print a script that moves a cluster to another log format, and back'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "runbook" -d 'Print a script that converts the logs of a cluster, and back'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "bench" -d 'Measure log engines and commands on this machine'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "formats" -d 'List the formats that raftlog recognises, reads and writes'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "explain" -d 'Explain a finding, an exit code or a loss, and what to do about it'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "explain" -d 'Explain a finding, an exit code, a loss or a durability level'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "schema" -d 'Print the JSON Schema of a command\'s output'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "completions" -d 'Print the completion script for a shell'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "man" -d 'Write the manual pages into a directory'
@@ -1589,8 +1589,9 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l engine -d '
 raft-fastlog\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l durability -d 'Durability levels to test: -1 (low), 0 (mid), 1 (high) [default: all]' -r -f -a "-1\t''
 0\t''
-1\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l strategy -d 'Strategies to test [default: both]' -r -f -a "disk-first\t''
+1\t''
+all\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l strategy -d 'Strategies to test, instead of both' -r -f -a "disk-first\t''
 mem-first\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l flush -d 'Flush policies to test: immediate, batch or batch:ENTRIES,MS' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l rate -d 'Entries per second, for the advice and the experiment' -r
@@ -1618,7 +1619,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l shape -d 'R
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l process -d 'Instead of simulating, kill N real processes that write to --dir' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l dir -d 'A directory on the disk to measure; implies --disk measured' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l child -d 'Run as a child process of --process, starting at this operation' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l jobs -d 'Commands during which the power is cut: migrate-FORMAT, backup, restore, repair, rewind, archive, or none [default: all]' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l jobs -d 'Commands during which the power is cut: migrate-FORMAT, backup, restore, repair, rewind, archive, or none. Without this flag, all of them are tested' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l report -d 'Run the full test, and also write the result to a new HTML file' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l replay -d 'Run one case again, such as 7f3a:292:0, with the flags printed next to it' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l keep -d 'Write each mode\'s recovered log into a new directory, and print commands that show its loss' -r -f -a "(__fish_complete_directories)"

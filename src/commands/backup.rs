@@ -201,7 +201,7 @@ fn note_on_name(dest: &Path) -> String {
         Some(_) => "",
     };
     format!(
-        "note  {} is a file that contains a compressed tar archive{directory}\n",
+        "note: {} is a file that contains a compressed tar archive{directory}\n",
         words::path(dest)
     )
 }
@@ -443,7 +443,7 @@ fn make_backup(
         + &archive::several_logs_text(&done.logs);
     if verdict.sound != Some(true) && !verdict.is_damaged() && findings.is_sound() {
         answer.text.push_str(
-            "note  the archive is complete, so `backup` exits with 0; `verify` on the archive also \
+            "note: the archive is complete, so `backup` exits with 0; `verify` on the archive also \
              checks the store, and exits with 3\n",
         );
     }
@@ -546,7 +546,7 @@ fn note_files_outside(
     let names = words::escaped(&names.join(", "));
     let (mut note, mut step) = (String::new(), None);
     if !names.is_empty() {
-        note = format!("note  these files of the node are MISSING from the backup: {names}\n");
+        note = format!("note: these files of the node are MISSING from the backup: {names}\n");
         let say = format!("to include {names}, back up the whole data directory");
         let command = command_to_pack_all(arguments, description);
         step = command.filter(|_| whole.is_none()).map(|command| Step::both(say, command));
@@ -584,7 +584,7 @@ fn note_scope(
         && !session.flags.output.is_json()
         && let Some(scope) = archive::scope_words(&done.provenance)
     {
-        tell(&format!("note  {scope}\n"));
+        tell(&format!("note: {scope}\n"));
     }
 }
 

@@ -231,7 +231,7 @@ fn replace_in_place(
     // A script that moves the old file away must find it after every run.
     if report_size(size_bytes, answer) == Some(false) {
         answer.text.push_str(
-            "note  the log was replaced anyway; `raftlog verify` suggests `compact` when it would \
+            "note: the log was replaced anyway; `raftlog verify` suggests `compact` when it would \
              free enough space\n",
         );
     }

@@ -294,7 +294,7 @@ fn next_steps(arguments: &Compare, comparison: &Comparison, nodes: &[Given]) -> 
             let is_done =
                 |step: &Step| step.say.is_some() && comparison.standing() == Standing::Sound;
             let rank = |step: &Step| if is_done(step) { Rank::Reference } else { Rank::Main };
-            next.steps(checks.into_iter().map(|step| Step { rank: rank(&step), ..step }));
+            next.steps(checks.into_iter().map(|step| Step { rank: rank(&step), ..step }.routine()));
             let may_run = !running.is_empty() || nodes.iter().any(|node| node.is_live_copy);
             if comparison.suggests_recovery() && !may_run {
                 next.steps([recover_step(arguments, comparison, nodes)]);

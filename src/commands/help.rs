@@ -27,6 +27,18 @@ const GROUPS: [(&str, &[&str]); 7] = [
     ("Reference", &["explain", "formats", "schema", "completions", "man"]),
 ];
 
+/// The commands that `-h` describes. It only names the others, so that it fits on one screen.
+const MAIN_JOBS: [&str; 5] = ["backup", "migrate", "verify", "dump", "simulate"];
+
+/// The help is not wider than this, even in a pipe or a wide terminal.
+const COLUMNS: usize = 80;
+
+const GUARANTEES: &str = "\
+raftlog recognises a store by its content, not by its name. It modifies a node only with --in-place, \
+apply, revert, recover --write and recover --copy-log, and keeps the files that it replaces until you \
+run discard. A target is renamed to its final name only after it is complete and has been compared \
+with its source.";
+
 /// Flags that many people need, although `-h` has no room for them. Every other flag that `-h` omits
 /// is listed under [`ADVANCED`], unless it has a heading of its own.
 const COMMON_FLAGS: [&str; 10] = [
@@ -62,14 +74,35 @@ pub fn command() -> clap::Command {
 
 /// The command tree, in which only the program itself has been given to [`with_help`].
 pub(super) fn program() -> clap::Command {
-    let command = Arguments::command();
+    let command = Arguments::command().max_term_width(COLUMNS);
     let template = format!(
         "{TEMPLATE_HEAD}{}{}{}\n{{options}}{{after-help}}",
         grouped_commands(&command),
         aliases(&command),
         heading(&command, "Options")
     );
-    with_help(command).help_template(template)
+    with_help(command)
+        .help_template(template)
+        .after_long_help(format!("{GUARANTEES}\n\n{EXIT_CODES}"))
+}
+
+/// The `program` with the help of `-h`.
+pub(super) fn with_overview(program: clap::Command) -> clap::Command {
+    let mut template = format!("{TEMPLATE_HEAD}{}\n", heading(&program, "Main jobs"));
+    template.extend(MAIN_JOBS.iter().map(|name| command_line(&program, name)));
+    template += &format!("\n{} (--help describes them)\n", heading(&program, "More commands"));
+    for (title, names) in GROUPS {
+        let others = names.iter().copied().filter(|name| !MAIN_JOBS.contains(name));
+        template += &format!("  {title:14}  {}\n", Vec::from_iter(others).join(", "));
+    }
+    program.help_template(template + "\n" + EXIT_CODES_SHORT)
+}
+
+fn command_line(program: &clap::Command, name: &str) -> String {
+    let style = program.get_styles().get_literal();
+    let about = program.find_subcommand(name).and_then(clap::Command::get_about);
+    let about = about.map(ToString::to_string).unwrap_or_default();
+    format!("  {style}{name:11}{style:#}  {about}\n")
 }
 
 fn heading(command: &clap::Command, text: &str) -> String {
@@ -79,14 +112,7 @@ fn heading(command: &clap::Command, text: &str) -> String {
 
 /// `clap` knows only one list of commands.
 fn grouped_commands(program: &clap::Command) -> String {
-    let style = program.get_styles().get_literal();
-    let line = |name: &&str| {
-        let about = program.find_subcommand(name).and_then(clap::Command::get_about);
-        format!(
-            "  {style}{name:11}{style:#}  {}\n",
-            about.map(ToString::to_string).unwrap_or_default()
-        )
-    };
+    let line = |name: &&str| command_line(program, name);
     let group = |(title, names): &(&str, &[&str])| {
         format!("{}\n{}\n", heading(program, title), names.iter().map(line).collect::<String>())
     };

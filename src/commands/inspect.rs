@@ -378,17 +378,20 @@ fn show_overview(
     answer.exit = exit_for_severity(findings.worst(), is_strict);
     let context = session.context(path);
     let group = group.filter(|_| reached.backup.is_none());
-    answer.next.push(context.on_path("verify") + &group_flag(group.as_ref()));
+    answer
+        .next
+        .steps([Step::run(context.on_path("verify") + &group_flag(group.as_ref())).routine()]);
     if reached.backup.is_none() && !session.live.live {
         answer.next.extend(remedy::repair_command(&findings));
     }
     if !is_backup && is_sound {
-        answer.next.steps(contents.directory.iter().flat_map(|it| space::steps(it, path)));
+        let tidying = contents.directory.iter().flat_map(|directory| space::steps(directory, path));
         let compact = saving.map(|saving| compact::command(&opened.description.store, saving));
-        answer.next.steps(compact.map(|command| {
+        let compact = compact.map(|command| {
             let say = "to free the space in the log, stop the server and run";
             if session.live.live { Step::both(say, command) } else { Step::run(command) }
-        }));
+        });
+        answer.next.steps(tidying.map(Step::routine).chain(compact));
     }
     answer.next.extend(layout_file::suggestion(opened.store.as_ref(), &context));
     answer.next.explain(&findings);

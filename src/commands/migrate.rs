@@ -21,6 +21,7 @@ use crate::model::{Durability, GroupId, TimeForm};
 use crate::store::codec::ValueCodec;
 use crate::store::embedded::{KeyRole, NamedKey};
 use crate::store::journal::resolved;
+use crate::store::open::target_notes;
 use crate::store::redb::described::LogLayout;
 use crate::store::redb::{Names, name_pattern_of, schemas};
 use crate::store::{
@@ -413,7 +414,14 @@ pub fn copy(
                     .splice(..0, unread::rollback_hints(&context, (opened, &request), plan));
                 failure.hints.splice(..0, other_tables::hints(&context, original, arguments, plan));
             }
-            report(session, arguments, Listed::from(*outcome), Some(&failure), answer);
+            report(
+                session,
+                arguments,
+                Listed::from(*outcome),
+                UsualNotes::default(),
+                Some(&failure),
+                answer,
+            );
         }
         if is_unfit {
             unfit::lead_to_mend(&mut failure, &context, answer);
@@ -425,6 +433,7 @@ pub fn copy(
     let groups: Vec<GroupId> = groups.collect();
     let plan = &mut listed.outcome.migration.plan;
     table_names::add_lost(plan, session.fs.as_ref(), opened);
+    let known_notes = plan.notes.len();
     table_names::add_written(
         plan,
         session.fs.as_ref(),
@@ -433,7 +442,14 @@ pub fn copy(
     );
     destination.name_in(plan, arguments);
     let plan = plan.clone();
-    report(session, arguments, listed, None, answer);
+    let mut expected = Vec::new();
+    // Tables and a file format that the log has brought from redb are those that its application reads.
+    if arguments.format() == Format::Redb && keeps_redb_form(arguments, &options.sink) {
+        expected = target_notes(Format::Redb, &options.sink);
+        expected.extend(plan.notes.iter().skip(known_notes).cloned());
+    }
+    let same_format = options.sink.redb_format.filter(|_| !expected.is_empty());
+    report(session, arguments, listed, UsualNotes { expected, same_format }, None, answer);
     if arguments.target_args.dry_run {
         answer.next.steps((!arguments.in_place).then(|| step_after_plan(arguments, original)));
     } else {
@@ -453,6 +469,18 @@ pub fn copy(
         answer.next.extend(remedy::repair_command(&answer.findings));
     }
     Ok(plan)
+}
+
+fn keeps_redb_form(arguments: &Migrate, sink: &SinkOptions) -> bool {
+    let is_chosen = arguments.redb_format.is_some() || arguments.to_redb_schema.is_some();
+    sink.redb_format.is_some() && sink.redb_files.is_none() && !is_chosen
+}
+
+/// The notes of a plan that only `-v` shows after the copy, and the file format that they come down to.
+#[derive(Default)]
+struct UsualNotes {
+    expected: Vec<String>,
+    same_format: Option<RedbFormat>,
 }
 
 /// Refuses a format that the server of this data directory would not open.
@@ -517,6 +545,7 @@ fn report(
     session: &Session,
     arguments: &Migrate,
     listed: Listed,
+    usual: UsualNotes,
     failure: Option<&Failure>,
     answer: &mut Answer<Migrated>,
 ) {
@@ -529,6 +558,13 @@ fn report(
         ));
     }
     let mut shown = migration.clone();
+    if let Some(format) = usual.same_format.filter(|_| session.out.is_brief) {
+        shown.plan.notes.retain(|note| !usual.expected.contains(note));
+        shown
+            .plan
+            .notes
+            .insert(0, format!("same redb format as the original ({})", format.number()));
+    }
     if arguments.has_assumed_target() {
         "a new log".clone_into(&mut shown.plan.target);
     }

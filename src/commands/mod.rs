@@ -51,12 +51,7 @@ use crate::ui::session::Session;
 
 pub use help::command;
 
-/// Inspects, verifies, backs up, converts and repairs Raft logs.
-///
-/// raftlog recognises a store by its content, not by its name. It modifies a node only with
-/// --in-place, apply, revert, recover --write and recover --copy-log, and keeps the files that it
-/// replaces until you run discard. A target is renamed to its final name only after it is complete
-/// and has been compared with its source.
+/// Backs up, verifies and repairs Raft logs, and converts them from redb to FastLog
 #[derive(Debug, Parser)]
 #[command(name = "raftlog", version, disable_help_subcommand = true)]
 #[command(arg_required_else_help = true, subcommand_required = true)]
@@ -75,7 +70,7 @@ enum Command {
     /// Show a log, its statistics, or its entries by key, text or time
     #[command(visible_aliases = ["show", "status"], alias = "info")]
     Inspect(inspect::Inspect),
-    /// Print the HardState (term, vote and commit index) and the entries
+    /// Dump the HardState (term, vote and commit index) and the entries
     #[command(aliases = ["log", "logs", "entries"])]
     Dump(dump::Dump),
     /// List the keys in a node, a backup or a snapshot, as of any entry
@@ -83,21 +78,21 @@ enum Command {
     Ls(ls::Ls),
     /// Print the value of a key, as of any entry
     Get(get::Get),
-    /// Check stores or backups for damage
+    /// Verify stores or backups: find damage, and say what to do
     #[command(visible_alias = "check", aliases = ["fsck", "validate"])]
     Verify(verify::Verify),
-    /// Copy a log into another format, and compare the copy with the source
+    /// Convert a log, such as redb to FastLog, and compare the copy
     #[command(visible_alias = "convert")]
     Migrate(migrate::Migrate),
     /// Shrink a log file that is mostly free space
     Compact(compact::Compact),
-    /// Pack a store or data directory into an archive
+    /// Back up a store or data directory into an archive
     Backup(backup::Backup),
     /// Verify an archive, then write its files into a new directory
     Restore(restore::Restore),
     /// Compare two stores of any formats, entry by entry
     Diff(diff::Diff),
-    /// Compare durability levels: what each can lose, and how fast it is
+    /// Simulate crashes: what each durability level can lose
     Simulate(simulate::Simulate),
     /// Print a summary of a node, to run compare on another machine
     Summary(summary::Summary),
@@ -105,11 +100,11 @@ enum Command {
     Compare(compare::Arguments),
     /// Recover a cluster that lost its quorum, or has new addresses
     Recover(recover::Recover),
-    /// Fix a damaged node, or copy what is still readable into a new store
+    /// Fix a damaged node, or copy what is readable into a new store
     Repair(repair::Arguments),
-    /// Write a copy of a node as it was before an entry, or without one entry
+    /// Copy a node as it was before an entry, or without one entry
     Rewind(rewind::Rewind),
-    /// Install a result that repair, rewind, compact or migrate has written
+    /// Install a result of repair, rewind, compact or migrate
     Apply(apply::Apply),
     /// Restore the files that the last change to a node replaced
     Revert(revert::Revert),
@@ -117,7 +112,7 @@ enum Command {
     Discard(discard::Discard),
     /// Print keys or jobs as JSON, or as a script that restores them
     Export(export::Export),
-    /// Print a script that moves a cluster to another log format, and back
+    /// Print a script that converts the logs of a cluster, and back
     Runbook(runbook::Runbook),
     /// Measure log engines and commands on this machine
     Bench(bench::Bench),
@@ -128,12 +123,12 @@ enum Command {
         #[command(flatten)]
         messages: MessageArgs,
     },
-    /// Explain a finding, an exit code or a loss, and what to do about it
+    /// Explain a finding, an exit code, a loss or a durability level
     Explain {
-        /// A finding's code (R114), an exit code by name or number (locked, 11), or a loss
-        /// (appended-at) [default: list all topics]
+        /// A finding's code (R114), an exit code by name or number (locked, 11), a loss
+        /// (appended-at), or a durability level or strategy (low, mem-first) [default: list all topics]
         #[arg(value_name = "CODE", value_parser = explain::any_topic(), hide_possible_values = true)]
-        #[arg(value_hint = clap::ValueHint::Other)]
+        #[arg(value_hint = clap::ValueHint::Other, allow_negative_numbers = true)]
         topic: Option<String>,
         #[command(flatten)]
         messages: MessageArgs,
@@ -208,7 +203,7 @@ fn run_with(mut typed: Vec<OsString>) -> Exit {
                 session.print_failure(&failure);
                 failure
             }
-            _ => print_usage_error(&session, error, &typed),
+            _ => print_usage_error(&session, error, &to_parse),
         },
         parsed => {
             let ended = match parsed {

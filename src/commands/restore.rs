@@ -127,7 +127,7 @@ fn restore_archive(
     let wal_flag = provenance.wal_dir.as_deref().map(wal_dir_flag);
     if wal_flag.is_some() {
         answer.text.push_str(&format!(
-            "note  the original node runs with --wal-dir, but {} has the log inside: start etcd on \
+            "note: the original node runs with --wal-dir, but {} has the log inside: start etcd on \
              it without that flag\n",
             words::path(dest)
         ));
@@ -155,7 +155,10 @@ fn restore_archive(
         false if verdict.sound == Some(false) => {
             answer.next.push(verify_command(session, dest, &logs_in(session, dest)));
         }
-        false => answer.next.extend(inspect_commands(session, dest)),
+        false => {
+            let commands = inspect_commands(session, dest).into_iter();
+            answer.next.steps(commands.map(|command| Step::run(command).routine()));
+        }
     }
     if !dry_run && !verdict.is_damaged() && verdict.lack().is_none() && nested.is_none() {
         let say = "to replace the files of the original node, NODE, with this backup, stop its \
@@ -208,7 +211,7 @@ fn note_nesting(arguments: &Restore, name: &Path, answer: &mut Answer<RestoreRes
     let (inner, parent) = (words::path(&dest.join(name)), words::path(parent_of(dest)));
     let (dest, name) = (words::path(dest), words::path(name));
     answer.text.push_str(&format!(
-        "note  the archive itself contains `{name}`, which becomes {inner}. That is one level too \
+        "note: the archive itself contains `{name}`, which becomes {inner}. That is one level too \
          deep for a server that looks for it at {dest}\n"
     ));
     let say = format!(
@@ -228,7 +231,7 @@ fn note_part(
     let (archive, dest) = (&arguments.archive, &beside(&arguments.dest));
     let (name, server, folder) = (words::path(dest), part.server.name, part.folder.display());
     answer.text.push_str(&format!(
-        "note  {name} is not a data directory, but only the subdirectory `{folder}` of a data \
+        "note: {name} is not a data directory, but only the subdirectory `{folder}` of a data \
          directory. If {server} is pointed at {name} itself, it starts without any data\n"
     ));
     if dest.ends_with(&part.folder) || arguments.target_args.dry_run {

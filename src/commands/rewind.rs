@@ -16,10 +16,10 @@ use crate::ui::keys::for_source;
 use crate::ui::opening::source_at;
 use crate::ui::quote::{new_path, quoted, quoted_path};
 use crate::ui::report::rewound::{SHOWN_MAX, refused_text, text};
-use crate::ui::report::{Exit, Sources, words};
+use crate::ui::report::{Exit, Paint, Sources, words};
 use crate::ui::session::{Answer, Session, chown_command, exit_for_severity};
 use crate::ui::shared_flags::{self, Shared};
-use crate::ui::step::{Rank, Step};
+use crate::ui::step::{self, Rank, Step};
 use crate::ui::when::When;
 use crate::ui::{errors, location, remedy};
 use crate::vfs::Clock;
@@ -141,6 +141,9 @@ fn write_copy(
                     answer.text += &format!("{} {warning}\n", session.out.warning("warning:"));
                 }
             }
+            if session.out.is_brief {
+                point_to_copy_back(session, arguments, &rewound, &mut steps);
+            }
             if rewound.needs_stop {
                 steps.push(again_when_stopped(session, out));
             } else if !rewound.replaces_node && !session.flags.wal_dir.is_empty() {
@@ -158,8 +161,32 @@ fn write_copy(
         Some(_) => answer.next.push(session.context(node).without_dry_run()),
         None => answer.next.push(session.context(node).without_dry_run() + " --out NEW"),
     }
+    if dry_run && !session.out.is_brief {
+        let steps = remedy::steps_of(&rewound.copy_back, node);
+        answer.text += &step::block("copy back:", &steps, Paint::PLAIN);
+    }
     answer.result = Some(rewound);
     Ok(())
+}
+
+/// Shows a command that prints the last of the `steps`, which are needed only once the copy runs.
+fn point_to_copy_back(
+    session: &Session,
+    arguments: &Rewind,
+    rewound: &Rewound,
+    steps: &mut [Step],
+) {
+    let Some(start) = steps.len().checked_sub(rewound.copy_back.len()) else { return };
+    let Some((first, later)) = steps.get_mut(start..).and_then(<[Step]>::split_first_mut) else {
+        return;
+    };
+    let cut = format!("--before {}", rewound.last_index.0.saturating_add(1));
+    let command = instead(session, arguments, &arguments.node, &cut) + " -v";
+    first.in_text =
+        Some(Box::new(Step::both("then see how to copy data back to the cluster", command)));
+    for step in later {
+        step.rank = Rank::Reference;
+    }
 }
 
 fn replace_node(

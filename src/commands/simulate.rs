@@ -17,6 +17,7 @@ use std::path::PathBuf;
 use std::str::FromStr as _;
 
 use clap::builder::ArgPredicate::IsPresent;
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Args, value_parser};
 
 use crate::event::{Event, Observer};
@@ -61,9 +62,9 @@ pub struct Simulate {
     pub engine: Option<Engine>,
     /// Durability levels to test: -1 (low), 0 (mid), 1 (high) [default: all]
     #[arg(long, value_name = "LEVEL", value_delimiter = ',', allow_negative_numbers = true)]
-    #[arg(allow_hyphen_values = true, value_parser = durability(), alias = "raft-duration")]
-    pub durability: Vec<Durability>,
-    /// Strategies to test [default: both]
+    #[arg(allow_hyphen_values = true, value_parser = level_or_all(), alias = "raft-duration")]
+    pub durability: Vec<Option<Durability>>,
+    /// Strategies to test, instead of both
     #[arg(long, value_name = "STRATEGY", value_delimiter = ',', help_heading = ADVANCED)]
     #[arg(value_parser = one_of(&Order::ALL, Order::as_str))]
     pub strategy: Vec<Order>,
@@ -161,7 +162,7 @@ pub struct Simulate {
     #[arg(long, help_heading = ADVANCED)]
     pub no_faults: bool,
     /// Commands during which the power is cut: migrate-FORMAT, backup, restore, repair, rewind,
-    /// archive, or none [default: all]
+    /// archive, or none. Without this flag, all of them are tested
     #[arg(long, value_name = "JOB", value_delimiter = ',', value_parser = job_or_none)]
     #[arg(help_heading = ADVANCED)]
     pub jobs: Vec<Option<TargetJob>>,
@@ -359,11 +360,24 @@ fn refuse_fastlog_flags(arguments: &Simulate) -> Result<()> {
     Err(Failure::new(Kind::Usage, message).hint(command))
 }
 
+/// `None` stands for `all`.
+fn level_or_all() -> impl TypedValueParser<Value = Option<Durability>> {
+    let values = durability_values().into_iter().chain([PossibleValue::new("all")]);
+    PossibleValuesParser::new(values).map(|text| durability_named(&text))
+}
+
+impl Simulate {
+    /// The levels that were chosen; empty for all.
+    fn levels(&self) -> Vec<Durability> {
+        self.durability.iter().copied().collect::<Option<_>>().unwrap_or_default()
+    }
+}
+
 fn options_of(arguments: &Simulate) -> Options {
     fn or_all<T: Copy>(given: &[T], all: &[T]) -> Vec<T> {
         if given.is_empty() { all.to_vec() } else { given.to_vec() }
     }
-    let levels = or_all(&arguments.durability, &Durability::ALL);
+    let levels = or_all(&arguments.levels(), &Durability::ALL);
     let orders = or_all(&arguments.strategy, &Order::ALL);
     let flushings = arguments.flush.as_deref().unwrap_or_default();
     let flushings = or_all(flushings, &[Flushing::Immediate, Flushing::SMALL_BATCH]);

@@ -21,10 +21,11 @@ use crate::ui::failure::{Context, Failure, Kind, Result};
 use crate::ui::flags::KnownArgs;
 use crate::ui::pipe::is_piped;
 use crate::ui::quote::{quoted_path, redb_flags};
+use crate::ui::report::changed::{self, Place};
 use crate::ui::report::output::tell;
 use crate::ui::report::status::Status as Verdict;
 use crate::ui::report::table::detail;
-use crate::ui::report::{Exit, changed, diagnosis, findings, start, words};
+use crate::ui::report::{Exit, diagnosis, findings, start, words};
 use crate::ui::session::{Answer, Session, exit_for_severity};
 use crate::ui::step::Step;
 use crate::ui::{errors, location};
@@ -319,8 +320,14 @@ impl InPlace<'_> {
         let is_there = |path: &&Path| session.fs.metadata(path).is_ok();
         let path =
             [Some(&*self.path), new_log].into_iter().flatten().find(is_there).unwrap_or(home);
-        let is_heading = answer.text.is_empty();
-        answer.text += &changed::text(&changed, (&self.path, home), is_heading, session.out);
+        let place = if answer.text.is_empty() {
+            Place::First
+        } else if self.origin.command == "migrate" {
+            Place::AfterConversion
+        } else {
+            Place::AfterJob
+        };
+        answer.text += &changed::text(&changed, (&self.path, home), place, session.out);
         session.warn_of_links(&changed.behind_links, answer);
         answer.is_plan = self.dry_run;
         answer.next.steps(changed.conditions.iter().map(Step::say));

@@ -136,8 +136,8 @@ pub fn hints_for_live(found: Option<&Recognised>, context: &Context) -> Vec<Step
         return Vec::new();
     }
     let accepts_live = match context.live() {
-        // `rewind --in-place` changes the node.
-        Some(Live::Always) => !context.has("--in-place"),
+        // `rewind --in-place` changes the node, and `backup --copy-to` is for a stopped one.
+        Some(Live::Always) => !context.has("--in-place") && !context.has_flag("--copy-to"),
         Some(Live::InDryRun) => context.has("--dry-run"),
         Some(Live::Never(_)) | None => false,
     };

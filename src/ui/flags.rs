@@ -297,15 +297,21 @@ pub fn payload_mode() -> impl TypedValueParser<Value = PayloadMode> {
 
 /// Parses a durability level: -1, 0 or 1, or `low`, `mid` or `high`.
 pub fn durability() -> impl TypedValueParser<Value = Durability> {
-    const LEVELS: [(&str, Durability); 3] =
-        [("-1", Durability::Low), ("0", Durability::Mid), ("1", Durability::High)];
-    let values = LEVELS.map(|(digits, level)| PossibleValue::new(digits).alias(level.as_str()));
-    PossibleValuesParser::new(values).try_map(|text| {
-        let has_name =
-            |(digits, level): &(&str, Durability)| *digits == text || level.as_str() == text;
-        let found = LEVELS.into_iter().find(has_name).map(|(_, level)| level);
-        found.ok_or_else(|| format!("{text:?} is not -1, 0 or 1"))
+    PossibleValuesParser::new(durability_values()).try_map(|text| {
+        durability_named(&text).ok_or_else(|| format!("{text:?} is not -1, 0 or 1"))
     })
+}
+
+const LEVELS: [(&str, Durability); 3] =
+    [("-1", Durability::Low), ("0", Durability::Mid), ("1", Durability::High)];
+
+pub fn durability_values() -> [PossibleValue; 3] {
+    LEVELS.map(|(digits, level)| PossibleValue::new(digits).alias(level.as_str()))
+}
+
+pub fn durability_named(text: &str) -> Option<Durability> {
+    let has_name = |(digits, level): &(&str, Durability)| *digits == text || level.as_str() == text;
+    LEVELS.into_iter().find(has_name).map(|(_, level)| level)
 }
 
 fn file_pattern(text: &str) -> Result<String, String> {

@@ -33,6 +33,10 @@ use crate::ui::{errors, finding_parts};
 use crate::vfs::os::{OsClock, OsFs};
 use crate::vfs::{Clock, Fs, Owner};
 
+/// Set by `to-fastlog.sh` and `to-redb.sh`, which remove the old files that `revert` needs. They cannot filter
+/// standard error, because it shows the progress on a terminal.
+const HIDE_UNDO: &str = "RAFTLOG_HIDE_UNDO";
+
 #[derive(Clone)]
 pub struct Session {
     pub fs: Arc<dyn Fs>,
@@ -305,8 +309,10 @@ impl Session {
                 Step::both("the server may not be able to open the new files; run as root", chown);
             tell(&step.lines(&self.err.warning("owner:"), self.err));
         }
-        if !is_quiet {
-            answer.undo.iter().for_each(|step| tell(&step.lines("undo:", self.err)));
+        // JSON has these steps itself.
+        if !is_quiet && !is_json {
+            let undo = answer.undo.as_ref().filter(|_| std::env::var_os(HIDE_UNDO).is_none());
+            undo.iter().for_each(|step| tell(&step.lines("undo:", self.err)));
             let steps = step::shown(&answer.next.0, exit != Exit::Ok, self.err);
             tell(&step::block("next:", &steps, self.err));
         }
@@ -357,6 +363,7 @@ impl Session {
         AdvisedEnvelope {
             change: answer.change.clone(),
             backup: answer.backup.clone(),
+            undo: answer.undo.clone(),
             envelope: match answer.recommended.clone() {
                 None => Advised::new(envelope, advice),
                 remedy => Advised { value: envelope, remedy },

@@ -21,6 +21,9 @@ pub struct Step {
     pub in_text: Option<Box<Step>>,
     #[serde(skip)]
     pub rank: Rank,
+    /// Whether a healthy node can do without it. See [`Step::routine`].
+    #[serde(skip)]
+    pub is_routine: bool,
 }
 
 /// How prominent a step is in text. JSON has all steps, in their given order.
@@ -51,12 +54,18 @@ impl Step {
     /// A step that only a person may choose. A script finds no `command` in it.
     pub fn for_a_person(self) -> Step {
         let say = if self.say.is_some() { self.to_string() } else { format!("or run {self}") };
-        Step { say: Some(say), command: None, rank: self.rank, in_text: Some(Box::new(self)) }
+        Step { say: Some(say), command: None, in_text: Some(Box::new(self.clone())), ..self }
     }
 
     /// The same step, at most as prominent as `rank`.
     pub fn ranked(self, rank: Rank) -> Step {
         Step { rank: self.rank.max(rank), ..self }
+    }
+
+    /// The same step, which asks nothing of a healthy node: a further check, tidying, or advice that a change
+    /// has already given. A step that prevents a loss of data is never routine.
+    pub fn routine(self) -> Step {
+        Step { is_routine: true, ..self }
     }
 
     pub fn is_main(&self) -> bool {
@@ -86,7 +95,7 @@ impl Step {
         let escaped =
             |text: &Option<String>| text.as_deref().map(words::escaped_except_backslashes);
         let in_text = self.in_text.as_ref().map(|step| Box::new(step.escaped()));
-        Step { say: escaped(&self.say), command: escaped(&self.command), in_text, rank: self.rank }
+        Step { say: escaped(&self.say), command: escaped(&self.command), in_text, ..*self }
     }
 }
 
@@ -117,7 +126,7 @@ pub fn append_alike(steps: &mut Vec<Step>, mut step: Step) {
 }
 
 /// The steps that text shows, the best first. `has_problem` says that the operator needs a next step, if
-/// only one that gives more information.
+/// only one that gives more information. Otherwise only the steps that are due are shown without `-v`.
 pub fn shown(steps: &[Step], has_problem: bool, paint: Paint) -> Vec<Step> {
     /// A view of the damage, and the explanation of its code.
     const REFERENCES_MAX: usize = 2;
@@ -126,6 +135,7 @@ pub fn shown(steps: &[Step], has_problem: bool, paint: Paint) -> Vec<Step> {
     if !paint.is_brief {
         return steps;
     }
+    steps.retain(|step| has_problem || !step.is_routine);
     let has_alternative = steps.iter().any(|step| step.rank == Rank::Alternative);
     match steps.first().map(|step| step.rank) {
         Some(Rank::Main) => {

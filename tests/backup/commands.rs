@@ -53,7 +53,7 @@ fn restore_prints_a_working_inspect_command_for_each_log() {
     {
         let archive = format!("{target}.tar.gz");
         assert_eq!(raftlog_in(dir.path(), &["backup", source, &archive]).0, 0);
-        let (code, out, err) = raftlog_in(dir.path(), &["restore", &archive, target]);
+        let (code, out, err) = raftlog_in(dir.path(), &["restore", &archive, target, "-v"]);
         assert_eq!(code, 0, "{err}");
         assert!(out.contains("do not start a server on this copy"), "{out}");
         let named: Vec<&str> =

@@ -195,7 +195,7 @@ fn restore_says_when_its_result_is_one_level_too_deep() {
     shell.prints(0, "raftlog restore all.tar b/raft", "parent directory, `b`");
     // This data directory has the name of its own folder.
     shell.run(0, "mv d raft && raftlog backup raft same.tar");
-    shell.prints(0, "raftlog restore same.tar a/raft", "next: raftlog inspect a/raft");
+    shell.prints(0, "raftlog restore same.tar a/raft -v", "raftlog inspect a/raft\n");
 }
 
 #[test]

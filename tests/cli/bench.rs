@@ -185,13 +185,26 @@ fn without_the_limit_engine_there_is_no_ratio_and_no_verdict() {
 }
 
 #[test]
+fn the_first_lines_compare_fastlog_with_the_others_and_only_verbose_shows_targets() {
+    let temp = BenchDir::new();
+    let arguments = format!("--workload A --engine limit,fastlog,redb --value-size 128 {SHORT}");
+    let (code, stdout, stderr) = temp.bench(&arguments);
+    assert_eq!(code, 0, "{stderr}");
+    let first_lines = Vec::from_iter(stdout.lines().take(3));
+    assert_eq!(first_lines[0], "FastLog on this disk:");
+    assert!(first_lines[1].ends_with("times as fast as the limit"), "{stdout}");
+    assert!(first_lines[2].ends_with("times as fast as redb"), "{stdout}");
+    assert!(!stdout.contains("target"), "{stdout}");
+    let (_, verbose, _) = temp.bench(&format!("{arguments} -v"));
+    assert!(verbose.contains("speed target"), "{verbose}");
+}
+
+#[test]
 fn the_table_describes_the_workload_and_stderr_estimates_time_and_space() {
     let temp = BenchDir::new();
     let arguments = format!("--workload A --engine limit,redb --value-size 64KiB {SHORT}");
     let (code, stdout, stderr) = temp.bench(&arguments);
     assert_eq!(code, 0, "{stderr}");
-    let verdict = stdout.lines().next().expect("a line");
-    assert!(verdict.contains("speed target"), "{stdout}");
     assert!(stdout.contains("A   one writer, one entry per sync: level 1"), "{stdout}");
     for engine in ["limit ", "redb "] {
         assert!(stdout.lines().any(|line| line.contains(engine)), "{stdout}");

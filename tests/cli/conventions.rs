@@ -342,7 +342,7 @@ fn hints_can_be_pasted_for_any_path() {
     for name in names {
         let path = dir.path().join(OsStr::from_bytes(name));
         fs::copy(redb("redb-twins", "twin-v1"), &path).expect("copy");
-        let output = raftlog([OsStr::new("inspect"), path.as_os_str()]);
+        let output = raftlog([OsStr::new("inspect"), OsStr::new("-v"), path.as_os_str()]);
         let (code, stdout, stderr) = result_of(&output);
         assert_eq!(code, 0, "{stderr}");
         let hint = stderr.lines().find_map(|line| line.strip_prefix("next: ")).expect("a hint");
@@ -409,8 +409,9 @@ fn quiet_prints_only_the_result_and_verbose_adds_evidence_and_duration() {
     let (code, quiet, stderr) = run("inspect {} --state --quiet");
     assert_eq!((code, stderr.as_str()), (0, ""));
     assert_eq!(quiet, normal);
-    assert!(hints.contains("next: "));
+    assert_eq!(hints, "");
     let (_, _, verbose) = run("inspect {} --state --verbose");
+    assert!(verbose.contains("next: "), "{verbose}");
     assert!(verbose.contains("magic number of redb") && verbose.contains("\ntook "), "{verbose}");
 }
 
@@ -478,10 +479,10 @@ fn csv_has_a_header_and_the_same_number_of_fields_in_every_row() {
 }
 
 #[test]
-fn explain_lists_the_topics_on_stderr_when_given_an_unknown_one() {
+fn explain_names_the_closest_topics_on_stderr_when_given_an_unknown_one() {
     let (code, stdout, stderr) = run("explain R999");
     assert_eq!((code, stdout.as_str()), (10, ""));
-    for topic in ["R101", "R127", "not-found (10)", "appended-at"] {
+    for topic in ["closest topics: R109", "raftlog explain"] {
         assert!(stderr.contains(topic), "{topic}: {stderr}");
     }
     let (code, stdout, _) = run("explain");

@@ -96,7 +96,7 @@ fn the_store_of_an_etcd_member_leads_to_the_member() {
     assert_eq!(hints(&printed), ["raftlog inspect etcd34-basic"]);
     shell.prints(
         0,
-        "raftlog inspect etcd34-basic/member/snap/db",
+        "raftlog inspect etcd34-basic/member/snap/db -v",
         "raftlog inspect etcd34-basic\n",
     );
     shell.run(0, "tar -cf store.tar -C etcd34-basic member/snap/db");

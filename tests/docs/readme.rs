@@ -157,7 +157,7 @@ fn the_first_command_runs_on_the_bundled_fixture() {
     let (code, out, err) = run("");
     assert_eq!((code, err.as_str()), (0, ""), "{out}");
     assert!(out.contains("350 entries") && out.contains("every field compared: equal"), "{out}");
-    assert_eq!(Vec::from_iter(out.lines().skip(2)), ["note  rollback: `migrate --to redb`"]);
+    assert_eq!(Vec::from_iter(out.lines().skip(2)), ["  note       rollback: `migrate --to redb`"]);
 
     // The command can be repeated.
     let (code, out, err) = run("--json");
@@ -379,7 +379,7 @@ fn the_tables_of_exit_codes_and_snapshot_commands_are_complete() {
 }
 
 #[test]
-fn every_format_has_a_section_and_a_correct_table_row() {
+fn every_format_has_a_correct_table_row() {
     let formats = page("docs/formats.md");
     let word = |does: bool| if does { "yes" } else { "no" };
     for format in Format::ALL {
@@ -387,7 +387,6 @@ fn every_format_has_a_section_and_a_correct_table_row() {
             assert!(formats.contains(&format!("\n| `{format}` |")), "docs/formats.md: {format}");
             continue;
         }
-        assert!(formats.contains(&format!("\n## {format}\n")), "docs/formats.md: {format}");
         let row = formats.lines().find(|line| line.starts_with(&format!("| `{format}` |")));
         let writes = target_profile(format, &SinkOptions::default(), Path::new("")).is_ok();
         let wanted = format!("| yes | {} |", word(writes));

@@ -109,7 +109,7 @@ fn the_old_file_of_a_deleted_log_must_be_named() {
 fn the_old_file_is_moved_away_only_from_a_sound_node() {
     let case = compacted();
     assert_eq!(case.verdict("n1"), "yes yes");
-    run_move(&case, &case.says("verify app", 0, &[]));
+    run_move(&case, &case.says("verify app -v", 0, &[]));
     assert!(!case.dir.join("app/raft.redb.old").exists());
     run_move(&case, &case.says("compact n1 --in-place", 12, &[]));
     case.says("verify n1 old-logs/n1.before-1/raft.db.old", 0, &[]);

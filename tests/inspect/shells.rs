@@ -36,8 +36,11 @@ fn the_next_command_runs_whatever_a_file_is_called() {
         let temp = tempfile::tempdir().unwrap();
         let entry = Entry::command(LogIndex(1), Term(1), b"x");
         write_bolt_entries(&temp.path().join(name), &[entry], None);
-        let output =
-            Command::new(raftlog_path()).arg("inspect").arg(name).current_dir(&temp).output();
+        let output = Command::new(raftlog_path())
+            .args(["inspect", "-v"])
+            .arg(name)
+            .current_dir(&temp)
+            .output();
         let (_, _, err) = result_of(&output.unwrap());
         let next = err.lines().find_map(|line| line.strip_prefix("next: ")).unwrap();
         run_in_shells(temp.path(), &format!("raftlog() {{ \"$RAFTLOG\" \"$@\" -q; }}\n{next}"));

@@ -331,5 +331,5 @@ fn hints_tell_a_conversion_from_its_rollback() {
 fn verify_names_every_converted_node_with_old_files() {
     let case = Case::beside("4-log-and-sm");
     case.run(0, "raftlog migrate n1 --in-place; raftlog migrate n3 --in-place");
-    case.says("verify n1 n2 n3", 0, &["raftlog discard n1\n      raftlog discard n3\n"]);
+    case.says("verify n1 n2 n3 -v", 0, &["raftlog discard n1\n      raftlog discard n3\n"]);
 }

@@ -79,7 +79,7 @@ fn suggested_commands_repeat_the_flags_for_the_redb_file() {
     write_redb(&path, &[("my log", openraft_json(9)), ("other", openraft_json(8))], &[]);
     let flags = ["--redb-logs-table", "my log", "--redb-codec", "openraft-json"];
     let repeated = " --redb-logs-table 'my log' --redb-codec openraft-json";
-    let (_, err) = run(&[&["inspect", text(&path)], &flags[..]].concat());
+    let (_, err) = run(&[&["inspect", "-v", text(&path)], &flags[..]].concat());
     assert!(err.contains(&format!("raftlog verify {}{repeated}", path.display())), "{err}");
     let into = dir.path().join("into.redb");
     let losses = ["--allow-loss", "other-tables"];

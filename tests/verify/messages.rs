@@ -135,7 +135,7 @@ fn a_migration_names_its_tables_and_tells_its_infos_in_words() {
     let case = Case::of("redb-home-made");
     let info = case.json("migrate msgpack-go.redb a --to fastlog")["findings"][0].take();
     let sentence = info["message"].as_str().unwrap();
-    case.says("migrate a b.redb --to redb", 0, &[sentence, "wrote the tables conf and logs"]);
+    case.says("migrate a b.redb --to redb -v", 0, &[sentence, "wrote the tables conf and logs"]);
 
     let database = redb::Database::open(case.dir.join("b.redb")).unwrap();
     let writing = database.begin_write().unwrap();

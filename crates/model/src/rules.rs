@@ -741,8 +741,8 @@ impl<'s> Checker<'s> {
             true => {
                 "neither the log nor a snapshot records the membership of the cluster".to_owned()
             }
-            false => "no entry records the membership of the cluster, and raftlog has read no \
-                      snapshot that could record it"
+            false => "this log has no member list, which is normal if the application keeps it \
+                      elsewhere, such as in a snapshot"
                 .to_owned(),
         };
         let fault = self.fault(

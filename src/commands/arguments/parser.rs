@@ -20,7 +20,9 @@ pub(crate) fn for_arguments(arguments: &mut [OsString]) -> clap::Command {
         // Adding the help to all commands would double the work of building the parser.
         return program.mut_subcommand(name, help::with_help);
     }
-    program.mut_subcommands(help::with_help)
+    let is_long_help = arguments.iter().any(|word| word == "--help" || word == "help");
+    let program = program.mut_subcommands(help::with_help);
+    if is_long_help { program } else { help::with_overview(program) }
 }
 
 fn is_color(word: &OsString) -> bool {

@@ -70,14 +70,15 @@ pub fn describe(
     answer.text = lone_state::text((path, is_packed), &state, &contents, &findings, session.out);
     let is_strict = false;
     answer.exit = exit_for_severity(findings.worst(), is_strict);
-    answer.next.steps(step_to_node(path, &context));
-    answer.next.push(context.on_path("verify"));
-    answer.next.extend(state.keys.map(|_| context.on_path("ls")));
-    answer.next.extend(
-        (!arguments.stats && state.keys.is_some())
-            .then(|| context.rerun_with("--stats"))
-            .filter(|_| !arguments.state),
-    );
+    let mut steps = Vec::from_iter(step_to_node(path, &context));
+    steps.push(Step::run(context.on_path("verify")));
+    if state.keys.is_some() {
+        steps.push(Step::run(context.on_path("ls")));
+        if !arguments.stats && !arguments.state {
+            steps.push(Step::run(context.rerun_with("--stats")));
+        }
+    }
+    answer.next.steps(steps.into_iter().map(Step::routine));
     let live_bytes =
         contents.store.as_ref().map(|store| store.total.live_bytes).or(state.value_bytes);
     let (file_bytes, live_bytes) = (state.state_bytes, live_bytes.unwrap_or(state.state_bytes));

@@ -7,7 +7,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
 use crate::commands::compare::first_duplicate;
-use crate::commands::migrate::{Migrate, report, request, unfit};
+use crate::commands::migrate::{Migrate, UsualNotes, report, request, unfit};
 use crate::migrate::Joined;
 use crate::migrate::{self, Listed, RealTargets};
 use crate::model::GroupId;
@@ -47,14 +47,21 @@ pub(super) fn migrate(
         let is_unfit = matches!(error, migrate::Error::Unfit { .. });
         let (mut failure, outcome) = errors::for_migrate(error, &context);
         if let Some(outcome) = outcome {
-            report(session, arguments, Listed::from(*outcome), Some(&failure), answer);
+            report(
+                session,
+                arguments,
+                Listed::from(*outcome),
+                UsualNotes::default(),
+                Some(&failure),
+                answer,
+            );
         }
         if is_unfit {
             unfit::lead_to_mend(&mut failure, &context, answer);
         }
         failure
     })?;
-    report(session, arguments, Listed::from(outcome), None, answer);
+    report(session, arguments, Listed::from(outcome), UsualNotes::default(), None, answer);
     if arguments.target_args.dry_run {
         answer.next.steps([session.context(&target_path).step_after_plan()]);
     } else if !has_backup {

@@ -100,8 +100,8 @@ pub(super) fn for_taken_path(
             context.rerun_with("--in-place"),
         ),
         Some(Occupant::Other) => Step::say(format!(
-            "if the application has not used {} last, move it out of the node, and run this command \
-             again. The application would not open a log under another name",
+            "if {} holds no newer writes, move it out of the node and run this again. The \
+             application opens its log only under that name",
             words::path(target)
         )),
         None => return failure,

@@ -14,7 +14,8 @@ use crate::ui::changing::step_to_accept;
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::nodes::{Given, Stored};
-use crate::ui::report::{changed, words};
+use crate::ui::report::changed::{self, Place};
+use crate::ui::report::words;
 use crate::ui::session::{Answer, Session};
 use crate::ui::step::Step;
 use crate::vfs::parent_of;
@@ -99,13 +100,9 @@ pub(super) fn copy_log<R>(
         return Err(Failure::new(Kind::Loss, message).hints([accept]));
     }
     for (node, done) in others.iter().zip(execute(session, "--copy-log", &changes)?) {
-        let (is_heading, home) = (true, session.node(&node.name)?);
-        answer.text += &session.out.folded(&changed::text(
-            &done,
-            (&node.name, home.home()),
-            is_heading,
-            session.out,
-        ));
+        let located = session.node(&node.name)?;
+        let text = changed::text(&done, (&node.name, located.home()), Place::First, session.out);
+        answer.text += &session.out.folded(&text);
     }
     answer.next.steps([Step::say("start all nodes")]);
     Ok(())

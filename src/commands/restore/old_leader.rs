@@ -47,7 +47,7 @@ pub(super) fn report(notes: Vec<Finding>, answer: &mut Answer<RestoreResult>) {
         return;
     }
     for note in causes::distinct(&notes) {
-        answer.text += &format!("note  {}\n", causes::sentence(note, Path::new("")));
+        answer.text += &format!("note: {}\n", causes::sentence(note, Path::new("")));
     }
     if !answer.is_plan {
         let say = "if the cluster has other nodes, pass all nodes to `raftlog compare` before you start any, and follow its start order";

@@ -71,8 +71,7 @@ pub fn raft_fastlog_command(arguments: &Simulate, options: &Options) -> Option<S
     words.extend(arguments.path.as_ref().and(options.source.clone()));
     words.extend(arguments.live.live.then(|| "--live".to_owned()));
     words.push("--engine raft-fastlog".to_owned());
-    words
-        .extend(arguments.durability.iter().map(|level| format!("--durability {}", level.as_i8())));
+    words.extend(arguments.levels().iter().map(|level| format!("--durability {}", level.as_i8())));
     words.extend(arguments.cluster.map(|nodes| format!("--cluster {nodes}")));
     words.extend(arguments.rate.map(|rate| format!("--rate {rate}")));
     match arguments.disk {

@@ -191,14 +191,17 @@ impl<'l> Listing<'l> {
         let has_remedy = (usual.iter().any(Step::is_main) && !is_tidying)
             || (discard.is_some() && findings.is_sound());
         if let Some(step) = discard {
-            append_alike(&mut self.discard, step);
+            append_alike(&mut self.discard, step.routine());
         }
         let mut plan = finding_parts::after_precautions(findings, usual);
         let is_changed =
             journal::concerning(session.fs.as_ref(), path).is_ok_and(|it| !it.is_empty());
         let node = is_changed.then(|| session.node(path).ok()).flatten();
         if let Some(node) = node.filter(|node| !has_run_since_change(node, report)) {
-            plan.extend(node.conditions_of_start().iter().map(|say| Step::say(say).escaped()));
+            // A conversion has given its advice. Any other change may have set the node back.
+            let is_routine = node.last_change().is_some_and(|last| last.journal.is_conversion());
+            let conditions = node.conditions_of_start().iter();
+            plan.extend(conditions.map(|say| Step { is_routine, ..Step::say(say).escaped() }));
             if let Some(change) = node.last_change()
                 && report.node.is_some()
                 && let Some(script) = LaterWrites::script_of(session.fs.as_ref(), change)
@@ -292,7 +295,8 @@ impl<'l> Listing<'l> {
             answer.text = metrics::text(&self.samples);
         }
         answer.next.steps(steps.into_iter().chain(to_plan).chain(self.discard));
-        answer.next.extend(self.compact.filter(|_| !session.live.live));
+        let compact = self.compact.filter(|_| !session.live.live);
+        answer.next.steps(compact.map(Step::run));
         if is_at_end && (session.flags.messages.verbose || !answer.findings.is_sound()) {
             answer.next.explain(&answer.findings);
         }

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use crate::backup::{GroupNote, Packed, Planned, Provenance, Restoration, Restored, Verdict};
 use crate::model::{Findings, GroupId};
+use crate::store::Recognised;
 use crate::ui::report::table::detail;
 use crate::ui::report::verdict::recorded_verdict_text;
 use crate::ui::report::{Paint, findings, words};
@@ -16,21 +17,44 @@ pub(crate) fn packed_text(source: &str, backup: &Packed, found: &Findings, paint
     let result = &backup.result;
     // An archive that goes to standard output cannot be read back.
     let checked = if result.archive == "-" { "streamed" } else { "read back and compared" };
-    let sha256 = result.sha256.as_ref();
-    format!(
-        "{}  {} -> {}   {} in an archive of {}, {checked}\n{}      store   {}\n{}{}{}{}",
+    let mut text = format!(
+        "{}  {} -> {}   {} in an archive of {}, {checked}\n",
         paint.good("done"),
         words::escaped_except_backslashes(source),
         words::escaped_except_backslashes(&result.archive),
         files_text(result.files, backup.links, result.bytes),
         words::size(result.archive_bytes.unwrap_or_default()),
-        origin_line(&backup.provenance),
-        recorded_verdict_text(&backup.verdict),
-        warnings_text(&backup.verdict),
-        groups_text(&result.groups),
-        sha256.map_or(String::new(), |sha256| format!("      sha256  {sha256}\n")),
-        findings::text(found, paint)
-    )
+    );
+    // Whoever makes a backup knows its node.
+    if !paint.is_brief {
+        text += &format!("      origin  {}\n", origin_words(&backup.provenance));
+    }
+    text += &own_scope_line(source, &backup.provenance, &backup.description);
+    let Verdict { sound, warnings, level, .. } = &backup.verdict;
+    match (result.groups.as_slice(), level) {
+        ([only], Some(level)) if paint.is_brief && *sound == Some(true) && *warnings == 0 => {
+            text += &format!("      store   intact ({level} check); {}\n", group_words(only));
+        }
+        (groups, _) => {
+            text += &format!("      store   {}\n", recorded_verdict_text(&backup.verdict));
+            text += &warnings_text(&backup.verdict);
+            text += &groups_text(groups);
+        }
+    }
+    text.extend(result.sha256.as_ref().map(|sha256| format!("      sha256  {sha256}\n")));
+    text + &findings::text(found, paint)
+}
+
+/// What a backup of `source` has of its node, unless it is complete.
+fn own_scope_line(source: &str, provenance: &Provenance, log: &Recognised) -> String {
+    let Some(mut scope) = scope_words(provenance) else { return String::new() };
+    let is_whole_directory = log.store != log.path
+        && provenance.scope.as_ref().is_some_and(|scope| scope.left_out_count == Some(0));
+    if is_whole_directory {
+        let source = words::escaped_except_backslashes(source);
+        scope = format!("all files in {source}; no snapshot or state machine was found there");
+    }
+    format!("      scope   {scope}\n")
 }
 
 /// Which node a backup is from: `member n1, host db1, path /var/lib/dkron`.
@@ -97,7 +121,7 @@ fn warnings_text(verdict: &Verdict) -> String {
 pub(crate) fn several_logs_text(logs: &[PathBuf]) -> String {
     let [first, _, ..] = logs else { return String::new() };
     format!(
-        "note  the source contains {} Raft logs; the line `log` describes {}\n",
+        "note: the source contains {} Raft logs; the line `log` describes {}\n",
         logs.len(),
         words::path(first)
     )
@@ -113,8 +137,9 @@ pub(crate) fn planned_text(source: &str, plan: &Planned, paint: Paint) -> String
         words::escaped_except_backslashes(&result.archive),
         files_text(result.files, plan.links, result.bytes)
     );
-    text.push_str(&origin_line(&plan.provenance));
     let description = &plan.description;
+    text += &format!("      origin  {}\n", origin_words(&plan.provenance));
+    text += &own_scope_line(source, &plan.provenance, description);
     let layout = description.ownership.as_ref().map_or(String::new(), |layout| {
         let node = layout.node.as_deref().map_or(String::new(), |node| format!(" node {node}"));
         format!(" in a data directory of {}{}", layout.server.name(), words::escaped(&node))
@@ -133,7 +158,7 @@ pub(crate) fn planned_text(source: &str, plan: &Planned, paint: Paint) -> String
 ///
 /// A server started on an old copy votes as if it had never seen the later entries, so a majority
 /// can elect a leader that lacks committed entries.
-const OLD_COPY: &str = "note  this copy does not contain any entries or votes from after the \
+const OLD_COPY: &str = "note: this copy does not contain any entries or votes from after the \
                         backup. If other nodes of the cluster kept running, do not start a server \
                         on this copy: let the node rejoin the cluster as a new member\n";
 
@@ -217,22 +242,25 @@ fn file_line(name: &str, bytes: u64) -> String {
     format!("      {:>10}  {}\n", words::size(bytes), words::escaped_except_backslashes(name))
 }
 
+fn group_words(group: &GroupNote) -> String {
+    let name = group
+        .group
+        .as_deref()
+        .map_or(String::new(), |name| format!("group {}: ", words::group(&GroupId::named(name))));
+    let entries = match (group.first_index, group.last_index) {
+        (Some(first), Some(last)) => {
+            format!("entries {} … {}", words::grouped(first), words::grouped(last))
+        }
+        _ => "no entries".to_owned(),
+    };
+    let term = group.hard_state.term;
+    let term = term.map_or(String::new(), |term| format!(", current term {term}"));
+    format!("{name}{entries}{term}")
+}
+
 fn groups_text(groups: &[GroupNote]) -> String {
     const SHOWN: usize = 5;
-    let line = |group: &GroupNote| {
-        let name = group.group.as_deref().map_or(String::new(), |name| {
-            format!("group {}: ", words::group(&GroupId::named(name)))
-        });
-        let entries = match (group.first_index, group.last_index) {
-            (Some(first), Some(last)) => {
-                format!("entries {} … {}", words::grouped(first), words::grouped(last))
-            }
-            _ => "no entries".to_owned(),
-        };
-        let term = group.hard_state.term;
-        let term = term.map_or(String::new(), |term| format!(", current term {term}"));
-        format!("      log     {name}{entries}{term}\n")
-    };
+    let line = |group| format!("      log     {}\n", group_words(group));
     let mut text: String = groups.iter().take(SHOWN).map(line).collect();
     if groups.len() > SHOWN {
         let hidden = (groups.len() - SHOWN) as u64;

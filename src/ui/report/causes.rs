@@ -6,6 +6,7 @@ use std::path::Path;
 
 pub use crate::assess::{by_relevance, is_consequence};
 use crate::model::{FaultKind, Finding, Findings, Order, Rule, Severity};
+use crate::store::open::kept_log;
 use crate::ui::finding_parts;
 use crate::ui::report::{Paint, words};
 use crate::ui::step::{self, Step};
@@ -109,14 +110,25 @@ pub fn rest(total: u64, shown: usize, paint: Paint) -> String {
     }
 }
 
+/// Whether a mere note could change what the operator does next. All other notes are normal on a healthy
+/// node, and only `-v` shows them.
+pub fn affects_decision(note: &Finding) -> bool {
+    if finding_parts::is_for_upgrade(note) {
+        return false;
+    }
+    // The next start applies such a file.
+    let is_peers_file = note.code == Rule::DOUBTFUL_MEMBERS && note.file().is_some();
+    let fills_disk = note.code == Rule::WASTED_SPACE;
+    // An old log that is kept for a rollback has a step of its own.
+    is_peers_file
+        || fills_disk
+        || kept_log(note).is_none() && !finding_parts::steps(note).is_empty()
+}
+
 /// The findings in the report of a job, each with its own steps.
 pub fn text(found: &Findings, subject: &Path, paint: Paint) -> String {
-    // Notes about what a format cannot show are the same for every log.
-    let is_relevant = |it: &&Finding| {
-        it.severity > Severity::Info
-            || found.errors() == 0
-                && !finding_parts::is_for_upgrade(it)
-                && (it.code != Rule::UNCHECKED || !finding_parts::steps(it).is_empty())
+    let is_relevant = |finding: &&Finding| {
+        finding.severity > Severity::Info || found.errors() == 0 && affects_decision(finding)
     };
     let causes = distinct(by_relevance(found).into_iter().filter(is_relevant));
     let (mut text, mut said) = (String::new(), Vec::<Step>::new());

@@ -16,14 +16,18 @@ pub const REFUSED_HEADING: &str = "the result would have been:\n";
 /// So many paths are named. The JSON has them all.
 const PATHS_SHOWN: usize = 4;
 
+/// Where the lines about a change stand in the report.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Place {
+    First,
+    /// After the report of the job that made the new files.
+    AfterJob,
+    /// After the report of a conversion, which has named the new log.
+    AfterConversion,
+}
+
 /// `node` is the path that the operator gave, and `home` the directory from which paths are shown.
-/// Unless `is_heading`, the lines continue the report of the job that made the new files.
-pub fn text(
-    changed: &Changed,
-    (node, home): (&Path, &Path),
-    is_heading: bool,
-    paint: Paint,
-) -> String {
+pub fn text(changed: &Changed, (node, home): (&Path, &Path), place: Place, paint: Paint) -> String {
     let (verdict, label, what) = match changed.effect {
         Effect::Planned => (paint.strong("plan"), "to change", "nothing is changed in a dry run"),
         Effect::Reverted => (paint.good("done"), "reverted", "the node's old files were restored"),
@@ -35,7 +39,7 @@ pub fn text(
         }
         _ => (paint.good("done"), "changed", "the new files were installed"),
     };
-    let mut text = match is_heading || changed.effect == Effect::AlreadyDone {
+    let mut text = match place == Place::First || changed.effect == Effect::AlreadyDone {
         true => format!("{verdict}  {}: {what}\n", words::path(node)),
         false => String::new(),
     };
@@ -48,7 +52,9 @@ pub fn text(
         (changed.paths.len() > PATHS_SHOWN)
             .then(|| format!("and {} more", changed.paths.len() - PATHS_SHOWN)),
     );
-    if !label.is_empty() && !paths.is_empty() {
+    let are_named =
+        paint.is_brief && changed.effect == Effect::Applied && place == Place::AfterConversion;
+    if !label.is_empty() && !paths.is_empty() && !are_named {
         text += &detail(label, &paths.join(", "));
     }
     if !changed.loses.is_empty() {

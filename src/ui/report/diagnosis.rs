@@ -7,8 +7,6 @@ use crate::assess::Assessment;
 use crate::inspect::UtcTime;
 use crate::model::{Finding, Findings, Remedy, Rule, Severity};
 use crate::store::Format;
-use crate::store::open::kept_log;
-use crate::ui::finding_parts;
 use crate::ui::report::start::{self, BackupNote};
 use crate::ui::report::status::Status;
 use crate::ui::report::stream::short_time;
@@ -68,17 +66,6 @@ pub fn outlook(assessment: &Assessment) -> Option<String> {
 /// Whether `start` says more than that the application is unknown.
 fn is_informative(start: &Start) -> bool {
     start.server.is_some() || !start.is_only_unchecked()
-}
-
-/// Whether a mere note could change what the operator does next.
-fn affects_decision(note: &Finding) -> bool {
-    if finding_parts::is_for_upgrade(note) {
-        return false;
-    }
-    // The next start applies such a file.
-    let is_peers_file = note.code == Rule::DOUBTFUL_MEMBERS && note.file().is_some();
-    // An old log that is kept for a rollback has a step of its own.
-    is_peers_file || kept_log(note).is_none() && !finding_parts::steps(note).is_empty()
 }
 
 impl<'d> Diagnosis<'d> {
@@ -186,7 +173,7 @@ impl<'d> Diagnosis<'d> {
         let first = self.assessment.cause.as_ref();
         let first_error = all.iter().copied().find(|it| it.is_error());
         let others = all.iter().copied().filter(|it| match worst {
-            _ if it.severity == Severity::Info => affects_decision(it),
+            _ if it.severity == Severity::Info => causes::affects_decision(it),
             // Other errors mostly follow from the first one, and the next check shows those that remain.
             Some(Severity::Error) if first.is_some_and(Finding::is_error) => is_planned(it),
             Some(Severity::Error) => first_error == Some(*it) || is_planned(it),

@@ -289,6 +289,9 @@ pub(crate) struct AdvisedEnvelope<R> {
     /// Which node the backup is from; absent unless the command has made, restored or inspected one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup: Option<crate::backup::Provenance>,
+    /// The command that undoes the change; absent if there is none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub undo: Option<Step>,
     /// The recommended next steps, in order; absent if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub next: Vec<Step>,

@@ -2,6 +2,7 @@
 //! compared with a baseline called the limit, such as writing the same bytes with bare system
 //! calls.
 
+mod comparison;
 mod page;
 mod workloads;
 
@@ -16,30 +17,42 @@ pub use page::html;
 /// The figures as tables, one for each workload or log.
 pub fn text(result: &BenchResult, paint: Paint) -> String {
     let machine = machine(&result.machine, result.rounds);
-    let mut text = format!("{}\n{machine}\n", verdict(result, paint));
+    // The targets are those of raftlog's developers, and say nothing about the user's disk.
+    let shows_targets = !paint.is_brief;
+    let mut text = format!("{}{machine}\n", comparison::text(result, paint));
+    if shows_targets {
+        text += &format!("{}\n", verdict(result, paint));
+    }
     text.push_str(&workloads::text(result, paint));
     let mut logs: Vec<&str> = result.jobs.iter().map(|row| row.log.as_str()).collect();
     logs.dedup();
     for log in logs {
         text.push_str(&format!("\n{}\n", paint.strong(log)));
-        let mut grid =
-            Grid::new(&["job", ">seconds", ">limit", ">times limit", ">target", "", ">memory"]);
+        let mut headings = vec!["job", ">seconds", ">limit", ">times limit"];
+        headings.extend(shows_targets.then_some([">target", ""]).into_iter().flatten());
+        headings.push(">memory");
+        let mut grid = Grid::new(&headings);
         let rows: Vec<&JobRow> = result.jobs.iter().filter(|row| row.log == log).collect();
         for row in &rows {
-            grid.row([
+            let mut cells = vec![
                 row.job.clone(),
                 format!("{:.2}", row.seconds.median),
                 format!("{:.2}", row.limit_seconds.median),
                 with_range(&row.times_limit),
-                words::or_dash(row.target_times_limit.map(|target| format!("{target:.2}"))),
-                row.met.map_or("", met_or_missed).to_owned(),
-                words::or_dash(row.rss_bytes.map(words::size)),
-            ]);
+            ];
+            if shows_targets {
+                cells.push(words::or_dash(
+                    row.target_times_limit.map(|target| format!("{target:.2}")),
+                ));
+                cells.push(row.met.map_or("", met_or_missed).to_owned());
+            }
+            cells.push(words::or_dash(row.rss_bytes.map(words::size)));
+            grid.row(cells);
         }
         text.push_str(&grid.render(paint, "  "));
         text.push_str(&limits_text(&rows));
-        text.extend(rows.iter().filter_map(|row| pace(row)));
-        text.extend(rows.iter().filter_map(|row| peer(row)));
+        text.extend(rows.iter().filter_map(|row| pace(row, shows_targets)));
+        text.extend(rows.iter().filter_map(|row| peer(row, shows_targets)));
     }
     text
 }
@@ -95,23 +108,27 @@ fn limits_text(rows: &[&JobRow]) -> String {
 }
 
 /// The line with a job's rate in entries per second, if the job has a target for it.
-fn pace(row: &JobRow) -> Option<String> {
+fn pace(row: &JobRow, shows_target: bool) -> Option<String> {
     let pace = row.pace.as_ref()?;
     let rate = &pace.entries_per_s;
     let [median, min, max, target] =
         [rate.median, rate.min, rate.max, pace.target].map(|rate| rate / 1e6);
+    let target = target_words(target, pace.met, shows_target);
     Some(format!(
-        "  {} processes {median:.2} ({min:.2}-{max:.2}) million entries/s; target {target:.1} {}\n",
-        row.job,
-        met_or_missed(pace.met)
+        "  {} processes {median:.2} ({min:.2}-{max:.2}) million entries/s{target}\n",
+        row.job
     ))
 }
 
+fn target_words(target: f64, is_met: bool, is_shown: bool) -> String {
+    if is_shown { format!("; target {target:.1} {}", met_or_missed(is_met)) } else { String::new() }
+}
+
 /// How much faster a job is than another program.
-fn peer(row: &JobRow) -> Option<String> {
+fn peer(row: &JobRow, shows_target: bool) -> Option<String> {
     let Peer { job, times_faster, target, met } = row.peer.as_ref()?;
-    let (times, met) = (with_range(times_faster), met_or_missed(*met));
-    Some(format!("  {} is {times} times as fast as {job}; target {target:.1} {met}\n", row.job))
+    let target = target_words(*target, *met, shows_target);
+    Some(format!("  {} is {} times as fast as {job}{target}\n", row.job, with_range(times_faster)))
 }
 
 fn machine(machine: &Machine, rounds: u64) -> String {

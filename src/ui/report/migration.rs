@@ -141,7 +141,7 @@ pub fn done_text(migration: &Migration, found: &Findings, elapsed_ms: u64, paint
         text.push_str(&losses_text(plan, paint));
     }
     for note in &plan.notes {
-        text.push_str(&format!("note  {}\n", words::escaped_except_backslashes(note)));
+        text.push_str(&detail("note", &words::escaped_except_backslashes(note)));
     }
     text + &findings::brief(found, paint)
 }

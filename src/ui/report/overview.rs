@@ -219,7 +219,7 @@ fn summary(
     });
     let other = other_contents.collect::<Vec<_>>().join(", ");
     let of_log = space(overview.space.live_bytes, overview.space.free_bytes);
-    lines.extend(space_lines(directory, of_log));
+    lines.extend(space_lines(directory, of_log, paint));
     lines.push(("other", (!other.is_empty()).then(|| format!("data of other programs: {other}"))));
     let mut text = labelled_lines(paint, lines);
     if overview.groups.len() > 1 {
@@ -254,9 +254,12 @@ fn space(live_bytes: u64, free_bytes: Option<u64>) -> String {
 }
 
 /// `of_log` says how the space in the log's own files is used.
-fn space_lines(directory: Option<&Directory>, of_log: String) -> [Line; 2] {
+fn space_lines(directory: Option<&Directory>, of_log: String, paint: Paint) -> [Line; 2] {
     let parts = directory.map(|directory| space::parts(directory, &of_log));
-    [("space", parts.or(Some(of_log))), ("can free", directory.map(space::freeable))]
+    [
+        ("space", parts.or(Some(of_log))),
+        ("can free", directory.map(|directory| space::freeable(directory, paint))),
+    ]
 }
 
 /// The overview lines for a store with a single group.
@@ -488,7 +491,7 @@ fn statistics(
     let parts = [
         labelled_lines(
             paint,
-            lines.into_iter().chain(space_lines(by_key.directory.as_ref(), of_log)),
+            lines.into_iter().chain(space_lines(by_key.directory.as_ref(), of_log, paint)),
         ),
         request_table(stats, paint) + &downgrade_note(source, stats) + &upgrade_note(by_key),
         contents::text(by_key, paint),

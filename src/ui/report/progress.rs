@@ -97,7 +97,7 @@ impl<'c> Progress<'c> {
         match self.mode {
             Mode::Auto if elapsed >= BAR_AFTER => {
                 let bar = self.bar.get_or_insert_with(|| bar(phase, share.map(|(_, total)| total)));
-                let mut message = amounts(phase, bytes, entries, elapsed);
+                let mut message = bar_amounts(phase, bytes, entries, elapsed);
                 // The bar's own estimate takes all the work before it appeared for that of one instant.
                 if let Some(left) = share.and_then(|share| time_left(share, elapsed)) {
                     message += &format!("   {:#} left", HumanDuration(left));
@@ -134,6 +134,12 @@ fn bar(phase: Phase, total: Option<u64>) -> ProgressBar {
     }
     bar.set_prefix(phase.as_str());
     bar
+}
+
+/// As [`amounts`], but with only one amount and its rate, so that 80 columns have room for the bar.
+fn bar_amounts(phase: Phase, bytes: u64, entries: u64, elapsed: Duration) -> String {
+    let shows_bytes = bytes > 0 && phase.counts_bytes();
+    amounts(phase, bytes, if shows_bytes { 0 } else { entries }, elapsed)
 }
 
 fn amounts(phase: Phase, bytes: u64, entries: u64, elapsed: Duration) -> String {
@@ -226,6 +232,12 @@ mod tests {
             progress.on(&Event::Advanced { phase, bytes, entries: 0 });
             assert_eq!(progress.bar.as_ref().expect("a bar").message(), message);
         }
+    }
+
+    #[test]
+    fn a_bar_has_one_rate() {
+        let message = bar_amounts(Phase::Copying, 100 << 20, 50_000, Duration::from_secs(20));
+        assert_eq!(message, "100.0 MiB (5.0 MiB/s)");
     }
 
     #[test]

@@ -36,9 +36,10 @@ impl Rollback {
                 "`migrate --to redb`, unless the log is compacted beyond its snapshot".to_owned(),
             ),
             RollbackRoute::Migrate => ("migrate", "`migrate --to redb`".to_owned()),
-            RollbackRoute::Layout => {
-                ("migrate-with-layout", format!("`migrate` with a layout{when} (see `inspect -v`)"))
-            }
+            RollbackRoute::Layout => (
+                "migrate-with-layout",
+                format!("`migrate` needs a layout file{when}, because {cause} (see docs/redb.md)"),
+            ),
             RollbackRoute::Export => ("export-to", format!("only `export_to`{when}: {cause}")),
             RollbackRoute::ImportAndExport => (
                 "export-to",

@@ -37,8 +37,10 @@ pub(crate) use page::page_with;
 
 /// Width of the chart: the number of text columns between the marks of the slowest and the fastest
 /// mode.
-const CHART_COLUMNS: usize = 56;
-/// The tables of the default output are at most this wide, even in a pipe.
+const CHART_COLUMNS: usize = 26;
+/// The name of a fault is wrapped after so many columns.
+const FAULT_COLUMNS: usize = 24;
+/// Tables and paragraphs are at most this wide, even in a pipe.
 const TABLE_COLUMNS: usize = 80;
 /// Maximum number of lines in each list of a replayed case: the I/O calls, and what the disk did.
 const LINES_SHOWN: usize = 40;
@@ -123,14 +125,47 @@ pub(crate) fn details(options: &Options, outcome: &Outcome, paint: Paint) -> Str
     let mut text = header(options, paint) + &rows.heading(paint);
     let groups = options.shape.groups.len() as u64;
     text.extend(modes_by_guarantee(&outcome.result).into_iter().map(|mode| rows.row(mode, groups)));
+    for profile in &options.profiles {
+        text += &observations(&outcome.result, profile.as_str(), paint);
+    }
     if options.modes.iter().any(|mode| mode.flushing == Flushing::SMALL_BATCH) {
-        text += &paint.folded(&format!(
-            "{} is a small policy for this test. The default, {}, can lose more.\n",
+        let note = format!(
+            "{} is a small policy for this test. The default, {}, can lose more.",
             Flushing::SMALL_BATCH,
             Flushing::DEFAULT_BATCH
-        ));
+        );
+        text += &wrapped(&note, paint);
     }
     text + &footer(outcome, paint)
+}
+
+/// What the crashes of each mode have lost under one profile.
+fn observations(result: &Simulated, profile: &str, paint: Paint) -> String {
+    let headings = [
+        ">\nlevel",
+        "\nstrategy",
+        "\nflush",
+        ">\npoints",
+        ">\nstates",
+        ">\nrecovered",
+        "lost: min/\np50/p99/max",
+        ">oldest\nms",
+    ];
+    let mut grid = Grid::new(&headings).compact();
+    for mode in modes_by_guarantee(result).into_iter().filter(|mode| mode.profile == profile) {
+        let mut cells =
+            vec![mode.durability.to_string(), mode.strategy.to_owned(), flush_words(mode)];
+        cells.extend(observed_cells(mode).map(|cell| cell.replace(" / ", "/")));
+        grid.row(cells);
+    }
+    if grid.is_empty() {
+        return String::new();
+    }
+    format!(
+        "\n{}\n{}",
+        paint.strong(format!("observed under {profile}")),
+        narrow_table(&grid, paint)
+    )
 }
 
 /// The lines above the table: what is simulated, and what is assumed.
@@ -141,19 +176,21 @@ pub fn header(options: &Options, paint: Paint) -> String {
     };
     let profiles: Vec<&str> = options.profiles.iter().map(|profile| profile.as_str()).collect();
     let source = options.source.as_ref();
-    let source = source.map_or(String::new(), |path| format!("   workload modelled on {path}"));
-    format!(
-        "{engine}{}   seed {:x}   {}   {}   torn {}{source}\n{}\n",
-        paint.strong(format!("profile {}", profiles.join(","))),
+    let source = source
+        .map_or(String::new(), |path| wrapped(&format!("workload modelled on {path}"), paint));
+    let settings = format!(
+        "{engine}profile {}   seed {:x}   {}   {}   torn {}",
+        profiles.join(","),
         options.seed.0,
         words::count(options.shape.groups.len() as u64, "group", "groups"),
         words::count(options.shape.steps as u64, "step", "steps"),
         options.torn.as_str(),
-        paint.faint(format!("assumes: {}", options.assumptions().join(", "))),
-    )
+    );
+    let assumptions = format!("assumes: {}", options.assumptions().join(", "));
+    wrapped(&settings, paint) + &source + &wrapped(&assumptions, paint)
 }
 
-/// The table with a row for each mode.
+/// The table with the guarantee of each mode.
 pub struct Rows {
     columns: StreamingTable,
     has_several_profiles: bool,
@@ -171,14 +208,9 @@ impl Rows {
         columns.extend([
             ("strategy", 10),
             ("flush", 10),
-            (">points", 6),
-            (">states", 7),
-            (">recovered", 9),
-            ("lost min/p50/p99/max", 20),
-            (">oldest ms", 9),
             ("can lose", 17),
             ("groups", 6),
-            ("guarantee kept", 0),
+            (if has_several_profiles { "kept" } else { "guarantee kept" }, 0),
         ]);
         let sync_us = match options.disk {
             DiskModel::Measured { sync_us, .. } => sync_us,
@@ -200,7 +232,6 @@ impl Rows {
             cells.push(mode.profile.to_owned());
         }
         cells.extend([mode.strategy.to_owned(), flush_words(mode)]);
-        cells.extend(observed_cells(mode));
         cells.push(levels::power_loss_words(mode, self.may_not_load, self.sync_us));
         cells.extend([format!("{} of {groups}", mode.groups_hit), promise_cell(mode)]);
         self.columns.row(&cells)
@@ -285,10 +316,12 @@ pub fn footer(outcome: &Outcome, paint: Paint) -> String {
             }
         };
         let torn = words::grouped(sum(|mode| mode.torn_tails));
-        format!("torn writes removed: {torn}   logs rejected as damaged: {refused}   {lost}")
+        format!("torn writes removed: {torn}   logs rejected as damaged: {refused}\n{lost}")
     };
     format!(
-        "{SAMPLES}\n\n{effects}\n{}{}{}\n{}{}{} disk states recovered and checked, {} per second\n",
+        "{}\n{}{}{}{}\n{}{}{} disk states recovered and checked, {} per second\n",
+        wrapped(SAMPLES, paint),
+        wrapped(&effects, paint),
         chart(result, paint),
         faults(result, paint),
         jobs(result, paint),
@@ -299,12 +332,14 @@ pub fn footer(outcome: &Outcome, paint: Paint) -> String {
     )
 }
 
-fn fault_table(result: &Simulated) -> Grid {
-    let mut grid =
-        Grid::new(&["fault", ">tried", ">harmless", ">reported", ">ambiguous", ">silent loss"]);
+/// The names of the faults are wrapped after `width` columns.
+fn fault_table(result: &Simulated, width: Option<usize>) -> Grid {
+    let headings = ["fault", ">tried", ">harmless", ">reported", ">ambiguous", ">silent loss"];
+    let mut grid = Grid::new(&headings).compact();
     for row in &result.faults {
         let counts = [row.tried, row.masked, row.refused, row.ambiguous, row.silent];
-        grid.row([vec![row.fault.to_owned()], counts.map(words::grouped).to_vec()].concat());
+        let name = words::wrap(row.fault, width).join("\n  ");
+        grid.row([vec![name], counts.map(words::grouped).to_vec()].concat());
     }
     grid
 }
@@ -318,13 +353,14 @@ fn faults(result: &Simulated, paint: Paint) -> String {
         (false, _) => "at random calls",
     };
     let title = format!("device faults injected {calls}, and damage to the closed log");
-    titled_table(&title, &fault_table(result), paint)
+    titled_table(&title, &fault_table(result, Some(FAULT_COLUMNS)), paint)
 }
 
 /// The table that shows the state of the target after a power cut in a job such as `migrate`.
 fn job_table(result: &Simulated) -> Grid {
     let mut grid =
-        Grid::new(&["job", ">points", ">states", ">no target", ">complete target", ">partial"]);
+        Grid::new(&["job", ">points", ">states", ">no target", ">complete target", ">partial"])
+            .compact();
     for row in &result.jobs {
         let counts = [row.points, row.images_distinct, row.absent, row.whole, row.partial];
         grid.row([vec![row.job.to_owned()], counts.map(words::grouped).to_vec()].concat());
@@ -346,7 +382,11 @@ fn jobs(result: &Simulated, paint: Paint) -> String {
 fn titled_table(title: &str, grid: &Grid, paint: Paint) -> String {
     match grid.is_empty() {
         true => String::new(),
-        false => format!("\n{}\n{}", paint.strong(title), grid.render(paint, "  ")),
+        false => format!(
+            "\n{}\n{}",
+            paint.strong(wrapped(title, paint).trim_end()),
+            grid.render(paint, "  ")
+        ),
     }
 }
 
@@ -524,22 +564,27 @@ fn chart(result: &Simulated, paint: Paint) -> String {
     let fastest = result.modes.iter().map(speed).fold(1.0, f64::max);
     let scale = (fastest / slowest).ln().max(f64::MIN_POSITIVE);
     let disk = &result.disk;
-    let mut text = format!(
-        "\n{}   simulated disk {}: write {} us, sync {} us; {}\n",
-        paint.strong("entries lost, p99"),
+    let basis = format!(
+        "simulated disk {}: write {} us, sync {} us; {}",
         disk.model,
         disk.write_us,
         disk.sync_us,
         callers_text(result),
     );
-    for mode in modes_by_guarantee(result) {
+    let title = paint.strong("entries lost (p99), and entries per second");
+    let mut text = format!("\n{title}\n{}", wrapped(&basis, paint));
+    let modes = modes_by_guarantee(result);
+    let name_columns = modes.iter().map(|mode| mode_name(mode, result).len()).max().unwrap_or(0);
+    // The longer names of several profiles take room from the chart.
+    let chart_columns = CHART_COLUMNS.min(TABLE_COLUMNS.saturating_sub(name_columns + 26));
+    for mode in modes {
         let share = (speed(mode) / slowest).ln() / scale;
-        let column = (share.clamp(0.0, 1.0) * CHART_COLUMNS as f64) as usize;
+        let column = (share.clamp(0.0, 1.0) * chart_columns as f64) as usize;
         text.push_str(&format!(
-            "{:>17} | {}* {}  {}\n",
+            "  {:>name_columns$} {:>6} | {}* {}\n",
+            mode_name(mode, result),
             words::grouped(mode.lost.p99),
             " ".repeat(column),
-            mode_name(mode, result),
             speed_words(mode, "/s"),
         ));
     }

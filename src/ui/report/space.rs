@@ -4,7 +4,7 @@ use std::path::Path;
 
 use crate::inspect::{Directory, Freeable, Part, Purpose, Waste};
 use crate::ui::location;
-use crate::ui::report::words;
+use crate::ui::report::{Paint, words};
 use crate::ui::step::Step;
 
 /// The value of the line `space`. `of_log` says how the space in the log's files is used.
@@ -53,7 +53,7 @@ pub fn parts(directory: &Directory, of_log: &str) -> String {
 }
 
 /// The value of the line `can free`.
-pub fn freeable(directory: &Directory) -> String {
+pub fn freeable(directory: &Directory, paint: Paint) -> String {
     let row = |it: &Freeable| {
         let count = |one, many| words::count(it.paths.len() as u64, one, many);
         let what = match it.kind {
@@ -66,10 +66,16 @@ pub fn freeable(directory: &Directory) -> String {
         };
         sized(it.bytes, &what)
     };
-    match directory.can_free.is_empty() {
-        true => "nothing".to_owned(),
-        false => directory.can_free.iter().map(row).collect::<Vec<_>>().join("\n"),
+    if directory.can_free.is_empty() {
+        return "nothing".to_owned();
     }
+    let mut rows = Vec::from_iter(directory.can_free.iter().map(row));
+    // The step for the log itself is shown without -v.
+    let has_hidden_step = directory.can_free.iter().any(|part| part.kind != Waste::FreeInLog);
+    if paint.is_brief && has_hidden_step {
+        rows.push("(-v shows how)".to_owned());
+    }
+    rows.join("\n")
 }
 
 fn sized(bytes: u64, what: &str) -> String {

@@ -423,9 +423,10 @@ impl Stream {
     pub(crate) fn finding(&mut self, finding: &Finding) -> ControlFlow<()> {
         self.found.push(finding.clone());
         self.release()?;
-        // These notes are about the directory, and not about the rows between which they would stand.
+        // A note on an entry explains the rows between which it stands.
         let is_aside = finding.severity == Severity::Info
-            && matches!(finding.code, Rule::STATE_MISMATCH | Rule::STRAY_FILES);
+            && (matches!(finding.code, Rule::STATE_MISMATCH | Rule::STRAY_FILES)
+                || finding.index.is_none() && !super::causes::affects_decision(finding));
         match &self.writer {
             Writer::Text(Text { paint, .. }) | Writer::History(_, paint)
                 if paint.is_brief && is_aside =>

@@ -34,6 +34,8 @@ has() { [[ "$example " == *"$1"* ]]; }
 if has /var/lib/dkron; then dkron var/lib/dkron; fi
 if has /var/lib/nomad; then nomad var/lib/nomad; fi
 if has /var/lib/consul; then consul var/lib/consul; fi
+if has /var/lib/app; then mkdir -p var/lib/app && cp "$fixtures/rust-app/raft.redb" var/lib/app; fi
+if has ' consul '; then consul consul; fi
 if has /var/lib/etcd; then etcd var/lib/etcd; fi
 if has '/opt/nomad '; then nomad opt/nomad; fi
 if has /opt/nomad/data; then nomad opt/nomad/data; fi
@@ -57,8 +59,8 @@ case $example in
 'raftlog migrate raft.fastlog '*) dkron_log raft.db && raftlog migrate raft.db raft.fastlog --to fastlog ;;
 'raftlog migrate raft '*)
     for group in 1 2; do unpack redb/redb-real real-nodedb-purged.redb "raft/group-$group.redb"; done ;;
-'raftlog migrate a.redb '*) unpack redb/redb-schema schema-names.redb a.redb ;;
-*/var/etcd-a*) etcd var/etcd-a && unpack etcd/etcd34-snap etcd34-snap var/etcd-b ;;
+'raftlog migrate a b '*) unpack redb/redb-schema schema-names.redb a ;;
+*=etcd-a*) etcd etcd-a && unpack etcd/etcd34-snap etcd34-snap etcd-b ;;
 'raftlog verify dkron.tar.gz' | 'raftlog restore dkron.tar.gz '*) dkron dkron && raftlog backup dkron dkron.tar.gz ;;
 'raftlog verify backup.tar.gz') dkron dkron && raftlog backup dkron backup.tar.gz ;;
 download*) dkron dkron && mkdir backups && raftlog backup dkron - > backups/raft ;;
@@ -67,9 +69,9 @@ download*) dkron dkron && mkdir backups && raftlog backup dkron - > backups/raft
     for node in 1 2; do unpack etcd/etcd37-five-two-left "five/m$node" "mnt/n$node/etcd"; done ;;
 'raftlog recover '*) unpack raft-wal/nomad-3node-tailcut nomad-3node-wal-tailcut/s1 mnt/n1/nomad ;;
 'raftlog apply '*)
-    unpack boltdb/cases/dkron-damage freelist-zero var/lib/consul
+    unpack boltdb/cases/dkron-damage freelist-zero consul
     # The fingerprint is that of the node.
-    printed=$(raftlog repair var/lib/consul --out raft.db.repaired 2>&1)
+    printed=$(raftlog repair consul --out raft.db.new 2>&1)
     fingerprint=$(grep -o -e '--expect [^ ]*' <<< "$printed")
     example="${example% --expect *} $fingerprint" ;;
 'raftlog revert '* | 'raftlog discard '*) raftlog compact var/lib/consul --in-place ;;
@@ -81,7 +83,7 @@ download*) dkron dkron && mkdir backups && raftlog backup dkron - > backups/raft
     example=${example/--until 14:04/--until 2026-12-26T17:03:39Z} ;;
 'raftlog rewind /var/lib/vault '*)
     unpack boltdb/cases/vault-mount vault-mount/n1 var/lib/vault
-    unpack boltdb/cases/vault-mount vault-mount/base.snap last-night.snap ;;
+    unpack boltdb/cases/vault-mount vault-mount/base.snap night.snap ;;
 'raftlog completions '*) mkdir -p .local/share/bash-completion/completions .zfunc .config/fish/completions ;;
 'raftlog man '*) mkdir -p .local/share/man ;;
 # It finds the power cuts that raft-fastlog does not survive.

@@ -246,7 +246,8 @@ fn a_server_that_can_use_neither_engine_is_told_that_the_table_does_not_apply() 
 
 #[test]
 fn the_details_promise_what_the_table_promises() {
-    let (_, out, _) = run(&format!("simulate {TINY} --details --durability 0 --flush immediate"));
+    let (_, out, _) =
+        run(&format!("simulate {TINY} --details --durability 0 --flush immediate -v"));
     for loss in ["1 s + 1 sync", "1 s + 3 syncs"] {
         assert_eq!(out.matches(loss).count(), 2, "{out}");
     }

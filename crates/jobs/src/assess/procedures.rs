@@ -97,10 +97,9 @@ pub(super) fn conditions_of(remedy: &Remedy) -> Vec<String> {
 
 /// What `server` needs to open a log in `format`, if it has a choice.
 pub(super) fn configuration_for(server: Owner, format: Format) -> Option<String> {
-    let store = server.store(format)?;
-    (server.log.stores.len() > 1).then(|| {
-        format!("the log is in the format {format}, so {} needs {}", server.name, store.configure)
-    })
+    let needs = server.store(format)?.needed_configuration()?;
+    (server.log.stores.len() > 1)
+        .then(|| format!("the log is in the format {format}, so {} needs {needs}", server.name))
 }
 
 /// What a node lacks once its new log is in place.

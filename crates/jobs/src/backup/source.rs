@@ -320,7 +320,13 @@ impl LockedSource {
     pub fn add_scope(&mut self, real: &dyn Fs, excluded: Vec<PathBuf>) {
         let Some(Ok(log)) = self.stores.first() else { return };
         self.scope = Scope::of(real, &self.description.path, log, &self.list, excluded);
-        if self.left_out.is_none() && !self.is_alone && is_trimmed(log.store.as_ref()) {
+        // Damage may hide the first entries of a log that was never purged.
+        let is_damaged = log.store.opening_findings().iter().any(Finding::is_error);
+        if self.left_out.is_none()
+            && !self.is_alone
+            && !is_damaged
+            && is_trimmed(log.store.as_ref())
+        {
             self.findings.extend(self.scope.as_ref().and_then(Scope::note_for_purged_log));
         }
     }

@@ -30,24 +30,30 @@ pub(super) fn for_older_files(
     let has = |voters| nodes.clone().any(|it| it.voters() == voters);
     let memberships = nodes.clone().flat_map(|it| &it.logs).filter_map(Log::last_known_membership);
     let count = memberships.flat_map(|it| it.voter_sets()).map(|it| it.len()).max();
-    let start = match count {
-        Some(count @ 2..) => format!("This node is one of {count} voters, so start it"),
+    let voters = match count {
+        Some(count @ 2..) => format!("This node is one of {count} voters. "),
         // The cluster may have grown in entries that cannot be read.
         _ if has(Voters::Sole) && !forgone.is_uncertain => return Vec::new(),
-        _ => "If this node has other voters, start it".to_owned(),
+        _ => String::new(),
     };
-    let condition = if is_backup {
-        "no other voter has run since the backup, or if this node has not run since the backup, or if you are restoring all of them from backups \
-         of the same time"
+    let (question, all, exception) = if is_backup {
+        (
+            "Have other voters run since the backup?",
+            "restore them all from backups of the same time",
+            "Start it as it is only if they have not, or if this node has not run since the backup",
+        )
     } else {
-        "it has had no contact with them since the reverted change, or if you are reverting all of \
-         them"
+        (
+            "Has it had contact with other voters since the reverted change?",
+            "revert them all",
+            "Start it as it is only if it has not",
+        )
     };
     vec![
-        format!("{start} only if {condition}"),
-        "Otherwise do not start it on these files, because it could vote twice or help to elect a \
-         leader that is missing acknowledged writes: let it rejoin the cluster as a new member"
-            .to_owned(),
+        format!("{voters}{question} Then {all}, or let this node rejoin as a new member"),
+        format!(
+            "{exception}: otherwise it could vote twice, or help to elect a leader that is missing acknowledged writes"
+        ),
     ]
 }
 

@@ -284,9 +284,9 @@ pub fn conditions(own: &Recognised, to: Format) -> Vec<String> {
     }
     let server = own.ownership.as_ref().map(|ownership| ownership.server);
     let Some((server, store)) = server.and_then(|server| Some((server, server.store(to)?))) else {
+        let engine = if to == Format::FastLog { "FastLog" } else { to.as_str() };
         return vec![format!(
-            "start only an application that opens a {to} log at this path: any other application \
-             may create an empty log"
+            "start the {engine} build of your application: the old one may create an empty log"
         )];
     };
     let name = server.name;
@@ -294,7 +294,8 @@ pub fn conditions(own: &Recognised, to: Format) -> Vec<String> {
         let releases = server.in_words(store.releases);
         format!("check the release: only {releases} opens {to}")
     });
-    let configure =
-        format!("before {name} starts on the new log, its configuration needs {}", store.configure);
-    release.into_iter().chain([configure]).collect()
+    let configure = store.needed_configuration().map(|needs| {
+        format!("before {name} starts on the new log, its configuration needs {needs}")
+    });
+    release.into_iter().chain(configure).collect()
 }

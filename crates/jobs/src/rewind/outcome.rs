@@ -86,6 +86,10 @@ pub struct Rewound {
     #[serde(skip)]
     #[doc(hidden)]
     pub first_alternative: Option<usize>,
+    /// How data comes back from the running copy, if raftlog cannot export it. These end the `steps`.
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub copy_back: Vec<ProcedureStep>,
     /// What the operator must observe when starting the server on the new files, in sentences.
     #[serde(skip)]
     #[doc(hidden)]
@@ -237,6 +241,7 @@ impl Rewound {
             missing_owner: None,
             apply_step: None,
             first_alternative: None,
+            copy_back: super::procedures::copy_back(plan),
             conditions: Vec::new(),
             has_other_voters: plan.has_other_voters(),
             last_term: plan.last_term()?,

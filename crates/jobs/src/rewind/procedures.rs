@@ -81,6 +81,17 @@ fn start_as_usual(plan: &Plan<'_>) -> String {
     format!("start {} as usual{identity}", plan.server.name)
 }
 
+fn exports_keys(plan: &Plan<'_>) -> bool {
+    plan.server.operation.keys.is_some_and(|keys| keys.restore.is_some())
+}
+
+pub(super) fn copy_back(plan: &Plan<'_>) -> Vec<ProcedureStep> {
+    if plan.replaces_node() || exports_keys(plan) {
+        return Vec::new();
+    }
+    (plan.undo.take_back)()
+}
+
 /// For a copy that runs beside the cluster.
 fn steps_for_copy(plan: &Plan<'_>, rewound: &mut Rewound, out: &Path) -> Vec<ProcedureStep> {
     let (steps, name, undo) =
@@ -96,7 +107,7 @@ fn steps_for_copy(plan: &Plan<'_>, rewound: &mut Rewound, out: &Path) -> Vec<Pro
         plan.deletions.iter().filter(|it| it.begins > plan.last).cloned().collect();
     // The copy may have been started by then.
     let source = format!("{} --live", quoted_path(out));
-    let exports_keys = plan.server.operation.keys.is_some_and(|it| it.restore.is_some());
+    let exports_keys = exports_keys(plan);
     let steps = if exports_keys { restore_keys(steps, &source, &undone) } else { steps };
     // The last of these steps overwrites a key.
     rewound.first_alternative = steps.steps.len().checked_sub(1);

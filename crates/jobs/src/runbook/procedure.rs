@@ -233,7 +233,8 @@ impl Procedure {
             let releases = server.in_words(store.releases);
             notes.push(format!(
                 "{releases} opens {}. Its configuration needs {}.",
-                self.to.format, store.configure
+                self.to.format,
+                store.needed_configuration().unwrap_or("no change")
             ));
         }
         notes.extend(self.risks());

@@ -37,7 +37,8 @@ static FACTS: Facts = Facts {
                 format: Format::BoltDb,
                 releases: Releases::All,
                 opened: "by Consul",
-                configure: "no change: `raft.db` overrides any `raft_logstore`",
+                // `raft.db` overrides any `raft_logstore`.
+                configure: "",
             },
             LogStore {
                 format: Format::RaftWal,

@@ -31,7 +31,7 @@ static FACTS: Facts = Facts {
             format: Format::BoltDb,
             releases: Releases::All,
             opened: "by OpenBao",
-            configure: "no change: OpenBao opens only `raft.db`",
+            configure: "",
         }],
         why_not_other_formats: "by no server: OpenBao opens only raft.db, and would start with an \
             empty one",

@@ -19,8 +19,16 @@ pub struct LogStore {
     /// Which server opens the store, and with which settings. The text begins with "by". It must
     /// not change, because scripts read it from the JSON output.
     pub opened: &'static str,
-    /// Completes the sentence "its configuration needs ...", and may add notes for the operator.
+    /// Completes the sentence "its configuration needs ...", and may add notes for the operator. Empty
+    /// if the server opens the store with any configuration.
     pub configure: &'static str,
+}
+
+impl LogStore {
+    #[doc(hidden)]
+    pub fn needed_configuration(&self) -> Option<&'static str> {
+        Some(self.configure).filter(|needs| !needs.is_empty())
+    }
 }
 
 /// How a server handles a `peers.json` next to its log.

@@ -58,7 +58,8 @@ static FACTS: Facts = Facts {
                 format: Format::BoltDb,
                 releases: Releases::All,
                 opened: "by Vault",
-                configure: "no change: `raft.db` overrides `raft_wal`",
+                // `raft.db` overrides `raft_wal`.
+                configure: "",
             },
             LogStore {
                 format: Format::RaftWal,

@@ -24,7 +24,8 @@ pub fn html(result: &BenchResult, command: &str) -> String {
         body.push_str(&format!("<h2>{}</h2>\n", escaped(&heading)));
         body.push_str(&chart(&heading, &rows, &engines));
         let repeats_subject = true;
-        body.push_str(&workloads::table(&rows, repeats_subject).html());
+        let shows_targets = true;
+        body.push_str(&workloads::table(&rows, repeats_subject, shows_targets).html());
     }
     body.push_str(&format!(
         "<h2>Method</h2>\n<p>{}</p>\n<p>{}</p>\n\

@@ -23,11 +23,12 @@ pub fn text(result: &BenchResult, paint: Paint) -> String {
     for (heading, rows) in groups(&result.rows) {
         text.push_str(&format!("\n{}\n", paint.strong(heading)));
         let repeats_subject = false;
-        text.push_str(&table(&rows, repeats_subject).render(paint, ""));
+        let shows_targets = !paint.is_brief;
+        text.push_str(&table(&rows, repeats_subject, shows_targets).render(paint, ""));
         text.push_str(&notes(&rows));
     }
     if !text.is_empty() {
-        text.push_str(&legend(result));
+        text.push_str(&format!("\n{}\n", wrap(LEGEND, Some(NOTE_COLUMNS)).join("\n")));
     }
     text
 }
@@ -86,11 +87,11 @@ fn inverse(ratio: Spread) -> Spread {
 
 /// A table of these rows. Unless `repeats_subject` is set, a [`subject`] is left blank if it
 /// repeats the row above.
-pub fn table(rows: &[&Row], repeats_subject: bool) -> Grid {
+pub fn table(rows: &[&Row], repeats_subject: bool, shows_targets: bool) -> Grid {
     // Opening a log is measured in seconds, everything else in entries per second.
     let is_opening = rows.iter().any(|row| row.seconds.is_some());
     let compares_sizes = rows.iter().any(|row| row.ratio_to_smallest.is_some());
-    let has_targets = rows.iter().any(|row| row.met.is_some());
+    let has_targets = shows_targets && rows.iter().any(|row| row.met.is_some());
     // A `>` before a heading marks a column of numbers. The first column has no heading.
     let mut headings = vec![">", "engine"];
     headings.extend(match (is_opening, compares_sizes) {
@@ -129,7 +130,7 @@ pub fn table(rows: &[&Row], repeats_subject: bool) -> Grid {
             false => cells.extend([latency(|latency| latency.p50), latency(|latency| latency.p99)]),
         }
         grid.row(cells);
-        if row.met == Some(false) {
+        if has_targets && row.met == Some(false) {
             grid.mark(target_column);
         }
     }
@@ -152,15 +153,6 @@ fn notes(rows: &[&Row]) -> String {
     let mut notes: Vec<String> = rows.iter().filter_map(note).collect();
     notes.dedup();
     notes.concat()
-}
-
-fn legend(result: &BenchResult) -> String {
-    let judged = result.rows.iter().filter(|row| row.met.is_some()).count();
-    let missed = result.rows.iter().filter(|row| row.met == Some(false)).count();
-    let targets = words::count(judged as u64, "target", "targets");
-    let verdict =
-        if judged > 0 { format!("{missed} of {targets} missed\n") } else { String::new() };
-    format!("\n{}\n{verdict}", wrap(LEGEND, Some(NOTE_COLUMNS)).join("\n"))
 }
 
 fn target(row: &Row) -> String {

@@ -153,6 +153,7 @@ impl Answer {
             levels: by_guarantee(&self.levels),
             experiment: self.experiment.as_ref(),
             is_raft_fastlog: self.is_raft_fastlog,
+            is_exact: is_verbose,
         };
         text.push_str(&format!("\n{}\n", narrow_table(&overview.losses(), paint)));
         text.extend(self.cautions.iter().map(|caution| wrapped(caution, paint)));

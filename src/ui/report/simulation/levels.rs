@@ -135,6 +135,14 @@ impl Limit {
         }
     }
 
+    /// As [`Limit::words`], without the syncs that a disk adds to a time.
+    pub(super) fn rough_words(&self) -> String {
+        match (self.entries, self.ms) {
+            (None, Some(ms)) => format!("about {} s", ms as f64 / 1000.0),
+            _ => self.words(),
+        }
+    }
+
     /// The greatest age of a lost entry if a flush takes `sync_us`; `None` means no limit.
     pub(super) fn age_us(&self, sync_us: u64) -> Option<u64> {
         let flushes_us = u64::from(self.plus_flushes).saturating_mul(sync_us);

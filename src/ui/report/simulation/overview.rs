@@ -1,7 +1,7 @@
 //! The tables of modes: what each can lose and has lost, and how fast it is.
 
 use crate::simulate::experiment::{Crash, ExperimentResult};
-use crate::ui::report::simulation::levels::{Level, WHOLE_LOG};
+use crate::ui::report::simulation::levels::{Level, Limit, WHOLE_LOG};
 use crate::ui::report::simulation::{TABLE_COLUMNS, advice};
 use crate::ui::report::table::Grid;
 use crate::ui::report::{Paint, words};
@@ -11,6 +11,8 @@ pub(super) struct Overview<'a> {
     pub levels: Vec<&'a Level>,
     pub experiment: Option<&'a ExperimentResult>,
     pub is_raft_fastlog: bool,
+    /// Whether a bound in time includes the syncs that may be under way.
+    pub is_exact: bool,
 }
 
 impl Overview<'_> {
@@ -35,14 +37,22 @@ impl Overview<'_> {
         let mut grid = Grid::new(&headings).compact();
         for level in &self.levels {
             let mut cells = level.cells(self.is_raft_fastlog);
-            cells.push(if level.may_not_load { WHOLE_LOG.to_owned() } else { level.power.words() });
+            cells.push(if level.may_not_load {
+                WHOLE_LOG.to_owned()
+            } else {
+                self.words_of(&level.power)
+            });
             cells.extend(self.lost(level, Crash::Power));
-            cells.push(level.kill.words());
+            cells.push(self.words_of(&level.kill));
             cells.extend(self.lost(level, Crash::Kill));
             cells.extend(with_speeds.then(|| short_speed(level.entries_per_s)));
             grid.row(cells);
         }
         grid
+    }
+
+    fn words_of(&self, limit: &Limit) -> String {
+        if self.is_exact { limit.words() } else { limit.rough_words() }
     }
 
     fn lost(&self, level: &Level, crash: Crash) -> Option<String> {

@@ -46,7 +46,7 @@ pub(crate) fn page_with(outcome: &Outcome, answer: &Answer, command: &str) -> St
         section("One crash in every mode", experiment(&report));
     }
     section("Test results for each mode", mode_table(result));
-    section("Device faults, and damage to the closed log", fault_table(result).html());
+    section("Device faults, and damage to the closed log", fault_table(result, None).html());
     section("Other jobs, with a power cut at each file system call", job_table(result).html());
     if result.modes.iter().any(|mode| mode.cluster.is_some()) {
         let text = escaped(&levels_text(result).replace('\n', " "));

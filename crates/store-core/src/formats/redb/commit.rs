@@ -45,12 +45,12 @@ pub fn ensure_supported_version(header: &Header, pages: &Pages) -> Result<(), St
     let way_out = match version {
         2 | 3 => return Ok(()),
         1 => {
-            "read it with redb 1 (or the application that wrote it) and write a new file; redb \
-             cannot upgrade it in place"
+            "read it with redb 1 (or the application that wrote it), and write a new file with \
+             redb 2 or later; redb cannot upgrade it in place"
         }
         121 => {
             "this file is older than redb 1.0: read it with the release that wrote it, and \
-             write a new file"
+             write a new file with redb 2 or later"
         }
         _ => "use a newer raftlog, or copy the database with redb 4",
     };

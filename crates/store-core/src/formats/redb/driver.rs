@@ -150,7 +150,6 @@ impl Driver for RedbDriver {
             _ => "file format 3: needs redb 3.0 or newer; redb 2 panics on it",
         };
         let mut notes = vec![format.to_owned()];
-        // `to-redb.sh` looks for "schema NAME:".
         if schemas::all().any(|it| !it.known && it.name() == schema.name()) {
             let entries = match schema.codec {
                 crate::codec::ValueCodec::RaftLog => "are hashicorp/raft's Log in msgpack",

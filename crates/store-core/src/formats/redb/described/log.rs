@@ -236,7 +236,16 @@ impl DescribedLog {
                 "the terms are not checked: the layout has no `term`".to_owned(),
             ));
         }
-        found.into_iter().map(|(code, words)| warning(code, words)).chain(unread_vote).collect()
+        let mut faults =
+            Vec::from_iter(found.into_iter().map(|(code, words)| warning(code, words)));
+        for (fault, doubt) in faults.iter_mut().zip(&self.reading.doubts) {
+            // The warning about the term and vote already names the cause.
+            if doubt.is_dependent && doubt.subject == Subject::Terms {
+                fault.severity = Severity::Info;
+            }
+        }
+        faults.extend(unread_vote);
+        faults
     }
 
     pub fn note(&self, format: RedbFormat) -> RedbNote {

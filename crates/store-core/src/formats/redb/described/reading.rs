@@ -69,15 +69,17 @@ pub struct Doubt {
     pub is_guess: bool,
     /// Whether the guess gives a value that hardly any node has.
     pub is_implausible: bool,
+    /// Whether it only follows from another doubt, which then says what is unknown.
+    pub is_dependent: bool,
 }
 
 impl Doubt {
     pub fn guess(subject: Subject, words: String) -> Doubt {
-        Doubt { subject, words, is_guess: true, is_implausible: false }
+        Doubt { subject, words, is_guess: true, is_implausible: false, is_dependent: false }
     }
 
     pub fn misfit(subject: Subject, words: String) -> Doubt {
-        Doubt { subject, words, is_guess: false, is_implausible: false }
+        Doubt { subject, words, is_guess: false, is_implausible: false, is_dependent: false }
     }
 }
 

@@ -380,20 +380,24 @@ impl Numbers {
         let doubt = (!is_proven).then(|| {
             let (term, field) =
                 (best.field.number(rows.of, last_row).unwrap_or_default(), &best.field);
-            let why = match rivals.first() {
+            let words = match rivals.first() {
                 Some(rival) => format!(
-                    "{} at `{}` is also plausible",
-                    rival.all().next_back().unwrap_or_default(),
-                    rival.field
+                    "cannot tell which field of entry {last_index} is the term: {} ({term}) or {} ({})",
+                    place_of(field),
+                    place_of(&rival.field),
+                    rival.all().next_back().unwrap_or_default()
                 ),
-                None if term >= USUAL_TERM_END => "that is very high for a term".to_owned(),
-                None if rows.len() < TEXT_ROWS_MIN => {
-                    "there are too few entries to confirm it".to_owned()
+                None => {
+                    let why = if term >= USUAL_TERM_END {
+                        "that is very high for a term"
+                    } else if rows.len() < TEXT_ROWS_MIN {
+                        "there are too few entries to confirm it"
+                    } else {
+                        "that number never changes, so it may be something else"
+                    };
+                    format!("raftlog reads term {term} in {} of entry {last_index}, but {why}", place_of(field))
                 }
-                None => "that number never changes, so it may be something else".to_owned(),
             };
-            let words =
-                format!("raftlog reads term {term} at `{field}` in entry {last_index}, but {why}");
             Doubt { is_implausible: term >= USUAL_TERM_END, ..Doubt::guess(Subject::Terms, words) }
         });
         let fits_term = |index: &&Field| {
@@ -421,6 +425,22 @@ impl Numbers {
             doubt,
         }
     }
+}
+
+/// Names a field for a reader who has not seen a layout file: by its position, if it has a plain one.
+fn place_of(field: &Field) -> String {
+    if !field.steps.iter().all(|step| matches!(step, Step::Plain(_))) {
+        return format!("`{field}`");
+    }
+    let position = field.steps.len();
+    let ending = match (position % 10, position % 100) {
+        (_, 11..=13) => "th",
+        (1, _) => "st",
+        (2, _) => "nd",
+        (3, _) => "rd",
+        _ => "th",
+    };
+    format!("the {position}{ending} field")
 }
 
 /// Whether `field` takes the bytes at `range` for a text. A version byte before the term looks like the

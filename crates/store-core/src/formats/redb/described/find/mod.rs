@@ -665,13 +665,12 @@ fn dependent_doubt(
     let (subject, words) = match (is_doubted(Subject::Terms), is_doubted(Subject::Vote)) {
         (true, false) if groups.iter().zip(votes).any(is_by_position) => (
             Subject::Vote,
-            "the layout of the term and vote depends on the unconfirmed layout of the entries",
+            "raftlog finds them by the terms of the entries, which are not confirmed",
         ),
-        (false, true) if needs_current_term => (
-            Subject::Terms,
-            "the layout of the entries' terms depends on the unconfirmed layout of the current term",
-        ),
+        (false, true) if needs_current_term => {
+            (Subject::Terms, "raftlog finds them by the current term, which is not confirmed")
+        }
         _ => return None,
     };
-    Some(Doubt::guess(subject, words.to_owned()))
+    Some(Doubt { is_dependent: true, ..Doubt::guess(subject, words.to_owned()) })
 }

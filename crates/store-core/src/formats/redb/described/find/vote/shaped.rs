@@ -247,6 +247,15 @@ pub(super) fn by_shape(row: &Small<'_>, context: Context) -> Option<Claim> {
         Some(rival) if rival.claim.words() != claim.words() => {
             claim.doubted(format!("the same bytes may also mean {}", rival.claim.words()))
         }
+        Some(rival)
+            if claim.term.map(u128::from) == Some(best.id()) && best.order != rival.order =>
+        {
+            let why = format!(
+                "term and vote are both {}, so their order is unknown: term then vote, or vote then term",
+                best.id()
+            );
+            claim.doubted(why)
+        }
         Some(rival) => claim.doubted(best.difference_from(rival)),
         None if !is_near(best) => claim.doubted(FAR_ABOVE),
         None if is_alien || !best.is_telling() => {
