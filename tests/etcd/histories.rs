@@ -6,6 +6,7 @@ use raftlog::vfs::Fs;
 use raftlog::vfs::os::OsFs;
 
 use crate::support::case::Case;
+use crate::support::etcd_builder::{WalBuilder, change_members};
 
 #[test]
 fn the_log_of_a_restored_member_never_rebuilds_its_store() {
@@ -252,4 +253,50 @@ fn a_restore_to_an_empty_disk_ends_with_the_step_about_revisions() {
     case.says("restore n1.tar new", 0, &["Kubernetes API servers"]);
     std::fs::create_dir(case.dir.join("empty")).unwrap();
     case.says("restore n1.tar empty --in-place", 0, &["Kubernetes API servers"]);
+}
+
+/// The first entries of the member `id` in a cluster of three.
+fn founding_member(id: u64, is_of_etcd: bool) -> WalBuilder {
+    let mut log = WalBuilder::of_member(id);
+    if !is_of_etcd {
+        log.metadata.clear();
+        log.segments.clear();
+        log.begin_segment(0);
+        log.marker(0, 0);
+    }
+    (1..=3).for_each(|node| change_members(&mut log, node, 0, &[(0, node)]));
+    log
+}
+
+/// Whether `compare` takes `lagging` for another history, after a snapshot of `term` has replaced its log.
+fn is_called_another_history(mut lagging: WalBuilder, term: u64, is_of_etcd: bool) -> bool {
+    let case = Case::empty();
+    lagging.marker(20, term);
+    lagging.entries(21..=30, term);
+    lagging.state(term, 2, 30);
+    lagging.write(&case.path("n1"));
+    let mut leader = founding_member(2, is_of_etcd);
+    leader.entries(4..=30, term);
+    leader.state(term, 2, 30);
+    leader.write(&case.path("n2"));
+    let report = case.json("compare n1/member/wal n2/member/wal");
+    assert!(report["result"].is_object(), "{report}");
+    crate::support::problem_codes(&report).contains(&"R103")
+}
+
+#[test]
+fn a_request_that_was_never_committed_does_not_show_another_history() {
+    for (commit, is_another_history) in [(3, false), (4, true)] {
+        let mut deposed = founding_member(1, true);
+        deposed.entry(4, 2, b"of the first leader");
+        deposed.state(2, 1, commit);
+        assert_eq!(is_called_another_history(deposed, 3, true), is_another_history, "{commit}");
+    }
+}
+
+#[test]
+fn a_snapshot_of_the_first_term_shows_a_restore_only_in_etcd() {
+    let mut lagging = founding_member(1, false);
+    lagging.state(1, 2, 3);
+    assert!(!is_called_another_history(lagging, 1, false));
 }

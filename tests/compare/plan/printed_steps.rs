@@ -232,6 +232,54 @@ fn damage_on_either_side_does_not_hide_a_restore() {
     }
 }
 
+/// Scripts that remove files of `$node`. Each leaves at least its `.snap` files.
+const LOSSES: [&str; 4] = [
+    ":",
+    "rm $node/member/snap/db",
+    "rm -r $node/member/wal",
+    "rm -r $node/member/wal $node/member/snap/db",
+];
+
+fn course(case: &Case, nodes: &str) -> Value {
+    case.json(&format!("compare {nodes}"))["result"]["plan"]["course"].take()
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn any_one_file_of_a_restored_member_shows_its_restore() {
+    for loss_of_old in &LOSSES[..3] {
+        for loss_of_restored in LOSSES {
+            let case = Case::at("repair/etcd-compacted-before-restore");
+            case.run(0, "raftlog summary old > old.json");
+            case.run(0, &format!("node=old; {loss_of_old}"));
+            case.run(0, &format!("for node in n2 n3; do {loss_of_restored}; done"));
+            for nodes in ["old n2 n3", "old.json n2 n3"] {
+                let refusal = &case.report(12, &format!("recover {nodes}"))["error"]["message"];
+                let is_asked = refusal.as_str().unwrap().contains("do not share one history");
+                assert!(is_asked, "{nodes}, {loss_of_old}, {loss_of_restored}: {refusal}");
+            }
+        }
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_damaged_member_of_a_restored_cluster_needs_no_choice() {
+    for loss in &LOSSES[1..] {
+        let case = Case::at("repair/etcd-old-restore").below("written");
+        case.run(0, &format!("node=n2; {loss}"));
+        assert_ne!(course(&case, "n1 n2"), "choose", "{loss}");
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_restored_member_is_not_blamed_for_a_conflict_with_an_old_log() {
+    let case = Case::at("repair/etcd-old-restore");
+    case.run(0, "rm old/member/snap/*.snap");
+    assert_eq!(course(&case, "old written/n2"), "choose");
+}
+
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn members_that_lag_since_a_restore_share_its_history() {
@@ -251,4 +299,22 @@ fn a_running_server_without_its_raft_directory_is_saved_first() {
     let case = Case::at("repair/sole-voters");
     case.run(0, "rm -rf consul/raft consul/serf/remote.snapshot");
     case.says("verify --live consul", 10, &["do not stop the server yet"]);
+    case.run(0, "mkdir emptied");
+    case.says("verify --live emptied", 10, &["do not stop the server yet", "save a snapshot"]);
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_deleted_store_is_copied_from_its_running_server() {
+    let case = Case::at("repair/etcd-old-restore");
+    case.run(0, "cp old/member/snap/db original.db");
+    let store = std::fs::File::open(case.path("old/member/snap/db")).unwrap();
+    let mut server = std::process::Command::new("sleep").arg("60").stdin(store).spawn().unwrap();
+    case.remove("old/member/snap/db");
+    let report = case.json("verify --live old");
+    let copied = case.attempt(next_commands(&report)[0]);
+    server.kill().unwrap();
+    server.wait().unwrap();
+    assert!(copied.status.success(), "{report}");
+    case.run(0, "cmp original.db before-stop.db");
 }

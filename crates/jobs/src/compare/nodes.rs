@@ -532,8 +532,8 @@ fn compare_logs(
                 let outlines = outlines::read(nodes, group, &mut sides, &mut meter, observer)?;
                 untold.extend(outlines::merge(&mut merge, (nodes, group), &outlines));
             }
-            // A conflict between intact entries is the better evidence.
-            fork.take_if(|fork| merge.impossible.is_some() && !fork.has_damaged_node);
+            // Otherwise the conflict between entries is the better evidence.
+            fork.take_if(|fork| merge.impossible.is_some() && !fork.explains_conflict);
             if let Some(fork) = fork.filter(|fork| fork.conflict.group == *group) {
                 merge.diverged = Some(fork.conflict.clone());
                 objections.push(fork.objection());

@@ -18,6 +18,10 @@ impl StateEnd {
         StateEnd { index, term: Some(term), revision: 0 }
     }
 
+    pub fn of_store(mark: StateMark) -> StateEnd {
+        StateEnd { index: LogIndex(mark.applied), term: None, revision: mark.revision }
+    }
+
     /// An entry raises the revision by one at most, so only a restore lets this state gain more.
     pub fn is_restored_after(self, earlier: StateEnd) -> bool {
         let entries = self.index.0.saturating_sub(earlier.index.0);

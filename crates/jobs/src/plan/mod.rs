@@ -13,6 +13,7 @@ mod newer_file;
 mod newest_state;
 mod procedures;
 mod recovery;
+mod restore_signs;
 mod restores;
 mod states;
 mod survivor;

@@ -37,29 +37,6 @@ fn choice_after_rollback(stores: &[(&Path, SavedStore)]) -> Result<Option<Plan>,
     Ok(None)
 }
 
-/// The plan if all `others` were restored, and the `newest` store shows no restore. Only logs could prove that
-/// it follows them, and a recovery from that store would undo the restore.
-fn choice_without_log(
-    newest: &IntactStore,
-    others: &[IntactStore],
-    cluster: &Cluster<'_>,
-) -> Option<Plan> {
-    let has_log = |store: &IntactStore| {
-        let mut views = cluster.given.iter();
-        views.any(|view| store.node == *view.path && view.last_index.is_some())
-    };
-    let restored = others.first()?;
-    let is_open = !has_log(newest) || !others.iter().any(has_log);
-    let are_restored = others.iter().all(|store| store.end.shows_restore());
-    (is_open && are_restored && !newest.end.shows_restore()).then(|| {
-        Plan::Choose(format!(
-            "{} was restored from a snapshot, and nothing shows that {} is from after that restore",
-            restored.node.display(),
-            newest.node.display()
-        ))
-    })
-}
-
 impl Planner<'_> {
     /// The plan if the stores do not have one history. Otherwise notes the newest one in `cluster`.
     pub(super) fn settle_history(
@@ -79,11 +56,16 @@ impl Planner<'_> {
         // The logs show that such a store is damaged, and a majority needs none of it.
         let has_wrong_data = cluster.has_majority()
             && cluster.comparison.is_some_and(|found| !found.wrong_data.is_empty());
-        let Some(newest) = cluster.newest_store.as_ref().filter(|_| !has_wrong_data) else {
+        if has_wrong_data {
             return Ok(None);
-        };
-        let separate = self.separate_histories(newest, &stores, &files, observer)?;
-        Ok(separate.or_else(|| choice_without_log(newest, &stores, cluster)))
+        }
+        if let Some(newest) = &cluster.newest_store
+            && let Some(choice) = self.separate_histories(newest, &stores, &files, observer)?
+        {
+            return Ok(Some(choice));
+        }
+        let all_stores = Vec::from_iter(stores.iter().chain(&cluster.newest_store));
+        self.choice_about_restore(cluster, &all_stores)
     }
 
     /// The plan if the `newest` store of the nodes, their `others` and the `files` do not have one history.

@@ -30,8 +30,8 @@ struct Witness<'n> {
 pub(super) struct Fork {
     pub conflict: Conflict,
     pub why: String,
-    /// Whether a node has errors, which could pass for the cause of a conflict between entries.
-    pub has_damaged_node: bool,
+    /// Whether it explains a conflict between entries, for which a damaged node or a minority would be blamed.
+    pub explains_conflict: bool,
     /// The nodes on the side of `conflict.a`, and the others.
     sides: [String; 2],
 }
@@ -74,16 +74,11 @@ impl<'n> Witness<'n> {
 
     /// `None` if the logs do not show it.
     fn shares_origin_with(&self, other: &Witness<'_>) -> Option<bool> {
-        // Each node has its own ciphertext of an entry.
-        if self.node.encrypts_entries() || other.node.encrypts_entries() {
-            return None;
-        }
         self.source.log_origin().is_shared_with(&other.source.log_origin())
     }
 
     fn state(&self) -> Option<StateEnd> {
-        let mark = self.node.state?;
-        Some(StateEnd { index: LogIndex(mark.applied), term: None, revision: mark.revision })
+        self.node.state.map(StateEnd::of_store)
     }
 
     fn store(&self) -> Result<Option<SavedStore>, StoreError> {
@@ -297,7 +292,9 @@ impl Fork {
         Fork {
             conflict: Conflict { group: GroupId::Unnamed, index, kind: ConflictKind::Forked, a, b },
             why,
-            has_damaged_node: shorter.is_damaged() || longer.is_damaged(),
+            explains_conflict: shorter.is_damaged()
+                || longer.is_damaged()
+                || shorter.shares_origin_with(longer) == Some(false),
             sides,
         }
     }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use crate::compare::summary::{Summarized, Summary, Traits};
 use crate::event::Observer;
 use crate::model::{GroupId, IndexRange, LogIndex, Term};
-use crate::node::{NodeState, Terms};
+use crate::node::{NodeState, StateEnd, Terms};
 use crate::store::journal::{self, GroupEnd, Status};
 use crate::store::{Input, Level, LogOrigin, Recognised, StoreError};
 use crate::vfs::Fs;
@@ -73,6 +73,16 @@ impl<'s> Compared<'s> {
 
     pub(crate) fn open_log(self) -> Option<Input<'s>> {
         self.origin().ok()?.store()
+    }
+
+    pub(crate) fn log_origin(self) -> LogOrigin {
+        self.origin().map(Origin::log_origin).unwrap_or_default()
+    }
+
+    /// The end of the key-value store that a summary records.
+    pub(crate) fn summarized_state(self) -> Option<StateEnd> {
+        let Ok(Origin::Summary(_, read)) = self.origin() else { return None };
+        read.node.state.map(StateEnd::of_store)
     }
 
     /// The terms of its entries in `group`.

@@ -53,6 +53,8 @@ pub use format::{Metadata, is_segment};
 pub(crate) use member::{REFUSALS, is_cut_segment, reads_snap_files};
 pub use member::{etcd_restore, snapshot_beyond_log};
 pub(crate) use misplaced::misplaced_leaves;
+#[doc(hidden)]
+pub use past::SnapshotSigns;
 pub(crate) use past::version_in;
 pub use procedures::AFTER_GOING_BACK;
 #[doc(hidden)]

@@ -2,6 +2,7 @@
 //! key-value store.
 
 use std::collections::VecDeque;
+use std::path::{Path, PathBuf};
 
 use crate::api::release::Release;
 use crate::formats::etcd_wal::db::parse_release;
@@ -10,6 +11,7 @@ use crate::formats::etcd_wal::request::bytes_in;
 use crate::formats::etcd_wal::v2::is_refused_request;
 use raftlog_model::bytes::{Field, fields};
 use raftlog_model::{IndexRange, LogIndex};
+use raftlog_vfs::{Fs, parent_of};
 use xxhash_rust::xxh32::xxh32;
 
 /// An entry that sets the cluster's version is shorter.
@@ -21,6 +23,35 @@ const V2_REQUESTS_MAX: usize = 256;
 /// So many changes of the members are kept. Real clusters see a few in a year.
 const MEMBER_CHANGES_MAX: usize = 1_024;
 const NORMAL_ENTRY: u64 = 0;
+
+/// A new cluster's first leader has term 2, so only a restore makes a snapshot of this term.
+const TERM_OF_RESTORE: u64 = 1;
+
+/// What the names of a member's `.snap` files show about a restore.
+#[derive(Clone, Copy, Debug, Default)]
+#[doc(hidden)]
+pub struct SnapshotSigns {
+    pub has_restore: bool,
+    /// Whether the member has taken no snapshot since.
+    pub is_restore_newest: bool,
+}
+
+impl SnapshotSigns {
+    /// Looks beside the path of the key-value store, which need not exist. `None` if there is no snapshot.
+    pub fn beside(fs: &dyn Fs, store: &Path) -> Option<SnapshotSigns> {
+        let term_of = |path: &PathBuf| {
+            let name = path.file_name()?.to_str()?.strip_suffix(".snap")?;
+            let (term, _) = name.split_once('-')?;
+            u64::from_str_radix(term, 16).ok()
+        };
+        let files = fs.list(parent_of(store)).ok()?;
+        let terms = Vec::from_iter(files.iter().filter_map(term_of));
+        Some(SnapshotSigns {
+            has_restore: terms.contains(&TERM_OF_RESTORE),
+            is_restore_newest: *terms.iter().max()? == TERM_OF_RESTORE,
+        })
+    }
+}
 
 /// Collected while the records are read.
 #[derive(Debug, Default)]
@@ -68,11 +99,13 @@ impl Past {
         }
     }
 
-    /// A new cluster's first leader has term 2, so only a restore makes a snapshot of term 1.
-    pub fn see_marker(&mut self, index: u64, term: u64) {
-        if term == 1 && index > 0 {
+    /// `commit` is the commit index that precedes the marker in the files.
+    pub fn see_marker(&mut self, index: u64, term: u64, commit: u64) {
+        if term == TERM_OF_RESTORE && index > 0 {
             self.restored_at.get_or_insert(index);
         }
+        // A leader's snapshot replaces the uncommitted entries, although they stay in the files.
+        self.first_request.take_if(|(request_index, _)| *request_index > commit);
     }
 
     /// The entries that change the members. `None` if there are too many.

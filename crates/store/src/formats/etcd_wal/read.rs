@@ -704,6 +704,11 @@ impl Store for EtcdWalStore {
 
     fn origin(&self) -> LogOrigin {
         let replay = &self.log.replay;
+        // Another program may have a leader in term 1, or encrypt its entries with a key for each node.
+        let is_of_etcd = replay.metadata.is_some_and(|metadata| metadata.cluster != 0);
+        if !is_of_etcd {
+            return LogOrigin::default();
+        }
         let has_first_entry = replay.written.first().is_some_and(|(index, _)| *index == 1);
         let is_restored = replay.past.restored_at.is_some();
         let is_committed = |(index, _): &(u64, u32)| *index <= self.log.commit_index();

@@ -533,7 +533,8 @@ impl Replayer<'_> {
                 let marker =
                     SnapshotRecord::read(data).map_err(|_| no_message("snapshot marker"))?;
                 self.replay.counts.markers += 1;
-                self.replay.past.see_marker(marker.index, marker.term);
+                let commit = self.replay.state.unwrap_or_default().commit;
+                self.replay.past.see_marker(marker.index, marker.term, commit);
                 let reached = &mut self.reached.entry_or_snapshot;
                 *reached = (*reached).max(Some(marker.index));
                 let is_kept = marker.members.len() < MEMBERS_BYTES_MAX;

@@ -109,6 +109,18 @@ impl SavedStore {
         Ok(self.0.row(&key)? != Some(value))
     }
 
+    /// Whether it has compacted the newest revision of `other`, so that their writes cannot be compared.
+    ///
+    /// # Errors
+    /// When a store cannot be read.
+    #[doc(hidden)]
+    pub fn has_compacted_end_of(&self, other: &SavedStore) -> Result<bool, StoreError> {
+        let compacted = self.0.compacted_revision()?;
+        let revision = other.revision()?;
+        // A compaction of both stores at one revision is a write that they share.
+        Ok(revision <= compacted && other.0.compacted_revision()? != compacted)
+    }
+
     /// Whether it ends with a SHA-256, which a member's own store does not.
     pub fn has_checksum(&self) -> bool {
         self.0.is_saved_snapshot()
