@@ -636,8 +636,15 @@ fn moving_away(obstacle: Obstacle, paths: &[PathBuf]) -> (&'static str, Vec<Stri
 fn saving_open_files(pid: u32, file: Option<&(PathBuf, PathBuf)>, node: &Path) -> Vec<Step> {
     let pause = Step::both("pause the process", format!("kill -STOP {pid}"));
     let Some((open, _)) = file else {
-        let copy = "copy each file of the log that this list marks as deleted";
-        return vec![pause, Step::both(copy, format!("ls -l /proc/{pid}/fd"))];
+        let copy = "copy each file of the log that this list marks as deleted to a new directory, under its former name";
+        return vec![
+            pause,
+            Step::both(copy, format!("ls -l /proc/{pid}/fd")),
+            Step::both(
+                "then let the process go on. The copies end here",
+                format!("kill -CONT {pid}"),
+            ),
+        ];
     };
     let copy = unused_name(&OsFs, &subject_name(node), ".saved.db");
     let (open, saved) = (quoted_path(open), quoted_path(&copy));

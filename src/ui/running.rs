@@ -1,7 +1,34 @@
 //! What comes before any step that stops a server whose files are damaged.
 
-use crate::store::servers::Owner;
+use std::path::Path;
+
+use crate::store::servers::{Owner, places_of_store};
+use crate::store::unused_name;
+use crate::ui::location;
+use crate::ui::quote::quoted_path;
 use crate::ui::step::Step;
+use crate::vfs::Fs;
+
+/// The steps if a process still has the deleted store of `node` open. Its server would wait forever for that
+/// file instead of saving a snapshot.
+pub fn steps_to_copy_deleted_store(fs: &dyn Fs, node: &Path) -> Option<Vec<Step>> {
+    let (holder, open) = places_of_store(node).find_map(|store| fs.deleted_file(&store))?;
+    let pid = holder.pid?;
+    let copy = quoted_path(&unused_name(fs, Path::new("before-stop.db"), ""));
+    let open = quoted_path(&open);
+    Some(vec![
+        Step::both(
+            "do not stop the server yet: its key-value store was deleted, and only its process still has it. \
+             Pause the process for a copy, in a directory that only you can read",
+            format!("kill -STOP {pid} && cp -p {open} {copy} && sync {copy}; kill -CONT {pid}"),
+        ),
+        Step::both("continue only if the copy has no errors", format!("raftlog verify {copy}")),
+        Step::both(
+            "then stop the server, and follow the steps of this command instead of those below",
+            location::command("verify", node, &format!(" --base {copy}")),
+        ),
+    ])
+}
 
 /// `check_again` verifies the running node.
 pub fn steps_to_save(server: Option<Owner>, check_again: String) -> Vec<Step> {
@@ -10,7 +37,9 @@ pub fn steps_to_save(server: Option<Owner>, check_again: String) -> Vec<Step> {
     let export = server.and_then(|server| server.operation.export_while_running);
     let export = export.unwrap_or("export the data through its API");
     let Some(command) = server.and_then(|server| server.operation.snapshot_command) else {
-        return vec![Step::say(format!("{KEEP_RUNNING}. First {export}"))];
+        let or_snapshot =
+            if server.is_none() { ", and save a snapshot with its client" } else { "" };
+        return vec![Step::say(format!("{KEEP_RUNNING}. First {export}{or_snapshot}"))];
     };
     let save = format!(
         "{KEEP_RUNNING}. If its log or database is damaged, a snapshot can crash it, so first {export}. \

@@ -324,6 +324,7 @@ fn a_deleted_log_is_copied_from_the_process_that_has_it_open() {
     let (code, report, _) =
         crate::support::raftlog_in(temp.path(), &["verify", "dkron-single", "--json"]);
     let report: Value = serde_json::from_str(&report).expect("JSON");
+    assert!(report["next"][0]["say"].as_str().expect("a step").contains("do not stop"), "{report}");
     let steps = report["findings"][0]["remedy"]["steps"].as_array().expect("steps").iter();
     let mut commands: Vec<&str> = steps.filter_map(|step| step["command"].as_str()).collect();
     let install = commands.pop().expect("a command");

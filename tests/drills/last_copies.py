@@ -1,5 +1,5 @@
 """Checks on real servers that the printed steps keep the last copy of the data: in the memory of a server whose
-snapshots are deleted, and on the restored members of etcd beside one that was left out of the restore."""
+snapshots or store are deleted, and on the restored members of etcd beside one that was left out of the restore."""
 
 import json
 import shlex
@@ -47,6 +47,22 @@ def without_snapshots(cluster: Cluster) -> None:
     assert_serves(cluster, [1], KEYS)
 
 
+def without_store(cluster: Cluster) -> None:
+    write(cluster, KEYS)
+    # The log of a restored member cannot rebuild its store.
+    cluster.restore()
+    write(cluster, ["last"])
+    (cluster.data(1) / "member/snap/db").unlink()
+    copy, check, plan, *_ = raftlog(cluster.root, "verify", "--live", cluster.path(1))["next"]
+    for step in (copy, check):
+        subprocess.run(step["command"], shell=True, cwd=cluster.root, capture_output=True, check=True)
+    cluster.kill()
+    steps = raftlog(cluster.root, *shlex.split(plan["command"])[1:])["next"]
+    repair = next(step["command"] for step in steps if step["command"])
+    assert raftlog(cluster.root, *shlex.split(repair)[1:])["exit_code"] == 0, steps
+    assert_serves(cluster, [1], [*KEYS, "last"])
+
+
 def left_out_of_restore(cluster: Cluster) -> None:
     write(cluster, KEYS)
     cluster.kill(3)
@@ -69,15 +85,16 @@ def main(names: list[str]) -> None:
         if not SERVERS[name].is_installed():
             print(f"skipped: {name} is not installed")
             continue
-        size, drill = (3, left_out_of_restore) if name.startswith("etcd") else (1, without_snapshots)
-        with tempfile.TemporaryDirectory() as root:
-            cluster = SERVERS[name](Path(root), PORT, size, is_trimmed=True)
-            try:
-                cluster.found()
-                drill(cluster)
-            finally:
-                cluster.kill()
-        print(f"{name}: {drill.__name__} has passed", flush=True)
+        drills = [(3, left_out_of_restore), (1, without_store)] if name.startswith("etcd") else [(1, without_snapshots)]
+        for size, drill in drills:
+            with tempfile.TemporaryDirectory() as root:
+                cluster = SERVERS[name](Path(root), PORT, size, is_trimmed=True)
+                try:
+                    cluster.found()
+                    drill(cluster)
+                finally:
+                    cluster.kill()
+            print(f"{name}: {drill.__name__} has passed", flush=True)
 
 
 if __name__ == "__main__":

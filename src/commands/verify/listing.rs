@@ -30,7 +30,7 @@ use crate::ui::report::start::{self, BackupNote, VerdictWithStart, VerdictsWithS
 use crate::ui::report::status::Status;
 use crate::ui::report::table::detail;
 use crate::ui::report::{Exit, Paint, Source, SourceFile, Sources, StoreVerdict, words};
-use crate::ui::running::steps_to_save;
+use crate::ui::running::{steps_to_copy_deleted_store, steps_to_save};
 use crate::ui::session::{Answer, Session, exit_for_severity};
 use crate::ui::step::{self, Next, Step, append_alike};
 use crate::verify::{Problem, Report};
@@ -151,9 +151,9 @@ impl<'l> Listing<'l> {
             None => self.show(options, diagnosis, elapsed_ms),
             Some(mut failure) => {
                 // A directory that has lost all of its Raft files may no longer show its server.
-                let may_be_node = start.is_some() || !failure.seen.is_empty();
+                let may_be_node = session.fs.metadata(options.path).is_ok();
                 if session.live.live && may_be_node && failure.kind == Kind::NotFound {
-                    failure.hints.splice(..0, saving_steps(options));
+                    failure.hints.splice(..0, saving_steps(session, options));
                 }
                 let (status, is_node) = (Status::Incomplete, start.is_some());
                 self.blocks.push(Block { status, text: None, is_node });
@@ -264,10 +264,13 @@ impl<'l> Listing<'l> {
             steps.insert(0, Step::say(STOP_FIRST).ranked(rank));
         }
         if is_due && findings.errors() > 0 && report.archive.is_none() {
-            steps.splice(..0, saving_steps(options));
+            steps.splice(..0, saving_steps(self.session, options));
         } else if findings.iter().any(is_held_by_process) {
             // The log in that process is of no use if the snapshots were deleted with it.
-            steps.splice(..0, saving_steps(options).into_iter().take(1).map(Step::for_a_person));
+            steps.splice(
+                ..0,
+                saving_steps(self.session, options).into_iter().take(1).map(Step::for_a_person),
+            );
         }
         steps
     }
@@ -442,7 +445,10 @@ fn is_held_by_process(finding: &Finding) -> bool {
 }
 
 /// The steps that save the data of the running server.
-fn saving_steps(options: Options<'_>) -> Vec<Step> {
+fn saving_steps(session: &Session, options: Options<'_>) -> Vec<Step> {
+    if let Some(steps) = steps_to_copy_deleted_store(session.fs.as_ref(), options.path) {
+        return steps;
+    }
     let name = options.assessment.report.start.as_ref().and_then(|start| start.server);
     let server = all().find(|server| Some(server.name) == name);
     steps_to_save(server, location::command("verify", options.path, " --live"))

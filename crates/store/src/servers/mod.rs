@@ -100,6 +100,14 @@ macro_rules! servers {
     };
 }
 
+/// Where `node` would have a key-value store from which a server's own tools can make a cluster.
+#[doc(hidden)]
+pub fn places_of_store(node: &std::path::Path) -> impl Iterator<Item = std::path::PathBuf> {
+    let with_store = all().filter(|server| server.operation.cluster_from_store.is_some());
+    let readers = with_store.filter_map(|server| server.operation.keys);
+    readers.flat_map(|keys| keys.state_paths).map(|place| node.join(place))
+}
+
 servers! {
     mod dkron;
     mod nomad;
