@@ -161,6 +161,32 @@ fn next_entries(store: &impl Storage, left: &mut Range<u64>) -> raft::Result<Vec
     Ok(entries)
 }
 
+/// Reads a store in batches. It may ignore the limit in bytes, so each batch sets the length of the next.
+struct Batches<'s, S> {
+    store: &'s S,
+    left: Range<u64>,
+    next_count: u64,
+}
+
+impl<'s, S: Storage> Batches<'s, S> {
+    fn new(store: &'s S, left: Range<u64>) -> Self {
+        Batches { store, left, next_count: 1 }
+    }
+
+    /// Empty at the end of the log.
+    fn next(&mut self) -> raft::Result<Vec<Entry>> {
+        let end = self.left.end.min(self.left.start.saturating_add(self.next_count));
+        let entries = next_entries(self.store, &mut (self.left.start..end))?;
+        self.left.start += entries.len() as u64;
+        let sizes = entries.iter().map(|entry| entry.data.len() + entry.context.len());
+        let largest_bytes = sizes.max().unwrap_or_default().max(1) as u64;
+        // The first entries of a log are often empty, and say nothing about the others.
+        let count_max = AT_ONCE.0.min(2 * self.next_count);
+        self.next_count = (AT_ONCE.1 / largest_bytes).clamp(1, count_max);
+        Ok(entries)
+    }
+}
+
 /// Appends `entries` to the new log without waiting for the disk, and adds them to `digest`.
 fn submit(to: &LogStore, entries: &[Entry], digest: &mut RowDigest) -> Result<Ticket, Error> {
     let mut rows = Vec::new();
@@ -182,7 +208,8 @@ fn copy_in(
     progress: &mut Progress,
 ) -> Result<RowDigest, Error> {
     let outline = Outline::of(from).map_err(failed(path, "read the state"))?;
-    let (group, mut batch, mut left) = (&to.group, Batch::new(), outline.indexes.clone());
+    let group = &to.group;
+    let mut batch = Batch::new();
     if let Some(term) = outline.base_term.filter(|_| outline.base() > 0) {
         batch.start_after(group.number(), log_id(outline.base(), term));
     }
@@ -192,7 +219,8 @@ fn copy_in(
         group.set_record(&mut batch, Record::Snapshot, &to.encoded(&snapshot)?)?;
     }
     group.engine().write(batch)?;
-    let mut read = || next_entries(from, &mut left).map_err(failed(path, "read entries"));
+    let mut batches = Batches::new(from, outline.indexes.clone());
+    let mut read = || batches.next().map_err(failed(path, "read entries"));
     let mut digest = RowDigest::default();
     let mut previous: Option<Ticket> = None;
     let mut entries = read()?;
@@ -542,5 +570,55 @@ impl Switch for Builder<LogStore> {
         open: impl FnMut(PathBuf, Vec<String>) -> Result<Vec<S>, E>,
     ) -> Result<(), Error> {
         export(self, old.into(), false, open)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use raftlog_vfs::sim::{Profile, SimClock, SimFs};
+
+    use super::*;
+
+    fn entry(index: u64, data: &[u8]) -> Entry {
+        Entry { index, term: 1, data: data.to_vec().into(), ..Entry::default() }
+    }
+
+    fn builder(path: &str) -> Builder<LogStore> {
+        let fs = Arc::new(SimFs::new(Profile::StrictPosix));
+        LogStore::builder(path).on(fs, Arc::new(SimClock::new()))
+    }
+
+    #[test]
+    fn the_digest_of_a_copy_matches_no_other_log() -> Result<(), Error> {
+        let mut progress = Import::begin(builder("/log"), "/old".into())?.progress();
+        let log = builder("/log").open()?;
+        let mut digest = RowDigest::default();
+        submit(&log, &[entry(1, b"one"), entry(2, b"two")], &mut digest)?.wait_for(Ack::Written)?;
+        assert!(digest.matches(&log.group, &mut progress)?);
+        for others in [
+            vec![entry(1, b"one")],
+            vec![entry(1, b"one"), entry(2, b"tw0")],
+            vec![entry(1, b"one"), entry(2, b"two"), entry(3, b"")],
+        ] {
+            let other = builder("/other").open()?;
+            other.append(&others)?;
+            assert!(!digest.matches(&other.group, &mut progress)?, "{others:?}");
+        }
+        Ok(())
+    }
+
+    #[test]
+    fn large_entries_are_read_one_by_one() -> raft::Result<()> {
+        let store = MemStorage::new();
+        let large = vec![7; AT_ONCE.1 as usize];
+        store.wl().append(&[entry(1, b""), entry(2, &large), entry(3, &large)])?;
+        let mut batches = Batches::new(&store, 1..4);
+        assert_eq!(batches.next()?.len(), 1);
+        assert_eq!(batches.next_count, 2);
+        assert!(!batches.next()?.is_empty());
+        assert_eq!(batches.next_count, 1);
+        Ok(())
     }
 }

@@ -1,0 +1,179 @@
+//! The comparison of an import, and its progress. This is a program of its own, because a subscriber of the
+//! feature `tracing` is global.
+
+#![allow(clippy::disallowed_methods)]
+
+use std::convert::Infallible;
+use std::io::Cursor;
+use std::ops::RangeBounds;
+use std::path::Path;
+
+use openraft::storage::{LogFlushed, RaftLogStorage};
+use openraft::{
+    CommittedLeaderId, Entry, EntryPayload, LogId, LogState, RaftLogReader, StorageError, Vote,
+};
+use raftlog_openraft::{Builder, Error, Json, LogStore, Switch};
+use serde::{Deserialize, Serialize};
+
+const ENTRIES: u64 = 10_000;
+const OLD_STORE: &[u8] = b"the program's own store";
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Request {
+    /// The codec writes this field, but reads it back as zero.
+    #[serde(skip_deserializing)]
+    amount: u64,
+}
+
+openraft::declare_raft_types!(Types: D = Request, R = ());
+
+type Stored<T> = Result<T, StorageError<u64>>;
+
+/// A store that can only be read. Only the entry at `lossy_index` has an amount.
+#[derive(Clone, Copy)]
+struct OldStore {
+    lossy_index: Option<u64>,
+}
+
+fn log_id(index: u64) -> LogId<u64> {
+    LogId::new(CommittedLeaderId::new(1, 1), index)
+}
+
+impl RaftLogReader<Types> for OldStore {
+    async fn try_get_log_entries<R: RangeBounds<u64>>(
+        &mut self,
+        range: R,
+    ) -> Stored<Vec<Entry<Types>>> {
+        let entry_at = |index| {
+            let amount = u64::from(self.lossy_index == Some(index));
+            Entry { log_id: log_id(index), payload: EntryPayload::Normal(Request { amount }) }
+        };
+        Ok((0..ENTRIES).filter(|index| range.contains(index)).map(entry_at).collect())
+    }
+}
+
+impl RaftLogStorage<Types> for OldStore {
+    type LogReader = Self;
+
+    async fn get_log_state(&mut self) -> Stored<LogState<Types>> {
+        Ok(LogState { last_purged_log_id: None, last_log_id: Some(log_id(ENTRIES - 1)) })
+    }
+
+    async fn get_log_reader(&mut self) -> Self {
+        *self
+    }
+
+    async fn read_vote(&mut self) -> Stored<Option<Vote<u64>>> {
+        Ok(Some(Vote::new(1, 1)))
+    }
+
+    async fn save_vote(&mut self, _: &Vote<u64>) -> Stored<()> {
+        unreachable!("an import only reads")
+    }
+
+    async fn append<I>(&mut self, _: I, _: LogFlushed<Types>) -> Stored<()> {
+        unreachable!("an import only reads")
+    }
+
+    async fn truncate(&mut self, _: LogId<u64>) -> Stored<()> {
+        unreachable!("an import only reads")
+    }
+
+    async fn purge(&mut self, _: LogId<u64>) -> Stored<()> {
+        unreachable!("an import only reads")
+    }
+}
+
+type Log = LogStore<Types, Json>;
+
+async fn import(builder: Builder<Log>, dir: &Path, store: OldStore) -> Result<Log, Error> {
+    std::fs::write(dir.join("old"), OLD_STORE).unwrap();
+    builder.import_from(dir.join("old"), |_| async move { Ok::<_, Infallible>(store) }).await
+}
+
+#[tokio::test]
+async fn an_entry_that_the_codec_reads_back_as_another_stops_the_import() {
+    for lossy_index in [0, ENTRIES / 2, ENTRIES - 1] {
+        let temp = tempfile::tempdir().unwrap();
+        let builder = Log::builder(temp.path().join("log"));
+        let store = OldStore { lossy_index: Some(lossy_index) };
+        let Err(error) = import(builder, temp.path(), store).await else { panic!("imported") };
+        assert!(error.to_string().contains(&format!("entry {lossy_index}")), "{error}");
+        assert_eq!(std::fs::read(temp.path().join("old")).unwrap(), OLD_STORE);
+    }
+}
+
+#[cfg(feature = "tracing")]
+mod progress {
+    use std::fmt::{Debug, Write};
+    use std::sync::atomic::{AtomicU64, Ordering};
+    use std::sync::{Arc, Mutex};
+    use std::time::Duration;
+
+    use raftlog_vfs::Clock;
+    use raftlog_vfs::os::OsFs;
+    use tracing::field::Field;
+    use tracing::span::{Attributes, Id, Record};
+    use tracing::{Event, Metadata, Subscriber};
+
+    use super::{ENTRIES, Log, OldStore, import};
+
+    /// The fields of each event.
+    static LINES: Mutex<Vec<String>> = Mutex::new(Vec::new());
+
+    struct Collector;
+
+    impl Subscriber for Collector {
+        fn enabled(&self, metadata: &Metadata<'_>) -> bool {
+            metadata.target().starts_with("raftlog_embed")
+        }
+
+        fn event(&self, event: &Event<'_>) {
+            let mut line = String::new();
+            event.record(&mut |field: &Field, value: &dyn Debug| {
+                write!(line, " {field}={value:?}").unwrap();
+            });
+            LINES.lock().unwrap().push(line);
+        }
+
+        fn new_span(&self, _: &Attributes<'_>) -> Id {
+            Id::from_u64(1)
+        }
+
+        fn record(&self, _: &Id, _: &Record<'_>) {}
+        fn record_follows_from(&self, _: &Id, _: &Id) {}
+        fn enter(&self, _: &Id) {}
+        fn exit(&self, _: &Id) {}
+    }
+
+    /// Half a second passes whenever it is read.
+    #[derive(Default)]
+    struct HastyClock(AtomicU64);
+
+    impl Clock for HastyClock {
+        fn monotonic(&self) -> Duration {
+            Duration::from_millis(self.0.fetch_add(500, Ordering::Relaxed))
+        }
+
+        fn wall(&self) -> Duration {
+            Duration::ZERO
+        }
+
+        fn sleep(&self, _: Duration) {}
+    }
+
+    #[tokio::test]
+    async fn a_long_import_reports_how_far_each_step_has_got() {
+        tracing::subscriber::set_global_default(Collector).unwrap();
+        let temp = tempfile::tempdir().unwrap();
+        let clock = Arc::new(HastyClock::default());
+        let builder = Log::builder(temp.path().join("log")).on(Arc::new(OsFs), clock);
+        let log = import(builder, temp.path(), OldStore { lossy_index: None }).await.unwrap();
+        log.close().await.unwrap();
+        let end = format!("last_index={}", ENTRIES - 1);
+        let lines = LINES.lock().unwrap();
+        for step in ["copying the log", "comparing the log"] {
+            assert!(lines.iter().any(|line| line.contains(step) && line.contains(&end)), "{step}");
+        }
+    }
+}
