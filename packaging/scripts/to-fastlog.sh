@@ -5,7 +5,8 @@
 #
 #   DATA, LOG     the data directory, and the path of the redb log in it
 #   BACKUPS       an existing directory outside DATA, for the backup and the old log
-#   STOP, START   commands that stop the application, and start it on FastLog
+#   STOP, START   commands that stop the application, and start it on FastLog; they are
+#                 split at spaces, so put anything with quotes or pipes into a script
 #   NEW_LOG       the path of the FastLog; by default $LOG.fastlog
 #   STATE         only if the state machine is inside the log's file: a new redb file for it
 #   LAYOUT        only if `raftlog migrate` asks for it: the file for --redb-layout
@@ -30,10 +31,10 @@
 #   *.before-*      a directory with the redb log
 #   interrupted.*   the copy that an interrupted run has left
 #
-# The script locks BACKUPS and DATA with flock, so a second run exits with 11. DATA is released
-# before START, and BACKUPS when the script and its current raftlog command have ended. The
-# application inherits neither lock. The script warns and continues if flock is missing, if a
-# directory cannot be locked, or if the application holds an exclusive lock on DATA. A shared lock
+# The script locks BACKUPS and DATA with flock, so a second run exits with 11. From START on, it
+# locks the node's old files instead of DATA. The locks end with the script and its current raftlog
+# command, and the application inherits none. The script warns and continues if flock is missing, if
+# a directory cannot be locked, or if the application holds an exclusive lock on DATA. A shared lock
 # on DATA counts as another run, so stop such an application first.
 #
 # docs/migrate.md says what to do if a step fails.
@@ -54,7 +55,7 @@ main() {
         set_earlier_copy_aside
         stop_node
         copy_node
-        # A damaged node gets its archive at once, instead of a copy.
+        # Some nodes get their archive at once, instead of a copy.
         [ -d "$copy" ] || check_archive
         convert_node
     fi
@@ -136,8 +137,9 @@ rehearse_archive() {
     recorded=$(say "$output" | sed -n '/"recorded": *{/,/"status":/p')
     errors=$(say "$recorded" | json_number errors)
     if [ "${errors:-0}" != 0 ]; then
+        output=$(backup - --quiet ${live:+--live} 2> /dev/null | raftlog verify - 2>&1) || true
         refuse 1 "The node is damaged:
-$(say "$recorded" | grep -e '"code":' -e '"message":' -e '"file":')"
+$output"
     fi
 }
 
@@ -285,7 +287,7 @@ read_arguments() {
     START=${START:-true}
 }
 
-# The locks are file descriptors 8 and 9, which are closed for STOP and START. raftlog inherits
+# The locks are file descriptors 7 to 9, which are closed for STOP and START. raftlog inherits
 # them, so that a conversion that outlives a killed script still excludes a second run.
 lock_node() {
     [ -d "$DATA" ] || refuse 10 "DATA is $DATA, which is not a directory."
@@ -295,6 +297,18 @@ lock_node() {
         try_lock 8 "$BACKUPS" || refuse 11 "Another run has locked $BACKUPS. Wait until it ends."
     fi
     lock_data
+    lock_old_files || refuse 11 "Another run is finishing its work on $DATA. Wait until it ends."
+}
+
+# From START on, a run holds a folder of old files instead of DATA.
+lock_old_files() {
+    for folder in "$DATA"/.raftlog/[0-9]* "$(dirname "$LOG")"/.raftlog/[0-9]*; do
+        if [ -d "$folder" ] && [ -r "$folder" ]; then
+            exec 7< "$folder"
+            try_lock 7 "$folder"
+            return
+        fi
+    done
 }
 
 # Excludes a run with another BACKUPS. A run keeps only a shared lock on DATA, which tells it
@@ -434,7 +448,7 @@ set_earlier_copy_aside() {
 # While the node is stopped.
 
 stop_node() {
-    $STOP 8<&- 9<&-
+    $STOP 7<&- 8<&- 9<&- || refuse "$?" "STOP has failed, so check whether the application still runs."
 }
 
 refuse_after_stop() {
@@ -489,12 +503,16 @@ check_converted_node() {
 
 # `set -e` does not apply to the left of `||`, so each step of finish needs `|| return`.
 start_and_finish() {
+    start_code=0
     if has_room_to_grow; then
-        start_node || exit_code=$?
+        start_node
         finish || exit_code=$?
     else
         finish || exit_code=$?
-        start_node || exit_code=$?
+        start_node
+    fi
+    if [ "$start_code" != 0 ]; then
+        say "The node is converted, but START has failed with $start_code: start the application." >&2
     fi
 }
 
@@ -505,8 +523,12 @@ has_room_to_grow() {
 
 start_node() {
     # The application may lock DATA itself.
+    lock_old_files || true
     exec 9<&-
-    $START 8<&-
+    $START 7<&- 8<&- || start_code=$?
+    if [ "$start_code" != 0 ]; then
+        exit_code=$start_code
+    fi
 }
 
 pack_copy() {

@@ -5,7 +5,8 @@
 #
 #   DATA, LOG     the data directory, and the path of the new redb log in it
 #   BACKUPS       an existing directory, for the backup and the FastLog
-#   STOP, START   commands that stop the application, and start it on redb
+#   STOP, START   commands that stop the application, and start it on redb; they are
+#                 split at spaces, so put anything with quotes or pipes into a script
 #   NEW_LOG       the path of the FastLog; by default the path in the placeholder at LOG,
 #                 LOG itself if that is a FastLog, or else $LOG.fastlog
 #   STATE         only if the state machine belongs inside the log's file: the redb file that holds it
@@ -34,10 +35,10 @@
 #   *.before-*                        a directory with the FastLog and STATE
 #   interrupted.*                     the copy that an interrupted run has left
 #
-# The script locks BACKUPS and DATA with flock, so a second run exits with 11. DATA is released
-# before START, and BACKUPS when the script and its current raftlog command have ended. The
-# application inherits neither lock. The script warns and continues if flock is missing, if a
-# directory cannot be locked, or if the application holds an exclusive lock on DATA. A shared lock
+# The script locks BACKUPS and DATA with flock, so a second run exits with 11. From START on, it
+# locks the node's old files instead of DATA. The locks end with the script and its current raftlog
+# command, and the application inherits none. The script warns and continues if flock is missing, if
+# a directory cannot be locked, or if the application holds an exclusive lock on DATA. A shared lock
 # on DATA counts as another run, so stop such an application first.
 #
 # docs/migrate.md says what to do if a step fails.
@@ -113,7 +114,8 @@ check_paths() {
     if [ ! -e "$NEW_LOG" ] && [ -e "$BACKUPS/$archive_name" ]; then
         refuse_file 10 "$NEW_LOG does not exist.
 If an earlier run was interrupted after the conversion, start the application, and run:
-raftlog discard '$NEW_LOG' --move-to '$BACKUPS'"
+raftlog discard '$NEW_LOG' --move-to '$BACKUPS'
+If the FastLog had another path, repeat this script with that path in NEW_LOG."
     fi
     for file in "$NEW_LOG" ${STATE:+"$STATE"}; do
         [ -e "$file" ] || refuse_file 10 "$file does not exist."
@@ -284,7 +286,7 @@ read_arguments() {
     START=${START:-true}
 }
 
-# The locks are file descriptors 8 and 9, which are closed for STOP and START. raftlog inherits
+# The locks are file descriptors 7 to 9, which are closed for STOP and START. raftlog inherits
 # them, so that a conversion that outlives a killed script still excludes a second run.
 lock_node() {
     [ -d "$DATA" ] || refuse 10 "DATA is $DATA, which is not a directory."
@@ -294,6 +296,18 @@ lock_node() {
         try_lock 8 "$BACKUPS" || refuse 11 "Another run has locked $BACKUPS. Wait until it ends."
     fi
     lock_data
+    lock_old_files || refuse 11 "Another run is finishing its work on $DATA. Wait until it ends."
+}
+
+# From START on, a run holds a folder of old files instead of DATA.
+lock_old_files() {
+    for folder in "$DATA"/.raftlog/[0-9]* "$(dirname "$LOG")"/.raftlog/[0-9]*; do
+        if [ -d "$folder" ] && [ -r "$folder" ]; then
+            exec 7< "$folder"
+            try_lock 7 "$folder"
+            return
+        fi
+    done
 }
 
 # Excludes a run with another BACKUPS. A run keeps only a shared lock on DATA, which tells it
@@ -433,7 +447,7 @@ set_earlier_copy_aside() {
 # While the node is stopped.
 
 stop_node() {
-    $STOP 8<&- 9<&-
+    $STOP 7<&- 8<&- 9<&- || refuse "$?" "STOP has failed, so check whether the application still runs."
 }
 
 refuse_after_stop() {
@@ -488,12 +502,16 @@ check_converted_node() {
 
 # `set -e` does not apply to the left of `||`, so each step of finish needs `|| return`.
 start_and_finish() {
+    start_code=0
     if has_room_to_grow; then
-        start_node || exit_code=$?
+        start_node
         finish || exit_code=$?
     else
         finish || exit_code=$?
-        start_node || exit_code=$?
+        start_node
+    fi
+    if [ "$start_code" != 0 ]; then
+        say "The node is converted, but START has failed with $start_code: start the application." >&2
     fi
 }
 
@@ -504,8 +522,12 @@ has_room_to_grow() {
 
 start_node() {
     # The application may lock DATA itself.
+    lock_old_files || true
     exec 9<&-
-    $START 8<&-
+    $START 7<&- 8<&- || start_code=$?
+    if [ "$start_code" != 0 ]; then
+        exit_code=$start_code
+    fi
 }
 
 pack_copy() {

@@ -2,8 +2,11 @@
 
 use std::fs;
 
+use raftlog::model::{Entry, LogIndex, Term};
+
 use crate::keys::install_client;
 use crate::support::case::Case;
+use crate::support::stores::write_bolt_entries;
 use crate::support::{fixtures, names_in, raftlog_path};
 
 const SCRIPTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/packaging/scripts");
@@ -111,6 +114,25 @@ fn the_archive_of_a_copy_equals_that_of_the_stopped_node() {
         );
         assert_eq!(case.stdout(0, "stat -c %a copy"), "700\n");
     }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn the_entries_of_a_large_log_are_checked_when_its_copy_is_packed() {
+    const MIB: usize = 1 << 20;
+    let case = Case::empty();
+    for (node, payload_bytes) in [("small", 1), ("large", MIB)] {
+        let payload = vec![7; payload_bytes];
+        let with_falling_term =
+            |index| Entry::command(LogIndex(index), Term(20 - index), &*payload);
+        let entries = Vec::from_iter((1..=17).map(with_falling_term));
+        fs::create_dir(case.path(node)).unwrap();
+        write_bolt_entries(&case.path(node).join("raft.db"), &entries, None);
+    }
+    case.says("backup small small.tar --copy-to copy", 3, &["R102"]);
+    assert!(!case.path("copy").exists());
+    case.says("backup large large.tar --copy-to copy", 0, &["check the copy"]);
+    case.says("backup large large.tar --from-copy copy", 3, &["R102"]);
 }
 
 #[test]
@@ -370,6 +392,27 @@ fn a_second_run_is_refused_while_the_first_run_converts() {
         assert_eq!(case.stdout(0, "cat second"), "11\n");
         assert_restarted_once(&case);
         assert_eq!(names_in(&case.path("backups")).len(), 2);
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_run_with_other_backups_is_refused_while_the_first_run_starts_the_node() {
+    for ((name, case), other) in both_directions().into_iter().zip([BACK, FORTH]) {
+        let second = format!("mkdir other; BACKUPS=other START=true sh '{SCRIPTS}/{other}'");
+        install_client(&case.dir, "start", &format!("{second}; echo $? > second"));
+        case.run(0, &script("", name));
+        assert_eq!(case.stdout(0, "cat second"), "11\n");
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_script_says_that_stop_or_start_has_failed() {
+    for (name, case) in both_directions() {
+        install_client(&case.dir, "fail", "exit 5");
+        case.prints(5, &script("STOP=fail", name), "STOP has failed");
+        case.prints(5, &script("START=fail", name), "START has failed with 5");
     }
 }
 
