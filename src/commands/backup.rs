@@ -66,8 +66,9 @@ pub struct Backup {
     pub exclude: Vec<Exclusion>,
     /// For a short downtime, only copy the node into the new directory DIR, and compare the copy
     ///
-    /// --from-copy writes the archive later. If the node has damage, links, special files or many
-    /// files, or if space is short, the archive is written at once, and DIR is not created.
+    /// --from-copy checks all entries and writes the archive later. If a quick check finds damage,
+    /// if the node has links, special files or many files, or if space is short, the archive is
+    /// written at once, and DIR is not created.
     #[arg(long, value_name = "DIR", hide_short_help = true)]
     #[arg(conflicts_with_all = ["live", "exclude", "dry_run", "from_copy"])]
     copy_to: Option<PathBuf>,
@@ -384,7 +385,7 @@ fn make_copy(
     let command =
         format!("{} --from-copy {}", session.context(path).without("--copy-to"), quoted_path(copy));
     answer.next.steps([Step::both(
-        "write the archive, which needs no stopped server, and then remove the copy",
+        "check the copy and write the archive, which needs no stopped server, and then remove the copy",
         command,
     )]);
     answer.backup = Some(copied.provenance);

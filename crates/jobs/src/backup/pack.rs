@@ -296,6 +296,7 @@ pub(super) fn plan_of(
     let groups = source.groups()?;
     let is_needed = false;
     source.warn_of_excluded(is_needed);
+    source.findings.extend(source.purged_note.take());
     let not_judged = source.not_judged().map(str::to_owned);
     let provenance = request.provenance_of(fs.as_ref(), &source, path)?;
     let LockedSource { description, list, findings, special, logs, .. } = source;

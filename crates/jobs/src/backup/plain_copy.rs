@@ -71,13 +71,13 @@ impl Request {
     ) -> Result<bool, Error> {
         let has_one_log = prepared.source.logs.is_empty();
         let level = if has_one_log { Level::Quick } else { Level::Full };
-        // Even a quick pass over the entries of a large log takes longer than its copy.
-        let skips_entries = !level.reads_whole(prepared.source.list.bytes());
         let examiner = &mut |opened: OpenStore, observer: &mut dyn Observer| {
-            let checked = if skips_entries {
-                verdict_without_entries((&opened).into(), self.wording, observer)
-            } else {
+            // Even a quick pass over the entries of a large log takes longer than its copy.
+            let log_bytes = opened.store.files().iter().map(|file| file.size_bytes).sum();
+            let checked = if level.reads_whole(log_bytes) {
                 verdict_at(level, (&opened).into(), self.wording, observer)
+            } else {
+                verdict_without_entries((&opened).into(), self.wording, observer)
             };
             checked.map_continue(|verdict| (opened, verdict))
         };

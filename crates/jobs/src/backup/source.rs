@@ -59,6 +59,8 @@ pub(super) struct LockedSource {
     pub excluded: Vec<PathBuf>,
     /// What is packed of an application's node.
     pub scope: Option<Scope>,
+    /// The note for a purged log, until the verdict shows that no damage explains its first index.
+    pub purged_note: Option<Finding>,
     /// The layout with which the first log was read, or which it records.
     pub redb_layout: Option<ConfirmedLayout>,
     /// Whether the files beside the logs are left unchecked.
@@ -222,6 +224,7 @@ pub(super) fn lock(
         left_out,
         excluded: Vec::new(),
         scope: None,
+        purged_note: None,
         is_alone: options.alone,
         wording,
         _locks: locks,
@@ -320,14 +323,8 @@ impl LockedSource {
     pub fn add_scope(&mut self, real: &dyn Fs, excluded: Vec<PathBuf>) {
         let Some(Ok(log)) = self.stores.first() else { return };
         self.scope = Scope::of(real, &self.description.path, log, &self.list, excluded);
-        // Damage may hide the first entries of a log that was never purged.
-        let is_damaged = log.store.opening_findings().iter().any(Finding::is_error);
-        if self.left_out.is_none()
-            && !self.is_alone
-            && !is_damaged
-            && is_trimmed(log.store.as_ref())
-        {
-            self.findings.extend(self.scope.as_ref().and_then(Scope::note_for_purged_log));
+        if self.left_out.is_none() && !self.is_alone && is_trimmed(log.store.as_ref()) {
+            self.purged_note = self.scope.as_ref().and_then(Scope::note_for_purged_log);
         }
     }
 
@@ -361,6 +358,8 @@ impl LockedSource {
         }
         // Old snapshots may be excluded without harm.
         let is_needed = verdicts.iter().any(Verdict::is_damaged);
+        // Damage may hide the first entries of a log that was never purged.
+        self.findings.extend(self.purged_note.take().filter(|_| !is_needed));
         let excluded = if is_needed { self.warn_of_excluded(is_needed) } else { None };
         let lacks = self.left_out.clone().into_iter().chain(excluded);
         verdicts.extend(lacks.map(|lack| Verdict::of_lack(fs, lack)));
