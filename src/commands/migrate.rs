@@ -444,7 +444,9 @@ pub fn copy(
     let plan = plan.clone();
     let mut expected = Vec::new();
     // Tables and a file format that the log has brought from redb are those that its application reads.
-    if arguments.format() == Format::Redb && keeps_redb_form(arguments, &options.sink) {
+    // A plan names them all the same, because released scripts look for the schema in it.
+    let is_plan = arguments.target_args.dry_run;
+    if arguments.format() == Format::Redb && keeps_redb_form(arguments, &options.sink) && !is_plan {
         expected = target_notes(Format::Redb, &options.sink);
         expected.extend(plan.notes.iter().skip(known_notes).cloned());
     }

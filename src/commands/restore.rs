@@ -164,7 +164,7 @@ fn restore_archive(
         let say = "to replace the files of the original node, NODE, with this backup, stop its \
                    server and run";
         let command = [command_in_place(path, "NODE")].into_iter().chain(wal_flag);
-        answer.next.steps([Step::both(say, Vec::from_iter(command).join(" "))]);
+        answer.next.steps([Step::both(say, Vec::from_iter(command).join(" ")).routine()]);
         let layout = restored.manifest.layout.as_ref();
         let server = layout.and_then(|layout| Owner::with_id(&layout.product));
         answer.next.steps(server.and_then(Owner::step_after_going_back).map(Step::say));

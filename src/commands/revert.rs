@@ -45,7 +45,7 @@ pub fn run(session: &Session, arguments: &Revert) -> Result<Exit> {
             answer.text += &changed::remaining_text(&now);
         }
         answer.findings.extend(forgone.later_state);
-        answer.text += &findings::text(&answer.findings, session.out);
+        answer.text += &findings::of_job(&answer.findings, session.out);
         answer.exit = answer.exit.more_serious(exit_for_severity(answer.findings.worst(), false));
         answer.result = Some(changed);
         Ok(())

@@ -489,7 +489,7 @@ fn an_unsupported_version_is_refused_with_instructions_for_an_upgrade() {
         panic!("unsupported")
     };
     assert!(
-        what.contains("formats 2 and 3, but not 1") && way_out.contains("redb 1"),
+        what.contains("formats 2 and 3, but not 1") && way_out.contains("with redb 2 or later"),
         "{what}; {way_out}"
     );
     // A redb 0.22 file has version 121 in both commit slots, and the slot checksums do not match.

@@ -122,7 +122,7 @@ fn replace(
         answer.next.0.insert(0, Step { say: Some(say.to_owned()), ..again });
     }
     let restored = done.restored;
-    answer.text += &findings::text(&restored.findings, session.out);
+    answer.text += &findings::of_job(&restored.findings, session.out);
     (answer.result, answer.findings) = (Some(restored.result), restored.findings);
     old_leader::report(leader_notes, answer);
     Ok(())

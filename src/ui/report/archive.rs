@@ -42,7 +42,7 @@ pub(crate) fn packed_text(source: &str, backup: &Packed, found: &Findings, paint
         }
     }
     text.extend(result.sha256.as_ref().map(|sha256| format!("      sha256  {sha256}\n")));
-    text + &findings::text(found, paint)
+    text + &findings::of_job(found, paint)
 }
 
 /// What a backup of `source` has of its node, unless it is complete.
@@ -151,7 +151,7 @@ pub(crate) fn planned_text(source: &str, plan: &Planned, paint: Paint) -> String
     });
     text.push_str(&groups_text(&result.groups));
     text.extend(plan.files.iter().map(|(name, bytes)| file_line(name, *bytes)));
-    text + &findings::text(&plan.findings, paint)
+    text + &findings::of_job(&plan.findings, paint)
 }
 
 /// The warning after a restore.
@@ -199,7 +199,7 @@ fn text_of_restore(
     );
     let planned = manifest.files.iter().filter(|_| restored.dry);
     text.extend(planned.map(|file| file_line(&file.path, file.size_bytes)));
-    text + OLD_COPY + &findings::text(&restored.findings, paint)
+    text + OLD_COPY + &findings::of_job(&restored.findings, paint)
 }
 
 /// The first lines of the report of `restore --in-place`.

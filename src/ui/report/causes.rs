@@ -125,10 +125,22 @@ pub fn affects_decision(note: &Finding) -> bool {
         || kept_log(note).is_none() && !finding_parts::steps(note).is_empty()
 }
 
-/// The findings in the report of a job, each with its own steps.
-pub fn text(found: &Findings, subject: &Path, paint: Paint) -> String {
+/// Whether a job's own note has to be shown. It tells what the job has left out or replaced, unless it only says
+/// what a format cannot show, which is the same for every log.
+pub fn is_about_job(note: &Finding) -> bool {
+    !finding_parts::is_for_upgrade(note)
+        && (note.code != Rule::UNCHECKED || !finding_parts::steps(note).is_empty())
+}
+
+/// The findings in a report, each with its own steps. `shows_note` chooses among the mere notes.
+pub fn text(
+    found: &Findings,
+    subject: &Path,
+    shows_note: fn(&Finding) -> bool,
+    paint: Paint,
+) -> String {
     let is_relevant = |finding: &&Finding| {
-        finding.severity > Severity::Info || found.errors() == 0 && affects_decision(finding)
+        finding.severity > Severity::Info || found.errors() == 0 && shows_note(finding)
     };
     let causes = distinct(by_relevance(found).into_iter().filter(is_relevant));
     let (mut text, mut said) = (String::new(), Vec::<Step>::new());

@@ -24,11 +24,19 @@ const LABEL: usize = 10;
 /// it is printed on a separate line.
 const LINE_COLUMNS: usize = 120;
 
+/// Like [`text`], for the findings of a job about its own work. Its notes are shown without `-v`.
+pub fn of_job(findings: &Findings, paint: Paint) -> String {
+    if paint.is_brief {
+        return causes::text(findings, Path::new(""), causes::is_about_job, paint);
+    }
+    text(findings, paint)
+}
+
 /// The findings as text, sorted by severity (highest first), file, offset and index. After the
 /// first 10 of each code, the rest are only counted.
 pub fn text(findings: &Findings, paint: Paint) -> String {
     if paint.is_brief {
-        return causes::text(findings, Path::new(""), paint);
+        return causes::text(findings, Path::new(""), causes::affects_decision, paint);
     }
     let mut faults = findings.by_place();
     faults.order_by_key(|fault| std::cmp::Reverse(fault.severity));

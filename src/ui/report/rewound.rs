@@ -81,7 +81,7 @@ fn details(rewound: &Rewound, paint: Paint) -> String {
             words::escaped(&warning.message)
         ));
     }
-    text + &findings::text(&rewound.findings, paint)
+    text + &findings::of_job(&rewound.findings, paint)
 }
 
 fn request_of(LeftOut { request, keys, deleted, .. }: &LeftOut) -> String {

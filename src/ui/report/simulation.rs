@@ -603,14 +603,22 @@ fn findings_text(findings: &[Finding], paint: Paint) -> String {
             let term = finding.term.map_or(String::new(), |term| format!(", term {term}"));
             format!(": group {group}, index {index}{term}")
         });
-        text.push_str(&format!(
+        let headline = format!(
             "{label} {} {}{place}   {} ({})\n",
             finding.code,
             words::escaped(&finding.message),
             words::count(finding.count, "disk state", "disk states"),
             finding.mode
-        ));
-        text.extend(finding.details.iter().map(|line| format!("  {}\n", words::escaped(line))));
+        );
+        let details = finding.details.iter().map(|line| format!("  {}\n", words::escaped(line)));
+        // A warning is a loss that its mode allows, so it is a part of the usual report.
+        if finding.severity != Severity::Error && paint.is_brief {
+            text += &wrapped(headline.trim_end(), paint);
+            text.extend(details.map(|line| wrapped(line.trim_end(), paint)));
+            continue;
+        }
+        text += &headline;
+        text.extend(details);
         text.extend(finding.command.iter().map(|command| format!("  replay: {command}\n")));
     }
     text
