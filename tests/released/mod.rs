@@ -28,7 +28,10 @@ mod signatures_75a4448;
 #[rustfmt::skip]
 mod signatures_87370fa;
 #[rustfmt::skip]
+mod signatures_8822c5f8;
+#[rustfmt::skip]
 mod signatures_c82f883;
+mod stored_forms;
 mod stores;
 #[macro_use]
 #[rustfmt::skip]
@@ -39,6 +42,8 @@ mod types_4eb1dda;
 mod types_75a4448;
 #[rustfmt::skip]
 mod types_87370fa;
+#[rustfmt::skip]
+mod types_8822c5f8;
 #[rustfmt::skip]
 mod types_c82f883;
 

@@ -1,4 +1,4 @@
-//! Files that releases 0.3.0 to 0.6.0 have written. They must be read as those releases read them.
+//! Files that releases 0.3.0 to 0.7.0 have written. They must be read as those releases read them.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -17,9 +17,9 @@ use super::recorded::{RELEASES, Release, assert_includes};
 use crate::embedding::{Types, block_on, log_id};
 use crate::support::{inspect_entries, names_in, problem_codes};
 
-const RELEASES_WITH_JOURNALS: [&str; 3] = ["0.4.0", "0.5.0", "0.6.0"];
-const RELEASES_WITH_LINKS: [&str; 2] = ["0.5.0", "0.6.0"];
-/// The logs that the library of 0.6.0 has written are tested in `routes` and `node_record`.
+const RELEASES_WITH_JOURNALS: [&str; 4] = ["0.4.0", "0.5.0", "0.6.0", "0.7.0"];
+const RELEASES_WITH_LINKS: [&str; 3] = ["0.5.0", "0.6.0", "0.7.0"];
+/// The logs that later libraries have written are tested in `routes`, `node_record` and `stored_forms`.
 const RELEASES_WITH_LIBRARY_LOGS: [&str; 3] = ["0.3.0", "0.4.0", "0.5.0"];
 
 /// The relative path and the content of each file below `dir`, apart from the records of changes.
