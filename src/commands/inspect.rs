@@ -59,9 +59,9 @@ pub(super) const ENTRY_FLAGS: [&str; 13] = [
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("selector").args(["entries", "state", "records", "stats", "layout"]))]
 pub struct Inspect {
-    /// A store, a data directory, a backup, or a server's own snapshot or store file
+    /// A store, a data directory, a backup, or a server's snapshot or store
     pub path: PathBuf,
-    /// List the entries, one per line; as text, with each request and its key
+    /// List the entries, each with its request and key
     ///
     /// Every flag that selects entries implies this one. CSV and JSON also have the request and the key.
     /// An etcd transaction shows what it puts and deletes if its conditions are met. Each chunk of
@@ -75,7 +75,7 @@ pub struct Inspect {
     /// List the records as stored in the files, including damaged and replaced ones
     #[arg(long, hide_short_help = true, conflicts_with_all = ENTRY_FLAGS)]
     pub records: bool,
-    /// Show log statistics: entries by request, key, size and term
+    /// Show statistics by request, key, size and term
     ///
     /// For a snapshot or a store file, this shows the keys by prefix. For etcd, it also shows how
     /// much space a defragmentation would free.
@@ -137,7 +137,7 @@ pub struct EntryArgs {
     /// also needs a field name such as data, key or value.
     #[arg(long, value_name = "TEXT")]
     pub grep: Option<String>,
-    /// The history of this key, job or variable; see also --prefix
+    /// The history of a key, job or variable; see --prefix
     ///
     /// The full name must match, and no character is special. Each entry that writes or deletes the
     /// key is shown as a row with the operation, the key and the value. Long values are
@@ -153,7 +153,7 @@ pub struct EntryArgs {
     #[arg(long, value_name = "PREFIX", conflicts_with = "key")]
     #[arg(hide_short_help = true)]
     pub prefix: Option<String>,
-    /// Only entries since this time: 2h, yesterday, 14:00; see also --until
+    /// Only entries since 2h, yesterday, 14:00; see --until
     ///
     /// Give a time span before now (90m, 1d12h, "3 days"), a day (today, yesterday, 2026-12-20), a
     /// time ("yesterday 14:00", "2026-12-20 14:00"), or seconds since 1970 (@1797775200). 14:00 and
@@ -184,10 +184,11 @@ pub struct EntryArgs {
     /// the first index that differs. If the log disappears, raftlog waits for it to reappear.
     #[arg(short, long)]
     pub follow: bool,
-    /// How to show payloads [default: none, or readable when you search]
+    /// How to show payloads
     ///
-    /// With auto, a terminal shows as much of each payload as fits on its line, and all of it if
-    /// only one entry is selected. readable always shows the whole payload.
+    /// The default is none, or readable when you search. With auto, a terminal shows as much of each
+    /// payload as fits on its line, and all of it if only one entry is selected. readable always
+    /// shows the whole payload.
     #[arg(long, value_name = "MODE")]
     #[arg(value_parser = payload_mode(), hide_short_help = true)]
     pub payload: Option<PayloadMode>,
@@ -391,7 +392,7 @@ fn show_overview(
             let say = "to free the space in the log, stop the server and run";
             if session.live.live { Step::both(say, command) } else { Step::run(command) }
         });
-        answer.next.steps(tidying.map(Step::routine).chain(compact));
+        answer.next.steps(tidying.chain(compact));
     }
     answer.next.extend(layout_file::suggestion(opened.store.as_ref(), &context));
     answer.next.explain(&findings);

@@ -26,9 +26,7 @@ use crate::vfs::Clock;
 
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("cut").args(["before", "until", "skip"]).required(true))]
-#[command(override_usage = "raftlog rewind [OPTIONS] --before <INDEX> <NODE>
-       raftlog rewind [OPTIONS] --until <TIME> <NODE>
-       raftlog rewind [OPTIONS] --skip <INDEX> <NODE>")]
+#[command(override_usage = "raftlog rewind [OPTIONS] <--before N|--until TIME|--skip N> <NODE>")]
 pub struct Rewind {
     /// A data directory or a backup of Dkron, Consul, Nomad, Vault, OpenBao or etcd
     pub node: PathBuf,

@@ -54,13 +54,13 @@ const SHORT_RUN_POINTS: usize = 64;
 pub struct Simulate {
     /// A store or backup whose newest entries are appended again and crashed; it is only read
     pub path: Option<PathBuf>,
-    /// The log engine to test: FastLog, or the raft-fastlog of Dkron Pro
+    /// The engine; Dkron Pro has raft-fastlog
     ///
     /// The default is raft-fastlog if the server of PATH can use it, and otherwise fastlog.
     #[arg(long, value_name = "ENGINE")]
     #[arg(value_parser = one_of(&Engine::ALL, Engine::as_str))]
     pub engine: Option<Engine>,
-    /// Durability levels to test: -1 (low), 0 (mid), 1 (high) [default: all]
+    /// Levels: -1 (low), 0 (mid), 1 (high) [default: all]
     #[arg(long, value_name = "LEVEL", value_delimiter = ',', allow_negative_numbers = true)]
     #[arg(allow_hyphen_values = true, value_parser = level_or_all(), alias = "raft-duration")]
     pub durability: Vec<Option<Durability>>,
@@ -75,7 +75,7 @@ pub struct Simulate {
     #[arg(long, value_name = "POLICY", help_heading = ADVANCED)]
     #[arg(value_parser = policies(Flushing::from_str))]
     pub flush: Option<Policies<Flushing>>,
-    /// Entries per second, for the advice and the experiment
+    /// Entries per second, for advice and experiment
     ///
     /// The default is the peak of PATH, if its entries have append times. Otherwise the advice
     /// assumes no rate, and the experiment uses 50, or less if the entries are few or large.
@@ -149,7 +149,7 @@ pub struct Simulate {
     #[arg(conflicts_with_all = ["images", "no_psow", "without", "payload_max", "shape"])]
     #[arg(conflicts_with_all = ["no_faults", "jobs", "keep"], help_heading = ADVANCED)]
     pub process: Option<u64>,
-    /// A directory on the disk to measure; implies --disk measured
+    /// Measure this directory's disk (--disk measured)
     ///
     /// With --process, it is the directory for the logs (empty or new).
     #[arg(long, value_name = "DIR")]
@@ -166,7 +166,7 @@ pub struct Simulate {
     #[arg(long, value_name = "JOB", value_delimiter = ',', value_parser = job_or_none)]
     #[arg(help_heading = ADVANCED)]
     pub jobs: Vec<Option<TargetJob>>,
-    /// Run the full test, and also write the result to a new HTML file
+    /// Run the full test, and also write a new HTML file
     #[arg(long, value_name = "FILE.html", conflicts_with = "replay")]
     pub report: Option<PathBuf>,
     /// Run one case again, such as 7f3a:292:0, with the flags printed next

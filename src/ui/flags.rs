@@ -61,7 +61,7 @@ pub struct MessageArgs {
     /// How to show progress, on standard error
     #[arg(long, value_name = "WHEN", default_value = "auto", hide_short_help = true)]
     pub progress: progress::Mode,
-    /// Print nothing on success, except requested data or a plan
+    /// Print only errors, requested data and plans
     #[arg(short, long, conflicts_with_all = ["verbose", "progress"])]
     pub quiet: bool,
     /// Also print details, how the format was recognised, and how long the command took

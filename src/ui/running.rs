@@ -22,7 +22,10 @@ pub fn steps_to_copy_deleted_store(fs: &dyn Fs, node: &Path) -> Option<Vec<Step>
              Pause the process for a copy, in a directory that only you can read",
             format!("kill -STOP {pid} && cp -p {open} {copy} && sync {copy}; kill -CONT {pid}"),
         ),
-        Step::both("continue only if the copy has no errors", format!("raftlog verify {copy}")),
+        Step::both(
+            "continue only if the copy has no errors. It lacks a SHA-256, which is only a warning",
+            format!("raftlog verify {copy}"),
+        ),
         Step::both(
             "then stop the server, and follow the steps of this command instead of those below",
             location::command("verify", node, &format!(" --base {copy}")),

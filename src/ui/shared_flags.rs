@@ -51,7 +51,7 @@ pub const BEFORE: SharedFlag = SharedFlag {
 
 pub const DRY_RUN: SharedFlag = SharedFlag {
     value_name: None,
-    help: "Check everything and print the plan, but change nothing",
+    help: "Check everything, and only print the plan",
     details: None,
 };
 
@@ -71,7 +71,7 @@ pub const INDEX: SharedFlag = SharedFlag {
 
 pub const IN_PLACE: SharedFlag = SharedFlag {
     value_name: None,
-    help: "Change the stopped node itself; `raftlog revert` undoes this",
+    help: "Change the stopped node; `revert` undoes this",
     details: Some("The files that are replaced are kept until `raftlog discard`."),
 };
 

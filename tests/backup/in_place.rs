@@ -216,7 +216,7 @@ fn a_backup_that_was_made_with_a_wal_dir_asks_for_it() {
         printed.lines().map(str::trim).filter(|it| it.starts_with("raftlog restore"));
     site.run(0, commands.next().unwrap());
     site.run(0, "raftlog verify data --wal-dir fast && test ! -e data/member/wal");
-    let restored = site.run(0, commands.next().unwrap());
+    let restored = site.run(0, &format!("{} -v", commands.next().unwrap()));
     assert!(restored.contains("NODE --in-place --wal-dir /"), "{restored}");
     // This node has its log inside.
     site.restore("b.tar data.restored");
@@ -270,7 +270,7 @@ fn a_plain_restore_leads_to_the_restore_in_place() {
     let site = Site::of("consul");
     let refusal = site.run(REFUSED, "raftlog restore old.tar.zst data");
     assert!(refusal.contains("raftlog restore old.tar.zst data --in-place"), "{refusal}");
-    let done = site.run(0, "raftlog restore old.tar.zst copy");
+    let done = site.run(0, "raftlog restore old.tar.zst copy -v");
     assert!(done.contains("raftlog restore old.tar.zst NODE --in-place"), "{done}");
     site.run(2, "raftlog restore old.tar.zst other --allow-loss");
 }

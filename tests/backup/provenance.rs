@@ -21,7 +21,7 @@ fn every_description_of_a_backup_has_its_member_and_its_host() {
     let path = shell.path("n2/dkron").canonicalize().unwrap().display().to_string();
     shell.run(0, "raftlog backup n1/dkron 1.tgz && raftlog backup n2/dkron 2.tgz");
     for (command, pointer) in [
-        ("backup all/../n2/dkron new.tgz", "/backup"),
+        ("backup all/../n2/dkron new.tgz -v", "/backup"),
         ("backup n2/dkron new.tgz --dry-run", "/backup"),
         ("verify 2.tgz", "/result/stores/0/backup"),
         ("verify - < 2.tgz", "/result/stores/0/backup"),

@@ -25,7 +25,7 @@ fn an_alias_prints_what_its_command_prints() {
         shell.run(0, "raftlog inspect d --hardstate"),
         shell.run(0, "raftlog inspect d --state")
     );
-    shell.prints(0, "raftlog -h", "check = verify, convert = migrate");
+    shell.prints(0, "raftlog --help", "check = verify, convert = migrate");
 }
 
 #[test]

@@ -97,7 +97,7 @@ fn the_store_of_an_etcd_member_leads_to_the_member() {
     shell.prints(
         0,
         "raftlog inspect etcd34-basic/member/snap/db -v",
-        "raftlog inspect etcd34-basic\n",
+        "raftlog inspect etcd34-basic -v\n",
     );
     shell.run(0, "tar -cf store.tar -C etcd34-basic member/snap/db");
     let rewind = "raftlog rewind etcd34-basic --before 5 --base store.tar --dry-run";

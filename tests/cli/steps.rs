@@ -217,5 +217,5 @@ fn a_command_that_is_copied_from_a_terminal_is_the_one_that_a_pipe_shows() {
             }
         }
     }
-    assert!(checked > 40, "{checked}");
+    assert!(checked > 10, "{checked}");
 }

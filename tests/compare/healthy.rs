@@ -93,7 +93,7 @@ fn a_node_that_may_be_a_voter_may_have_committed_its_entries() {
 fn a_hole_that_the_snapshot_covers_needs_no_consent() {
     let case = healthy("vault-caught-up");
     case.run(0, "raftlog backup n2 b.tgz; mkdir ../bare; cp n2/raft/raft.db ../bare");
-    case.says("migrate n2 --to raft-wal --in-place", 0, &["R101"]);
+    case.says("migrate n2 --to raft-wal --in-place -v", 0, &["R101"]);
     case.says("diff b.tgz n2", 0, &["before 465"]);
     case.says("diff b.tgz n2 --index 1..", 1, &[]);
     case.says("diff ../bare/raft.db n2", 1, &[]);

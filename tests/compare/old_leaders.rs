@@ -403,7 +403,7 @@ fn restore_has_a_note_for_a_node_that_may_resume() {
             }
         }
         if !expected.is_null() {
-            case.says("restore b.tgz other", 0, &["note  if this node is member 1"]);
+            case.says("restore b.tgz other", 0, &["note: if this node is member 1"]);
         }
     }
 }

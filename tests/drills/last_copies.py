@@ -54,8 +54,8 @@ def without_store(cluster: Cluster) -> None:
     write(cluster, ["last"])
     (cluster.data(1) / "member/snap/db").unlink()
     copy, check, plan, *_ = raftlog(cluster.root, "verify", "--live", cluster.path(1))["next"]
-    for step in (copy, check):
-        subprocess.run(step["command"], shell=True, cwd=cluster.root, capture_output=True, check=True)
+    for step, code in ((copy, 0), (check, 3)):
+        assert subprocess.run(step["command"], shell=True, cwd=cluster.root, capture_output=True, check=False).returncode == code, step
     cluster.kill()
     steps = raftlog(cluster.root, *shlex.split(plan["command"])[1:])["next"]
     repair = next(step["command"] for step in steps if step["command"])

@@ -170,6 +170,12 @@ fn a_split_log_equals_its_source() {
 }
 
 #[test]
+fn a_quiet_conversion_without_decoding_warns_of_the_lost_vote() {
+    let convert = "raftlog migrate n out --redb-codec raw --allow-loss term --quiet";
+    node("bincode").prints(0, convert, "no term and no vote");
+}
+
+#[test]
 fn a_vote_in_another_file_is_never_lost_silently() {
     let shell = node("vote-beside");
     shell.prints(12, "raftlog migrate n out", "--allow-loss term");

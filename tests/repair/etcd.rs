@@ -108,10 +108,8 @@ fn repair_starts_after_a_snapshot_that_covers_the_damage() {
         (&result["state"], &result["open_begin"], &result["dropped_total"]),
         (&"newest".into(), &false.into(), &1.into())
     );
-    let out = stdout_of(
-        3,
-        &["repair", "--dry-run", "-v", text(&root), "--out", text(&dir.path().join("no"))],
-    );
+    let out =
+        stdout_of(3, &["repair", "--dry-run", text(&root), "--out", text(&dir.path().join("no"))]);
     assert!(out.contains("note: ") && out.contains(&format!("({LEFTOVER})")), "{out}");
     let found = crate::support::findings(&advice::repair_plan(&root));
     assert_eq!(found, crate::support::pairs(&[(LEFTOVER, "info"), ("R115", "warning")]));

@@ -161,7 +161,7 @@ fn the_old_log_of_a_switch_is_no_warning() {
             let is_sound = |line: &str| line.starts_with("raftlog_sound{") && line.ends_with(" 1");
             assert!(code == 0 && metrics.lines().any(is_sound), "{name}: {metrics}");
             // The printed step removes the old log.
-            let printed = result_of(&raftlog(["verify", text(&data)])).2;
+            let printed = result_of(&raftlog(["verify", "-v", text(&data)])).2;
             assert_eq!(
                 support::run_as_printed(support::raftlog_commands(&printed)[0]).0,
                 0,

@@ -25,7 +25,7 @@ const LABEL: usize = 10;
 const LINE_COLUMNS: usize = 120;
 
 /// Like [`text`], for the findings of a job about its own work. Its notes are shown without `-v`.
-pub fn of_job(findings: &Findings, paint: Paint) -> String {
+pub(crate) fn of_job(findings: &Findings, paint: Paint) -> String {
     if paint.is_brief {
         return causes::text(findings, Path::new(""), causes::is_about_job, paint);
     }
@@ -89,6 +89,11 @@ pub fn brief(findings: &Findings, paint: Paint) -> String {
     }
     text.extend(infos.into_iter().map(|info| lines_of(info, paint)));
     text
+}
+
+/// Like [`brief`], for a job whose notes say what it leaves out.
+pub(crate) fn brief_of_job(findings: &Findings, paint: Paint) -> String {
+    if paint.is_brief { of_job(findings, paint) } else { brief(findings, paint) }
 }
 
 /// One finding with its steps.

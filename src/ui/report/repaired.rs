@@ -268,7 +268,7 @@ pub(crate) fn report(
         );
     }
     text.extend(account.bases.iter().map(bases::text));
-    text + &findings::brief(found, paint)
+    text + &findings::brief_of_job(found, paint)
 }
 
 /// Whether the entries were compared with a base, and none is left in doubt.

@@ -70,8 +70,10 @@ pub fn freeable(directory: &Directory, paint: Paint) -> String {
         return "nothing".to_owned();
     }
     let mut rows = Vec::from_iter(directory.can_free.iter().map(row));
-    // The step for the log itself is shown without -v.
-    let has_hidden_step = directory.can_free.iter().any(|part| part.kind != Waste::FreeInLog);
+    // A healthy node has neither of these, so their steps are shown without -v.
+    let is_unusual =
+        |part: &Freeable| matches!(part.kind, Waste::FreeInLog | Waste::UnfinishedSnapshots);
+    let has_hidden_step = !directory.can_free.iter().all(is_unusual);
     if paint.is_brief && has_hidden_step {
         rows.push("(-v shows how)".to_owned());
     }
@@ -86,8 +88,10 @@ fn sized(bytes: u64, what: &str) -> String {
 pub fn steps(directory: &Directory, path: &Path) -> Vec<Step> {
     let steps = |it: &Freeable| match it.kind {
         Waste::UnfinishedSnapshots => vec![step_for_unfinished(path, it.paths.len(), it.bytes)],
-        Waste::OldFiles => vec![step_for_old_files(path)],
-        _ => it.steps.iter().map(|(say, command)| step_of_server(say, *command)).collect(),
+        Waste::OldFiles => vec![step_for_old_files(path).routine()],
+        _ => {
+            it.steps.iter().map(|(say, command)| step_of_server(say, *command).routine()).collect()
+        }
     };
     directory.can_free.iter().flat_map(steps).collect()
 }

@@ -24,7 +24,7 @@ fn a_real_store_shapes_the_workload_and_is_only_read() {
     let (_, stdout, _) =
         run(&format!("{SMALL} {path} --no-faults --jobs none --durability 1 --details"));
     assert!(
-        stdout.lines().any(|line| line.starts_with("profile ") && line.contains(path)),
+        stdout.replace('\n', " ").contains(&format!("workload modelled on {path}")),
         "{stdout}"
     );
     let (code, stdout, _) = run("simulate /no/such/store");

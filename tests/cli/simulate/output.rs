@@ -31,9 +31,9 @@ fn each_level_has_a_row_and_one_sentence_recommends_a_level() {
         ["1 high", "disk-first", "nothing", "nothing"],
         ["1 high", "mem-first", "1,024 entries", "1,024 entries"],
         ["1 high", "mem-first batch", "2,000 entries", "2,000 entries"],
-        ["0 mid", "disk-first", "1 s + 1 sync", "nothing"],
-        ["0 mid", "mem-first", "1 s + 3 syncs", "1,024 entries"],
-        ["0 mid", "mem-first batch", "1.1 s + 3 syncs", "2,000 entries"],
+        ["0 mid", "disk-first", "about 1 s", "nothing"],
+        ["0 mid", "mem-first", "about 1 s", "1,024 entries"],
+        ["0 mid", "mem-first batch", "about 1.1 s", "2,000 entries"],
         ["-1 low", "disk-first", "all unsynced", "nothing"],
     ];
     for (line, row) in lines[5..].iter().zip(rows) {

@@ -253,7 +253,11 @@ impl Request {
         }
         let mut outcome = migrated?;
         outcome.migration.plan.notes.extend(self.notes(opened));
-        let is_warned = lacks_term && outcome.findings.with_code(Rule::MISSING_TERM) > 0;
+        // A log that is read as bytes has no finding, only the accepted loss.
+        let loses_term =
+            outcome.migration.plan.losses.iter().any(|loss| loss.name == LossName::Term);
+        let has_finding = outcome.findings.with_code(Rule::MISSING_TERM) > 0;
+        let is_warned = lacks_term && (has_finding || loses_term);
         Ok(Listed {
             outcome,
             unconfirmed,

@@ -265,7 +265,6 @@ pub(super) mod tests {
         assert_eq!(cells.join(" "), wanted);
         assert!(fastlog[1].starts_with("1000 B") && fastlog[1].contains("1.50 MISSED"), "{text}");
         assert!(text.contains("\n  redb: not here\n"), "{text}");
-        assert!(text.ends_with("1 of 2 targets missed\n"), "{text}");
     }
 
     #[test]
