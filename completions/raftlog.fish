@@ -76,12 +76,12 @@ conf-change\t''
 conf-change-v2\t''
 unknown\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l grep -d 'Only entries that contain this text' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l key -d 'The history of this key, job or variable; see also --prefix' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l key -d 'The history of a key, job or variable; see --prefix' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l prefix -d 'Like --key, for all names that begin with this text' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l since -d 'Only entries since this time: 2h, yesterday, 14:00; see also --until' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l since -d 'Only entries since 2h, yesterday, 14:00; see --until' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l until -d 'Only entries until this time, in the same syntax as --since' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l limit -d 'Print at most this many lines' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l payload -d 'How to show payloads [default: none, or readable when you search]' -r -f -a "none\t'only the size'
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l payload -d 'How to show payloads' -r -f -a "none\t'only the size'
 digest\t'the SHA-256'
 hex\t'all bytes in hexadecimal'
 base64\t'all bytes in base64'
@@ -162,16 +162,16 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l redb-file-pa
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l entries -d 'List the entries, one per line; as text, with each request and its key'
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l entries -d 'List the entries, each with its request and key'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l state -d 'Show term, vote, commit index and all other state keys'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l records -d 'List the records as stored in the files, including damaged and replaced ones'
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l stats -d 'Show log statistics: entries by request, key, size and term'
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l stats -d 'Show statistics by request, key, size and term'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -s f -l follow -d 'Keep printing new entries while the server writes them'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l alone -d 'Read the log alone, without the snapshots and other files next to it'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -s q -l quiet -d 'Print only errors, requested data and plans'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l layout -d 'Print the layout file of a redb log, which describes where its terms and vote are stored'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -s h -l help -d 'Print help (see more with \'--help\')'
@@ -191,12 +191,12 @@ conf-change\t''
 conf-change-v2\t''
 unknown\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l grep -d 'Only entries that contain this text' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l key -d 'The history of this key, job or variable; see also --prefix' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l key -d 'The history of a key, job or variable; see --prefix' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l prefix -d 'Like --key, for all names that begin with this text' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l since -d 'Only entries since this time: 2h, yesterday, 14:00; see also --until' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l since -d 'Only entries since 2h, yesterday, 14:00; see --until' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l until -d 'Only entries until this time, in the same syntax as --since' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l limit -d 'Print at most this many lines' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l payload -d 'How to show payloads [default: none, or readable when you search]' -r -f -a "none\t'only the size'
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l payload -d 'How to show payloads' -r -f -a "none\t'only the size'
 digest\t'the SHA-256'
 hex\t'all bytes in hexadecimal'
 base64\t'all bytes in base64'
@@ -277,16 +277,16 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l redb-file-patte
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l entries -d 'List the entries, one per line; as text, with each request and its key'
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l entries -d 'List the entries, each with its request and key'
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l state -d 'Show term, vote, commit index and all other state keys'
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l records -d 'List the records as stored in the files, including damaged and replaced ones'
-complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l stats -d 'Show log statistics: entries by request, key, size and term'
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l stats -d 'Show statistics by request, key, size and term'
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -s f -l follow -d 'Keep printing new entries while the server writes them'
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l alone -d 'Read the log alone, without the snapshots and other files next to it'
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
-complete -c raftlog -n "__fish_raftlog_using_subcommand show" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -s q -l quiet -d 'Print only errors, requested data and plans'
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l layout -d 'Print the layout file of a redb log, which describes where its terms and vote are stored'
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -s h -l help -d 'Print help (see more with \'--help\')'
@@ -306,12 +306,12 @@ conf-change\t''
 conf-change-v2\t''
 unknown\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l grep -d 'Only entries that contain this text' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l key -d 'The history of this key, job or variable; see also --prefix' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l key -d 'The history of a key, job or variable; see --prefix' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l prefix -d 'Like --key, for all names that begin with this text' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l since -d 'Only entries since this time: 2h, yesterday, 14:00; see also --until' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l since -d 'Only entries since 2h, yesterday, 14:00; see --until' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l until -d 'Only entries until this time, in the same syntax as --since' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l limit -d 'Print at most this many lines' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l payload -d 'How to show payloads [default: none, or readable when you search]' -r -f -a "none\t'only the size'
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l payload -d 'How to show payloads' -r -f -a "none\t'only the size'
 digest\t'the SHA-256'
 hex\t'all bytes in hexadecimal'
 base64\t'all bytes in base64'
@@ -392,16 +392,16 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l redb-file-pat
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l entries -d 'List the entries, one per line; as text, with each request and its key'
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l entries -d 'List the entries, each with its request and key'
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l state -d 'Show term, vote, commit index and all other state keys'
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l records -d 'List the records as stored in the files, including damaged and replaced ones'
-complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l stats -d 'Show log statistics: entries by request, key, size and term'
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l stats -d 'Show statistics by request, key, size and term'
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -s f -l follow -d 'Keep printing new entries while the server writes them'
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l alone -d 'Read the log alone, without the snapshots and other files next to it'
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
-complete -c raftlog -n "__fish_raftlog_using_subcommand status" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -s q -l quiet -d 'Print only errors, requested data and plans'
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l layout -d 'Print the layout file of a redb log, which describes where its terms and vote are stored'
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -s h -l help -d 'Print help (see more with \'--help\')'
@@ -421,9 +421,9 @@ conf-change\t''
 conf-change-v2\t''
 unknown\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l grep -d 'Only entries that contain this text' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l key -d 'The history of this key, job or variable; see also --prefix' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l key -d 'The history of a key, job or variable; see --prefix' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l prefix -d 'Like --key, for all names that begin with this text' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l since -d 'Only entries since this time: 2h, yesterday, 14:00; see also --until' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l since -d 'Only entries since 2h, yesterday, 14:00; see --until' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l until -d 'Only entries until this time, in the same syntax as --since' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l limit -d 'Print at most this many lines' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
@@ -438,7 +438,7 @@ csv\t'Comma-separated values (for inspect: with --entries or --records)'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l payload -d 'How to show payloads [default: none, or readable when you search]' -r -f -a "none\t'only the size'
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l payload -d 'How to show payloads' -r -f -a "none\t'only the size'
 digest\t'the SHA-256'
 hex\t'all bytes in hexadecimal'
 base64\t'all bytes in base64'
@@ -514,7 +514,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -s f -l follow -d 
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l alone -d 'Read the log alone, without the snapshots and other files next to it'
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
-complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -s q -l quiet -d 'Print only errors, requested data and plans'
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l before -d 'Use the state just before this entry' -r
@@ -597,7 +597,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -s l -l long -d 'Als
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l escaped -d 'The key or prefix is written as ls prints it, with escapes such as \\n and \\x00'
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
-complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -s q -l quiet -d 'Print only errors, requested data and plans'
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l before -d 'Use the state just before this entry' -r
@@ -677,7 +677,7 @@ never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l escaped -d 'The key or prefix is written as ls prints it, with escapes such as \\n and \\x00'
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
-complete -c raftlog -n "__fish_raftlog_using_subcommand get" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand get" -s q -l quiet -d 'Print only errors, requested data and plans'
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l group -d 'Only the group with this name' -r
@@ -764,7 +764,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l sole-voter -d
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l alone -d 'Read the log alone, without the snapshots and other files next to it'
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
-complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -s q -l quiet -d 'Print only errors, requested data and plans'
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l group -d 'Only the group with this name' -r
@@ -851,7 +851,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l sole-voter -d 
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l alone -d 'Read the log alone, without the snapshots and other files next to it'
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
-complete -c raftlog -n "__fish_raftlog_using_subcommand check" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand check" -s q -l quiet -d 'Print only errors, requested data and plans'
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l group-of -d 'Copy each store PATH into DST as the group NAME' -r
@@ -1020,14 +1020,14 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-file-pa
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l in-place -d 'Change the stopped node itself; `raftlog revert` undoes this'
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l in-place -d 'Change the stopped node; `revert` undoes this'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l strict -d 'With --in-place, change nothing and exit with 1 if the log has a warning'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l dry-run -d 'Check everything and print the plan, but change nothing'
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l dry-run -d 'Check everything, and only print the plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l yes -d 'Replace an interrupted run\'s output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l alone -d 'Read the log alone, without the snapshots and other files next to it'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -s q -l quiet -d 'Print only errors, requested data and plans'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -s h -l help -d 'Print help (see more with \'--help\')'
@@ -1197,14 +1197,14 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l redb-file-pa
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l in-place -d 'Change the stopped node itself; `raftlog revert` undoes this'
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l in-place -d 'Change the stopped node; `revert` undoes this'
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l strict -d 'With --in-place, change nothing and exit with 1 if the log has a warning'
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
-complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l dry-run -d 'Check everything and print the plan, but change nothing'
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l dry-run -d 'Check everything, and only print the plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l yes -d 'Replace an interrupted run\'s output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l alone -d 'Read the log alone, without the snapshots and other files next to it'
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
-complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -s q -l quiet -d 'Print only errors, requested data and plans'
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -s h -l help -d 'Print help (see more with \'--help\')'
@@ -1308,11 +1308,11 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l redb-file-pa
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l in-place -d 'Change the stopped node itself; `raftlog revert` undoes this'
-complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l dry-run -d 'Check everything and print the plan, but change nothing'
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l in-place -d 'Change the stopped node; `revert` undoes this'
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l dry-run -d 'Check everything, and only print the plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l yes -d 'Replace an interrupted run\'s output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
-complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -s q -l quiet -d 'Print only errors, requested data and plans'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -s h -l help -d 'Print help (see more with \'--help\')'
@@ -1394,10 +1394,10 @@ always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l alone -d 'Read the log alone, without the snapshots and other files next to it'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l live -d 'Work on a live copy while the server runs'
-complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l dry-run -d 'Check everything and print the plan, but change nothing'
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l dry-run -d 'Check everything, and only print the plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l yes -d 'Replace an interrupted run\'s output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
-complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -s q -l quiet -d 'Print only errors, requested data and plans'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l allow-loss -d 'Allow these losses: entries, vote, or all [default without a value: all]' -r -f -a "entries\t''
@@ -1490,11 +1490,11 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l redb-file-pa
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l in-place -d 'Change the stopped node itself; `raftlog revert` undoes this'
-complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l dry-run -d 'Check everything and print the plan, but change nothing'
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l in-place -d 'Change the stopped node; `revert` undoes this'
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l dry-run -d 'Check everything, and only print the plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l yes -d 'Replace an interrupted run\'s output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
-complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -s q -l quiet -d 'Print only errors, requested data and plans'
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l group -d 'Only the group with this name' -r
@@ -1582,19 +1582,19 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l unnamed -d 'Onl
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l alone -d 'Read the log alone, without the snapshots and other files next to it'
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
-complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -s q -l quiet -d 'Print only errors, requested data and plans'
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l engine -d 'The log engine to test: FastLog, or the raft-fastlog of Dkron Pro' -r -f -a "fastlog\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l engine -d 'The engine; Dkron Pro has raft-fastlog' -r -f -a "fastlog\t''
 raft-fastlog\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l durability -d 'Durability levels to test: -1 (low), 0 (mid), 1 (high) [default: all]' -r -f -a "-1\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l durability -d 'Levels: -1 (low), 0 (mid), 1 (high) [default: all]' -r -f -a "-1\t''
 0\t''
 1\t''
 all\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l strategy -d 'Strategies to test, instead of both' -r -f -a "disk-first\t''
 mem-first\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l flush -d 'Flush policies to test: immediate, batch or batch:ENTRIES,MS' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l rate -d 'Entries per second, for the advice and the experiment' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l rate -d 'Entries per second, for advice and experiment' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l seed -d 'Seed for the moment of the crash and for the workload of the test, in hexadecimal' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l profile -d 'What the file system may do with unsynced writes [default: strict-posix]' -r -f -a "strict-posix\t''
 ext4-ordered\t''
@@ -1617,10 +1617,10 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l without -d 
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l payload-max -d 'Truncate longer payloads to this many bytes' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l shape -d 'Replay a case without the store that its workload was modelled on; copy SHAPE from the printed case' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l process -d 'Instead of simulating, kill N real processes that write to --dir' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l dir -d 'A directory on the disk to measure; implies --disk measured' -r -f -a "(__fish_complete_directories)"
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l dir -d 'Measure this directory\'s disk (--disk measured)' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l child -d 'Run as a child process of --process, starting at this operation' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l jobs -d 'Commands during which the power is cut: migrate-FORMAT, backup, restore, repair, rewind, archive, or none. Without this flag, all of them are tested' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l report -d 'Run the full test, and also write the result to a new HTML file' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l report -d 'Run the full test, and also write a new HTML file' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l replay -d 'Run one case again, such as 7f3a:292:0, with the flags printed next to it' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l keep -d 'Write each mode\'s recovered log into a new directory, and print commands that show its loss' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
@@ -1697,7 +1697,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l no-psow -d 
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l no-faults -d 'Test power cuts only, without failing devices and damaged files'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l details -d 'Test every crash point, mode, device fault and job, and print the results after the table'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l strict -d 'Also exit with 1 on dangerous losses that the level allows, such as a lost vote'
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -s q -l quiet -d 'Print only errors, requested data and plans'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l json -d 'Short for --output json; runs the full test, as --details does'
@@ -1774,7 +1774,7 @@ always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
-complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -s q -l quiet -d 'Print only errors, requested data and plans'
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
@@ -1851,7 +1851,7 @@ never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
-complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -s q -l quiet -d 'Print only errors, requested data and plans'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l member -d 'Id of the node, if its files do not record it' -r
@@ -1957,7 +1957,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l write -d 'Pr
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l copy-log -d 'For dqlite, after .reconfigure: copy the log of the first node to the others'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
-complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -s q -l quiet -d 'Print only errors, requested data and plans'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l out -d 'Where to write the result; it must not exist yet' -r -F
@@ -2069,12 +2069,12 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l redb-file-pat
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l in-place -d 'Change the stopped node itself; `raftlog revert` undoes this'
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l in-place -d 'Change the stopped node; `revert` undoes this'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l sole-voter -d 'State that the node is a single-node cluster, if its files do not show that'
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l dry-run -d 'Check everything and print the plan, but change nothing'
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l dry-run -d 'Check everything, and only print the plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l yes -d 'Replace an interrupted run\'s output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -s q -l quiet -d 'Print only errors, requested data and plans'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -s h -l help -d 'Print help (see more with \'--help\')'
@@ -2175,12 +2175,12 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l redb-file-pat
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l in-place -d 'Change the stopped node itself; `raftlog revert` undoes this'
-complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l dry-run -d 'Check everything and print the plan, but change nothing'
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l in-place -d 'Change the stopped node; `revert` undoes this'
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l dry-run -d 'Check everything, and only print the plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l yes -d 'Replace an interrupted run\'s output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
-complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -s q -l quiet -d 'Print only errors, requested data and plans'
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l expect -d 'The fingerprint that was printed with RESULT' -r
@@ -2278,9 +2278,9 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l redb-file-patt
 complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l dry-run -d 'Check everything and print the plan, but change nothing'
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l dry-run -d 'Check everything, and only print the plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
-complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -s q -l quiet -d 'Print only errors, requested data and plans'
 complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l change -d 'The number of an earlier change, once the later changes are reverted; `raftlog inspect` lists them' -r
@@ -2374,9 +2374,9 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l redb-file-pat
 complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l dry-run -d 'Check everything and print the plan, but change nothing'
+complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l dry-run -d 'Check everything, and only print the plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
-complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -s q -l quiet -d 'Print only errors, requested data and plans'
 complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l move-to -d 'Move the old files into this directory instead; they are copied, synced and compared first' -r -f -a "(__fish_complete_directories)"
@@ -2471,9 +2471,9 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l color -d 'Wh
 always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l unfinished-snapshots -d 'Discard the snapshots that the server never finished, instead of the old files'
-complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l dry-run -d 'Check everything and print the plan, but change nothing'
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l dry-run -d 'Check everything, and only print the plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
-complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -s q -l quiet -d 'Print only errors, requested data and plans'
 complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l prefix -d 'Only the keys that begin with this prefix' -r
@@ -2557,7 +2557,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l overwrite -d 
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l escaped -d 'The key or prefix is written as ls prints it, with escapes such as \\n and \\x00'
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
-complete -c raftlog -n "__fish_raftlog_using_subcommand export" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -s q -l quiet -d 'Print only errors, requested data and plans'
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l nodes -d 'The nodes of the cluster, as NAME or NAME=DATA_DIR [default: one node]' -r
@@ -2602,7 +2602,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l color -d 'Wh
 always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l rolling -d 'Switch one node at a time, followers first, without downtime (Consul, Nomad and Vault)'
-complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -s q -l quiet -d 'Print only errors, requested data and plans'
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l workload -d 'Workloads to measure in full [default: a two-minute sample of every workload]' -r -f -a "A\t''
@@ -2652,7 +2652,7 @@ never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l jobs -d 'Measure migrate, verify, inspect, backup and restore instead of engines'
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l ageing -d 'Measure a log with many groups over time: size, bytes written and read, stalls and time to open'
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
-complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -s q -l quiet -d 'Print only errors, requested data and plans'
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand formats" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
@@ -2664,7 +2664,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand formats" -l color -d 'Wh
 always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand formats" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
-complete -c raftlog -n "__fish_raftlog_using_subcommand formats" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand formats" -s q -l quiet -d 'Print only errors, requested data and plans'
 complete -c raftlog -n "__fish_raftlog_using_subcommand formats" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand formats" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand explain" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
@@ -2673,7 +2673,7 @@ never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand explain" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand explain" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand explain" -s q -l quiet -d 'Print only errors, requested data and plans'
 complete -c raftlog -n "__fish_raftlog_using_subcommand explain" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand explain" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand schema" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
@@ -2682,7 +2682,7 @@ never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand schema" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand schema" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand schema" -s q -l quiet -d 'Print only errors, requested data and plans'
 complete -c raftlog -n "__fish_raftlog_using_subcommand schema" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand schema" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand completions" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
@@ -2691,7 +2691,7 @@ never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand completions" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand completions" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand completions" -s q -l quiet -d 'Print only errors, requested data and plans'
 complete -c raftlog -n "__fish_raftlog_using_subcommand completions" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand completions" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand man" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
@@ -2700,6 +2700,6 @@ never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand man" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand man" -s q -l quiet -d 'Print nothing on success, except requested data or a plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand man" -s q -l quiet -d 'Print only errors, requested data and plans'
 complete -c raftlog -n "__fish_raftlog_using_subcommand man" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand man" -s h -l help -d 'Print help (see more with \'--help\')'

@@ -123,8 +123,7 @@ fn the_entries_of_a_large_log_are_checked_when_its_copy_is_packed() {
     let case = Case::empty();
     for (node, payload_bytes) in [("small", 1), ("large", MIB)] {
         let payload = vec![7; payload_bytes];
-        let with_falling_term =
-            |index| Entry::command(LogIndex(index), Term(20 - index), &*payload);
+        let with_falling_term = |index| Entry::command(LogIndex(index), Term(20 - index), &payload);
         let entries = Vec::from_iter((1..=17).map(with_falling_term));
         fs::create_dir(case.path(node)).unwrap();
         write_bolt_entries(&case.path(node).join("raft.db"), &entries, None);

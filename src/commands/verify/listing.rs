@@ -183,7 +183,7 @@ impl<'l> Listing<'l> {
             .unwrap_or_else(|| next_steps(&session.context(path), options, verdict));
         let discard = usual.is_empty().then(|| {
             step_for_unfinished(session, path, report)
-                .or_else(|| step_to_discard(&session.context(path), report))
+                .or_else(|| step_to_discard(&session.context(path), report).map(Step::routine))
         });
         let discard = discard.flatten();
         // Tidying leaves the other warnings, which have steps of their own.
@@ -191,7 +191,7 @@ impl<'l> Listing<'l> {
         let has_remedy = (usual.iter().any(Step::is_main) && !is_tidying)
             || (discard.is_some() && findings.is_sound());
         if let Some(step) = discard {
-            append_alike(&mut self.discard, step.routine());
+            append_alike(&mut self.discard, step);
         }
         let mut plan = finding_parts::after_precautions(findings, usual);
         let is_changed =
