@@ -11,11 +11,23 @@ use crate::vfs::Fs;
 
 /// The steps if a process still has the deleted store of `node` open. Its server would wait forever for that
 /// file instead of saving a snapshot.
-pub fn steps_to_copy_deleted_store(fs: &dyn Fs, node: &Path) -> Option<Vec<Step>> {
+pub fn steps_to_copy_deleted_store(fs: &dyn Fs, node: &Path, has_log: bool) -> Option<Vec<Step>> {
     let (holder, open) = places_of_store(node).find_map(|store| fs.deleted_file(&store))?;
     let pid = holder.pid?;
     let copy = quoted_path(&unused_name(fs, Path::new("before-stop.db"), ""));
     let open = quoted_path(&open);
+    let last = if has_log {
+        Step::both(
+            "then stop the server, and follow the steps of this command instead of those below",
+            location::command("verify", node, &format!(" --base {copy}")),
+        )
+    } else {
+        Step::say(
+            "without a log, any write after the copy is lost: keep all clients away, and copy the store \
+             again before you stop the server. Unless other members have a leader, restore the cluster \
+             from that copy with --skip-hash-check",
+        )
+    };
     Some(vec![
         Step::both(
             "do not stop the server yet: its key-value store was deleted, and only its process still has it. \
@@ -26,10 +38,7 @@ pub fn steps_to_copy_deleted_store(fs: &dyn Fs, node: &Path) -> Option<Vec<Step>
             "continue only if the copy has no errors. It lacks a SHA-256, which is only a warning",
             format!("raftlog verify {copy}"),
         ),
-        Step::both(
-            "then stop the server, and follow the steps of this command instead of those below",
-            location::command("verify", node, &format!(" --base {copy}")),
-        ),
+        last,
     ])
 }
 

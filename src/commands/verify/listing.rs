@@ -446,7 +446,9 @@ fn is_held_by_process(finding: &Finding) -> bool {
 
 /// The steps that save the data of the running server.
 fn saving_steps(session: &Session, options: Options<'_>) -> Vec<Step> {
-    if let Some(steps) = steps_to_copy_deleted_store(session.fs.as_ref(), options.path) {
+    let report = &options.assessment.report;
+    let has_log = report.node.is_some() && !report.findings.iter().any(is_held_by_process);
+    if let Some(steps) = steps_to_copy_deleted_store(session.fs.as_ref(), options.path, has_log) {
         return steps;
     }
     let name = options.assessment.report.start.as_ref().and_then(|start| start.server);

@@ -313,8 +313,11 @@ fn a_deleted_store_is_copied_from_its_running_server() {
     case.remove("old/member/snap/db");
     let report = case.json("verify --live old");
     let copied = case.attempt(next_commands(&report)[0]);
+    case.remove("old/member/wal");
+    let without_log = case.json("verify --live old").to_string();
     server.kill().unwrap();
     server.wait().unwrap();
     assert!(copied.status.success(), "{report}");
     case.run(0, "cmp original.db before-stop.db");
+    assert!(without_log.contains("keep all clients away"), "{without_log}");
 }
