@@ -5,7 +5,7 @@ use std::fmt::Display;
 use std::ops::Range;
 use std::path::Path;
 
-use crate::rows::{FastLogRows, Form, OwnRows, index_of, is_same};
+use crate::rows::{FastLogRows, OwnRows, index_of};
 use crate::threads::unblock;
 use crate::types::Types;
 use crate::{Codec, Error};
@@ -153,7 +153,7 @@ async fn truncate_conflict<T: Calls<S>, K: Codec, S>(
 ) -> Result<Option<T::LogId>, Error> {
     let Range { start: first, end } = indexes::<T>(ends);
     let (mut kept, last) = to.outline.ends.clone();
-    let mut wanted = FastLogRows::<T, K>::new(group, first..end, Form::AsRead);
+    let mut wanted = FastLogRows::new(group, first..end);
     // The purge mark of the FastLog is the earliest possible conflict, and a truncation needs the id before it.
     let mut stored = to.rows_from::<K>(first.saturating_sub(2));
     let conflict = loop {
@@ -162,9 +162,10 @@ async fn truncate_conflict<T: Calls<S>, K: Codec, S>(
         let matches = match index.saturating_add(1).cmp(&first) {
             Ordering::Less => true,
             Ordering::Equal => ends.0.as_ref() == Some(&id),
-            Ordering::Greater => {
-                wanted.next().await?.is_some_and(|wanted| is_same::<T, K>(&wanted.bytes, &row))
-            }
+            Ordering::Greater => match wanted.next().await? {
+                Some(wanted) => wanted.is_preserved_in::<T, K>(group, &row)?,
+                None => false,
+            },
         };
         if !matches {
             break id;
@@ -239,14 +240,11 @@ pub(crate) async fn catch_up<T: Calls<S>, K: Codec, S>(
         to.purge(last, hook).await?;
     }
     let Range { start, end } = indexes::<T>(&from.ends);
-    let mut missing = FastLogRows::<T, K>::new(group, next.max(start)..end, Form::AsStored);
+    let mut missing = FastLogRows::new(group, next.max(start)..end);
     loop {
-        let rows = missing.next_batch().await?;
-        let Some(last) = rows.last() else { break };
-        progress.reach(last.index, end - 1);
-        let entries = rows.into_iter().map(|row| row.decode::<T, K>(group));
-        let entries =
-            entries.collect::<Result<_, _>>().map_err(failed(group.path(), "read entries"))?;
+        let entries = missing.next_entries::<T, K>(group).await?;
+        let Some(last) = entries.last() else { break };
+        progress.reach(index_of::<T>(&T::log_id_of(last)), end - 1);
         T::append(to.store, entries).await.map_err(failed(to.path, "append entries"))?;
     }
     to.take_committed(from.committed).await?;
@@ -290,6 +288,7 @@ pub(crate) async fn difference<T: Calls<S>, K: Codec, S>(
     if committed.is_some() && fastlog.committed.is_some() && *committed != fastlog.committed {
         return Ok(Some("the committed entry".to_owned()));
     }
+    let is_export = matches!(direction, Direction::Export);
     if let Direction::Import(Some(digest)) = direction {
         let copy = group.clone();
         let mut progress = progress.clone();
@@ -299,11 +298,17 @@ pub(crate) async fn difference<T: Calls<S>, K: Codec, S>(
         }
     }
     let last_index = range.end.saturating_sub(1);
-    let mut ours = FastLogRows::<T, K>::new(group, range, Form::AsRead);
+    let mut ours = FastLogRows::new(group, range);
     let mut theirs = own.rows_from::<K>(0);
     while let Some((id, row)) = theirs.next().await? {
         let index = index_of::<T>(&id);
-        if !ours.next().await?.is_some_and(|found| is_same::<T, K>(&found.bytes, &row)) {
+        // The program will read the copy. After an export, `row` is already what it reads.
+        let is_equal = match ours.next().await? {
+            Some(original) if is_export => original.is_preserved_in::<T, K>(group, &row)?,
+            Some(copy) => copy.is_read_as::<T, K>(group, &row)?,
+            None => false,
+        };
+        if !is_equal {
             return Ok(Some(format!("entry {index}")));
         }
         progress.reach(index, last_index);

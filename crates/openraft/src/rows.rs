@@ -31,8 +31,8 @@ pub(crate) fn index_of<T: Types>(id: &T::LogId) -> u64 {
 }
 
 /// Whether two encodings are of the same entry. A hash map in an entry has its items in any order, so the
-/// encodings of such an entry only have to consist of the same bytes.
-pub(crate) fn is_same<T: Types, K: Codec>(one: &[u8], other: &[u8]) -> bool {
+/// encodings of such an entry only have to have the same log id, and to consist of the same bytes.
+fn is_same<T: Types, K: Codec>(one: &[u8], other: &[u8]) -> bool {
     /// The chance that two items come out in the same order this many times is negligible.
     const TRIES: usize = 40;
     if one == other {
@@ -45,7 +45,8 @@ pub(crate) fn is_same<T: Types, K: Codec>(one: &[u8], other: &[u8]) -> bool {
         bytes.sort_unstable();
         bytes
     };
-    has_no_order && sorted(one) == sorted(other)
+    let log_id = |row: &[u8]| K::decode::<T::Entry>(row).ok().map(|entry| T::log_id_of(&entry));
+    has_no_order && sorted(one) == sorted(other) && log_id(one) == log_id(other)
 }
 
 /// Refuses the indexes that a read of `asked` has `found`, unless they are its beginning.
@@ -79,10 +80,13 @@ impl PackedRows {
         self.places.push((id, start..self.bytes.len()));
     }
 
+    fn get(&self, position: usize) -> Option<(LogId, &[u8])> {
+        let (id, place) = self.places.get(position)?;
+        Some((*id, self.bytes.get(place.clone()).unwrap_or_default()))
+    }
+
     fn iter(&self) -> impl Iterator<Item = (LogId, &[u8])> {
-        self.places
-            .iter()
-            .map(|(id, place)| (*id, self.bytes.get(place.clone()).unwrap_or_default()))
+        (0..self.places.len()).filter_map(|position| self.get(position))
     }
 }
 
@@ -196,46 +200,65 @@ async fn written(ticket: Option<Ticket>) -> Result<(), Error> {
 }
 
 /// An entry of a FastLog.
-pub(crate) struct Row {
-    pub(crate) index: u64,
-    pub(crate) bytes: Vec<u8>,
+pub(crate) struct Row<'r> {
+    index: LogIndex,
+    bytes: &'r [u8],
 }
 
-/// In which form the rows of a FastLog are read.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Form {
-    AsStored,
-    /// Decoded and encoded again, so that a comparison sees what the program will read.
-    AsRead,
+impl Row<'_> {
+    fn decode<T: Types, K: Codec>(&self, group: &Group) -> Result<T::Entry, Error> {
+        let entry = decode_entry::<T, K>(group, self.index, self.bytes);
+        entry.map_err(failed(group.path(), "read entries"))
+    }
+
+    /// Whether the program reads this row as the entry whose encoding is `own`. Equal bytes do not show that,
+    /// because a codec may write a field that it does not read back.
+    pub(crate) fn is_read_as<T: Types, K: Codec>(
+        &self,
+        group: &Group,
+        own: &[u8],
+    ) -> Result<bool, Error> {
+        let entry = self.decode::<T, K>(group)?;
+        let again = encode_entry::<T, K>(&entry).map_err(failed(group.path(), "read entries"))?;
+        Ok(is_same::<T, K>(&again, own))
+    }
+
+    /// Whether the entry whose encoding is `own` has all that this row holds for the program.
+    pub(crate) fn is_preserved_in<T: Types, K: Codec>(
+        &self,
+        group: &Group,
+        own: &[u8],
+    ) -> Result<bool, Error> {
+        Ok(self.bytes == own || self.is_read_as::<T, K>(group, own)?)
+    }
 }
 
 /// A cursor over the entries of a FastLog, which another thread reads ahead.
-pub(crate) struct FastLogRows<T, K> {
+pub(crate) struct FastLogRows {
     /// That thread holds the lock while it reads.
     group: Arc<Mutex<Option<Group>>>,
-    form: Form,
     end: u64,
-    reading: Option<Task<Result<Vec<Row>, Error>>>,
-    buffer: std::vec::IntoIter<Row>,
-    types: PhantomData<fn() -> (T, K)>,
+    reading: Option<Task<Result<PackedRows, Error>>>,
+    batch: PackedRows,
+    /// How many rows of the batch `next` has returned.
+    returned: usize,
 }
 
-impl<T, K> Drop for FastLogRows<T, K> {
+impl Drop for FastLogRows {
     fn drop(&mut self) {
         // An unfinished read must not keep the log open, because the caller may open it again at once.
         self.group.lock().unwrap_or_else(PoisonError::into_inner).take();
     }
 }
 
-impl<T: Types, K: Codec> FastLogRows<T, K> {
-    pub(crate) fn new(group: &Group, unread: Range<u64>, form: Form) -> Self {
+impl FastLogRows {
+    pub(crate) fn new(group: &Group, unread: Range<u64>) -> Self {
         let mut rows = FastLogRows {
             group: Arc::new(Mutex::new(Some(group.clone()))),
-            form,
             end: unread.end,
             reading: None,
-            buffer: Default::default(),
-            types: PhantomData,
+            batch: PackedRows::default(),
+            returned: 0,
         };
         rows.read_ahead(unread.start);
         rows
@@ -247,57 +270,52 @@ impl<T: Types, K: Codec> FastLogRows<T, K> {
         }
         let asked = start..self.end.min(start.saturating_add(BATCH_ENTRIES_MAX as u64));
         let shared = Arc::clone(&self.group);
-        let form = self.form;
         self.reading = Some(unblock(move || {
             let group = shared.lock().unwrap_or_else(PoisonError::into_inner);
-            let Some(group) = group.as_ref() else { return Ok(Vec::new()) };
-            let rows = read::<T, K>(group, &asked, form).map_err(|why| why.to_string());
-            let check = |rows: Vec<Row>| {
-                check_order(&asked, rows.iter().map(|row| row.index))?;
-                Ok(rows)
-            };
-            rows.and_then(check).map_err(failed(group.path(), "read entries"))
+            let Some(group) = group.as_ref() else { return Ok(PackedRows::default()) };
+            let rows = read(group, &asked).map_err(failed(group.path(), "read entries"))?;
+            let found = rows.iter().map(|(id, _)| id.index.0);
+            check_order(&asked, found).map_err(failed(group.path(), "read entries"))?;
+            Ok(rows)
         }));
     }
 
-    /// Empty at the end of the log. A cursor is read either with this function, or with `next`.
-    pub(crate) async fn next_batch(&mut self) -> Result<Vec<Row>, Error> {
-        let Some(reading) = self.reading.take() else { return Ok(Vec::new()) };
+    /// Empty at the end of the log.
+    async fn next_batch(&mut self) -> Result<PackedRows, Error> {
+        let Some(reading) = self.reading.take() else { return Ok(PackedRows::default()) };
         let rows = reading.await?;
-        if let Some(last) = rows.last() {
-            self.read_ahead(last.index.saturating_add(1));
+        if let Some((last, _)) = rows.places.last() {
+            self.read_ahead(last.index.0.saturating_add(1));
         }
         Ok(rows)
     }
 
-    pub(crate) async fn next(&mut self) -> Result<Option<Row>, Error> {
-        if self.buffer.len() == 0 {
-            self.buffer = self.next_batch().await?.into_iter();
+    /// Empty at the end of the log. A cursor is read either with this function, or with `next`.
+    pub(crate) async fn next_entries<T: Types, K: Codec>(
+        &mut self,
+        group: &Group,
+    ) -> Result<Vec<T::Entry>, Error> {
+        let batch = self.next_batch().await?;
+        let rows = batch.iter().map(|(id, bytes)| Row { index: id.index, bytes });
+        rows.map(|row| row.decode::<T, K>(group)).collect()
+    }
+
+    pub(crate) async fn next(&mut self) -> Result<Option<Row<'_>>, Error> {
+        if self.returned >= self.batch.places.len() {
+            self.batch = self.next_batch().await?;
+            self.returned = 0;
         }
-        Ok(self.buffer.next())
+        let Some((id, bytes)) = self.batch.get(self.returned) else { return Ok(None) };
+        self.returned += 1;
+        Ok(Some(Row { index: id.index, bytes }))
     }
 }
 
-impl Row {
-    pub(crate) fn decode<T: Types, K: Codec>(&self, group: &Group) -> Result<T::Entry, Error> {
-        decode_entry::<T, K>(group, LogIndex(self.index), &self.bytes)
-    }
-}
-
-fn read<T: Types, K: Codec>(
-    group: &Group,
-    asked: &Range<u64>,
-    form: Form,
-) -> Result<Vec<Row>, Error> {
-    let Some(range) = indexes(asked) else { return Ok(Vec::new()) };
-    let mut rows = Vec::new();
+fn read(group: &Group, asked: &Range<u64>) -> Result<PackedRows, Error> {
+    let mut rows = PackedRows::default();
+    let Some(range) = indexes(asked) else { return Ok(rows) };
     for stored in read_from_disk(group, range, BATCH_BYTES)? {
-        let mut row = Row { index: stored.index.0, bytes: group.row(&stored)?.into_owned() };
-        if form == Form::AsRead {
-            let entry = row.decode::<T, K>(group)?;
-            row.bytes = encode_entry::<T, K>(&entry).map_err(|why| group.codec_error(&why))?;
-        }
-        rows.push(row);
+        rows.push(stored.id(), &group.row(&stored)?);
     }
     Ok(rows)
 }

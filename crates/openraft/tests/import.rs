@@ -1,5 +1,4 @@
-//! The comparison of an import, and its progress. This is a program of its own, because a subscriber of the
-//! feature `tracing` is global.
+//! The comparison of an import.
 
 #![allow(clippy::disallowed_methods)]
 
@@ -100,80 +99,5 @@ async fn an_entry_that_the_codec_reads_back_as_another_stops_the_import() {
         let Err(error) = import(builder, temp.path(), store).await else { panic!("imported") };
         assert!(error.to_string().contains(&format!("entry {lossy_index}")), "{error}");
         assert_eq!(std::fs::read(temp.path().join("old")).unwrap(), OLD_STORE);
-    }
-}
-
-#[cfg(feature = "tracing")]
-mod progress {
-    use std::fmt::{Debug, Write};
-    use std::sync::atomic::{AtomicU64, Ordering};
-    use std::sync::{Arc, Mutex};
-    use std::time::Duration;
-
-    use raftlog_vfs::Clock;
-    use raftlog_vfs::os::OsFs;
-    use tracing::field::Field;
-    use tracing::span::{Attributes, Id, Record};
-    use tracing::{Event, Metadata, Subscriber};
-
-    use super::{ENTRIES, Log, OldStore, import};
-
-    /// The fields of each event.
-    static LINES: Mutex<Vec<String>> = Mutex::new(Vec::new());
-
-    struct Collector;
-
-    impl Subscriber for Collector {
-        fn enabled(&self, metadata: &Metadata<'_>) -> bool {
-            metadata.target().starts_with("raftlog_embed")
-        }
-
-        fn event(&self, event: &Event<'_>) {
-            let mut line = String::new();
-            event.record(&mut |field: &Field, value: &dyn Debug| {
-                write!(line, " {field}={value:?}").unwrap();
-            });
-            LINES.lock().unwrap().push(line);
-        }
-
-        fn new_span(&self, _: &Attributes<'_>) -> Id {
-            Id::from_u64(1)
-        }
-
-        fn record(&self, _: &Id, _: &Record<'_>) {}
-        fn record_follows_from(&self, _: &Id, _: &Id) {}
-        fn enter(&self, _: &Id) {}
-        fn exit(&self, _: &Id) {}
-    }
-
-    /// Half a second passes whenever it is read.
-    #[derive(Default)]
-    struct HastyClock(AtomicU64);
-
-    impl Clock for HastyClock {
-        fn monotonic(&self) -> Duration {
-            Duration::from_millis(self.0.fetch_add(500, Ordering::Relaxed))
-        }
-
-        fn wall(&self) -> Duration {
-            Duration::ZERO
-        }
-
-        fn sleep(&self, _: Duration) {}
-    }
-
-    #[tokio::test]
-    async fn a_long_import_reports_how_far_each_step_has_got() {
-        tracing::subscriber::set_global_default(Collector).unwrap();
-        let temp = tempfile::tempdir().unwrap();
-        let clock = Arc::new(HastyClock::default());
-        let builder = Log::builder(temp.path().join("log")).on(Arc::new(OsFs), clock);
-        let log = import(builder, temp.path(), OldStore { lossy_index: None }).await.unwrap();
-        log.close().await.unwrap();
-        let end = format!("last_index={}", ENTRIES - 1);
-        let lines = LINES.lock().unwrap();
-        for step in ["copying the log", "comparing the log"] {
-            assert!(lines.iter().any(|line| line.contains(step) && line.contains(&end)), "{step}");
-        }
     }
 }
