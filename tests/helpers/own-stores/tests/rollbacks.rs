@@ -2,6 +2,8 @@
 
 #[path = "../../../embedding/own_store/application.rs"]
 mod application;
+#[path = "rollbacks/progress.rs"]
+mod progress;
 #[path = "../../../embedding/own_store/stores.rs"]
 mod stores;
 
