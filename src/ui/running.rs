@@ -12,7 +12,8 @@ use crate::vfs::Fs;
 /// The steps if a process still has the deleted store of `node` open. Its server would wait forever for that
 /// file instead of saving a snapshot.
 pub fn steps_to_copy_deleted_store(fs: &dyn Fs, node: &Path, has_log: bool) -> Option<Vec<Step>> {
-    let (holder, open) = places_of_store(node).find_map(|store| fs.deleted_file(&store))?;
+    let (server, (holder, open)) = places_of_store(node)
+        .find_map(|(server, store)| Some((server, fs.deleted_file(&store)?)))?;
     let pid = holder.pid?;
     let copy = quoted_path(&unused_name(fs, Path::new("before-stop.db"), ""));
     let open = quoted_path(&open);
@@ -22,11 +23,13 @@ pub fn steps_to_copy_deleted_store(fs: &dyn Fs, node: &Path, has_log: bool) -> O
             location::command("verify", node, &format!(" --base {copy}")),
         )
     } else {
-        Step::say(
+        let flag = server.operation.flag_for_copied_store;
+        let with_flag = flag.map(|flag| format!(" with {flag}")).unwrap_or_default();
+        Step::say(format!(
             "without a log, any write after the copy is lost: keep all clients away, and copy the store \
              again before you stop the server. Unless other members have a leader, restore the cluster \
-             from that copy with --skip-hash-check",
-        )
+             from that copy{with_flag}"
+        ))
     };
     Some(vec![
         Step::both(

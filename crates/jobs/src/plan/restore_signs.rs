@@ -118,8 +118,8 @@ impl Planner<'_> {
         let store = stores.iter().find(|store| store.node == *path);
         let subject = self.subject(path);
         let summarized_state = subject.and_then(|subject| subject.summarized_state());
-        let snapshots =
-            places_of_store(path).find_map(|store| SnapshotSigns::beside(self.fs.as_ref(), &store));
+        let snapshots = places_of_store(path)
+            .find_map(|(_, store)| SnapshotSigns::beside(self.fs.as_ref(), &store));
         Signs {
             path,
             is_damaged: cluster.damaged().contains(&path),

@@ -100,12 +100,16 @@ macro_rules! servers {
     };
 }
 
-/// Where `node` would have a key-value store from which a server's own tools can make a cluster.
+/// Where `node` would have a key-value store from which a server's own tools can make a cluster, with that server.
 #[doc(hidden)]
-pub fn places_of_store(node: &std::path::Path) -> impl Iterator<Item = std::path::PathBuf> {
+pub fn places_of_store(
+    node: &std::path::Path,
+) -> impl Iterator<Item = (Owner, std::path::PathBuf)> {
     let with_store = all().filter(|server| server.operation.cluster_from_store.is_some());
-    let readers = with_store.filter_map(|server| server.operation.keys);
-    readers.flat_map(|keys| keys.state_paths).map(|place| node.join(place))
+    with_store.flat_map(move |server| {
+        let places = server.operation.keys.into_iter().flat_map(|keys| keys.state_paths);
+        places.map(move |place| (server, node.join(place)))
+    })
 }
 
 servers! {
