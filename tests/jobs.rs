@@ -495,6 +495,7 @@ fn copy_for_backup(fs: &SimFs) -> Result<(), Failed> {
         node,
         archive,
         copy,
+        backup::MemberSearch::OnlyInFiles,
         &mut Unobserved,
     );
     let declined = Failed { is_io: true, message: "no copy was made".to_owned() };

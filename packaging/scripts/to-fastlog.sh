@@ -138,6 +138,8 @@ rehearse_archive() {
     errors=$(say "$recorded" | json_number errors)
     if [ "${errors:-0}" != 0 ]; then
         output=$(backup - --quiet ${live:+--live} 2> /dev/null | raftlog verify - 2>&1) || true
+        # The next steps need an archive, and the rehearsal has written none.
+        output=$(say "$output" | sed '/^ *next: /,$d')
         refuse 1 "The node is damaged:
 $output"
     fi
@@ -285,6 +287,7 @@ read_arguments() {
     : "${BACKUPS:?is the directory for backups: set it}"
     STOP=${STOP:-true}
     START=${START:-true}
+    require_command raftlog
 }
 
 # The locks are file descriptors 7 to 9, which are closed for STOP and START. raftlog inherits

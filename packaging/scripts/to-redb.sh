@@ -25,6 +25,8 @@
 # BACKUPS, and runs `raftlog migrate --in-place`. Once the node is converted and checked,
 # START runs even if another step fails. START must return and leave the application running.
 #
+# A FastLog outside DATA is archived at once instead, and the archive then lacks the files in DATA.
+#
 # After START, it packs the copy, moves the old files to BACKUPS, and removes the copy. If the log's
 # disk lacks room for the new log to double and 256 MiB more, these steps run before START.
 #
@@ -67,7 +69,8 @@ main() {
     exit "$exit_code"
 }
 
-flags_hint="For the flags --other-tables-from, --to-redb-schema and --redb-key, set STATE, SCHEMA and KEYS."
+flags_hint="For the flags --other-tables-from, --to-redb-schema, --redb-format, --redb-layout and --redb-key,
+set STATE, SCHEMA, REDB_FORMAT, LAYOUT and KEYS."
 archive_name=node-before-the-way-back.tar.gz
 archive=
 
@@ -284,6 +287,7 @@ read_arguments() {
     : "${BACKUPS:?is the directory for backups: set it}"
     STOP=${STOP:-true}
     START=${START:-true}
+    require_command raftlog
 }
 
 # The locks are file descriptors 7 to 9, which are closed for STOP and START. raftlog inherits

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 
 use crate::backup::{
-    self, BackupOptions, BackupResult, Compression, DatedName, Destination, Exclusion, Request,
-    Selection, Stop, is_named_as_tar, is_needed_by_server,
+    self, BackupOptions, BackupResult, Compression, DatedName, Destination, Exclusion,
+    MemberSearch, Request, Selection, Stop, is_named_as_tar, is_needed_by_server,
 };
 use crate::commands::arguments::no_effect;
 use crate::model::remedy::Remedy;
@@ -139,7 +139,7 @@ pub fn run(session: &Session, flags: &Backup) -> Result<Exit> {
     let mut dated = DatedName::find(&session.fs, path, dest, session.clock.wall());
     let is_plain_run = !session.flags.output.is_json() && !flags.target_args.dry_run;
     // A script has no other way to learn the name, so it gets standard output to itself.
-    let prints_name = dated.is_some() && session.flags.messages.quiet && is_plain_run;
+    let mut prints_name = dated.is_some() && session.flags.messages.quiet && is_plain_run;
     if is_stream(dest) && session.flags.output.is_json() {
         let message =
             "the archive is written to standard output, so JSON cannot be written there too";
@@ -160,6 +160,8 @@ pub fn run(session: &Session, flags: &Backup) -> Result<Exit> {
         let (result, description, findings) = if flags.target_args.dry_run {
             plan_backup(session, arguments, answer)?
         } else if let Some(copied) = make_copy(session, arguments, answer)? {
+            // There is no archive yet.
+            prints_name = false;
             copied
         } else {
             make_backup(session, arguments, answer)?
@@ -367,9 +369,16 @@ fn make_copy(
     let Resolved { path, dest, flags } = arguments;
     let Some(copy) = flags.copy_to.as_ref().filter(|_| !is_stream(dest)) else { return Ok(None) };
     let mut request = request(session, arguments)?;
+    // The server is down meanwhile, and only the JSON names the member. The archive will record it.
+    let member_search = if session.flags.output.is_json() {
+        MemberSearch::AlsoInLog
+    } else {
+        MemberSearch::OnlyInFiles
+    };
     let copied = session.retry_while_locked(is_locked_backup, |lock_timeout| {
         request.options.open.lock_timeout = lock_timeout;
-        request.copy(&session.fs, &session.clock, path, dest, copy, &mut session.watch())
+        let observer = &mut session.watch();
+        request.copy(&session.fs, &session.clock, path, dest, copy, member_search, observer)
     });
     let Some(copied) = copied.map_err(|error| failure_of_selected(session, error, arguments))?
     else {

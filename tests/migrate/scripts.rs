@@ -3,11 +3,12 @@
 use std::fs;
 
 use raftlog::model::{Entry, LogIndex, Term};
+use raftlog::store::Format;
 
 use crate::keys::install_client;
 use crate::support::case::Case;
-use crate::support::stores::write_bolt_entries;
-use crate::support::{fixtures, names_in, raftlog_path};
+use crate::support::stores::{write_bolt_entries, write_large_log};
+use crate::support::{fixtures, names_in, raftlog_path, strace, text};
 
 const SCRIPTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/packaging/scripts");
 const FORTH: &str = "to-fastlog.sh";
@@ -132,6 +133,40 @@ fn the_entries_of_a_large_log_are_checked_when_its_copy_is_packed() {
     assert!(!case.path("copy").exists());
     case.says("backup large large.tar --copy-to copy", 0, &["check the copy"]);
     case.says("backup large large.tar --from-copy copy", 3, &["R102"]);
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn the_copy_of_a_large_log_makes_no_pass_over_its_entries() {
+    let case = Case::empty();
+    fs::create_dir(case.path("n")).unwrap();
+    let log = case.path("n/raft.redb");
+    write_large_log(Format::Redb, &log, 24_000, 900);
+    let paths = ["n", "n.tar", "copy"].map(|name| case.path(name));
+    let [node, archive, copy] = paths.each_ref().map(|path| text(path));
+    let arguments = ["backup", node, archive, "--copy-to", copy];
+    let Some(read_bytes) = strace::bytes_read_from(&log, &arguments) else { return };
+    assert!(case.path("copy").exists());
+    // Once for the copy and once for its comparison. Opening the log reads some pages.
+    let times = read_bytes as f64 / fs::metadata(&log).unwrap().len() as f64;
+    assert!(times < 2.5, "the log was read {times} times");
+}
+
+#[test]
+fn a_quiet_copy_names_no_archive_that_does_not_exist() {
+    let case = node();
+    assert_eq!(case.run(0, "raftlog backup n backups --quiet --copy-to copy"), "");
+    let archive = case.stdout(0, "raftlog backup n backups --quiet --from-copy copy");
+    assert!(case.path(archive.trim_end()).is_file(), "{archive}");
+}
+
+#[test]
+fn a_script_says_that_raftlog_is_not_installed() {
+    for name in [FORTH, BACK] {
+        let settings = "DATA=n LOG=n/raft.redb BACKUPS=backups PATH=$PWD/backups";
+        let line = format!("{settings} /bin/sh '{SCRIPTS}/{name}'");
+        node().prints(2, &line, "There is no such command: raftlog");
+    }
 }
 
 #[test]

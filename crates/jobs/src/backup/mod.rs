@@ -127,7 +127,7 @@ pub use mounted::{Mounted, mount};
 pub use pack::Request;
 #[doc(hidden)]
 pub use part::Part;
-pub use provenance::Provenance;
+pub use provenance::{MemberSearch, Provenance};
 pub use restore::restore;
 #[doc(hidden)]
 pub use restore::{Restoration, restore_described};

@@ -29,8 +29,8 @@ use crate::backup::selection::{Selected, Selection};
 use crate::backup::source::{self, LockedSource};
 use crate::backup::write::ArchiveWriter;
 use crate::backup::{
-    BackupOptions, BackupResult, Destination, Error, Examiner, Packed, Planned, Provenance, Stop,
-    findings_of, io_error, own_paths, plain_copy, verdict_on,
+    BackupOptions, BackupResult, Destination, Error, Examiner, MemberSearch, Packed, Planned,
+    Provenance, Stop, findings_of, io_error, own_paths, plain_copy, verdict_on,
 };
 use crate::event::{Observer, Unobserved};
 use crate::live;
@@ -134,7 +134,7 @@ impl Request {
         request.selection.live.iter_mut().for_each(|live| live.pause = None);
         let prepared =
             prepare(&request, fs, (clock, Some(clock.wall())), path, dest, &mut Unobserved)?;
-        Ok(plan_of(self, prepared, path, dest)?)
+        Ok(plan_of(self, prepared, path, dest, MemberSearch::AlsoInLog)?)
     }
 
     /// The manifest of `source`, without the digests of its `files`.
@@ -203,6 +203,7 @@ impl Request {
         fs: &dyn Fs,
         source: &LockedSource,
         path: &Path,
+        member_search: MemberSearch,
     ) -> Result<Provenance, Error> {
         let absolute: PathBuf = if path.iter().any(|name| name == "..") {
             resolved(fs, path)
@@ -220,6 +221,7 @@ impl Request {
         let is_of_node = description.ownership.is_some() || description.data_dir.is_some();
         if provenance.member.is_none()
             && is_of_node
+            && member_search == MemberSearch::AlsoInLog
             && let Some(identity) = source.identity()
         {
             provenance.member_by_name_only = identity.evidence == Evidence::Directory;
@@ -246,7 +248,7 @@ fn pack(
     std::thread::scope(|scope| {
         let first_pass = FirstPass::start(scope, fs, files);
         let verdict = source.verdict(&shared, examiner, observer)?;
-        let provenance = request.provenance_of(fs, &source, path)?;
+        let provenance = request.provenance_of(fs, &source, path, MemberSearch::AlsoInLog)?;
         let (manifest, additions) =
             request.manifest_of(fs, &source, files, verdict, &provenance, created_unix_s)?;
         let mut draft = Draft::new(path, manifest, additions, first_pass)?;
@@ -289,6 +291,7 @@ pub(super) fn plan_of(
     Prepared { fs, mut source, .. }: Prepared,
     path: &Path,
     dest: Option<&Path>,
+    member_search: MemberSearch,
 ) -> Result<Planned, Error> {
     for file in &source.list.files {
         fs.open(&file.path, OpenMode::Read).map_err(io_error("open", &file.path))?;
@@ -298,7 +301,7 @@ pub(super) fn plan_of(
     source.warn_of_excluded(is_needed);
     source.findings.extend(source.purged_note.take());
     let not_judged = source.not_judged().map(str::to_owned);
-    let provenance = request.provenance_of(fs.as_ref(), &source, path)?;
+    let provenance = request.provenance_of(fs.as_ref(), &source, path, member_search)?;
     let LockedSource { description, list, findings, special, logs, .. } = source;
     let bytes = list.bytes();
     let name_and_size = |file: ListedFile| (file.name, file.metadata.size_bytes);

@@ -9,7 +9,7 @@ use crate::backup::file_list::ListedFile;
 use crate::backup::pack::{Prepared, changed, plan_of, prepare};
 use crate::backup::source::LockedSource;
 use crate::backup::verdict::{verdict_at, verdict_without_entries};
-use crate::backup::{Error, Planned, Request, Stop, io_error};
+use crate::backup::{Error, MemberSearch, Planned, Request, Stop, io_error};
 use crate::change::{self, duplicate};
 use crate::event::Observer;
 use crate::store::target::{PartialTarget, Target};
@@ -33,6 +33,7 @@ impl Request {
     /// # Errors
     /// As [`Request::run`].
     #[doc(hidden)]
+    #[expect(clippy::too_many_arguments, reason = "those of `Request::run`, and two for the copy")]
     pub fn copy(
         &self,
         fs: &Arc<dyn Fs>,
@@ -40,6 +41,7 @@ impl Request {
         path: &Path,
         dest: &Path,
         copy: &Path,
+        member_search: MemberSearch,
         observer: &mut dyn Observer,
     ) -> Result<Option<Planned>, Stop> {
         let mut prepared =
@@ -58,7 +60,7 @@ impl Request {
             && self.is_sound(&mut prepared, observer)?
             && write(fs, &prepared, copy, observer)?
         {
-            return Ok(Some(plan_of(self, prepared, path, Some(dest))?));
+            return Ok(Some(plan_of(self, prepared, path, Some(dest), member_search)?));
         }
         Ok(None)
     }

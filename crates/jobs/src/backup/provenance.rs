@@ -13,6 +13,16 @@ use crate::backup::{Error, Scope, codec};
 use crate::store::redb::described::ConfirmedLayout;
 use crate::vfs::Fs;
 
+/// Where a backup looks for the id of its node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub enum MemberSearch {
+    /// Only in the node's files that record it.
+    OnlyInFiles,
+    /// If no file records it, every entry of the log is read.
+    AlsoInLog,
+}
+
 /// Which node a backup is from.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
 #[non_exhaustive]
