@@ -593,7 +593,7 @@ pub(super) fn stream(
     let exit = session.exit_after(written, exit);
     if !session.flags.messages.quiet {
         tell(&notes);
-        if hides_payloads && is_read && shown > 0 {
+        if hides_payloads && is_read && shown > 0 && !session.err.is_brief {
             tell("note: to see the payloads, add --payload readable\n");
         }
         if let Some(states) = states.filter(|_| exit == Exit::Findings) {

@@ -169,6 +169,10 @@ fn restore_archive(
         let server = layout.and_then(|layout| Owner::with_id(&layout.product));
         answer.next.steps(server.and_then(Owner::step_after_going_back).map(Step::say));
     }
+    // The text has this warning in its report.
+    if session.flags.output.is_json() {
+        answer.next.steps([Step::say(archive::OLD_COPY)]);
+    }
     answer.result = Some(restored.result);
     answer.findings = restored.findings;
     let files = if dry_run { path } else { dest };

@@ -144,3 +144,14 @@ fn the_backup_of_a_damaged_log_does_not_call_it_purged() {
     let printed = case.says("backup 01-json b.tar -v", 3, &["R119", "all files in 01-json"]);
     assert!(!printed.contains("is purged"), "{printed}");
 }
+
+#[test]
+fn the_json_of_a_restore_warns_of_an_old_copy_as_its_text_does() {
+    let case = Case::empty();
+    std::fs::copy(fixtures().join("rust-app/raft.redb"), case.path("raft.redb")).unwrap();
+    case.run(0, "raftlog backup raft.redb b.tar");
+    let warning = "do not start a server on this copy";
+    case.prints(0, "raftlog restore b.tar first", warning);
+    let report = case.report(0, "restore b.tar second");
+    assert!(report["next"].to_string().contains(warning), "{report}");
+}

@@ -158,9 +158,9 @@ pub(crate) fn planned_text(source: &str, plan: &Planned, paint: Paint) -> String
 ///
 /// A server started on an old copy votes as if it had never seen the later entries, so a majority
 /// can elect a leader that lacks committed entries.
-const OLD_COPY: &str = "note: this copy does not contain any entries or votes from after the \
-                        backup. If other nodes of the cluster kept running, do not start a server \
-                        on this copy: let the node rejoin the cluster as a new member\n";
+pub(crate) const OLD_COPY: &str = "this copy does not contain any entries or votes from after the \
+    backup. If other nodes of the cluster kept running, do not start a server on this copy: let the \
+    node rejoin the cluster as a new member";
 
 /// A finished restore, or the plan of one, as text.
 pub fn restore_text(archive: &str, restored: &Restored, paint: Paint) -> String {
@@ -199,7 +199,7 @@ fn text_of_restore(
     );
     let planned = manifest.files.iter().filter(|_| restored.dry);
     text.extend(planned.map(|file| file_line(&file.path, file.size_bytes)));
-    text + OLD_COPY + &findings::of_job(&restored.findings, paint)
+    text + &format!("note: {OLD_COPY}\n") + &findings::of_job(&restored.findings, paint)
 }
 
 /// The first lines of the report of `restore --in-place`.

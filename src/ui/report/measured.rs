@@ -137,3 +137,17 @@ fn machine(machine: &Machine, rounds: u64) -> String {
     let rounds = words::count(rounds, "round", "rounds");
     format!("{} x {model}{}; {rounds}, medians", machine.cpus, memory.unwrap_or_default())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::workloads::tests::row;
+    use super::*;
+
+    #[test]
+    fn the_verdict_counts_only_the_rows_with_a_target() {
+        let targets = [None, Some((0.95, true)), Some((1.5, false))];
+        let rows = Vec::from_iter(targets.map(|target| row("fastlog", 1_000, target)));
+        let text = verdict(&BenchResult { rows, ..BenchResult::default() }, Paint::PLAIN);
+        assert_eq!(text, "MISSED  1 of 2 speed targets on this machine");
+    }
+}
