@@ -33,17 +33,22 @@ const TO_REDB: &str = "to-redb.sh";
 const IMPORT: &str = "import_from";
 const BULK_READ: &str = "the store's own read of all entries";
 const BULK_APPEND: &str = "the store's own bulk append";
+const APPEND_AND_READ: &str = "the store's own bulk append and read";
 const EXPORT_ALL: &str = "export_to, all entries are new";
 const EXPORT_NONE: &str = "export_to, no entry is new";
 
 /// Each step, the step with which it is compared, and the highest ratio that meets its target.
-const ROWS: [(&str, &str, Option<f64>); 10] = [
+const ROWS: [(&str, &str, Option<f64>); 14] = [
     (IMPORT, IN_PLACE, Some(3.0)),
     (IMPORT, BULK_READ, None),
+    (BULK_READ, IN_PLACE, None),
     (EXPORT_ALL, BULK_APPEND, Some(2.0)),
     (EXPORT_NONE, BULK_APPEND, Some(2.0)),
+    (EXPORT_ALL, APPEND_AND_READ, None),
+    (APPEND_AND_READ, BULK_APPEND, None),
     (COPY_TO, IN_PLACE, Some(0.5)),
     (COPY_TO, COPY_OF_NODE, None),
+    (COPY_OF_NODE, IN_PLACE, None),
     (MIGRATE, COPY_OF_FASTLOG, None),
     (IN_PLACE, COPY_OF_FASTLOG, None),
     (TO_FASTLOG, COPY_OF_FASTLOG, None),
@@ -136,10 +141,17 @@ impl Bench {
         Ok(())
     }
 
-    fn measure_adapter<A: Application>(&mut self, release: &Release) -> Result<()> {
+    fn measure_adapter<A: Application>(
+        &mut self,
+        release: &Release,
+        bulk_append: Duration,
+    ) -> Result<()> {
         let log = self.dir.path().join("node/raft.redb");
         self.reset(release)?;
-        self.record(BULK_READ.to_owned(), A::bulk_read(&log)?);
+        let bulk_read = A::bulk_read(&log)?;
+        self.record(BULK_READ.to_owned(), bulk_read);
+        // An export has to append every entry, and to read it back for the comparison.
+        self.record(APPEND_AND_READ.to_owned(), bulk_append + bulk_read);
         self.reset(release)?;
         self.record(IMPORT.to_owned(), A::import(&log)?);
         self.record(EXPORT_NONE.to_owned(), A::export(&log)?);
@@ -196,7 +208,7 @@ fn measure<A: Application>(own: &Release, other: Option<&Release>) -> Result<()>
         for release in other.into_iter().chain([own]) {
             bench.measure_release(release)?;
         }
-        bench.measure_adapter::<A>(own)?;
+        bench.measure_adapter::<A>(own, time)?;
     }
     bench.print(A::NAME);
     Ok(())
