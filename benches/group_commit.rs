@@ -1,12 +1,13 @@
 //! Shows what bounds workload B on this machine: `cargo bench --bench group_commit`.
 //!
 //! The baseline `limit-joined` has one thread, so it never waits for a writer to be scheduled. This program
-//! adds a bare group commit of 16 threads, without a copy, a checksum or an index. `ROUNDS` sets the rounds.
+//! adds a bare group commit of 16 threads, which only copy and checksum their values. `ROUNDS` sets the rounds.
 
 #![allow(clippy::disallowed_methods, clippy::print_stdout, reason = "an ordinary program")]
 
 use std::error::Error;
 use std::fs::File;
+use std::hint::black_box;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::process::Command;
@@ -18,7 +19,8 @@ type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
 const WRITERS: usize = 16;
 const VALUE_SIZES: [usize; 4] = [128, 1 << 10, 4 << 10, 64 << 10];
-const TIME_OF_MEASUREMENT: Duration = Duration::from_millis(500);
+/// A shorter time would mostly measure how a new FastLog prepares its second segment.
+const TIME_OF_MEASUREMENT: Duration = Duration::from_millis(1500);
 /// Like the baselines of `raftlog bench`, the writes cycle through a file that was filled in chunks.
 const FILE_BYTES: usize = 64 << 20;
 const CHUNK_BYTES: usize = 1 << 20;
@@ -45,7 +47,11 @@ struct GroupCommit<'f> {
 
 impl GroupCommit<'_> {
     fn run_writer(&self) {
+        let value = &self.bytes[..self.bytes.len() / WRITERS];
+        let mut frame = value.to_vec();
         while !self.is_over.load(Ordering::Acquire) {
+            frame.copy_from_slice(black_box(value));
+            black_box(crc32fast::hash(&frame));
             let arrival = self.arrivals.fetch_add(1, Ordering::AcqRel);
             let sync_number = arrival / WRITERS;
             if arrival % WRITERS == WRITERS - 1 {
@@ -153,7 +159,7 @@ fn print_row(dir: &Path, value_bytes: usize, rounds: usize) -> Result<()> {
 }
 
 fn main() -> Result<()> {
-    let rounds: usize = std::env::var("ROUNDS").map_or(Ok(7), |text| text.parse())?;
+    let rounds: usize = std::env::var("ROUNDS").map_or(Ok(5), |text| text.parse())?;
     let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
     println!("| size | limit-joined, entries/s | bare group commit | FastLog |");
     println!("|---|--:|--:|--:|");
