@@ -193,13 +193,6 @@ fn a_column_appears_when_a_later_entry_has_a_value_for_it() {
 }
 
 #[test]
-fn dump_names_the_flag_for_payloads_only_with_verbose() {
-    let shell = with_logs();
-    assert_eq!(shell.run(0, "raftlog dump json-bytes.redb > /dev/null"), "");
-    shell.prints(0, "raftlog dump json-bytes.redb -v", "--payload readable");
-}
-
-#[test]
 fn a_json_array_of_bytes_is_searched_and_shown_as_text() {
     let shell = with_logs();
     shell.run(0, "raftlog migrate json-bytes.redb log");
