@@ -26,10 +26,11 @@
 #
 # Files in BACKUPS:
 #
-#   node.copy       the temporary copy
-#   node.tar.gz     the archive; if it exists, move it elsewhere before you run the script again
-#   *.before-*      a directory with the redb log
-#   interrupted.*   the copy that an interrupted run has left
+#   node.copy          the temporary copy
+#   node.tar.gz        the archive; after a finished run, move it elsewhere before the next run
+#   node.unconverted   marks the archive of a failed run, which the next run sets aside
+#   *.before-*         a directory with the redb log
+#   interrupted.*      the copy or the archive that an interrupted or failed run has left
 #
 # The script locks BACKUPS and DATA with flock, so a second run exits with 11. From START on, it
 # locks the node's old files instead of DATA. The locks end with the script and its current raftlog
@@ -53,12 +54,15 @@ main() {
         check_paths
         rehearse
         set_earlier_copy_aside
+        set_earlier_archive_aside
         stop_node
+        mark_unconverted
         copy_node
         # Some nodes get their archive at once, instead of a copy.
         [ -d "$copy" ] || check_archive
         convert_node
     fi
+    rm -f "$unconverted" || true
     start_and_finish
     exit "$exit_code"
 }
@@ -75,6 +79,7 @@ choose_paths() {
     backed_up=$DATA
     archive=$BACKUPS/node.tar.gz
     copy=$BACKUPS/node.copy
+    unconverted=$BACKUPS/node.unconverted
 }
 
 with_layout() {
@@ -102,11 +107,36 @@ check_paths() {
 If an earlier run was interrupted after the conversion, start the application, and run:
 raftlog discard '$LOG' --move-to '$BACKUPS'"
     fi
-    if [ -e "$archive" ]; then
+    if [ -e "$archive" ] && ! is_marked_unconverted; then
         refuse_file 12 "$archive already exists. Move that earlier backup elsewhere, or use another BACKUPS."
     fi
     if [ -e "${STATE:-}" ]; then
         refuse_file 12 "$STATE already exists. STATE must name a new file."
+    fi
+}
+
+# The mark tells the archive of a failed run from that of a finished conversion, or of another node.
+mark_unconverted() {
+    (realpath "$DATA" > "$unconverted") 2> /dev/null || true
+}
+
+is_marked_unconverted() {
+    [ -f "$unconverted" ] && [ "$(cat "$unconverted")" = "$(realpath "$DATA")" ]
+}
+
+set_earlier_archive_aside() {
+    if [ -e "$archive" ]; then
+        earlier=$(mktemp -d "$BACKUPS/interrupted.XXXXXX")
+        mv "$archive" "$earlier"
+        say "note: the archive of a failed run is now in $earlier" >&2
+    fi
+}
+
+prepare_repetition() {
+    if [ ! -e "$archive" ]; then
+        rm -f "$unconverted"
+    elif ! is_marked_unconverted; then
+        say "Before you repeat the script, move $archive elsewhere." >&2
     fi
 }
 
@@ -120,7 +150,8 @@ is_log_in_data() {
 }
 
 rehearse_backup() {
-    capture_live backup "$archive" --dry-run
+    # The name only has to be unused: a dry run writes no archive.
+    capture_live backup "$BACKUPS/rehearsal.$$.tar.gz" --dry-run
     check_backup_plan
     # The dry run accepts a damaged state machine, but check_archive would fail after the stop.
     capture_live with_layout raftlog verify "$DATA"
@@ -452,28 +483,59 @@ set_earlier_copy_aside() {
 
 stop_node() {
     $STOP 7<&- 8<&- 9<&- || refuse "$?" "STOP has failed, so check whether the application still runs."
+    may_have_changed=
+    # However the script ends before START, the operator learns that the node is down.
+    trap report_stopped_node EXIT
+    trap 'exit 129' HUP
+    trap 'exit 130' INT
+    trap 'exit 143' TERM
 }
 
-refuse_after_stop() {
-    refuse "$1" "STOP has run: start the previous application again, or repeat this script.${2:+ $2}"
+has_unfinished_change() {
+    capture raftlog verify --json --level quick "$DATA"
+    has_json_field code R137
+}
+
+report_stopped_node() {
+    status=$?
+    set +e
+    if [ -n "$may_have_changed" ] && has_unfinished_change; then
+        say "STOP has run, and the conversion is unfinished, so the application cannot start.
+Finish it with the first command, or undo it with the second, and then repeat this script:
+raftlog repair '$DATA' --in-place
+raftlog revert '$DATA'" >&2
+    elif [ -n "$may_have_changed" ] && is_converted; then
+        say "STOP has run, but START has not: the node is converted, and stopped.
+Check it with the first command, and repeat this script, or start the application, if it is sound.
+Otherwise undo the conversion with the second command, and start the previous application:
+raftlog verify '$DATA'
+raftlog revert '$DATA'" >&2
+    else
+        say "STOP has run: start the previous application again, or repeat this script.
+The node is stopped, and its log is unchanged." >&2
+        prepare_repetition
+    fi
+    exit "$status"
 }
 
 # STOP may return before the application has released its log.
 copy_node() {
-    run backup "$archive" --quiet --lock-timeout 30s ${copy:+--copy-to "$copy"} || refuse_after_stop "$?"
+    run backup "$archive" --quiet --lock-timeout 30s ${copy:+--copy-to "$copy"} || refuse "$?" "The backup has failed."
 }
 
 # Returns only if the node is converted and checked.
 convert_node() {
+    may_have_changed=yes
     run migrate || exit_code=$?
     case $code in
         0) ;;
         3) check_warnings ;;
         1 | 13) keep_backup_and_exit ;;
         2 | 11 | 12)
+            may_have_changed=
             remove_copy
             rm -f "$archive"
-            refuse_after_stop "$exit_code" "$flags_hint"
+            refuse "$exit_code" "$flags_hint"
             ;;
         *)
             # The failure may have followed the conversion.
@@ -486,8 +548,10 @@ convert_node() {
 }
 
 keep_backup_and_exit() {
-    pack_copy
-    remove_copy
+    # A copy that cannot be packed stays, and the next run sets it aside.
+    if pack_copy; then
+        remove_copy || true
+    fi
     exit "$exit_code"
 }
 
@@ -507,15 +571,27 @@ check_converted_node() {
 # `set -e` does not apply to the left of `||`, so each step of finish needs `|| return`.
 start_and_finish() {
     start_code=0
+    finish_code=0
     if has_room_to_grow; then
         start_node
-        finish || exit_code=$?
+        finish_or_record_failure
     else
-        finish || exit_code=$?
+        finish_or_record_failure
         start_node
     fi
     if [ "$start_code" != 0 ]; then
         say "The node is converted, but START has failed with $start_code: start the application." >&2
+    fi
+    if [ "$finish_code" != 0 ]; then
+        say "The node is converted and START has run, but the backup or the removal of the old files
+is unfinished: remove the cause, and repeat this script." >&2
+    fi
+}
+
+finish_or_record_failure() {
+    finish || finish_code=$?
+    if [ "$finish_code" != 0 ]; then
+        exit_code=$finish_code
     fi
 }
 
@@ -525,6 +601,7 @@ has_room_to_grow() {
 }
 
 start_node() {
+    trap - EXIT HUP INT TERM
     # The application may lock DATA itself.
     lock_old_files || true
     exec 9<&-

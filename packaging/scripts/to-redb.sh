@@ -149,6 +149,11 @@ find_earlier_archive() {
     fi
 }
 
+# A later run chooses another name for its archive.
+prepare_repetition() {
+    true
+}
+
 # No warning prevents a rollback.
 check_warnings() {
     true
@@ -452,28 +457,59 @@ set_earlier_copy_aside() {
 
 stop_node() {
     $STOP 7<&- 8<&- 9<&- || refuse "$?" "STOP has failed, so check whether the application still runs."
+    may_have_changed=
+    # However the script ends before START, the operator learns that the node is down.
+    trap report_stopped_node EXIT
+    trap 'exit 129' HUP
+    trap 'exit 130' INT
+    trap 'exit 143' TERM
 }
 
-refuse_after_stop() {
-    refuse "$1" "STOP has run: start the previous application again, or repeat this script.${2:+ $2}"
+has_unfinished_change() {
+    capture raftlog verify --json --level quick "$DATA"
+    has_json_field code R137
+}
+
+report_stopped_node() {
+    status=$?
+    set +e
+    if [ -n "$may_have_changed" ] && has_unfinished_change; then
+        say "STOP has run, and the conversion is unfinished, so the application cannot start.
+Finish it with the first command, or undo it with the second, and then repeat this script:
+raftlog repair '$DATA' --in-place
+raftlog revert '$DATA'" >&2
+    elif [ -n "$may_have_changed" ] && is_converted; then
+        say "STOP has run, but START has not: the node is converted, and stopped.
+Check it with the first command, and repeat this script, or start the application, if it is sound.
+Otherwise undo the conversion with the second command, and start the previous application:
+raftlog verify '$DATA'
+raftlog revert '$DATA'" >&2
+    else
+        say "STOP has run: start the previous application again, or repeat this script.
+The node is stopped, and its log is unchanged." >&2
+        prepare_repetition
+    fi
+    exit "$status"
 }
 
 # STOP may return before the application has released its log.
 copy_node() {
-    run backup "$archive" --quiet --lock-timeout 30s ${copy:+--copy-to "$copy"} || refuse_after_stop "$?"
+    run backup "$archive" --quiet --lock-timeout 30s ${copy:+--copy-to "$copy"} || refuse "$?" "The backup has failed."
 }
 
 # Returns only if the node is converted and checked.
 convert_node() {
+    may_have_changed=yes
     run migrate || exit_code=$?
     case $code in
         0) ;;
         3) check_warnings ;;
         1 | 13) keep_backup_and_exit ;;
         2 | 11 | 12)
+            may_have_changed=
             remove_copy
             rm -f "$archive"
-            refuse_after_stop "$exit_code" "$flags_hint"
+            refuse "$exit_code" "$flags_hint"
             ;;
         *)
             # The failure may have followed the conversion.
@@ -486,8 +522,10 @@ convert_node() {
 }
 
 keep_backup_and_exit() {
-    pack_copy
-    remove_copy
+    # A copy that cannot be packed stays, and the next run sets it aside.
+    if pack_copy; then
+        remove_copy || true
+    fi
     exit "$exit_code"
 }
 
@@ -507,15 +545,27 @@ check_converted_node() {
 # `set -e` does not apply to the left of `||`, so each step of finish needs `|| return`.
 start_and_finish() {
     start_code=0
+    finish_code=0
     if has_room_to_grow; then
         start_node
-        finish || exit_code=$?
+        finish_or_record_failure
     else
-        finish || exit_code=$?
+        finish_or_record_failure
         start_node
     fi
     if [ "$start_code" != 0 ]; then
         say "The node is converted, but START has failed with $start_code: start the application." >&2
+    fi
+    if [ "$finish_code" != 0 ]; then
+        say "The node is converted and START has run, but the backup or the removal of the old files
+is unfinished: remove the cause, and repeat this script." >&2
+    fi
+}
+
+finish_or_record_failure() {
+    finish || finish_code=$?
+    if [ "$finish_code" != 0 ]; then
+        exit_code=$finish_code
     fi
 }
 
@@ -525,6 +575,7 @@ has_room_to_grow() {
 }
 
 start_node() {
+    trap - EXIT HUP INT TERM
     # The application may lock DATA itself.
     lock_old_files || true
     exec 9<&-

@@ -566,3 +566,63 @@ fn a_resumed_rollback_continues_in_the_same_directory() {
     case.run(0, &script("mkdir backups/n.before-1.partial;", name));
     assert_eq!(names_in(&case.path("backups")), ["n.before-1", "node-before-the-way-back.tar.gz"]);
 }
+
+#[test]
+fn a_leftover_copy_is_refused_even_if_no_copy_would_be_made() {
+    let case = node();
+    case.run(0, "raftlog backup n backups --copy-to copy; ln -s raft.redb n/link");
+    for target in ["backups", "backups --dry-run", "-"] {
+        case.raftlog(12, &format!("backup n {target} --copy-to copy"));
+    }
+    assert!(names_in(&case.path("backups")).is_empty());
+    case.run(0, "mkdir empty; raftlog backup n backups --copy-to empty --dry-run");
+    case.run(0, "raftlog backup n backups --copy-to empty");
+    assert_eq!(names_in(&case.path("backups")).len(), 1);
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_script_that_fails_after_the_stop_says_so_and_can_be_repeated() {
+    let failures = [
+        (14, "migrate*", "exit 14"),
+        (1, "migrate*", "exit 1"),
+        (14, "migrate* | *--from-copy*", "exit 14"),
+        (14, "*--copy-to*", "exit 14"),
+        (143, "migrate*", r#"kill "$(cat pid)"; exit 14"#),
+    ];
+    for (code, pattern, action) in failures {
+        for (name, case) in both_directions() {
+            intercept(&case, pattern, action);
+            case.prints(code, &script("", name), "STOP has run: start the previous application");
+            assert_eq!(calls(&case), ["STOP"]);
+            intercept(&case, "never", ":");
+            case.run(0, &script("", name));
+            assert_restarted_once(&case);
+        }
+    }
+}
+
+#[test]
+fn the_archive_of_a_failed_run_is_kept_and_that_of_a_finished_run_is_not_moved() {
+    let case = node();
+    intercept(&case, "migrate*", "exit 14");
+    case.prints(14, &script("", FORTH), "STOP has run");
+    intercept(&case, "never", ":");
+    case.run(0, &script("", FORTH));
+    assert_converted(&case);
+    case.run(0, "raftlog verify backups/interrupted.*/node.tar.gz");
+    case.run(12, &script("rm -r n; cp -a original n;", FORTH));
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_script_that_leaves_a_converted_node_stopped_prints_how_to_go_back() {
+    for (name, case) in both_directions() {
+        case.run(0, "cp -a n before");
+        intercept(&case, "migrate* | 'verify n/'*", r#""$real" "$@"; exit 14"#);
+        let printed = case.run(14, &script("", name));
+        assert!(printed.contains("STOP has run, but START has not"), "{printed}");
+        case.run(0, printed.lines().last().unwrap());
+        case.run(0, "diff -r -x .raftlog n before");
+    }
+}
