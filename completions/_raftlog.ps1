@@ -518,6 +518,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
             [CompletionResult]::new('--redb-file-pattern', '--redb-file-pattern', [CompletionResultType]::ParameterName, 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group')
             [CompletionResult]::new('--color', '--color', [CompletionResultType]::ParameterName, 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)')
             [CompletionResult]::new('--alone', '--alone', [CompletionResultType]::ParameterName, 'Read the log alone, without the snapshots and other files next to it')
+            [CompletionResult]::new('--files-only', '--files-only', [CompletionResultType]::ParameterName, 'Back up a stopped directory even if raftlog cannot read its log')
             [CompletionResult]::new('--live', '--live', [CompletionResultType]::ParameterName, 'Work on a live copy while the server runs')
             [CompletionResult]::new('--dry-run', '--dry-run', [CompletionResultType]::ParameterName, 'Check everything, and only print the plan')
             [CompletionResult]::new('--yes', '--yes', [CompletionResultType]::ParameterName, 'Replace an interrupted run''s output')

@@ -503,6 +503,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
             cand --redb-file-pattern 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group'
             cand --color 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)'
             cand --alone 'Read the log alone, without the snapshots and other files next to it'
+            cand --files-only 'Back up a stopped directory even if raftlog cannot read its log'
             cand --live 'Work on a live copy while the server runs'
             cand --dry-run 'Check everything, and only print the plan'
             cand --yes 'Replace an interrupted run''s output'

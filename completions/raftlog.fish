@@ -1393,6 +1393,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l color -d 'Whe
 always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l alone -d 'Read the log alone, without the snapshots and other files next to it'
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l files-only -d 'Back up a stopped directory even if raftlog cannot read its log'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l dry-run -d 'Check everything, and only print the plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l yes -d 'Replace an interrupted run\'s output'

@@ -2,6 +2,7 @@
 
 use std::io::{self, IsTerminal, Write};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use clap::Args;
 
@@ -64,13 +65,19 @@ pub struct Backup {
     /// relative to the source. The log itself cannot be excluded.
     #[arg(long, value_name = "PATTERN")]
     pub exclude: Vec<Exclusion>,
+    /// Back up a stopped directory even if raftlog cannot read its log
+    ///
+    /// The archive then has the checksums of the files, and makes no claim about a log. A log that
+    /// raftlog can read is checked as usual.
+    #[arg(long)]
+    files_only: bool,
     /// For a short downtime, only copy the node into the new directory DIR, and compare the copy
     ///
     /// --from-copy checks all entries and writes the archive later. If a quick check finds damage,
     /// if the node has links, special files or many files, or if space is short, the archive is
-    /// written at once, and DIR is not created.
+    /// written at once, and DIR is not created. A DIR that already has files is always refused.
     #[arg(long, value_name = "DIR", hide_short_help = true)]
-    #[arg(conflicts_with_all = ["live", "exclude", "dry_run", "from_copy"])]
+    #[arg(conflicts_with_all = ["live", "exclude", "from_copy"])]
     copy_to: Option<PathBuf>,
     /// Pack the copy that --copy-to has made of PATH; the server may be running again
     #[arg(long, value_name = "DIR", hide_short_help = true, conflicts_with_all = ["live", "exclude"])]
@@ -157,6 +164,10 @@ pub fn run(session: &Session, flags: &Backup) -> Result<Exit> {
         let archive = dated.as_ref().map_or_else(|| dest.clone(), DatedName::path);
         let arguments = &Resolved { path: path.clone(), dest: archive, flags };
         refuse_false_promise(&session.context(dest), &arguments.path, &arguments.dest)?;
+        if let Some(copy) = &flags.copy_to {
+            backup::refuse_existing_copy(&session.fs, copy)
+                .map_err(|error| failure_of_selected(session, error.into(), arguments))?;
+        }
         let (result, description, findings) = if flags.target_args.dry_run {
             plan_backup(session, arguments, answer)?
         } else if let Some(copied) = make_copy(session, arguments, answer)? {
@@ -170,7 +181,8 @@ pub fn run(session: &Session, flags: &Backup) -> Result<Exit> {
             let flag = format!("--exclude {}", words::path(Path::new(pattern)));
             no_effect::print_note(session, &flag, "it leaves out nothing");
         }
-        let source = source_of(&description);
+        let is_files_only = answer.backup.as_ref().is_some_and(|backup| backup.files_only);
+        let source = if is_files_only { source_at(path) } else { source_of(&description) };
         session.print_evidence(&source);
         answer.sources = Sources::One(source);
         let is_strict = false;
@@ -310,6 +322,7 @@ fn request(session: &Session, arguments: &Resolved<'_>) -> Result<Request> {
     let mut request = Request::new(backup_options(session, arguments)?);
     (request.selection, request.wording) = (selection(session, arguments), remedy::wording);
     request.from_copy.clone_from(&arguments.flags.from_copy);
+    request.files_only = arguments.flags.files_only;
     Ok(request)
 }
 
@@ -333,7 +346,21 @@ fn selection(session: &Session, arguments: &Resolved<'_>) -> Selection {
 fn failure_of_selected(session: &Session, stop: Stop, arguments: &Resolved<'_>) -> Box<Failure> {
     let context = &session.context(&arguments.path);
     match stop {
-        Stop::Source(error) => errors::for_store(error, context),
+        Stop::Source(error) => {
+            let mut failure = errors::for_store(error, context);
+            if matches!(failure.kind, Kind::NotFound | Kind::Unsupported) {
+                failure.hints.splice(..0, step_to_pack_files(session, arguments));
+            }
+            failure
+        }
+        // No live copy can be made of files that raftlog does not know.
+        Stop::Backup(error @ (backup::Error::Changed { .. } | backup::Error::Store(StoreError::Locked { .. })))
+            if has_only_files(session, &arguments.path) =>
+        {
+            Failure::new(Kind::Locked, error.to_string())
+                .hint("stop the program that uses this directory, or use --exclude if it does not need this file")
+                .hints([Step::both("to wait until it has stopped", context.rerun_with("--lock-timeout 30s"))])
+        }
         Stop::Backup(error) => {
             let dest = &arguments.dest;
             let is_taken = matches!(&error, backup::Error::Store(StoreError::Refused { path, .. }) if path == dest);
@@ -344,6 +371,25 @@ fn failure_of_selected(session: &Session, stop: Stop, arguments: &Resolved<'_>) 
         Stop::Live(error) => errors::for_live(error, context),
         other => Failure::new(Kind::Internal, other.to_string()),
     }
+}
+
+/// Whether `--files-only` would pack the directory `path` with no claim about a log.
+fn has_only_files(session: &Session, path: &Path) -> bool {
+    let options = OpenOptions { lock_timeout: Duration::ZERO, ..session.open_options() };
+    backup::has_files(session.fs.as_ref(), path)
+        && backup::has_no_readable_log(&session.fs, &session.clock, path, &options).unwrap_or(false)
+}
+
+/// The command again with `--files-only`, if that would succeed.
+fn step_to_pack_files(session: &Session, arguments: &Resolved<'_>) -> Option<Step> {
+    if arguments.flags.files_only || !has_only_files(session, &arguments.path) {
+        return None;
+    }
+    let mut context = session.context(&arguments.path);
+    context.arguments = context.arguments_without(Some("--pause"));
+    context.arguments.retain(|word| word != "--live");
+    let say = "to back up the files without checking a log, stop their program and run";
+    Some(Step::both(say, context.rerun_with("--files-only")))
 }
 
 /// The step for a `dest` that an earlier run made a file, although a directory may have been meant.
@@ -439,6 +485,13 @@ fn make_backup(
         done = pack(true);
     }
     let done = done.map_err(|error| failure_of_selected(session, error, arguments))?;
+    if done.provenance.files_only {
+        answer.text =
+            archive::packed_text(&path.to_string_lossy(), &done, &done.findings, session.out);
+        offer_exclusion(session, arguments, None, &done.findings, answer);
+        answer.backup = Some(done.provenance);
+        return Ok((done.result, done.description, done.findings));
+    }
     let verdict = &done.verdict;
     // A damaged store is still backed up in full, so damage is only a warning.
     if verdict.is_damaged() {
@@ -466,7 +519,7 @@ fn make_backup(
     if verdict.sound != Some(true) && !is_only_selection {
         answer.next.push(verify_command(session, path, &done.logs));
     }
-    offer_exclusion(session, arguments, &done.description, &done.findings, answer);
+    offer_exclusion(session, arguments, Some(&done.description), &done.findings, answer);
     answer.backup = Some(done.provenance);
     Ok((done.result, done.description, findings))
 }
@@ -496,10 +549,13 @@ fn plan_backup(
         + &archive::several_logs_text(&plan.logs);
     answer.is_plan = true;
     let whole = step_to_pack_all(session, arguments, &plan.description, &plan.findings);
-    note_files_outside(session, arguments, &plan.description, whole.as_ref(), answer);
+    let log = (!plan.provenance.files_only).then_some(&plan.description);
+    if let Some(log) = log {
+        note_files_outside(session, arguments, log, whole.as_ref(), answer);
+    }
     let as_planned = || Step::run(session.context(path).without_dry_run());
     answer.next.steps([whole.unwrap_or_else(as_planned)]);
-    offer_exclusion(session, arguments, &plan.description, &plan.findings, answer);
+    offer_exclusion(session, arguments, log, &plan.findings, answer);
     answer.backup = Some(plan.provenance);
     Ok((plan.result, plan.description, plan.findings))
 }
@@ -509,7 +565,7 @@ fn plan_backup(
 fn offer_exclusion(
     session: &Session,
     arguments: &Resolved<'_>,
-    description: &Recognised,
+    log: Option<&Recognised>,
     findings: &Findings,
     answer: &mut Answer<BackupResult>,
 ) {
@@ -523,7 +579,8 @@ fn offer_exclusion(
         let file = it.file()?;
         file.strip_prefix(path).or_else(|_| file.strip_prefix(&resolved)).ok()
     });
-    let unneeded = below.filter(|it| !is_needed_by_server(&path.join(it), description));
+    let unneeded =
+        below.filter(|below| !log.is_some_and(|log| is_needed_by_server(&path.join(below), log)));
     let flags: Vec<String> = unneeded.take(FLAGS_MAX).map(exclude_flag).collect();
     if flags.is_empty() {
         return;

@@ -151,7 +151,7 @@ fn restore_archive(
     }
     match dry_run {
         true => answer.next.push(session.context(path).without_dry_run()),
-        false if verdict.has_only_lack() => {}
+        false if verdict.has_only_lack() || restored.manifest.is_files_only() => {}
         false if verdict.sound == Some(false) => {
             answer.next.push(verify_command(session, dest, &logs_in(session, dest)));
         }

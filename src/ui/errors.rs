@@ -349,7 +349,13 @@ fn not_found(mut failure: Box<Failure>, path: &Path, context: &Context) -> Box<F
              and restore a backup only if that has more data",
         ];
         let if_lost = if may_be_node { &if_lost[..] } else { &[] };
-        let failure = failure.hints(with_each_table(path, context)).command("raftlog formats");
+        let mut formats = Step::run("raftlog formats");
+        if backup::has_files(context.fs.as_ref(), path) {
+            let say = "the log may be intact, but in a format that raftlog does not read; to list \
+                       the formats that it reads";
+            formats.say = Some(say.to_owned());
+        }
+        let failure = failure.hints(with_each_table(path, context)).hints([formats]);
         failure.hints(if_lost.iter().copied().map(Step::say))
     } else if recognise(&context.fs, &context.path, &OpenOptions::default()).is_ok() {
         // `--from` names the wrong format.

@@ -210,7 +210,7 @@ impl Session {
     }
 
     fn mount(&self, path: &Path) -> Result<Reached> {
-        let mounted = backup::mount(&self.fs, path, &self.scratch_dir(), &mut self.watch());
+        let mounted = backup::mount_log(&self.fs, path, &self.scratch_dir(), &mut self.watch());
         let mounted = mounted.map_err(|error| match error {
             backup::Error::NoSpace { needed_bytes, .. } => errors::for_scratch(
                 format!("unpacking {} needs {needed_bytes} bytes", path.display()),

@@ -2,6 +2,7 @@
 
 mod application;
 mod commands;
+mod files_only;
 mod foreign_archives;
 mod in_place;
 mod large_files;

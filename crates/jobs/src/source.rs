@@ -74,6 +74,7 @@ impl NamedSource {
         if file.snapshot().is_some() {
             return Ok(Unpacked::Snapshot(Box::new(file)));
         }
+        file.refuse_files_only(&self.path)?;
         Ok(Unpacked::Node(Box::new(backup::mount_innermost(file, scratch, observer)?)))
     }
 }

@@ -19,7 +19,10 @@ pub(super) fn notes(session: &Session, path: &Path, manifest: &Manifest) -> Vec<
     let mut other_formats =
         Format::ALL.iter().filter(|format| !matches!(format, Format::Redb | Format::FastLog));
     // A pipe cannot be read again.
-    if is_piped(path) || other_formats.any(|format| format.as_str() == manifest.format) {
+    if is_piped(path)
+        || manifest.is_files_only()
+        || other_formats.any(|format| format.as_str() == manifest.format)
+    {
         return Vec::new();
     }
     let options = session.open_options();

@@ -12,6 +12,9 @@ use crate::ui::report::{Paint, findings, words};
 #[doc(hidden)]
 pub use crate::compat::archive::*;
 
+/// What raftlog knows of a backup that makes no claim about a log.
+pub(crate) const FILES_ONLY: &str = "no log was checked, only the checksums of the files";
+
 /// A finished backup as text.
 pub(crate) fn packed_text(source: &str, backup: &Packed, found: &Findings, paint: Paint) -> String {
     let result = &backup.result;
@@ -32,6 +35,7 @@ pub(crate) fn packed_text(source: &str, backup: &Packed, found: &Findings, paint
     text += &own_scope_line(source, &backup.provenance, &backup.description);
     let Verdict { sound, warnings, level, .. } = &backup.verdict;
     match (result.groups.as_slice(), level) {
+        _ if backup.provenance.files_only => text += &format!("      store   {FILES_ONLY}\n"),
         ([only], Some(level)) if paint.is_brief && *sound == Some(true) && *warnings == 0 => {
             text += &format!("      store   intact ({level} check); {}\n", group_words(only));
         }
@@ -144,11 +148,18 @@ pub(crate) fn planned_text(source: &str, plan: &Planned, paint: Paint) -> String
         let node = layout.node.as_deref().map_or(String::new(), |node| format!(" node {node}"));
         format!(" in a data directory of {}{}", layout.server.name(), words::escaped(&node))
     });
-    text.push_str(&format!("      store   {}{layout}\n", description.format.as_str()));
-    text.push_str(&match &plan.not_judged {
-        Some(reason) => format!("      rules   cannot be checked: {}\n", words::escaped(reason)),
-        None => "      rules   not checked: a dry run does not verify the log\n".to_owned(),
-    });
+    if plan.provenance.files_only {
+        text +=
+            "      store   no log is checked; the archive gets only the checksums of the files\n";
+    } else {
+        text.push_str(&format!("      store   {}{layout}\n", description.format.as_str()));
+        text.push_str(&match &plan.not_judged {
+            Some(reason) => {
+                format!("      rules   cannot be checked: {}\n", words::escaped(reason))
+            }
+            None => "      rules   not checked: a dry run does not verify the log\n".to_owned(),
+        });
+    }
     text.push_str(&groups_text(&result.groups));
     text.extend(plan.files.iter().map(|(name, bytes)| file_line(name, *bytes)));
     text + &findings::of_job(&plan.findings, paint)
@@ -186,15 +197,20 @@ fn text_of_restore(
         true => (paint.strong("plan"), format!("would write {files}; the archive is complete")),
         false => (paint.good("done"), format!("{files}, compared")),
     };
+    let (contents, store) = if manifest.is_files_only() {
+        ("files", FILES_ONLY.to_owned())
+    } else {
+        (manifest.format.as_str(), recorded_verdict_text(&manifest.verdict))
+    };
     let mut text = format!(
         "{status}  {} -> {}   {files}\n      {} of {}, backed up {}\n{}      store   {}\n{}",
         words::escaped_except_backslashes(archive),
         words::escaped_except_backslashes(&result.target),
-        words::escaped(&manifest.format),
+        words::escaped(contents),
         words::escaped(&manifest.source),
         words::escaped(&manifest.created_at),
         provenance.map(origin_line).unwrap_or_default(),
-        recorded_verdict_text(&manifest.verdict),
+        store,
         groups_text(&manifest.groups)
     );
     let planned = manifest.files.iter().filter(|_| restored.dry);
@@ -226,6 +242,9 @@ pub(crate) fn in_place_text(archive: &str, done: &Restoration, paint: Paint) -> 
 pub(crate) fn origin_detail(provenance: &Provenance) -> String {
     let mut text = detail("origin", &origin_words(provenance));
     text.extend(scope_words(provenance).map(|scope| detail("scope", &scope)));
+    if provenance.files_only {
+        text += &detail("store", FILES_ONLY);
+    }
     text
 }
 

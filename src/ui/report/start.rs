@@ -52,6 +52,7 @@ pub(crate) struct BackupNote {
     age_s: u64,
     /// The name of the file or directory that was backed up.
     source: String,
+    /// `unknown` if the backup makes no claim about a log.
     format: String,
     server: Option<String>,
     /// The node's id; null if its files do not show it.
@@ -91,6 +92,7 @@ impl BackupNote {
     pub(crate) fn verdict(&self) -> String {
         let kind = match archive::partial_kind(&self.provenance) {
             Some(kind) => format!("{kind}, from"),
+            None if self.provenance.files_only => "backup of the files in".to_owned(),
             None => "complete backup of".to_owned(),
         };
         words::escaped(&format!("{kind} {}, made {}", self.source, self.created_at))
@@ -101,6 +103,9 @@ impl BackupNote {
         const NAMES_MAX: usize = 5;
         let mut text = format!("  {}\n", archive::origin_words(&self.provenance));
         text.extend(archive::left_out_words(&self.provenance).map(|files| format!("  {files}\n")));
+        if self.provenance.files_only {
+            text += &format!("  {}\n", archive::FILES_ONLY);
+        }
         if !self.skipped.is_empty() {
             let names: Vec<&str> =
                 self.skipped.iter().take(NAMES_MAX).map(String::as_str).collect();

@@ -43,7 +43,7 @@ pub struct StoreVerdict {
     pub torn_bytes: u64,
     /// Number of structures of each kind in the files, such as pages or segments.
     pub containers: BTreeMap<String, u64>,
-    /// Only for a backup: the verdict on the store when it was backed up.
+    /// Only for a backup of a log: the verdict on the store when it was backed up.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub recorded: Option<backup::Verdict>,
     /// Only for an archive that was not written by `raftlog backup`: what kind of archive it is.
@@ -95,7 +95,9 @@ impl StoreVerdict {
                 .fold(0, u64::saturating_add),
             checked_bytes: checked.checked_bytes,
             containers: BTreeMap::from([("files".to_owned(), checked.files)]),
-            recorded: manifest.map(|manifest| manifest.verdict.clone()),
+            recorded: manifest
+                .filter(|manifest| !manifest.is_files_only())
+                .map(|manifest| manifest.verdict.clone()),
             foreign: checked.foreign.as_ref().map(Foreign::words),
             ..StoreVerdict::default()
         }

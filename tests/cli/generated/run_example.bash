@@ -35,6 +35,7 @@ if has /var/lib/dkron; then dkron var/lib/dkron; fi
 if has /var/lib/nomad; then nomad var/lib/nomad; fi
 if has /var/lib/consul; then consul var/lib/consul; fi
 if has /var/lib/app; then mkdir -p var/lib/app && cp "$fixtures/rust-app/raft.redb" var/lib/app; fi
+if has /var/lib/qdrant; then mkdir -p var/lib/qdrant && echo '{}' > var/lib/qdrant/raft_state.json; fi
 if has ' consul '; then consul consul; fi
 if has /var/lib/etcd; then etcd var/lib/etcd; fi
 if has '/opt/nomad '; then nomad opt/nomad; fi

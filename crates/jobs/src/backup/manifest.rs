@@ -51,7 +51,7 @@ pub struct Manifest {
     pub created_unix_s: u64,
     /// Base name of the file or directory that was backed up.
     pub source: String,
-    /// Format of the store.
+    /// Format of the store; `unknown` if the backup makes no claim about a log.
     pub format: String,
     /// How the format was recognised.
     pub evidence: Vec<String>,

@@ -64,6 +64,7 @@ mod ending;
 mod etcd;
 mod extract;
 mod file_list;
+mod files_only;
 mod foreign;
 #[doc(hidden)]
 pub mod in_place;
@@ -116,6 +117,8 @@ pub use dated_name::DatedName;
 #[doc(hidden)]
 pub use ending::is_named_as_tar;
 #[doc(hidden)]
+pub use files_only::{has_files, has_no_readable_log};
+#[doc(hidden)]
 pub use foreign::{Foreign, is_zip};
 #[doc(hidden)]
 pub use manifest::{
@@ -123,10 +126,12 @@ pub use manifest::{
 };
 pub(crate) use mounted::mount_innermost;
 #[doc(hidden)]
-pub use mounted::{Mounted, mount};
+pub use mounted::{Mounted, mount, mount_log};
 pub use pack::Request;
 #[doc(hidden)]
 pub use part::Part;
+#[doc(hidden)]
+pub use plain_copy::refuse_existing_copy;
 pub use provenance::{MemberSearch, Provenance};
 pub use restore::restore;
 #[doc(hidden)]
@@ -264,7 +269,7 @@ pub struct BackupResult {
 pub struct Packed {
     /// The printed result.
     pub result: BackupResult,
-    /// How the store was recognised.
+    /// How the store was recognised. If [`Provenance::files_only`] is set, only its paths have a meaning.
     pub description: Recognised,
     /// The verdict on the store, which is also in the manifest.
     pub verdict: Verdict,
@@ -285,7 +290,7 @@ pub struct Packed {
 pub struct Planned {
     /// The printed result.
     pub result: BackupResult,
-    /// How the store was recognised.
+    /// As [`Packed::description`].
     pub description: Recognised,
     /// Why the store cannot be verified; `None` if it can.
     pub not_judged: Option<String>,

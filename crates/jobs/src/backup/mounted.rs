@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::archive::{BLOCK_BYTES, Piece};
 use crate::backup::check::file_input;
-use crate::backup::manifest::{DATA_NAME, Origin};
+use crate::backup::manifest::{DATA_NAME, Manifest, Origin};
 use crate::backup::progress::Progress;
 use crate::backup::read::{becomes_hole, visit_files};
 use crate::backup::{Error, Foreign, Innermost, Provenance, io_error, unpacked_observed};
@@ -45,6 +45,44 @@ pub fn mount(
     scratch: &Path,
     observer: &mut dyn Observer,
 ) -> Result<Mounted, Error> {
+    mount_innermost(read_whole(fs, path, scratch, observer)?, scratch, observer)
+}
+
+/// As [`mount`], for a caller that needs a log.
+///
+/// # Errors
+/// As [`mount`], and if the backup makes no claim about a log.
+pub fn mount_log(
+    fs: &Arc<dyn Fs>,
+    path: &Path,
+    scratch: &Path,
+    observer: &mut dyn Observer,
+) -> Result<Mounted, Error> {
+    let innermost = read_whole(fs, path, scratch, observer)?;
+    innermost.refuse_files_only(path)?;
+    mount_innermost(innermost, scratch, observer)
+}
+
+impl Innermost {
+    /// Refuses an intact backup that makes no claim about a log. The operator has named it `path`.
+    pub(crate) fn refuse_files_only(&self, path: &Path) -> Result<(), Error> {
+        let is_files_only = self.read.manifest.as_ref().is_some_and(Manifest::is_files_only);
+        if !is_files_only || self.read.findings.errors() > 0 {
+            return Ok(());
+        }
+        let what = "this backup has only files, and no log that raftlog can read".to_owned();
+        let way_out = "verify the archive to check its files, or restore it to unpack them";
+        let way_out = way_out.to_owned();
+        Err(StoreError::Unsupported { path: path.to_owned(), what, way_out }.into())
+    }
+}
+
+fn read_whole(
+    fs: &Arc<dyn Fs>,
+    path: &Path,
+    scratch: &Path,
+    observer: &mut dyn Observer,
+) -> Result<Innermost, Error> {
     let innermost = Innermost::of(fs, path, (Level::Full, scratch), observer)?;
     // The usual error would lead to a server's command, which does not take the container.
     if let Some(snapshot) = innermost.snapshot().filter(|_| innermost.path != path) {
@@ -53,7 +91,7 @@ pub fn mount(
             "verify the file directly, or unpack it so that its server can restore it".to_owned();
         return Err(StoreError::Unsupported { path: path.to_owned(), what, way_out }.into());
     }
-    mount_innermost(innermost, scratch, observer)
+    Ok(innermost)
 }
 
 fn of_directory(fs: Arc<dyn Fs>, path: &Path) -> Mounted {

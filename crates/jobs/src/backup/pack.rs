@@ -21,6 +21,7 @@ use crate::backup::digests::{FirstPass, SourceFile};
 use crate::backup::draft::{Draft, directory_line, file_line};
 use crate::backup::ending::method_named;
 use crate::backup::file_list::ListedFile;
+use crate::backup::files_only::{has_files, has_no_readable_log, was_taken_for_node};
 use crate::backup::links::Link;
 use crate::backup::manifest::{
     Additions, LayoutNote, MANIFEST_VERSION, Manifest, Origin, PLAIN_VERSION, Tool, Verdict,
@@ -39,7 +40,7 @@ use crate::model::{Code, Fault, FaultKind, IoError};
 use crate::node::Evidence;
 use crate::store::journal::resolved;
 use crate::store::target::Target;
-use crate::store::{OpenError, OpenStore, StoreError};
+use crate::store::{OpenError, OpenStore, Recognised, StoreError};
 use crate::vfs::{Clock, Fs, OpenMode};
 
 /// A backup as an operator asks for it.
@@ -55,12 +56,21 @@ pub struct Request {
     /// What [`Request::copy`] has made of the source. It is packed as if it were the source.
     #[doc(hidden)]
     pub from_copy: Option<PathBuf>,
+    /// Whether a stopped directory in which raftlog can read no log is packed, with no claim about a log.
+    /// A log that can be read is checked all the same.
+    pub files_only: bool,
 }
 
 impl Request {
     /// Packs everything, from a stopped server.
     pub fn new(options: BackupOptions) -> Request {
-        Request { options, selection: Selection::default(), wording: facts_only, from_copy: None }
+        Request {
+            options,
+            selection: Selection::default(),
+            wording: facts_only,
+            from_copy: None,
+            files_only: false,
+        }
     }
 
     /// Packs the store or data directory at `path` into `destination`.
@@ -137,6 +147,27 @@ impl Request {
         Ok(plan_of(self, prepared, path, dest, MemberSearch::AlsoInLog)?)
     }
 
+    /// Whether the directory `path` is packed with no claim about a log. `is_described` is whether it has, or
+    /// has lost, a store that raftlog recognises.
+    fn packs_files_only(
+        &self,
+        fs: &Arc<dyn Fs>,
+        clock: &dyn Clock,
+        path: &Path,
+        is_described: bool,
+    ) -> Result<bool, OpenError> {
+        let is_named_like_node = || !is_described && was_taken_for_node(fs.as_ref(), path);
+        let is_wanted = (self.files_only && has_files(fs.as_ref(), path)) || is_named_like_node();
+        if !is_wanted {
+            return Ok(false);
+        }
+        match has_no_readable_log(fs, clock, path, &self.options.open) {
+            // The live copy shows what the locked store contains.
+            Err(_) if self.selection.live.is_some() => Ok(false),
+            decided => decided,
+        }
+    }
+
     /// The manifest of `source`, without the digests of its `files`.
     fn manifest_of(
         &self,
@@ -147,8 +178,8 @@ impl Request {
         provenance: &Provenance,
         created_unix_s: u64,
     ) -> Result<(Manifest, Additions), Error> {
-        let LockedSource { description, list, special, .. } = source;
-        let path = &description.path;
+        let LockedSource { path, list, special, .. } = source;
+        let description = source.public_description();
         let resolved = fs.canonicalize(path).map_err(io_error("resolve", path))?;
         let has_holes = files.iter().any(|file| file.extents.is_some());
         // `restore --in-place` relies on this id, so it must not be a guess.
@@ -158,7 +189,7 @@ impl Request {
             .as_ref()
             .map(|layout| LayoutNote { product: layout.server.id().to_owned(), node: proven });
         let is_in_layout = layout.as_ref().is_some_and(|layout| layout.node.is_some());
-        let manifest = Manifest {
+        let mut manifest = Manifest {
             manifest_sha256: String::new(),
             manifest_version: if has_holes { MANIFEST_VERSION } else { PLAIN_VERSION },
             tool: Tool {
@@ -177,6 +208,9 @@ impl Request {
             directories: list.directories.iter().map(directory_line).collect(),
             files: files.iter().map(file_line).collect(),
         };
+        if source.description.is_none() {
+            manifest.make_files_only();
+        }
         let mut original_paths = list.original_paths();
         original_paths.extend(
             special.renamed.iter().map(|(name, own)| (name.clone(), own_paths::encode(own))),
@@ -216,7 +250,10 @@ impl Request {
         provenance.scope.clone_from(&source.scope);
         provenance.redb_layout.clone_from(&source.redb_layout);
         provenance.excluded = self.selection.patterns();
-        let description = &source.description;
+        let Some(description) = &source.description else {
+            provenance.files_only = true;
+            return Ok(provenance);
+        };
         provenance.member = description.ownership.as_ref().and_then(|layout| layout.node.clone());
         let is_of_node = description.ownership.is_some() || description.data_dir.is_some();
         if provenance.member.is_none()
@@ -263,7 +300,8 @@ fn pack(
             // Never happens: `prepare` returns a target for every file.
             (Destination::File(_), None) => return Err(Error::Cancelled),
         };
-        let LockedSource { description, findings, special, logs, .. } = source;
+        let description = source.public_description();
+        let LockedSource { findings, special, logs, .. } = source;
         let manifest = draft.manifest;
         let result = BackupResult {
             archive: name,
@@ -302,7 +340,8 @@ pub(super) fn plan_of(
     source.findings.extend(source.purged_note.take());
     let not_judged = source.not_judged().map(str::to_owned);
     let provenance = request.provenance_of(fs.as_ref(), &source, path, member_search)?;
-    let LockedSource { description, list, findings, special, logs, .. } = source;
+    let description = source.public_description();
+    let LockedSource { list, findings, special, logs, .. } = source;
     let bytes = list.bytes();
     let name_and_size = |file: ListedFile| (file.name, file.metadata.size_bytes);
     let files: Vec<(String, u64)> = list.files.into_iter().map(name_and_size).collect();
@@ -333,13 +372,14 @@ pub(super) struct Prepared {
 
 /// Checks the target and locks the source. For `now`, see [`Selection::select`].
 pub(super) fn prepare(
-    Request { options, selection, wording, from_copy }: &Request,
+    request: &Request,
     disk: &Arc<dyn Fs>,
     (clock, now): (&dyn Clock, Option<Duration>),
     path: &Path,
     dest: Option<&Path>,
     observer: &mut dyn Observer,
 ) -> Result<Prepared, Stop> {
+    let Request { options, selection, wording, from_copy, .. } = request;
     let record =
         from_copy.as_ref().map(|copy| CopyRecord::read(disk.as_ref(), copy, path)).transpose()?;
     let copied = from_copy.as_ref().zip(record.as_ref());
@@ -350,7 +390,10 @@ pub(super) fn prepare(
         Some((copy, record)) => plain_copy::in_place_of(disk, &record.source, copy)?,
         None => Arc::clone(disk),
     };
-    let log: Vec<PathBuf> = match source::describe(real, path, &options.open) {
+    let described = source::describe(real, path, &options.open);
+    let is_files_only = request.packs_files_only(real, clock, path, described.is_ok())?;
+    let log: Vec<PathBuf> = match described {
+        _ if is_files_only => Vec::new(),
         Ok(found) => {
             let stable = found.stable_file();
             found
@@ -371,18 +414,27 @@ pub(super) fn prepare(
         Ok::<_, Error>(checked.refuse_overlap(path).map(|()| checked)?)
     };
     let target = dest.map(check).transpose()?;
-    let Selected { mut fs, findings, unrelated, special } =
-        selection.select(real, (path, &log), now, observer)?;
+    let Selected { mut fs, findings, unrelated, special } = if is_files_only && request.files_only {
+        selection.select_stopped(real, clock, path, options.open.lock_timeout)?
+    } else {
+        selection.select(real, (path, &log), now, observer)?
+    };
     if let Some(live) = &selection.live {
         let is_whole = true;
         fs = live::catch_files(&fs, clock, (path, &options.open, is_whole), live, observer)?;
     }
-    let description = source::describe(&fs, path, &options.open)?;
-    let locked = source::lock(&fs, clock, path, description.clone(), &options.open, *wording);
-    let mut source = locked.map_err(|error| match error {
-        Error::Store(error) => Stop::Source(OpenError::in_store(fs.as_ref(), &description, error)),
-        error => Stop::Backup(error),
-    })?;
+    let mut source = if is_files_only {
+        source::list_only(fs.as_ref(), path, *wording)?
+    } else {
+        let description = source::describe(&fs, path, &options.open)?;
+        let locked = source::lock(&fs, clock, path, description.clone(), &options.open, *wording);
+        locked.map_err(|error| match error {
+            Error::Store(error) => {
+                Stop::Source(OpenError::in_store(fs.as_ref(), &description, error))
+            }
+            error => Stop::Backup(error),
+        })?
+    };
     if let Some(target) = &target {
         // The source includes the directories to which the backup follows a link.
         let directories = source.list.directories.iter().map(|dir| &dir.path);
@@ -392,10 +444,10 @@ pub(super) fn prepare(
     }
     source.add_special_files(real.as_ref(), &special, selection.live.is_some());
     source.findings.merge(findings);
-    if !source.description.has_free_names() {
+    if source.description.as_ref().is_some_and(|found| !found.has_free_names()) {
         source.excluded = selection.excluded_state(real, (path, &log))?;
     }
-    if source.description.is_of_application() {
+    if source.description.as_ref().is_some_and(Recognised::is_of_application) {
         source.add_scope(real.as_ref(), selection.excluded_paths(real, path, &source.list)?);
     }
     let mut created_unix_s = options.created_unix_s;

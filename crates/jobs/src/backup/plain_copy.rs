@@ -44,6 +44,7 @@ impl Request {
         member_search: MemberSearch,
         observer: &mut dyn Observer,
     ) -> Result<Option<Planned>, Stop> {
+        refuse_existing_copy(fs, copy)?;
         let mut prepared =
             prepare(self, fs, (clock, Some(clock.wall())), path, Some(dest), observer)?;
         let needed_bytes = prepared
@@ -86,6 +87,19 @@ impl Request {
         let verdict = prepared.source.verdict(&prepared.fs, examiner, observer)?;
         Ok(verdict.errors == 0 && verdict.not_judged.is_none())
     }
+}
+
+/// Refuses a `copy` that exists and is not empty, even if no copy will be made. The caller would later pack
+/// the old copy under the current time.
+///
+/// # Errors
+/// [`Error::Store`].
+pub fn refuse_existing_copy(fs: &Arc<dyn Fs>, copy: &Path) -> Result<(), Error> {
+    if fs.symlink_metadata(copy).is_ok() {
+        let replace_partial = true;
+        Target::check(Arc::clone(fs), copy, replace_partial)?;
+    }
+    Ok(())
 }
 
 /// A file system that shows, at `path`, what [`Request::copy`] has copied from there. Only reads go through it,

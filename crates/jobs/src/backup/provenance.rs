@@ -41,6 +41,9 @@ pub struct Provenance {
     /// What the backup has of an application's node. Missing for a server.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub scope: Option<Scope>,
+    /// Whether the backup has only the checksums of its files, and no log was checked. Missing if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub files_only: bool,
     /// The patterns of `--exclude`.
     #[serde(skip)]
     pub(super) excluded: Vec<String>,
@@ -59,6 +62,7 @@ impl Provenance {
             wal_dir: additions.wal_dir.clone(),
             scope: additions.scope.clone().or_else(|| Scope::inferred(manifest)),
             redb_layout: additions.redb_layout.clone(),
+            files_only: manifest.is_files_only(),
             excluded: additions.excluded.clone(),
             ..Provenance::at(additions.origin.clone())
         }
@@ -89,7 +93,8 @@ impl Provenance {
             // An error is the only way to stop after the first member.
             Err(Halt::Error(Error::Cancelled))
         });
-        let manifest = codec::decode(&bytes).ok()?;
+        let mut manifest = codec::decode(&bytes).ok()?;
+        manifest.drop_verdict_by_name();
         Some((Provenance::of(&manifest, &codec::decode_additions(&bytes).ok()?), manifest))
     }
 }

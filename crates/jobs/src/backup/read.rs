@@ -463,7 +463,7 @@ impl ArchiveReader<'_, '_> {
         bytes: &[u8],
         prefix: &str,
     ) -> Result<Result<ValidManifest, FaultKind>, Halt> {
-        let manifest = match codec::decode(bytes) {
+        let mut manifest = match codec::decode(bytes) {
             Ok(manifest) => manifest,
             Err(Refusal::Fault(kind)) => return Ok(Err(kind)),
             Err(Refusal::Version(found)) => {
@@ -481,6 +481,7 @@ impl ArchiveReader<'_, '_> {
         let sparse = manifest.files.iter().filter(|line| line.stored_bytes.is_some());
         let sparse_names = sparse.map(|line| format!("{prefix}{}", line.path)).collect();
         let end_bytes = codec::encode_end(bytes, &manifest);
+        manifest.drop_verdict_by_name();
         Ok(end_bytes.and_then(|end_bytes| {
             let additions = codec::decode_additions(bytes)?;
             let own_paths = OwnPaths::read(&manifest, &additions)?;

@@ -11,6 +11,7 @@ use glob::{MatchOptions, Pattern};
 
 use crate::archive::check_name;
 use crate::backup::file_list::FileList;
+use crate::backup::files_only::{files_below, refuse_in_use};
 use crate::backup::manifest::{DATA_NAME, NAMES_MAX};
 use crate::backup::state::{hidden_state, linked_state, vote_files};
 use crate::backup::{Error, io_error};
@@ -22,7 +23,7 @@ use crate::store::node_files::unrelated;
 use crate::store::open::live::{check_room, copy_stored};
 use crate::store::servers::with_known_state;
 use crate::vfs::view::{Shown, View};
-use crate::vfs::{FileKind, Fs, OpenMode, VfsFile, is_file_system_folder};
+use crate::vfs::{Clock, FileKind, Fs, OpenMode, VfsFile, is_file_system_folder};
 
 /// A file that was not written for this long is read where it is, once `COPIED_BYTES` are copied.
 const QUIET: Duration = Duration::from_secs(3600);
@@ -162,6 +163,37 @@ impl Selection {
         let all =
             packed.directories.iter().flat_map(|dir| real.list(&dir.path).unwrap_or_default());
         Ok(all.filter(|name| kept.symlink_metadata(name).is_err()).collect())
+    }
+
+    /// For a directory in which any file may be a part of the log. Its program has `timeout` to stop.
+    pub(super) fn select_stopped(
+        &self,
+        real: &Arc<dyn Fs>,
+        clock: &dyn Clock,
+        path: &Path,
+        timeout: Duration,
+    ) -> Result<Selected, Error> {
+        if self.live.is_some() {
+            let what = "raftlog cannot read the log in this directory, so it cannot make a \
+                consistent copy while the program runs";
+            return Err(Error::Store(StoreError::Unsupported {
+                path: path.to_owned(),
+                what: what.to_owned(),
+                way_out: "stop the program, and leave out --live".to_owned(),
+            }));
+        }
+        let mut fs = Arc::clone(real);
+        if !self.exclude.is_empty() {
+            fs = self.without_excluded(real, path)?;
+        }
+        let files = Vec::from_iter(files_below(fs.as_ref(), path));
+        refuse_in_use(real.as_ref(), clock, &files, timeout)?;
+        Ok(Selected {
+            fs,
+            findings: Findings::default(),
+            unrelated: Vec::new(),
+            special: Vec::new(),
+        })
     }
 
     /// `log` has the files of the log. Without `now`, every unrelated file is copied.

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::backup::file_list::{FileList, ListedFile};
+use crate::backup::files_only::refuse_locked;
 use crate::backup::manifest::{GroupNote, Verdict};
 use crate::backup::special_files::{OnDisk, SpecialFiles};
 use crate::backup::state::{excluded_fault, is_trimmed, left_out_fault, left_out_of_application};
@@ -28,12 +29,14 @@ use crate::store::{
     Format, Found, Level, OpenError, OpenOptions, OpenStore, Recognised, Store, StoreError,
     unwatched,
 };
-use crate::vfs::{Clock, FileKind, Fs, Held, LockState};
+use crate::vfs::{Clock, FileKind, Fs, Held};
 
 /// A locked source. While this value exists, no process that respects the locks changes the source.
 pub(super) struct LockedSource {
-    /// How the store was recognised.
-    pub description: Recognised,
+    /// The source as the operator has named it.
+    pub path: PathBuf,
+    /// How the store was recognised; `None` if the backup makes no claim about a log.
+    pub description: Option<Recognised>,
     /// All files and directories that are packed.
     pub list: FileList,
     /// The links that are packed, and the special files that are not.
@@ -179,21 +182,14 @@ pub(super) fn lock(
     if description.store.starts_with(path) {
         check_complete(fs.as_ref(), &list, &description)?;
     }
-    refuse_running_server(fs.as_ref(), &list)?;
+    refuse_locked(fs.as_ref(), &paths_of(&list))?;
     findings.extend(list.renamed().map(renamed));
     if let Some(folder) = description.copy_folder(fs.as_ref(), path) {
         findings.extend(
             description.findings.iter().filter(|finding| finding.file() == Some(folder)).cloned(),
         );
     }
-    findings.extend(list.file_system_folders.iter().map(|folder| {
-        let found = "this folder belongs to the file system, and is not in the archive";
-        Finding::note(Rule::STRAY_FILES, found).at(place_of(folder)).as_severity(Severity::Info)
-    }));
-    findings.extend(list.change_folders.iter().map(|folder| {
-        let found = "the old files that raftlog has kept for rollback are not in the archive";
-        Finding::note(Rule::STRAY_FILES, found).at(place_of(folder)).as_severity(Severity::Info)
-    }));
+    findings.extend(folders_left_out(&list));
     let opened = stores.first().and_then(|store| store.as_ref().ok()).filter(|_| !options.alone);
     let checked = if options.alone { Vec::new() } else { stores.iter().flatten().collect() };
     let lacks_split_state = checked
@@ -211,7 +207,8 @@ pub(super) fn lock(
         stores.iter().flatten().find_map(|opened| confirmed_in(opened.store.as_ref(), options));
     Ok(LockedSource {
         redb_layout,
-        description,
+        path: path.to_owned(),
+        description: Some(description),
         list,
         special: SpecialFiles::default(),
         kept_as_links: BTreeSet::new(),
@@ -229,6 +226,55 @@ pub(super) fn lock(
         wording,
         _locks: locks,
     })
+}
+
+/// Lists the files of the directory `path`, without a claim about a log.
+pub(super) fn list_only(fs: &dyn Fs, path: &Path, wording: Wording) -> Result<LockedSource, Error> {
+    let root = follow_link(fs, path)?;
+    let list = list_files(fs, &root, &root, &[], &[])?;
+    refuse_locked(fs, &paths_of(&list))?;
+    let mut findings = Findings::default();
+    findings.extend(list.renamed().map(renamed));
+    findings.extend(folders_left_out(&list));
+    Ok(LockedSource {
+        path: path.to_owned(),
+        description: None,
+        list,
+        special: SpecialFiles::default(),
+        kept_as_links: BTreeSet::new(),
+        findings,
+        log: root.clone(),
+        root,
+        nodes: Vec::new(),
+        logs: Vec::new(),
+        stores: Vec::new(),
+        left_out: None,
+        excluded: Vec::new(),
+        scope: None,
+        purged_note: None,
+        redb_layout: None,
+        is_alone: false,
+        wording,
+        _locks: Vec::new(),
+    })
+}
+
+fn paths_of(list: &FileList) -> Vec<PathBuf> {
+    list.files.iter().map(|file| file.path.clone()).collect()
+}
+
+/// A note for each folder of the file system or of raftlog, which a backup does not pack.
+fn folders_left_out(list: &FileList) -> impl Iterator<Item = Finding> {
+    let note = |found: &str, folder: &Path| {
+        Finding::note(Rule::STRAY_FILES, found).at(place_of(folder)).as_severity(Severity::Info)
+    };
+    let of_file_system = list.file_system_folders.iter().map(move |folder| {
+        note("this folder belongs to the file system, and is not in the archive", folder)
+    });
+    let of_changes = list.change_folders.iter().map(move |folder| {
+        note("the old files that raftlog has kept for rollback are not in the archive", folder)
+    });
+    of_file_system.chain(of_changes)
 }
 
 /// Lists everything below `root`. FastLog can move files that it no longer needs to a separate
@@ -263,7 +309,7 @@ fn lock_files_of(fs: &Arc<dyn Fs>, store: &Path, options: &OpenOptions) -> Vec<P
 }
 
 /// Opens the store at `path`, or all stores if there are several. Returns each with its path.
-fn open_stores(
+pub(super) fn open_stores(
     fs: &Arc<dyn Fs>,
     clock: &dyn Clock,
     path: &Path,
@@ -300,9 +346,9 @@ impl LockedSource {
         if is_live {
             // Only the disk shows which files of the logs are links.
             let further = self.stores.iter().skip(1).flatten().map(|opened| &opened.description);
-            for found in [&self.description].into_iter().chain(further) {
+            for found in self.description.iter().chain(further) {
                 let files = NodeFiles::of(real, found);
-                self.nodes.push(files.seen_at(&self.description.path, &self.root));
+                self.nodes.push(files.seen_at(&self.path, &self.root));
             }
         }
         let on_disk = OnDisk { fs: real, root: &self.root, log: &self.log, nodes: &self.nodes };
@@ -322,7 +368,7 @@ impl LockedSource {
     /// Records what is packed of an application's node. `real` also shows the `excluded` paths.
     pub fn add_scope(&mut self, real: &dyn Fs, excluded: Vec<PathBuf>) {
         let Some(Ok(log)) = self.stores.first() else { return };
-        self.scope = Scope::of(real, &self.description.path, log, &self.list, excluded);
+        self.scope = Scope::of(real, &self.path, log, &self.list, excluded);
         if self.left_out.is_none() && !self.is_alone && is_trimmed(log.store.as_ref()) {
             self.purged_note = self.scope.as_ref().and_then(Scope::note_for_purged_log);
         }
@@ -330,8 +376,8 @@ impl LockedSource {
 
     /// Warns of the excluded Raft state, if there is any, and returns the error for the verdict.
     pub fn warn_of_excluded(&mut self, is_needed: bool) -> Option<Finding> {
-        let mut fault = excluded_fault(&self.description.path, &self.excluded, is_needed)?;
-        Advisor::of(&self.description).advise(&mut fault);
+        let mut fault = excluded_fault(&self.path, &self.excluded, is_needed)?;
+        Advisor::of(self.description.as_ref()?).advise(&mut fault);
         fault.tell(self.wording);
         self.findings.push(fault.clone().as_severity(Severity::Warning));
         Some(fault)
@@ -434,6 +480,12 @@ impl LockedSource {
         node.identity
     }
 
+    /// The description for a public result, which cannot say that there is no log.
+    pub fn public_description(&self) -> Recognised {
+        let unknown = || Recognised::of(&self.path, servers::usual_format_at(&self.path));
+        self.description.clone().unwrap_or_else(unknown)
+    }
+
     /// Whether the log needs nothing that is not packed.
     pub fn is_self_contained(&self) -> bool {
         self.left_out.is_none() && self.findings.is_sound()
@@ -530,20 +582,6 @@ fn check_complete(fs: &dyn Fs, list: &FileList, description: &Recognised) -> Res
                           and back up the copy"
                     .to_owned(),
             }));
-        }
-    }
-    Ok(())
-}
-
-/// Refuses a data directory in which another process holds a lock, because that means the server is
-/// running.
-fn refuse_running_server(fs: &dyn Fs, list: &FileList) -> Result<(), Error> {
-    for file in &list.files {
-        if let LockState::Held(holder) =
-            fs.probe_lock(&file.path).map_err(io_error("check the locks of", &file.path))?
-            && holder.pid != Some(std::process::id())
-        {
-            return Err(StoreError::Locked { path: file.path.clone(), holder }.into());
         }
     }
     Ok(())

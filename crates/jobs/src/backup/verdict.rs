@@ -104,7 +104,7 @@ impl Checked {
         let Some(manifest) = &self.manifest else { return findings };
         let recorded = manifest.verdict.findings.iter().map(VerdictFinding::read);
         findings.extend(recorded.map(|it| recorded_without_secrets(&it).unwrap_or(it)));
-        if manifest.verdict.sound.is_none() {
+        if manifest.verdict.sound.is_none() && !manifest.is_files_only() {
             let reason = manifest.verdict.not_judged.as_deref();
             let reason = reason.unwrap_or("the manifest records no reason");
             let found = format!(

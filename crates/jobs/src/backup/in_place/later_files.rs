@@ -41,17 +41,12 @@ pub(super) fn must_stay(file: &Path, place: &Place, backup: &Unpacked<'_>, log: 
     links.any(|link| place.root.join(link) == file)
 }
 
-/// Those of the paths that the `actions` leave alone in which the application may have state.
-pub(super) fn find(
-    fs: &dyn Fs,
-    place: &Place,
-    backup: &Unpacked<'_>,
-    actions: &Actions,
-) -> Vec<PathBuf> {
+/// Returns a test of whether `--exclude` has left a path of the node out of the `backup`.
+pub(super) fn exclusion_test(place: &Place, backup: &Unpacked<'_>) -> impl Fn(&Path) -> bool {
     let patterns = backup.provenance.excluded.iter();
     let exclusions: Vec<Exclusion> = patterns.filter_map(|pattern| pattern.parse().ok()).collect();
     let source = Path::new(backup.provenance.path.as_ref().unwrap_or(&backup.manifest.source));
-    let is_excluded = |path: &Path| {
+    move |path: &Path| {
         let Ok(below) = path.strip_prefix(&place.root) else { return false };
         let name = below.to_string_lossy();
         // A database that stays needs its journal.
@@ -60,7 +55,17 @@ pub(super) fn find(
             database.into_iter().chain([below]).any(|path| exclusion.has_excluded(path, source))
         };
         exclusions.iter().any(has_excluded)
-    };
+    }
+}
+
+/// Those of the paths that the `actions` leave alone in which the application may have state.
+pub(super) fn find(
+    fs: &dyn Fs,
+    place: &Place,
+    backup: &Unpacked<'_>,
+    actions: &Actions,
+) -> Vec<PathBuf> {
+    let is_excluded = exclusion_test(place, backup);
     // A link may lead from a restored path to another path of the node.
     let in_use = place.files.paths(|_| true).chain(place.companions.iter().map(PathBuf::as_path));
     let mut in_use = Vec::from_iter(in_use.map(|path| resolved(fs, path)));

@@ -1,13 +1,14 @@
 //! Plans the change that replaces the files of a node with those of its backup.
 //!
 //! `target` decides which directory is the node, `place` where the files of the backup belong, and `actions`
-//! lists what differs there. `later_files` adds what an application has written since. The gate then finds
-//! out what the node would lose.
+//! lists what differs there. `later_files` adds what an application has written since. `unread` plans for a
+//! backup without a readable log. The gate then finds out what the node would lose.
 
 mod actions;
 mod later_files;
 mod place;
 mod target;
+mod unread;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -104,6 +105,9 @@ impl Unpacked<'_> {
             own.furthest().and_then(|log| confirmed_in(log.opened.store.as_ref(), options));
         let layout = ConfirmedLayout::choose(of_backup.into_iter().chain(of_node));
         let options = &ConfirmedLayout::added_to(layout.as_ref(), options);
+        if self.is_unread(clock, options)? {
+            return self.replace_unread(fs, clock, node, path, &own, observer);
+        }
         let backup = NodeLogs::read(self.fs, clock, self.path, options, Level::Quick, observer)?;
         self.refuse_damaged(&backup)?;
         let backup = backup
@@ -115,7 +119,7 @@ impl Unpacked<'_> {
         let place = Place::of((fs.as_ref(), node, path), &own, (self, server, backup))?;
         self.refuse_links_to_state(&place)?;
         refuse_state_of_original(fs.as_ref(), &own, &place)?;
-        let actions = Actions::of((fs.as_ref(), node), &place, self, observer)?;
+        let mut actions = Actions::of((fs.as_ref(), node), &place, self, observer)?;
         let mut later = Vec::new();
         let has_run =
             actions.replaces_other_file || later_files::may_have_run(node, own.furthest(), backup);
@@ -124,25 +128,31 @@ impl Unpacked<'_> {
         }
         let (staying, later): (Vec<_>, Vec<_>) =
             later.into_iter().partition(|file| later_files::must_stay(file, &place, self, backup));
-        let mut change = Change::of(actions.list);
+        let findings = std::mem::take(&mut actions.findings);
+        let mut change = self.change_of(fs.as_ref(), &place, actions)?;
         change.redb_layout = layout;
+        change.new_log = Some(Log::new(place.log, backup.format()));
+        let mut replacement = Replacement { change, findings };
+        replacement.add_later_files(later, allowed);
+        replacement.warn_of_written_files(fs.as_ref(), &staying, self.manifest.created_unix_s);
+        Ok(replacement)
+    }
+
+    /// The change that carries out `actions` at `place`.
+    fn change_of(&self, fs: &dyn Fs, place: &Place, actions: Actions) -> Result<Change, Error> {
+        let mut change = Change::of(actions.list);
         change.replaces_other_file = actions.replaces_other_file;
         change.ownership = actions.ownership;
         // The backup of a single file records no directory.
         let root =
             if self.manifest.directories.is_empty() { &place.unpacked_log } else { self.path };
-        change.recorded_modes =
-            RecordedModes::of(fs.as_ref(), self.fs.as_ref(), root, &change.actions)?;
+        change.recorded_modes = RecordedModes::of(fs, self.fs.as_ref(), root, &change.actions)?;
         change.other_files = Vec::from_iter(actions.other_files);
-        change.new_log = Some(Log::new(place.log, backup.format()));
         change.lineage = Lineage::Backup {
             member: self.manifest.layout.as_ref().and_then(|it| it.node.clone()),
             directory: self.manifest.source.clone(),
         };
-        let mut replacement = Replacement { change, findings: actions.findings };
-        replacement.add_later_files(later, allowed);
-        replacement.warn_of_written_files(fs.as_ref(), &staying, self.manifest.created_unix_s);
-        Ok(replacement)
+        Ok(change)
     }
 
     /// A backup follows the links to the log and the state, so it never stores one. Once installed, such a

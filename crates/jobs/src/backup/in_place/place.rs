@@ -10,8 +10,9 @@ use crate::store::node_files::{
     LOG_DIR, LOG_FILE, NodeFiles, OwnFiles, Role, is_application_file, log_folder,
 };
 use crate::store::redb::holds_log;
-use crate::store::target::INSIDE;
+use crate::store::servers::usual_format_at;
 use crate::store::target::placeholder::Placeholder;
+use crate::store::target::{CHANGES_FOLDER, INSIDE};
 use crate::store::{Format, Owner, Recognised, RedbSchema};
 use crate::vfs::{Fs, parent_of};
 
@@ -198,6 +199,27 @@ impl Place {
             log_files,
             own_files,
         })
+    }
+
+    /// For a backup without a readable log, which is `unpacked` and belongs in the directory `named`.
+    pub fn of_directory(fs: &dyn Fs, named: &Path, unpacked: &Path) -> Place {
+        let root = absolute(fs, named);
+        // No path of the backup is known to be Raft state, so no link is followed.
+        let mut files = NodeFiles::around(&root, &root.join(CHANGES_FOLDER));
+        files.ignore_names();
+        Place {
+            top: root.clone(),
+            log: root.clone(),
+            format: usual_format_at(&root),
+            has_server: false,
+            is_log_named: false,
+            companions: Vec::new(),
+            unpacked_log: unpacked.to_owned(),
+            files,
+            log_files: Vec::new(),
+            own_files: OwnFiles::new(fs, &root, Vec::new(), Vec::new()),
+            root,
+        }
     }
 
     /// Whether the server itself follows a link at `path`, to a log or state on another disk. The files

@@ -1,0 +1,175 @@
+//! Plans the restore of a backup in which raftlog reads no log. Any file may be a part of that log, so the
+//! directory is replaced as a whole.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::backup::files_only::{files_below, has_files, has_no_readable_log, refuse_in_use};
+use crate::backup::in_place::actions::Actions;
+use crate::backup::in_place::place::Place;
+use crate::backup::in_place::{Error, Replacement, Unpacked, later_files};
+use crate::backup::manifest::{NAMES_MAX, NotPacked};
+use crate::backup::{self, begins_as_backup, is_named_as_tar};
+use crate::change::{Goal, Node};
+use crate::event::Observer;
+use crate::model::Severity;
+use crate::model::change::Action;
+use crate::node::logs::NodeLogs;
+use crate::store::journal::resolved;
+use crate::store::node_files::is_reserved;
+use crate::store::{OpenOptions, StoreError};
+use crate::vfs::{Clock, FileKind, Fs};
+
+impl Unpacked<'_> {
+    /// Whether the backup is of a directory whose log raftlog does not read, as opposed to one with a damaged
+    /// or missing log.
+    pub(super) fn is_unread(
+        &self,
+        clock: &dyn Clock,
+        options: &OpenOptions,
+    ) -> Result<bool, StoreError> {
+        if self.manifest.is_files_only() {
+            return Ok(true);
+        }
+        // The damage may be that a link to the log led to nothing.
+        let lacks_link = self.manifest.not_packed.iter().any(|line| line.kind == NotPacked::LINK);
+        let verdict = &self.manifest.verdict;
+        if verdict.not_judged.is_none() || (verdict.is_damaged() && lacks_link) {
+            return Ok(false);
+        }
+        Ok(has_no_readable_log(self.fs, clock, self.path, options)?)
+    }
+
+    /// Plans the change to the directory `named`, which has the logs `own`.
+    pub(super) fn replace_unread(
+        &self,
+        fs: &Arc<dyn Fs>,
+        clock: &dyn Clock,
+        node: &Node,
+        named: &Path,
+        own: &NodeLogs,
+        observer: &mut dyn Observer,
+    ) -> Result<Replacement, Error> {
+        let fs = fs.as_ref();
+        let place = Place::of_directory(fs, named, self.path);
+        self.refuse_other_directory(fs, &place.root, own)?;
+        let mut files = Vec::from_iter(files_below(fs, &place.root));
+        let is_excluded = later_files::exclusion_test(&place, self);
+        files.retain(|file| !file.ancestors().any(&is_excluded));
+        refuse_in_use(fs, clock, &files, Duration::ZERO).map_err(|error| match error {
+            backup::Error::Store(error) => Error::Store(error),
+            backup::Error::Io(error) => Error::Store(error.into()),
+            other => Error::Misfit(other.to_string()),
+        })?;
+
+        let mut actions = Actions::of((fs, node), &place, self, observer)?;
+        let skipped = actions.findings.iter().find(|finding| finding.severity > Severity::Info);
+        if let Some(link) = skipped.and_then(|finding| finding.file()) {
+            return Err(Error::Misfit(format!(
+                "{} is a symbolic link, but the backup has a file or directory there",
+                link.display()
+            )));
+        }
+        if has_data(fs, &place.root) {
+            for path in std::mem::take(&mut actions.unmatched) {
+                let must_stay = |path: &Path| is_excluded(path) || self.must_stay(fs, &place, path);
+                set_aside(fs, path, &must_stay, &mut actions.list);
+            }
+        }
+        if !actions.list.is_empty() {
+            self.replace_equal_files(fs, &place, &mut actions.list);
+        }
+        let findings = std::mem::take(&mut actions.findings);
+        let mut change = self.change_of(fs, &place, actions)?;
+        change.goal = Goal::Any;
+        Ok(Replacement { change, findings })
+    }
+
+    /// Everything that the backup lacks is moved away, so a wrong path must not pass.
+    fn refuse_other_directory(&self, fs: &dyn Fs, dir: &Path, own: &NodeLogs) -> Result<(), Error> {
+        if fs.list(dir).is_err() {
+            return Err(Error::Misfit("it is the backup of a whole directory".to_owned()));
+        }
+        let server = own.furthest().and_then(|log| log.node.server);
+        if let Some(server) = server.filter(|server| server.is_known) {
+            return Err(Error::Foreign(format!(
+                "raftlog reads no log in it, but the node has a log of {}",
+                server.name
+            )));
+        }
+        if own.paths.len() > 1 && !resolved(fs, dir).ends_with(&self.manifest.source) {
+            return Err(Error::Misfit("it holds several logs".to_owned()));
+        }
+        let names = self.fs.list(self.path).unwrap_or_default();
+        let mut names = names.iter().filter_map(|path| path.file_name());
+        let shares_name = names.any(|name| fs.symlink_metadata(&dir.join(name)).is_ok());
+        if has_data(fs, dir) && !shares_name && !resolved(fs, dir).ends_with(&self.manifest.source)
+        {
+            return Err(Error::Misfit("it has other files, and none of the backup's".to_owned()));
+        }
+        Ok(())
+    }
+
+    /// Whether the backup has left `path` out on purpose, or `path` holds no data of the program.
+    fn must_stay(&self, fs: &dyn Fs, place: &Place, path: &Path) -> bool {
+        let kind = fs.symlink_metadata(path).map(|found| found.kind).ok();
+        let is_backup =
+            kind == Some(FileKind::File) && is_named_as_tar(path) && begins_as_backup(fs, path);
+        let mut not_packed = self.manifest.not_packed.iter();
+        is_backup
+            || kind == Some(FileKind::Other)
+            || not_packed.any(|line| place.root.join(&line.path) == path)
+    }
+
+    /// The program may later write to a file that equals the backup's now. Only old files that include it let
+    /// `revert` bring back a consistent directory.
+    fn replace_equal_files(&self, fs: &dyn Fs, place: &Place, actions: &mut Vec<Action>) {
+        let mut installed = BTreeSet::new();
+        for action in actions.iter() {
+            if let Action::Install { at, .. } = action {
+                installed.insert(at.clone());
+            }
+        }
+        for new in files_below(self.fs.as_ref(), self.path) {
+            let Ok(below) = new.strip_prefix(self.path) else { continue };
+            let at = place.root.join(below);
+            let is_file = fs.symlink_metadata(&at).is_ok_and(|found| found.kind == FileKind::File);
+            if is_file && !at.ancestors().any(|path| installed.contains(path)) {
+                actions.push(Action::Install { new, at });
+            }
+        }
+    }
+}
+
+/// Moves `path` to the old files, except for what must stay in it.
+fn set_aside(
+    fs: &dyn Fs,
+    path: PathBuf,
+    must_stay: &dyn Fn(&Path) -> bool,
+    actions: &mut Vec<Action>,
+) {
+    if must_stay(&path) || is_reserved(fs, &path) {
+        return;
+    }
+    let is_dir = fs.symlink_metadata(&path).is_ok_and(|found| found.kind == FileKind::Dir);
+    let inside = if is_dir { fs.walk(&path, NAMES_MAX).unwrap_or_default() } else { Vec::new() };
+    if inside.iter().any(|(path, _)| must_stay(path)) {
+        for child in fs.list(&path).unwrap_or_default() {
+            set_aside(fs, child, must_stay, actions);
+        }
+    } else {
+        actions.push(Action::SetAside(path));
+    }
+}
+
+/// Whether a program may have written to `dir`. A new volume has only empty directories and hidden files.
+fn has_data(fs: &dyn Fs, dir: &Path) -> bool {
+    let is_data = |path: &PathBuf| {
+        let name = path.file_name().unwrap_or_default();
+        let is_hidden = name.as_encoded_bytes().starts_with(b".");
+        !is_hidden && !is_reserved(fs, path) && (fs.list(path).is_err() || has_files(fs, path))
+    };
+    fs.list(dir).is_ok_and(|paths| paths.iter().any(is_data))
+}

@@ -1,0 +1,151 @@
+//! Backups of directories whose log raftlog cannot read.
+
+use std::fs::OpenOptions;
+
+use serde_json::Value;
+
+use crate::support::case::Case;
+use crate::support::lock::ServerLock;
+use crate::support::{names_in, raftlog_commands};
+
+const UNREAD: [&str; 7] = ["qdrant", "sqlite", "sled", "pebble", "badger", "lmdb", "text"];
+
+/// Directories with the names and the first bytes of several programs' files.
+fn directories() -> Case {
+    let case = Case::empty();
+    case.run(
+        0,
+        r#"mkdir -p qdrant/wal qdrant/empty sqlite sled pebble badger lmdb text
+        echo '{"this_peer_id": 7}' > qdrant/raft_state.json; printf 'wal\0\1\2' > qdrant/wal/open-1
+        printf 'SQLite format 3\0\20\0' > sqlite/raft.sqlite; printf '\67\177\6\202' > sqlite/raft.sqlite-wal
+        printf 'segment_size: 524288\n' > sled/conf; printf '\377\377\377\377\0\1' > sled/db
+        printf '[Version]\n  pebble_version=0.1\n' > pebble/OPTIONS-000003
+        printf 'Bdgr\0\0\0\4' > badger/MANIFEST
+        printf '0123456789abcdef\336\300\357\276' > lmdb/data.mdb
+        echo '{"index": 1}' > text/raft.log
+        mkdir -p hiqlite/logs hiqlite/state_machine/db; printf 'HQL_WAL\1' > hiqlite/logs/53.wal
+        cp sqlite/raft.sqlite hiqlite/state_machine/db/hiqlite.db"#,
+    );
+    case
+}
+
+#[track_caller]
+fn assert_no_claim(case: &Case, report: &Value, archive: &str) {
+    assert_eq!(report["backup"]["files_only"], true, "{report}");
+    assert!(report["source"]["format"].is_null() && report["source"]["layout"].is_null());
+    let manifest = case.stdout(0, &format!("tar -xOf {archive} MANIFEST.json"));
+    let manifest: Value = serde_json::from_str(&manifest).unwrap();
+    assert_eq!(manifest["format"], "unknown");
+    assert!(manifest["layout"].is_null() && manifest["verdict"]["sound"].is_null(), "{manifest}");
+}
+
+#[test]
+fn a_directory_without_a_readable_log_is_backed_up_verified_and_restored() {
+    let case = directories();
+    for name in UNREAD {
+        let report = case.report(0, &format!("backup {name} {name}.tgz --files-only"));
+        assert_no_claim(&case, &report, &format!("{name}.tgz"));
+        case.says(&format!("verify --strict {name}.tgz"), 0, &["no log was checked"]);
+        case.says(&format!("restore {name}.tgz {name}.new"), 0, &["no log was checked"]);
+        case.run(0, &format!("diff -r {name} {name}.new"));
+    }
+    case.run(0, "raftlog backup qdrant - --files-only | tee s | raftlog restore - streamed");
+    case.run(0, "diff -r qdrant streamed; raftlog verify - < s");
+}
+
+#[test]
+fn the_refusal_prints_a_command_with_the_flag() {
+    let case = directories();
+    for (archive, flags) in [("a.tgz", ""), ("b.tgz", "--live")] {
+        let printed = case.run(10, &format!("raftlog backup qdrant {archive} {flags}"));
+        case.run(0, raftlog_commands(&printed)[0]);
+        case.out(&format!("verify {archive}"));
+    }
+}
+
+#[test]
+fn an_empty_directory_and_a_single_file_are_refused() {
+    let case = directories();
+    case.raftlog(10, "backup qdrant/empty a.tgz --files-only");
+    case.raftlog(10, "backup sqlite/raft.sqlite a.tgz --files-only");
+}
+
+#[test]
+fn a_changed_byte_is_damage() {
+    let case = directories();
+    case.run(0, "raftlog backup qdrant a.tar --files-only; sed -i s/this_peer/that_peer/ a.tar");
+    case.raftlog(1, "verify a.tar");
+    case.raftlog(1, "restore a.tar new");
+}
+
+#[test]
+fn commands_that_need_a_log_refuse_the_archive() {
+    let case = directories();
+    case.out("backup qdrant a.tgz --files-only");
+    for command in ["inspect a.tgz", "dump a.tgz", "ls a.tgz", "migrate a.tgz new --to fastlog"] {
+        case.says(command, 15, &["restore"]);
+    }
+}
+
+#[test]
+fn the_flag_hides_neither_a_log_nor_damage() {
+    let case = Case::with_two_servers();
+    case.run(
+        0,
+        "export SOURCE_DATE_EPOCH=1; raftlog backup d a.tgz; raftlog backup d b.tgz --files-only",
+    );
+    case.run(0, "cmp a.tgz b.tgz; raftlog backup d live.tgz --files-only --live");
+    case.run(0, "truncate -s 20000 d/raft/raft.db; : > n/server/raft/raft.db");
+    for node in ["d", "n"] {
+        case.raftlog(3, &format!("backup {node} {node}.tgz --files-only"));
+        case.raftlog(1, &format!("verify {node}.tgz"));
+    }
+}
+
+#[test]
+fn a_running_program_is_refused() {
+    let case = directories();
+    case.out("backup sled before.tgz --files-only");
+    case.raftlog(15, "backup sled a.tgz --files-only --live");
+    let lock = ServerLock::on(case.path("sled/db"));
+    case.raftlog(11, "backup sled a.tgz --files-only");
+    case.raftlog(11, "backup sled a.tgz --files-only --dry-run");
+    case.raftlog(11, "restore before.tgz sled --in-place --allow-loss");
+    drop(lock);
+    // This program takes no lock, and its log looks like a text log.
+    let _writer = OpenOptions::new().append(true).open(case.path("text/raft.log")).unwrap();
+    case.raftlog(11, "backup text a.tgz --files-only");
+    case.run(0, "touch text/other; raftlog backup text a.tgz --files-only --exclude raft.log");
+}
+
+#[test]
+fn the_flag_works_with_the_other_flags_of_backup() {
+    let case = directories();
+    let plan = case.report(0, "backup qdrant a.tgz --files-only --dry-run");
+    assert_eq!(plan["result"]["files"], 2);
+    assert!(plan["source"]["format"].is_null() && !case.path("a.tgz").exists());
+    let copied = case.report(0, "backup qdrant a.tgz --files-only --copy-to copy");
+    case.run(0, "cp -a qdrant original; echo later > qdrant/later");
+    case.run(0, copied["next"][0]["command"].as_str().unwrap());
+    case.run(0, "raftlog restore a.tgz new; diff -r new original");
+    case.run(0, r#"mkdir dated; raftlog verify "$(raftlog backup -q qdrant dated --files-only)""#);
+}
+
+#[test]
+fn a_restore_in_place_refuses_another_directory_and_follows_no_link() {
+    let case = directories();
+    case.out("backup qdrant a.tgz --files-only");
+    case.raftlog(12, "restore a.tgz sled --in-place --allow-loss");
+    assert_eq!(names_in(&case.path("sled")), ["conf", "db"]);
+    case.run(0, "rm -r qdrant/wal; ln -s ../sled qdrant/wal");
+    case.raftlog(12, "restore a.tgz qdrant --in-place --allow-loss");
+    assert_eq!(names_in(&case.path("sled")), ["conf", "db"]);
+}
+
+#[test]
+fn verify_says_that_the_format_may_be_unknown_before_it_speaks_of_a_lost_log() {
+    let printed = directories().run(10, "raftlog verify qdrant");
+    let printed = Vec::from_iter(printed.split_whitespace()).join(" ");
+    let unknown = printed.find("a format that raftlog does not read").unwrap();
+    assert!(unknown < printed.find("has lost its log").unwrap(), "{printed}");
+}
