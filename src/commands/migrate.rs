@@ -278,6 +278,7 @@ impl<'p> Original<'p> {
         let opened = session.open_source(path, options, &mut source);
         answer.sources = Sources::One(source);
         let (Reached { session, backup, .. }, opened) = opened?;
+        session.note_other_formats(&opened.description);
         Ok(Original { path, session, opened, is_backup: backup.is_some() })
     }
 

@@ -48,6 +48,7 @@ use crate::ui::interruption::Interruption;
 use crate::ui::report::output::tell;
 use crate::ui::report::{Color, Exit, Paint};
 use crate::ui::session::Session;
+use crate::ui::wal_dir::OnHiddenLog;
 
 pub use help::command;
 
@@ -276,7 +277,8 @@ fn dispatch(session: &Session, command: Command) -> Result<Exit> {
             dump::run(&with_archive(&given.store, &[&given.path])?.with_live(given.live), given)
         }
         Command::Verify(given) => {
-            let session = with_archive(&given.store, &Vec::from_iter(&given.paths))?;
+            let session = session.with_fastlog_archive(&given.store);
+            let session = session.for_nodes_with(&given.paths, OnHiddenLog::Report)?;
             verify::run(&session.with_live(given.live), given)
         }
         Command::Migrate(given) => {
@@ -318,7 +320,10 @@ fn dispatch(session: &Session, command: Command) -> Result<Exit> {
             rewind::run(&plain(&given.store, &[&given.node])?.with_live(given.live), given)
         }
         Command::Apply(given) => apply::run(&plain(&given.store, &[&given.node])?, given),
-        Command::Revert(given) => revert::run(&plain(&given.store, &[&given.node])?, given),
+        Command::Revert(given) => {
+            let session = session.with_flags(&given.store);
+            revert::run(&session.for_nodes_with(&[&given.node], OnHiddenLog::Warn)?, given)
+        }
         Command::Discard(given) => discard::run(&plain(&given.store, &[&given.node])?, given),
         Command::Ls(given) => {
             ls::run(&plain(&given.store, &[&given.source])?.with_live(given.live), given)

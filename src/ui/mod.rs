@@ -30,5 +30,5 @@ pub(crate) mod session;
 pub(crate) mod shared_flags;
 pub(crate) mod step;
 pub(crate) mod suggested;
-mod wal_dir;
+pub mod wal_dir;
 pub(crate) mod when;

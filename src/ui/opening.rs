@@ -147,6 +147,17 @@ impl Session {
         }
     }
 
+    /// Names the logs that `--from` has left out.
+    pub fn note_other_formats(&self, description: &Recognised) {
+        if self.flags.messages.quiet {
+            return;
+        }
+        for log in &description.in_other_formats {
+            let log = words::path(log);
+            tell(&self.err.folded(&format!("note: --from leaves out the log {log}\n")));
+        }
+    }
+
     /// Prints the [`lock_note`], if it is due.
     pub fn warn_of_lock(&self, description: &Recognised, prints_stream: bool) {
         // Only the reader of a pipe can hold up a stream.

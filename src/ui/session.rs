@@ -29,6 +29,7 @@ use crate::ui::report::{
     Color, Envelope, Exit, Paint, Progress, Sources, Stream, document, progress, words,
 };
 use crate::ui::step::{self, Next, Step};
+use crate::ui::wal_dir::HiddenLog;
 use crate::ui::{errors, finding_parts};
 use crate::vfs::os::{OsClock, OsFs};
 use crate::vfs::{Clock, Fs, Owner};
@@ -58,6 +59,8 @@ pub struct Session {
     pub named_state: Option<PathBuf>,
     /// Whether a fastlog and its archive are read as one log.
     pub with_fastlog_archive: bool,
+    /// The logs that `--wal-dir` hides, unless the job reports them itself.
+    pub(super) hidden_logs: Vec<HiddenLog>,
     arguments: Vec<OsString>,
     started: Duration,
 }
@@ -130,6 +133,7 @@ impl Session {
             is_rehearsal: false,
             named_state: None,
             with_fastlog_archive: false,
+            hidden_logs: Vec::new(),
             arguments,
             started: now(),
         }
@@ -309,6 +313,9 @@ impl Session {
                 Step::both("the server may not be able to open the new files; run as root", chown);
             tell(&step.lines(&self.err.warning("owner:"), self.err));
         }
+        if answer.change.is_some() || command == "discard" {
+            self.warn_of_hidden_logs();
+        }
         // JSON has these steps itself.
         if !is_quiet && !is_json {
             let undo = answer.undo.as_ref().filter(|_| std::env::var_os(HIDE_UNDO).is_none());
@@ -333,6 +340,8 @@ impl Session {
         answer: &'a Answer<R>,
     ) -> AdvisedEnvelope<&'a R> {
         let mut findings = answer.findings.clone();
+        let hidden = self.hidden_logs.iter().map(|log| &log.finding);
+        findings.extend(hidden.filter(|finding| !finding.is_error()).cloned());
         if let Some(failure) = &answer.failure {
             findings.merge(failure.all_findings());
         }

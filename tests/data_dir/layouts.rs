@@ -356,3 +356,11 @@ fn migrate_says_that_an_unknown_program_must_select_the_new_format() {
     let (_, _, err) = result_of(&raftlog(["migrate", text(&dir), text(&wal), "--to", "raft-wal"]));
     assert!(err.contains("configuration needs to select raft-wal"), "{err}");
 }
+
+#[test]
+fn a_log_that_from_leaves_out_is_named() {
+    let case = crate::support::case::Case::beside("nomad-bolt");
+    let wal = "nomad-bolt/server/raft/wal";
+    case.run(0, &format!("raftlog migrate nomad-bolt {wal} --to raft-wal"));
+    case.says("migrate nomad-bolt new --from boltdb --to fastlog", 0, &[wal]);
+}

@@ -1,6 +1,7 @@
 //! Tests of server data directories: the log together with the files around it.
 
 mod contradictions;
+mod foreign_names;
 mod layouts;
 mod missing_and_stray_files;
 mod roles;

@@ -7,6 +7,7 @@
 
 mod backup_copies;
 mod damaged_records;
+mod hidden_log;
 mod histories;
 mod key_value_store;
 mod members;

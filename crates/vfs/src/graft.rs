@@ -20,6 +20,17 @@ pub struct Graft {
     /// The ways to spell the place of the graft.
     places: [PathBuf; 2],
     target: PathBuf,
+    is_revealing: bool,
+}
+
+/// A directory that a [`Graft`] covers.
+#[doc(hidden)]
+#[non_exhaustive]
+pub struct Covered {
+    /// The file system in which the directory has its own contents.
+    pub fs: Arc<dyn Fs>,
+    /// The directory that is shown in its place.
+    pub by: PathBuf,
 }
 
 impl Graft {
@@ -32,7 +43,14 @@ impl Graft {
             below.canonicalize(parent_of(place))?.join(place.file_name().unwrap_or_default());
         let working_dir = below.canonicalize(Path::new(".")).unwrap_or_default();
         let places = [absolute(&working_dir, place), resolved];
-        Ok(Graft { below, working_dir, places, target: target.to_owned() })
+        Ok(Graft { below, working_dir, places, target: target.to_owned(), is_revealing: false })
+    }
+
+    /// Lets [`Fs::covered`] return the directory that this graft covers.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn revealing(self) -> Graft {
+        Graft { is_revealing: true, ..self }
     }
 
     /// The rest of a path that leads through the graft.
@@ -117,6 +135,13 @@ impl Fs for Graft {
 
     fn as_vfs(&self) -> &dyn Vfs {
         self
+    }
+
+    fn covered(&self, dir: &Path) -> Option<Covered> {
+        if self.is_revealing && self.is_graft(dir) {
+            return Some(Covered { fs: Arc::clone(&self.below), by: self.target.clone() });
+        }
+        self.below.covered(dir)
     }
 
     fn symlink_metadata(&self, path: &Path) -> io::Result<Metadata> {

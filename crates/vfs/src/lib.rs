@@ -377,6 +377,8 @@ pub trait Fs: Vfs {
                 return Err(too_many_names(dir, limit));
             }
             for path in paths {
+                // A graft lists its files under their real paths, which are not below `dir`.
+                let path = next.join(path.file_name().unwrap_or_default());
                 let found = self.symlink_metadata(&path)?;
                 if found.kind == FileKind::Dir
                     && found.identity.0 == device
@@ -521,6 +523,12 @@ pub trait Fs: Vfs {
     /// place for one.
     #[doc(hidden)]
     fn memo_of_log(&self, _dir: &Path, _uid: u128) -> Option<Box<dyn Memo>> {
+        None
+    }
+    /// What `dir` really contains, if a [revealing](graft::Graft::revealing) graft shows another
+    /// directory in its place.
+    #[doc(hidden)]
+    fn covered(&self, _dir: &Path) -> Option<graft::Covered> {
         None
     }
     /// A released name. A path does not identify a log, so there is no memo for it.

@@ -9,6 +9,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crate::graft::Covered;
 use crate::{
     FileKind, Fs, Held, Holder, LockError, LockMode, LockState, Metadata, OpenMode, Owner, Vfs,
     VfsFile, Writers, append_components, parent_of,
@@ -316,6 +317,10 @@ impl Fs for View {
             true => self.below.writers(path),
             false => Ok(Writers::NoneSeen { hidden: 0 }),
         }
+    }
+
+    fn covered(&self, dir: &Path) -> Option<Covered> {
+        self.below.covered(dir)
     }
 
     fn deleted_file(&self, path: &Path) -> Option<(Holder, PathBuf)> {

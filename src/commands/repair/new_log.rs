@@ -33,6 +33,7 @@ pub(super) fn write(
     let DamagedStore { salvage, description, snapshots, .. } = &damaged;
     let source = source_of(description);
     session.print_evidence(&source);
+    session.note_other_formats(description);
     let prints_stream = false;
     session.warn_of_lock(description, prints_stream);
     answer.sources = Sources::One(source);

@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
 use raftlog_model::IoError;
+use raftlog_vfs::graft::Covered;
 use raftlog_vfs::{
     Birth, Fs, Held, Holder, LockError, LockMode, LockState, Memo, Metadata, OpenDir, OpenMode,
     Owner, Vfs, VfsFile, Writers,
@@ -163,6 +164,7 @@ impl Fs for StrictFs {
         user_of_any_deleted(paths: &[&Path]) -> Option<(usize, Holder)>;
         scratch_file(dir: &Path) -> io::Result<Box<dyn VfsFile>>;
         is_mount_point(dir: &Path) -> io::Result<bool>;
+        covered(dir: &Path) -> Option<Covered>;
         birth(path: &Path) -> Option<Birth>;
         memo_of_log(dir: &Path, uid: u128) -> Option<Box<dyn Memo>>;
     }

@@ -89,6 +89,7 @@ impl From<&Description> for Recognised {
             ..
         } = view.clone();
         Recognised {
+            in_other_formats: Vec::new(),
             path,
             store,
             format,

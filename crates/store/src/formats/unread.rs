@@ -63,11 +63,10 @@ pub(crate) static BADGER: RecognisedOnly = RecognisedOnly {
         offset: Some(0),
         bytes: b"Bdgr",
     }],
-    what: "a Badger database, in which Dgraph before 20.11 kept its Raft log; raftlog does not \
-           read it",
-    way_out: "`dgraph debug --wal DIR` of that release prints the log. Newer releases of Dgraph \
-        keep the log in another directory: give raftlog the directory w of an Alpha, or zw of a \
-        Zero",
+    what: "a Badger database, in which a program may keep its data or its Raft log; raftlog does \
+           not read it",
+    way_out: "if the program keeps its log elsewhere, specify its whole data directory. Only if \
+        this is the log of Dgraph before 20.11, `dgraph debug --wal DIR` of that release prints it",
 };
 
 pub(crate) static LMDB: RecognisedOnly = RecognisedOnly {

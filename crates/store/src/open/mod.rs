@@ -6,6 +6,7 @@ pub mod app_files;
 pub mod detect;
 mod error;
 mod formats;
+mod hidden_log;
 mod kept_logs;
 mod later_conversion;
 #[doc(hidden)]
@@ -40,6 +41,8 @@ use raftlog_vfs::{Clock, FileKind, Fs, parent_of};
 pub use crate::api::OpenOptions;
 pub use detect::{Found, recognise};
 pub use error::{Cause, OpenError};
+#[doc(hidden)]
+pub use hidden_log::hidden_log;
 #[doc(hidden)]
 pub use kept_logs::{kept_beside, kept_log};
 

@@ -8,6 +8,7 @@ mod skip;
 mod undo;
 
 use std::ops::RangeInclusive;
+use std::path::Path;
 
 use crate::api::Format;
 use crate::servers::facts::{
@@ -16,6 +17,7 @@ use crate::servers::facts::{
 use crate::servers::families::{by_commands, is_unclaimed, on_serf, raft_dir};
 use crate::servers::gossip::refused_keyring;
 use crate::servers::node_id::{node_id, refused_id};
+use crate::servers::owner::evidence::{Evidence, has_node_id, is_empty_dir, is_file};
 use crate::servers::questions::{Checkup, Claim, Observation, Outlook};
 use crate::servers::releases::{
     EVERY_PATCH, LogStore, PeersFile, Refusal, Release, Releases, Trouble, refuses_times,
@@ -23,6 +25,7 @@ use crate::servers::releases::{
 use crate::servers::{Facts, IdFile, Owner, Questions, Recovers, decoders};
 use crate::servers::{Saved, SavedForm, applied_damage};
 use raftlog_model::TimeForm;
+use raftlog_vfs::Fs;
 
 static FACTS: Facts = Facts {
     id: "consul",
@@ -57,6 +60,7 @@ static FACTS: Facts = Facts {
             dir: None,
             has: &[&["node-id"], &["raft", "serf/remote.snapshot"]],
             log: "raft/raft.db",
+            evidence,
         }],
         may_be_lost: Some((
             &["node-id", "serf/local.snapshot"],
@@ -140,6 +144,12 @@ const REQUESTS: &[(RangeInclusive<u64>, Release)] = &[
 struct Consul;
 
 pub(super) const SERVERS: &[Owner] = &[Owner(&Consul)];
+
+fn evidence(fs: &dyn Fs, root: &Path) -> Evidence {
+    let has = |name| is_file(fs, &root.join(name));
+    let has_gossip = has("serf/local.snapshot") || has("serf/remote.snapshot");
+    Evidence::of(has_gossip, has_node_id(fs, root) && is_empty_dir(fs, &root.join("raft")))
+}
 
 impl Questions for Consul {
     fn facts(&self) -> &'static Facts {

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::api::{Format, Store, StoreError};
 use crate::servers::decoders::Decoder;
+use crate::servers::owner::evidence::Evidence;
 use crate::servers::releases::{LogStore, PeersFile, Refusal, Release, Releases, Trouble};
 use crate::servers::replayed::RequestCheck;
 use crate::servers::snapshots::Snapshots;
@@ -282,6 +283,16 @@ pub struct Expected {
     /// It has one of these names or relative paths for each list.
     pub has: &'static [&'static [&'static str]],
     pub log: &'static str,
+    /// What the files in a directory with these names show.
+    pub evidence: fn(&dyn Fs, &Path) -> Evidence,
+}
+
+impl Expected {
+    /// Whether it applies to a directory that is called `name`, and that `has` some names.
+    pub fn fits(&self, name: &str, has: &dyn Fn(&str) -> bool) -> bool {
+        self.dir.is_none_or(|dir| dir == name)
+            && self.has.iter().all(|names| names.iter().any(|name| has(name)))
+    }
 }
 
 /// A BoltDB file with a server's state, beside the folder of its log.
@@ -465,11 +476,11 @@ impl Facts {
 
     /// Where it expects its log below a directory that is called `name`, and that `has` some names.
     pub fn expected_log(&self, name: &str, has: &dyn Fn(&str) -> bool) -> Option<&'static str> {
-        let fits = |expected: &&Expected| {
-            expected.dir.is_none_or(|dir| dir == name)
-                && expected.has.iter().all(|names| names.iter().any(|name| has(name)))
-        };
-        self.log.expects.iter().find(fits).map(|expected| expected.log)
+        self.log
+            .expects
+            .iter()
+            .find(|expected| expected.fits(name, has))
+            .map(|expected| expected.log)
     }
 
     /// Whether a check of `store` also covers `path`, a file outside the store.

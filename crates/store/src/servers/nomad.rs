@@ -9,6 +9,7 @@ mod skip;
 mod undo;
 
 use std::ops::RangeInclusive;
+use std::path::Path;
 
 use crate::api::Format;
 use crate::servers::facts::{
@@ -17,10 +18,12 @@ use crate::servers::facts::{
 use crate::servers::families::{by_commands, is_unclaimed, on_serf, raft_dir};
 use crate::servers::gossip::refused_keyring;
 use crate::servers::node_id::{node_id, refused_id};
+use crate::servers::owner::evidence::{Evidence, has_node_id, is_file};
 use crate::servers::questions::{Checkup, Claim, Observation, Outlook};
 use crate::servers::releases::{LogStore, PeersFile, Release, Releases};
 use crate::servers::{Facts, IdFile, Owner, Questions, Recovers, decoders};
 use crate::servers::{Saved, SavedForm, applied_damage};
+use raftlog_vfs::Fs;
 
 pub(super) const WAL_BESIDE_OTHER: (Format, &str) =
     (Format::RaftWal, "only opened when raft.db is missing; Nomad's tools look here first");
@@ -53,7 +56,12 @@ static FACTS: Facts = Facts {
         with_two_logs: "Nomad opens raft.db, however old it is; with raft_logstore wal it does \
             not start while both logs exist",
         beside_other: &[WAL_BESIDE_OTHER],
-        expects: &[Expected { dir: Some("server"), has: &[&["node-id"]], log: "raft/raft.db" }],
+        expects: &[Expected {
+            dir: Some("server"),
+            has: &[&["node-id"]],
+            log: "raft/raft.db",
+            evidence,
+        }],
         ..Facts::NONE.log
     },
     files: FileFacts {
@@ -134,6 +142,12 @@ const OWN_FILES: [&str; 2] = ["raft/version", "serf/snapshot"];
 struct Nomad;
 
 pub(super) const SERVERS: &[Owner] = &[Owner(&Nomad)];
+
+fn evidence(fs: &dyn Fs, server: &Path) -> Evidence {
+    let has = |name| is_file(fs, &server.join(name));
+    let has_id = has_node_id(fs, server);
+    Evidence::of(has("serf/snapshot") || (has_id && has("raft/version")), has_id)
+}
 
 impl Questions for Nomad {
     fn facts(&self) -> &'static Facts {

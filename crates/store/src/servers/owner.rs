@@ -1,5 +1,6 @@
 //! The server that owns a log, and how it is found among all servers.
 
+pub(super) mod evidence;
 mod root;
 
 use std::fmt;

@@ -13,6 +13,8 @@ use raftlog_model::remedy::{Obstacle, ProcedureStep, Remedy};
 use raftlog_model::{Finding, Findings, IndexRange, LogId, LogIndex, LogState, Rule, Server, Term};
 use raftlog_vfs::Fs;
 
+pub(crate) use crate::servers::owner::evidence::Evidence;
+
 #[doc(hidden)]
 pub use crate::compat::servers::old_names::*;
 

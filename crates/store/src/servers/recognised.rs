@@ -79,6 +79,9 @@ pub struct Recognised {
     pub findings: Vec<Finding>,
     /// Other logs in the same data directory, which the server may use instead.
     pub other_logs: Vec<PathBuf>,
+    /// The logs in the directory that were left out, because the operator has asked for this format.
+    #[doc(hidden)]
+    pub in_other_formats: Vec<PathBuf>,
     /// Where the server looks for its log, if this log is somewhere else.
     pub server_place: Option<PathBuf>,
     /// What moves the log to [`Recognised::server_place`]. `None` if the log is already there, or if it
@@ -175,6 +178,7 @@ impl Recognised {
             files: Vec::new(),
             findings: Vec::new(),
             other_logs: Vec::new(),
+            in_other_formats: Vec::new(),
             server_place: None,
             move_back: None,
             stable_file: None,

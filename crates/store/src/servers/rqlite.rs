@@ -1,12 +1,18 @@
 //! rqlite. It keeps `raft.db` at the top of its directory, and only `peers.json` in `raft`.
 
+use std::path::Path;
+
 use crate::api::Format;
 use crate::servers::facts::{Expected, FileFacts, LogFacts, OperationFacts, StartupFacts};
 use crate::servers::families::on_library;
+use crate::servers::owner::evidence::{
+    Evidence, has_remains_at, has_snapshot, is_empty_dir, is_file,
+};
 use crate::servers::questions::{Checkup, Claim, Effect, Observation, Outlook};
 use crate::servers::releases::{LogStore, PeersFile};
 use crate::servers::{Facts, Owner, Questions, Recovers, snapshots};
 use raftlog_model::{Remedy, Rule};
+use raftlog_vfs::Fs;
 
 static FACTS: Facts = Facts {
     id: "rqlite",
@@ -16,7 +22,7 @@ static FACTS: Facts = Facts {
     process: Some("rqlited"),
     log: LogFacts {
         stores: &[LogStore::only(Format::BoltDb, "by rqlite")],
-        expects: &[Expected { dir: None, has: &[SNAPSHOTS], log: "raft.db" }],
+        expects: &[Expected { dir: None, has: &[SNAPSHOTS], log: "raft.db", evidence }],
         ..Facts::NONE.log
     },
     files: FileFacts {
@@ -43,6 +49,14 @@ const SNAPSHOTS: &[&str] = &[snapshots::rqlite::FOLDER, "rsnapshots"];
 struct Rqlite;
 
 pub(super) const SERVERS: &[Owner] = &[Owner(&Rqlite)];
+
+fn evidence(fs: &dyn Fs, root: &Path) -> Evidence {
+    let folders = || SNAPSHOTS.iter().map(|name| root.join(name));
+    let has_files = folders().any(|folder| has_snapshot(fs, &folder))
+        || has_remains_at(fs, &root.join("raft.db"))
+        || is_file(fs, &root.join("db.sqlite"));
+    Evidence::of(has_files, folders().any(|folder| is_empty_dir(fs, &folder)))
+}
 
 impl Questions for Rqlite {
     fn facts(&self) -> &'static Facts {

@@ -6,6 +6,7 @@ use crate::api::{Format, place_of};
 use crate::formats::raft_engine::{DIRECTORY, missing_log};
 use crate::io::files::bytes_at;
 use crate::servers::facts::{Expected, FileFacts, LogFacts, MemberFacts, Spot, StartupFacts};
+use crate::servers::owner::evidence::{Evidence, is_file, text_of};
 use crate::servers::questions::{Checkup, Claim, Effect, Need, Observation, Outlook, Problem};
 use crate::servers::releases::{LogStore, Release, Releases};
 use crate::servers::{Commands, Facts, Owner, Questions, Recognised, Site};
@@ -39,7 +40,12 @@ static FACTS: Facts = Facts {
             MIGRATING-RAFT is next to them: then it continues to copy one into the other",
         opens: LOGS,
         homes: LOGS,
-        expects: &[Expected { dir: None, has: &[&[CONFIGURATION], &["db"]], log: DIRECTORY }],
+        expects: &[Expected {
+            dir: None,
+            has: &[&[CONFIGURATION], &["db"]],
+            log: DIRECTORY,
+            evidence,
+        }],
         // A TiKV without its data is not recognised, but its log's format implies it.
         usual_format: Some(Format::RaftEngine),
         ..Facts::NONE.log
@@ -138,6 +144,11 @@ pub(crate) fn remove_store() -> Remedy {
          time: PD then creates new replicas",
     ];
     Procedure::sentences("remove-store", Loss::OwnCopy, text).released_as(Remedy::RemoveStore)
+}
+
+fn evidence(fs: &dyn Fs, root: &Path) -> Evidence {
+    let has_configuration = !text_of(fs, &root.join(CONFIGURATION)).is_empty();
+    Evidence::of(has_configuration || is_file(fs, &root.join("db/CURRENT")), false)
 }
 
 fn own_directory(site: Site<'_>) -> Option<Claim> {

@@ -1,14 +1,18 @@
 //! Programs of which raftlog knows only the library: hashicorp/raft, or FastLog.
 
+use std::path::Path;
+
 use crate::api::Format;
 use crate::servers::dkron::NOT_FASTLOG;
 use crate::servers::facts::{Expected, FileFacts, LogFacts, Spot};
 use crate::servers::families::raft_dir;
 use crate::servers::nomad::WAL_BESIDE_OTHER;
+use crate::servers::owner::evidence::{Evidence, in_raft_folder};
 use crate::servers::questions::{Checkup, Claim, Effect, Observation, Outlook};
 use crate::servers::releases::{LogStore, PeersFile, Releases};
-use crate::servers::{Facts, Owner, Questions};
+use crate::servers::{Facts, Owner, Questions, Recognised};
 use raftlog_model::Rule;
+use raftlog_vfs::Fs;
 
 static FACTS: Facts = Facts {
     id: "hashicorp",
@@ -56,6 +60,7 @@ static FACTS: Facts = Facts {
             dir: Some("raft"),
             has: &[&["snapshots", "peers.info", "peers.json", "version", "wal"]],
             log: "raft.db",
+            evidence,
         }],
         ..Facts::NONE.log
     },
@@ -88,6 +93,18 @@ pub(crate) const IN_RAFT_FOLDER: &str = "Consul, Nomad, Vault and Dkron";
 /// Any program on hashicorp/raft. Its commands or the operator may show more.
 pub const UNKNOWN_PROGRAM: Owner = Owner(&OnHashicorpRaft);
 pub(super) const SERVERS: &[Owner] = &[Owner(&OnFastLog), UNKNOWN_PROGRAM];
+
+/// The files of a server around an empty `snapshots` are evidence too.
+fn evidence(fs: &dyn Fs, raft: &Path) -> Evidence {
+    let has_server = || {
+        let server = Recognised::around(fs, &raft.join("raft.db")).server();
+        server.is_some_and(|server| server.is_known)
+    };
+    match in_raft_folder(fs, raft) {
+        Evidence::Layout if has_server() => Evidence::Files,
+        evidence => evidence,
+    }
+}
 
 struct OnHashicorpRaft;
 
@@ -131,8 +148,6 @@ impl Questions for OnFastLog {
 
 #[cfg(test)]
 mod tests {
-    use std::path::Path;
-
     use super::*;
 
     #[test]

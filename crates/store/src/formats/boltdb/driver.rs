@@ -102,12 +102,23 @@ fn recognise(start: &FileStart<'_>) -> Result<Option<Content>, StoreError> {
     } else if has_similar_bucket(&list, LOGS) && has_similar_bucket(&list, CONF) {
         Content::Store(Format::BoltDb, words)
     } else if is_etcd_database(&pages, &list)? {
-        Content::Archive("etcd's key-value store, as saved by `etcdctl snapshot save`".into())
+        Content::Archive(describe_etcd_store(size_bytes).to_owned())
     } else if !faults.is_empty() {
         Content::Store(Format::BoltDb, words)
     } else {
         Content::Other(format!("a BoltDB file without a Raft log ({})", bucket_names(&list)))
     }))
+}
+
+/// `etcdctl snapshot save` appends a SHA-256 to the pages of the store. etcd's own test for it is the
+/// size of the file.
+fn describe_etcd_store(size_bytes: u64) -> &'static str {
+    const SECTOR_BYTES: u64 = 512;
+    const SHA256_BYTES: u64 = 32;
+    match size_bytes % SECTOR_BYTES {
+        SHA256_BYTES => "etcd's key-value store, as saved by `etcdctl snapshot save`",
+        _ => "the key-value store of an etcd member",
+    }
 }
 
 fn bucket_names(buckets: &[Bucket]) -> String {

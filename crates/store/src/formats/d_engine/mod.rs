@@ -7,12 +7,14 @@
 mod driver;
 mod log;
 mod read;
+mod remains;
 
 use crate::api::{Format, Holds, Profile, VoteForm, fault_with_message};
 use raftlog_model::{Code, EntryKind, Fault, Severity, Term};
 
 pub(crate) use driver::DEngineDriver;
 pub use read::DEngineStore;
+pub(crate) use remains::{LOG_FOLDER, STATE_FOLDER, has_own_files};
 
 const LOG_FILE: &str = "logs/log.data";
 const STATE_FILE: &str = "meta/hard_state.bin";

@@ -8,6 +8,7 @@ use crate::formats::content::{Content, SEGMENTS_PROBED};
 use crate::formats::dgraph::format::{META_FILE, SLOT_BYTES, Slot, is_numbered};
 use crate::formats::dgraph::{DgraphStore, LOG_OF_ALPHA, PROFILE, read};
 use crate::formats::driver::{Driver, FileStart, Opening, UsualPlace};
+use crate::formats::unread::BADGER;
 use crate::io::files::bytes_at;
 use crate::io::lock::wait_for_writers;
 use raftlog_vfs::{Fs, Writers, parent_of};
@@ -42,7 +43,7 @@ impl Driver for DgraphDriver {
         fs: &dyn Fs,
         dir: &Path,
         names: &[PathBuf],
-        _is_usual_place: UsualPlace,
+        is_usual_place: UsualPlace,
     ) -> Result<Option<Vec<String>>, StoreError> {
         let meta = names.iter().find(|path| path.ends_with(META_FILE));
         // Several files are checked, because the first may be damaged.
@@ -63,9 +64,11 @@ impl Driver for DgraphDriver {
             // An Alpha with data must have had a log, so an empty directory is recognised as a log.
             // This lets raftlog report the loss.
             None if names.is_empty() && dir.ends_with(LOG_OF_ALPHA) => {
-                let data = fs.list(&parent_of(dir).join("p")).unwrap_or_default();
+                let data = parent_of(dir).join("p");
+                let names = fs.list(&data).unwrap_or_default();
+                let badger = BADGER.recognise_directory(fs, &data, &names, is_usual_place)?;
                 let evidence = || vec!["an empty directory next to an Alpha's data".to_owned()];
-                Ok((!data.is_empty()).then(evidence))
+                Ok(badger.is_some().then(evidence))
             }
             _ => Ok(None),
         }

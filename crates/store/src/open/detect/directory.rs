@@ -12,6 +12,7 @@ use crate::journal;
 use crate::node_files::{copy_folders, is_copy_of};
 use crate::open::app_files::{is_proven_copy, is_same_place};
 use crate::open::detect::destroyed::{destroyed_original, doubts, headless_redb};
+use crate::open::detect::expected::ExpectedLog;
 use crate::open::detect::missing::{
     empty_raft_db_fault, misplaced_log_fault, missing_log_fault, nested_folder_fault,
     place_before_rename, unpacking,
@@ -61,10 +62,12 @@ pub(super) fn detect_directory(
         refuse_unfinished(journal::all_in(fs, home)?)?;
     }
     // A running server may be in the middle of creating its log.
-    let mut missing_at = place_without_log(&contents).filter(|_| !options.live);
+    let empty_places = if options.live { Vec::new() } else { places_without_log(&contents) };
+    let mut missing_at = empty_places.first().map(|place| place.path.clone());
     let mut candidates = mem::take(&mut contents.candidates);
     let mut old_logs =
         take_old_logs(shared, &mut candidates, &contents.placeholders, &options.redb)?;
+    let mut in_other_formats = Vec::new();
     if let Some(requested) = options.format {
         let has_remains = |log: &mut PathBuf| format_of_remains(shared, log) == Some(requested);
         if let Some(log) = missing_at.take_if(has_remains) {
@@ -75,6 +78,10 @@ pub(super) fn detect_directory(
         if let (true, Some(other)) = (matching.is_empty(), others.first()) {
             return Err(another_format(path, other, requested));
         }
+        let is_log = |store: &&Candidate| {
+            reads(store.format) && !is_database(fs, store, &options.redb).unwrap_or(false)
+        };
+        in_other_formats.extend(others.iter().filter(is_log).map(|log| log.path.clone()));
         candidates = matching;
     }
     if options.format.is_none() {
@@ -95,6 +102,9 @@ pub(super) fn detect_directory(
         if let Some((_, log)) = lost_log {
             return Err(missing_log_fault(shared, &log).into());
         }
+        if let Some(log) = log_lost_beside_state(fs, &empty_places, &unsupported, &contents) {
+            return Err(missing_log_fault(shared, &log).into());
+        }
         // None of the logs is in a supported format, so at least identify the first one.
         unsupported.truncate(1);
         candidates = unsupported;
@@ -108,6 +118,9 @@ pub(super) fn detect_directory(
         return Err(damage.into());
     }
     let Chosen { mut log, mut other_logs, mut unrelated } = chosen?;
+    if log.is_none() && old_logs.exported.is_empty() {
+        missing_at = lost_place(fs, &empty_places, &contents);
+    }
     if log.is_none()
         && let Some(file) = headless_redb(shared, &contents.other_files).map(Path::to_owned)
     {
@@ -167,6 +180,7 @@ pub(super) fn detect_directory(
     }
     let mut description = describe(fs, path, log, faults, options)?;
     (description.server_place, description.move_back) = (server_place, move_back);
+    description.in_other_formats = in_other_formats;
     description.may_be_copy = identified.is_some_and(|log| log.may_be_copy);
     if !options.alone
         && description.server_place.is_none()
@@ -222,7 +236,7 @@ fn take_copy_folders(
     };
     let is_copy = |path: &Path| is_in_folder(path) && !is_named(path);
     contents.changed_dirs.retain(|path| !is_copy(path));
-    contents.expected_log_paths.retain(|path| !is_copy(path));
+    contents.expected_logs.retain(|log| !is_copy(&log.path));
     contents.broken_links.retain(|(path, _)| !is_copy(path));
     contents.other_files.retain(|file| !is_copy(&file.path));
     contents.unreadable_path.take_if(|(path, _)| is_copy(path));
@@ -279,8 +293,35 @@ fn log_lost_beside(fs: &dyn Fs, data: &Candidate) -> Option<(Owner, PathBuf)> {
     })
 }
 
-/// The first path where a server looks for its log and finds none.
-fn place_without_log(contents: &DirectoryContents) -> Option<PathBuf> {
+/// The missing log of a known server whose state is in the `unread` databases. Beside any other files,
+/// or in the folder of the log, such a database may be the log itself.
+fn log_lost_beside_state(
+    fs: &dyn Fs,
+    places: &[ExpectedLog],
+    unread: &[Candidate],
+    contents: &DirectoryContents,
+) -> Option<PathBuf> {
+    if unread.is_empty() {
+        return None;
+    }
+    let log = lost_place(fs, places, contents)?;
+    let is_known = Recognised::around(fs, &log).server().is_some_and(|server| server.is_known);
+    let may_be_log = unread.iter().any(|store| store.path.starts_with(parent_of(&log)));
+    (is_known && !may_be_log).then_some(log)
+}
+
+/// The first of the `places` at which a log has existed.
+fn lost_place(
+    fs: &dyn Fs,
+    places: &[ExpectedLog],
+    contents: &DirectoryContents,
+) -> Option<PathBuf> {
+    let lost = places.iter().find(|place| place.has_existed(fs, &contents.other_files))?;
+    Some(lost.path.clone())
+}
+
+/// The paths where a server would look for its log and find none.
+fn places_without_log(contents: &DirectoryContents) -> Vec<ExpectedLog> {
     let has_log = |place: &PathBuf| {
         contents.candidates.iter().filter(|one| one.has_usual_name()).any(|one| {
             // Suppose that the log `one` is in a server's data directory, and `place` lies below
@@ -290,7 +331,7 @@ fn place_without_log(contents: &DirectoryContents) -> Option<PathBuf> {
             is_in_copy || one.path.parent() == place.parent()
         })
     };
-    contents.expected_log_paths.iter().find(|place| !has_log(place)).cloned()
+    contents.expected_logs.iter().filter(|log| !has_log(&log.path)).cloned().collect()
 }
 
 /// The log chosen from a directory, and the candidates that were rejected.

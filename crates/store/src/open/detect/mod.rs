@@ -3,12 +3,13 @@
 //! File names are only used to decide which of several stores a server would open, which server
 //! owns a directory, and whether an empty file should have been a log.
 //!
-//! `directory` finds the log in a directory. `missing` explains why a server finds no log, and
-//! `neighbours` reports other files and logs next to a store. `moved` follows a log from redb to
+//! `directory` finds the log in a directory. `expected` decides whether a log is missing, `missing`
+//! explains why, and `neighbours` reports other files and logs next to a store. `moved` follows a log from redb to
 //! FastLog. `destroyed` keeps a copy from passing for the log.
 
 mod destroyed;
 mod directory;
+mod expected;
 mod missing;
 mod moved;
 mod neighbours;
@@ -30,6 +31,7 @@ use crate::open::detect::directory::detect_directory;
 use crate::open::detect::missing::{compressed_part_faults, missing_log_fault};
 use crate::open::detect::neighbours::{faults_for_interrupted_runs, other_logs_beside};
 use crate::open::detect::walk::{Candidate, directory_store, file_candidate};
+use crate::open::hidden_log::covered_log;
 use crate::servers::content::{Content, content};
 use crate::servers::{Recognised, Site, has_usual_name, path_with_data_dir};
 use crate::target::wal_placeholder;
@@ -41,6 +43,8 @@ pub use crate::api::NO_SUCH_PATH;
 #[doc(hidden)]
 pub use crate::compat::detect::*;
 pub use crate::io::packing::Packing;
+#[doc(hidden)]
+pub use expected::has_names_of_node;
 #[doc(hidden)]
 pub use procedures::FINISH_CHANGE;
 #[doc(hidden)]
@@ -84,6 +88,9 @@ fn find(fs: &Arc<dyn Fs>, path: &Path, options: &OpenOptions) -> Result<Found, O
     let changes = journal::concerning(fs.as_ref(), path)?;
     let options = &ConfirmedLayout::added_to(journal::layout_in(&changes).as_ref(), options);
     refuse_unfinished(changes)?;
+    if let Some(finding) = covered_log(fs.as_ref(), path) {
+        return Err(finding.into());
+    }
     let metadata = match fs.metadata(path) {
         Ok(metadata) => metadata,
         Err(_) if wal_placeholder::is_at(fs.as_ref(), path) => {
@@ -264,6 +271,7 @@ fn describe(
         files,
         findings: faults,
         other_logs,
+        in_other_formats: Vec::new(),
         server_place: None,
         move_back: None,
         stable_file,

@@ -82,7 +82,7 @@ impl DirectoryContents {
     /// if that log is missing or damaged.
     pub(super) fn forget_second_names(&mut self, fs: &dyn Fs) {
         let stores = self.candidates.iter().map(|store| &store.path);
-        let places = stores.chain(&self.expected_log_paths);
+        let places = stores.chain(self.expected_logs.iter().map(|log| &log.path));
         let places: Vec<(PathBuf, PathBuf)> =
             places.map(|path| (path.clone(), resolved(fs, path))).collect();
         let is_second_name = |path: &Path| {
@@ -90,7 +90,7 @@ impl DirectoryContents {
             let mut names = places.iter().filter(|(_, other_real)| *other_real == real);
             names.any(|(name, _)| is_preferred(usual_format_at(name), name, path))
         };
-        self.expected_log_paths.retain(|path| !is_second_name(path));
+        self.expected_logs.retain(|log| !is_second_name(&log.path));
         let has_name_of_log = |path: &Path| data_dir(usual_format_at(path), path).is_some();
         self.other_files.retain(|file| !has_name_of_log(&file.path) || !is_second_name(&file.path));
     }

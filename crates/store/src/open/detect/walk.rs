@@ -8,6 +8,7 @@ use crate::api::{Format, StoreError, StoreFile, io_error};
 use crate::formats::driver_of;
 use crate::formats::fastlog;
 use crate::node_files::{LOG_DIRECTORIES, STORE_DIRECTORIES};
+use crate::open::detect::expected::ExpectedLog;
 use crate::open::detect::second_names::links_to_stores;
 use crate::open::reads;
 use crate::servers;
@@ -86,7 +87,7 @@ pub(super) struct DirectoryContents {
     pub(super) renamed_segments: Vec<PathBuf>,
     /// Paths where a server would expect its log, judging by the surrounding files. The log may be
     /// missing.
-    pub(super) expected_log_paths: Vec<PathBuf>,
+    pub(super) expected_logs: Vec<ExpectedLog>,
     /// The directories in which raftlog has recorded changes.
     pub(super) changed_dirs: Vec<PathBuf>,
     unfollowed_links: Vec<PathBuf>,
@@ -185,7 +186,7 @@ impl DirectoryContents {
                 return Ok(());
             }
         }
-        self.expected_log_paths.extend(expected_log_path(fs, &self.given, dir, &names));
+        self.expected_logs.extend(ExpectedLog::all_in(fs, &self.given, dir, &names));
         let has_own_log = |server: &servers::Owner| {
             let is_there = |log: &str| fs.metadata(&dir.join(log)).is_ok();
             server.files.raft_state.is_empty()
@@ -237,7 +238,7 @@ impl DirectoryContents {
                 Err(error) => self.add_unreadable(path, error),
             },
             FileKind::Link if wal_placeholder::is_at(fs, &path) => {
-                self.expected_log_paths.push(path)
+                self.expected_logs.push(ExpectedLog::proven(path))
             }
             FileKind::Link => self.unfollowed_links.push(path),
             FileKind::Other => self.note(format!("{}: not a regular file", path.display())),
@@ -312,7 +313,7 @@ impl DirectoryContents {
             None => {
                 self.note(format!("{}: {}", path.display(), found.describe()));
                 match found {
-                    Content::State(_, log) => self.expected_log_paths.push(log),
+                    Content::State(_, log) => self.expected_logs.push(ExpectedLog::proven(log)),
                     Content::Placeholder(fastlog) => self.placeholders.push((path, fastlog)),
                     Content::Other(_) | Content::Unknown(_) => {
                         self.other_files.push(OtherFile { path, size_bytes })
@@ -323,20 +324,6 @@ impl DirectoryContents {
             }
         }
     }
-}
-
-/// The path where a server expects its log, if the files in `dir` identify such a server.
-fn expected_log_path(fs: &dyn Fs, given: &Path, dir: &Path, names: &[PathBuf]) -> Option<PathBuf> {
-    let absolute = std::path::absolute(dir).ok()?;
-    let has = |name: &str| match name.contains('/') {
-        true => fs.metadata(&dir.join(name)).is_ok(),
-        false => names.iter().any(|path| path.ends_with(name)),
-    };
-    let is_root = dir == given && servers::Site::is_root(fs, dir);
-    let own_name = if is_root { "" } else { absolute.file_name()?.to_str()? };
-    let log = servers::all().find_map(|server| server.expected_log(own_name, &has));
-    // The directory of a program on d-engine can have any name.
-    log.or_else(|| has("state_machine").then_some("storage")).map(|log| dir.join(log))
 }
 
 /// Whether a link to a directory may lead to a log.

@@ -16,12 +16,13 @@ mod undo;
 mod v2_keys;
 
 use std::ops::RangeInclusive;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use crate::api::{Format, place_of};
 use crate::containers::bolt::is_overlooked;
 use crate::containers::btree::KEY_OF_PAGE;
-use crate::formats::etcd_wal::format::SEGMENT_BYTES;
+use crate::containers::etcd_snap;
+use crate::formats::etcd_wal::format::{SEGMENT_BYTES, find_segment_name};
 use crate::formats::etcd_wal::{
     AFTER_GOING_BACK, Alarm, BEFORE_UPGRADE, CLUSTER_ID_KEY, REFUSALS, RESTORE_FILE,
     START_FROM_COPY, alarms, is_cut_segment, lone_store, misplaced_leaves, request, snap_dir,
@@ -29,6 +30,7 @@ use crate::formats::etcd_wal::{
 use crate::servers::facts::{
     EntryFacts, Expected, FileFacts, LogFacts, MemberFacts, OperationFacts, Spot, StartupFacts,
 };
+use crate::servers::owner::evidence::{Evidence, has_remains_at, text_of};
 use crate::servers::questions::{
     Case, Checkup, Claim, Effect, Kept, Need, Objection, Observation, Outlook, Peers, Problem,
     RecoverySteps, Remains,
@@ -54,7 +56,7 @@ static FACTS: Facts = Facts {
         why_not_other_formats: "by no server: etcd would create an empty log, as a new member",
         opens: &[Spot::of(Format::EtcdWal, "wal")],
         homes: &[Spot::any(LOG)],
-        expects: &[Expected { dir: Some("member"), has: &[&["snap"]], log: "wal" }],
+        expects: &[Expected { dir: Some("member"), has: &[&["snap"]], log: "wal", evidence }],
         sole_format: Some(Format::EtcdWal),
         ..Facts::NONE.log
     },
@@ -336,11 +338,24 @@ fn alarm(fs: &dyn Fs, node: &Recognised, _: Option<Commands<'_>>) -> Option<Find
     Some(Finding::note(Rule::ALARM, found).at(place_of(&snap.join("db"))).with_remedy(clear(worst)))
 }
 
+fn evidence(fs: &dyn Fs, member: &Path) -> Evidence {
+    let (store, wal) = (member.join("snap/db"), member.join("wal"));
+    let is_segment = |path: &PathBuf| {
+        find_segment_name(&path.file_name().unwrap_or_default().to_string_lossy()).is_some()
+    };
+    // The first page of a BoltDB file has zeros, even if the file is damaged.
+    let has_store =
+        has_remains_at(fs, &store) && (text_of(fs, &store).contains('\0') || fs.list(&wal).is_ok());
+    let has_files = has_store
+        || etcd_snap::list(fs, &member.join("snap")).is_ok_and(|files| !files.is_empty())
+        || fs.list(&wal).unwrap_or_default().iter().any(is_segment);
+    Evidence::of(has_files, false)
+}
+
 /// `None` unless `path` is the directory of a member.
 fn remains(fs: &dyn Fs, path: &Path) -> Option<Remains> {
     let Some(of_only_member) = from_store(fs, path) else {
-        let has_files = |name| fs.list(&path.join(name)).is_ok_and(|names| !names.is_empty());
-        return (has_files("member/snap") || has_files(LOG)).then(|| Remains {
+        return (evidence(fs, &path.join("member")) == Evidence::Files).then(|| Remains {
             reason: "neither its log nor a usable key-value store is here",
             remedy: add_member_again(),
             search: None,

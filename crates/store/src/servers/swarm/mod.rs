@@ -11,6 +11,7 @@ use crate::servers::etcd::procedures::moving_away;
 use crate::servers::facts::{
     EntryFacts, Expected, FileFacts, LogFacts, OperationFacts, Spot, StartupFacts,
 };
+use crate::servers::owner::evidence::Evidence;
 use crate::servers::questions::{
     Case, Checkup, Claim, Effect, Need, Observation, Outlook, Problem, Remains,
 };
@@ -31,7 +32,12 @@ static FACTS: Facts = Facts {
         stores: &[LogStore::only(Format::EtcdWal, "by Docker Swarm")],
         opens: &[LOG],
         homes: &[Spot::of(Format::EtcdWal, "raft/wal-v3-encrypted"), LOG],
-        expects: &[Expected { dir: Some("raft"), has: &[&["snap-v3-encrypted"]], log: LOG.path }],
+        expects: &[Expected {
+            dir: Some("raft"),
+            has: &[&["snap-v3-encrypted"]],
+            log: LOG.path,
+            evidence,
+        }],
         ..Facts::NONE.log
     },
     files: FileFacts {
@@ -105,6 +111,11 @@ impl Questions for Swarm {
             _ => None,
         }
     }
+}
+
+/// No other program has a folder of this name.
+fn evidence(fs: &dyn Fs, raft: &Path) -> Evidence {
+    Evidence::of(fs.list(&raft.join("snap-v3-encrypted")).is_ok(), false)
 }
 
 fn effect(case: Case<'_>) -> Effect {
