@@ -214,3 +214,9 @@ fn directories_do_not_prove_the_number_of_voters() {
     case.run(0, "mkdir mounted; cp -a n1 mounted");
     case.says("compare n1 mounted/n1", 3, &["counted as a copy", "cannot elect"]);
 }
+
+#[test]
+fn an_application_needs_its_old_addresses_to_change_them() {
+    let case = Case::at("embedding/4-log-and-sm");
+    case.says("recover n1 --address 1=host:1", 15, &["old addresses of a majority"]);
+}

@@ -1,6 +1,7 @@
 //! Tests of `compare` and `summary`.
 
 mod healthy;
+mod learners;
 mod logs;
 mod lost_commits;
 mod members;

@@ -22,6 +22,11 @@ pub(super) fn refusal(
             Kind::Unsupported,
             "raftlog cannot change the addresses of an application's members",
         )
+        .hint(
+            "only a leader can change them, and the members elect one through the addresses in their \
+             logs. So make the old addresses of a majority work once more, for example with DNS names, \
+             address aliases or port forwarding",
+        )
         .hint("change them through the application, once the cluster has a leader");
     }
     let steps = compare::steps_of(comparison.safe_start().or(comparison.cautious_start()));

@@ -305,7 +305,16 @@ fn missing_voters(
     let GroupVerdict { servers, given, majority, .. } = *verdict;
     // A node may be given on the command line, but then left out of the comparison. In that case it
     // would be wrong to say that its voter "was not given".
-    let verb = if has_left_out { "compared" } else { "given" };
+    // The same holds for a node that has lost the file with its id.
+    let has_unidentified =
+        nodes.len() as u64 > given && nodes.iter().any(|node| node.member.is_none());
+    let verb = if has_unidentified {
+        "identified"
+    } else if has_left_out {
+        "compared"
+    } else {
+        "given"
+    };
     if verdict.is_majority_given(joint) {
         return match servers.saturating_sub(given) {
             0 if verdict.voters.is_none() => {
@@ -314,6 +323,11 @@ fn missing_voters(
                     .to_owned()
             }
             0 => String::new(),
+            missing if has_unidentified => format!(
+                "{} not identified among the given nodes, because the files of a node do not show \
+                 which member it is\n",
+                words::count(missing, "voter was", "voters were")
+            ),
             1 => format!("1 voter was not {verb}, so its entries are not known\n"),
             missing => {
                 format!("{missing} voters were not {verb}, so their entries are not known\n")

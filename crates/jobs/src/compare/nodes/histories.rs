@@ -167,6 +167,66 @@ impl<'n> Witness<'n> {
             && !are_in_different_clusters(self.node, longer.node)
     }
 
+    /// As [`Witness::may_be_restored_without`], unless other nodes show that `longer` follows the restore.
+    fn may_be_restored_apart_from(&self, longer: &Witness<'_>, all: &[Witness<'_>]) -> bool {
+        self.may_be_restored_without(longer) && !self.is_linked_to(longer, all)
+    }
+
+    /// Whether a chain of nodes leads to `longer`, in which each node shares its history with the next.
+    fn is_linked_to(&self, longer: &Witness<'_>, all: &[Witness<'_>]) -> bool {
+        let (mut reached, mut others): (Vec<_>, Vec<_>) =
+            all.iter().partition(|node| self.shares_origin_with(node) == Some(true));
+        while let Some(node) = reached.pop() {
+            if node.shares_history_with(longer) {
+                return true;
+            }
+            reached.extend(others.extract_if(.., |other| node.shares_history_with(other)));
+        }
+        false
+    }
+
+    /// The comparison of the logs reports entries that have the same index and term, but other contents.
+    fn shares_history_with(&self, other: &Witness<'_>) -> bool {
+        if are_in_different_clusters(self.node, other.node) {
+            return false;
+        }
+        if let Some(is_shared) = self.shares_origin_with(other) {
+            return is_shared;
+        }
+        // The entries of a backup are not always compared.
+        if self.given.is_backup || other.given.is_backup {
+            return false;
+        }
+        let (_, own_last) = self.end();
+        let (_, other_last) = other.end();
+        let last = own_last.min(other_last);
+        // An entry that was never committed may have been replaced.
+        let committed = self.log.committed_index().min(other.log.committed_index());
+        [Some(last), committed].into_iter().flatten().any(|index| {
+            let term = self.source.term_at(&GroupId::Unnamed, index);
+            term.is_some() && term == other.source.term_at(&GroupId::Unnamed, index)
+        })
+    }
+
+    /// Its id, if it is one of the voters of whom `longer` needs a majority. A learner may lag without limit.
+    fn id_as_voter_of(&self, longer: &Witness<'_>) -> Option<&'n str> {
+        let id = member_id(self.node)?;
+        let votes = |log: &Log| {
+            let mut sets = log.membership.iter().flat_map(|members| members.voter_sets());
+            sets.any(|voters| voters.contains(id))
+        };
+        let has_listed = |log: &Log, id: &str| {
+            let memberships = log.membership.iter().chain(&log.earlier);
+            memberships.flat_map(|members| &members.servers).any(|server| server.id == id)
+        };
+        if has_listed(longer.log, id) {
+            return votes(longer.log).then_some(id);
+        }
+        // It may have joined after a restore that `longer` has missed.
+        let knows_longer = member_id(longer.node).is_none_or(|other| has_listed(self.log, other));
+        (votes(self.log) && knows_longer).then_some(id)
+    }
+
     /// Which of two histories is the earlier one, if `node` has the other.
     fn is_from_before(&self, node: &Witness<'_>) -> bool {
         if self.is_restored() != node.is_restored() {
@@ -215,7 +275,9 @@ impl Histories {
 /// A restore shows in a store only for some time, so a longer log may or may not have had it.
 fn doubt_about_restore(witnesses: &[Witness<'_>]) -> Option<String> {
     witnesses.iter().find_map(|restored| {
-        let doubtful = witnesses.iter().filter(|longer| restored.may_be_restored_without(longer));
+        let doubtful = witnesses
+            .iter()
+            .filter(|longer| restored.may_be_restored_apart_from(longer, witnesses));
         let paths = Vec::from_iter(doubtful.map(|longer| longer.given.path));
         let (verb, pronoun) = match paths.len() {
             0 => return None,
@@ -246,10 +308,12 @@ impl Fork {
     /// One restored node may merely lag. A majority cannot, and a start of `longer` would undo its restore.
     fn with_restored_majority(longer: &Witness<'_>, all: &[Witness<'_>]) -> Option<Fork> {
         let voters = longer.log.membership.as_ref()?.voter_count();
-        let is_restored =
-            |node: &&Witness<'_>| !node.given.is_backup && node.may_be_restored_without(longer);
+        let is_restored = |node: &&Witness<'_>| {
+            !node.given.is_backup && node.may_be_restored_apart_from(longer, all)
+        };
         let restored = Vec::from_iter(all.iter().filter(is_restored));
-        let ids = BTreeSet::from_iter(restored.iter().filter_map(|node| member_id(node.node)));
+        let ids =
+            BTreeSet::from_iter(restored.iter().filter_map(|node| node.id_as_voter_of(longer)));
         if ids.len() <= voters / 2 {
             return None;
         }
