@@ -11,7 +11,7 @@ use crate::model::change::Losses;
 use crate::model::remedy::{Advice, Loss, Rejoin, Remedy};
 use crate::repair::{Unused, UnusedKind};
 use crate::ui::changing::consent_flag;
-use crate::ui::quote::{new_path, quoted_path};
+use crate::ui::quote::{new_path, quoted, quoted_path};
 use crate::ui::remedy::{self, LostEntries, WordedRemedy};
 use crate::ui::step::{Rank, Step, append_remedy};
 use crate::ui::{later_writes, location};
@@ -329,6 +329,11 @@ impl<'o> Options<'o> {
         if self.request.is_sole_voter || fix.needs.contains(&Need::SoleVoter) {
             flags += " --sole-voter";
         }
+        if let Some(id) = &self.request.member {
+            flags += &format!(" --member {}", quoted(id.as_ref()));
+        } else if rebuild_of(fix).is_some_and(|rebuild| rebuild.needs_member) {
+            flags += " --member ID";
+        }
         location::command("repair", self.path, &(flags + &consent_flag(consent)))
     }
 
@@ -372,6 +377,9 @@ impl<'o> Options<'o> {
                 "BACKUP is a backup or a saved snapshot{reach}, and the cluster was not restored \
                  since it was taken"
             ));
+        }
+        if rebuild.needs_member {
+            conditions.push("ID is the id of this node".to_owned());
         }
         let keep = format!("keep every entry up to {last}");
         let say = if conditions.is_empty() {

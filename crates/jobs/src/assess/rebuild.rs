@@ -32,6 +32,8 @@ pub struct Rebuild {
     pub needs_salvage: bool,
     /// Whether it reads the bases.
     pub uses_bases: bool,
+    /// Whether the operator must say which member the node is.
+    pub needs_member: bool,
     /// The result of its dry run, if one was possible.
     pub planned: Option<Rewound>,
 }
@@ -102,7 +104,14 @@ impl Assessor<'_> {
         let mut hidden = if has_open_end { Losses::ENTRIES } else { Losses::NONE };
         hidden.vote = needs_salvage && repaired.is_some_and(|it| it.losses().vote);
         let (last, last_alone) = (rescue.last, rescue.best_without_backup());
-        let whole = Rebuild { rescue, last, needs_salvage, uses_bases: true, planned: None };
+        let whole = Rebuild {
+            rescue,
+            last,
+            needs_salvage,
+            uses_bases: true,
+            needs_member: false,
+            planned: None,
+        };
         let mut found = Vec::new();
         if let Some(last) = last_alone {
             found.extend(
@@ -184,8 +193,7 @@ impl Assessor<'_> {
             {
                 return self.rebuilding(Rebuild { last, ..rebuild }, hidden);
             }
-            // Carrying it out asks for the node's id.
-            Err(rewind::Error::Refused(Refusal::UnknownMember(_))) => {}
+            Err(rewind::Error::Refused(Refusal::UnknownMember(_))) => rebuild.needs_member = true,
             Err(rewind::Error::Mismatch(_)) => return Ok(None),
             Err(error) if rebuild.uses_bases && !is_too_old(&error) => {
                 self.refused_base = Some(error);

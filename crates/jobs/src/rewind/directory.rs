@@ -96,6 +96,9 @@ impl Directory {
             return Err(Refusal::OtherMember(own.id.clone()).into());
         }
         let id = member.or(node.identity.as_ref().map(|identity| identity.id.as_str()));
+        // A sole voter can only be the one member that its log and its bases have ever listed.
+        let is_only_member = plan.is_sole_voter && known.iter().all(|server| server.id == any.id);
+        let id = id.or(is_only_member.then_some(any.id.as_str()));
         let id = id.ok_or_else(|| Refusal::UnknownMember(ids()))?;
         // A lone voter never dials its own address, so under a new id any address will do.
         let own = known.iter().find(|it| it.id == id).unwrap_or(any);

@@ -38,7 +38,7 @@ pub(super) struct Plan<'p> {
     /// Whether the cut lies at a hole or at the end of the log, and so undoes nothing by choice.
     keeps_what_it_can: bool,
     /// See [`Request::is_sole_voter`].
-    is_sole_voter: bool,
+    pub is_sole_voter: bool,
     pub purpose: Purpose,
 }
 
