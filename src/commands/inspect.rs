@@ -475,8 +475,8 @@ pub(super) fn stream(
         false => Items::Entries(options.payload),
     };
     let mut source = source_at(path);
-    let unopened = |source: &Source, failure: Box<Failure>| match form {
-        Form::Jsonl => Ok(report_unopened(session, items, source, &failure)),
+    let unopened = |source: &Source, mut failure: Box<Failure>| match form {
+        Form::Jsonl => Ok(report_unopened(session, items, source, &mut failure)),
         _ => Err(failure),
     };
     let session = &match if arguments.selection.follow {
@@ -569,6 +569,9 @@ pub(super) fn stream(
         && let Some(exit) = session.interruption.exit()
     {
         failure = Some(Failure::cancelled(Some(exit)));
+    }
+    if let Some(failure) = &mut failure {
+        session.add_rescue(failure);
     }
     let is_strict = false;
     let worst = worst.max(checked.and_then(Findings::worst));
@@ -805,7 +808,13 @@ fn follow(
 
 /// Prints JSON lines for a log that could not be opened: a header line, the findings, and a final
 /// line with the error.
-fn report_unopened(session: &Session, items: Items, source: &Source, failure: &Failure) -> Exit {
+fn report_unopened(
+    session: &Session,
+    items: Items,
+    source: &Source,
+    failure: &mut Failure,
+) -> Exit {
+    session.add_rescue(failure);
     let exit = failure.kind.exit();
     let has_group_names = false;
     let mut stream =

@@ -213,7 +213,8 @@ fn run_with(mut typed: Vec<OsString>) -> Exit {
             };
             match ended {
                 Ok(exit) => return exit,
-                Err(failure) => {
+                Err(mut failure) => {
+                    session.add_rescue(&mut failure);
                     session.print_failure(&failure);
                     failure
                 }
@@ -233,6 +234,7 @@ fn run_command(session: &mut Session, command: Command, line: Option<&Line>) -> 
         .map_err(|error| Failure::new(Kind::Io, "cannot listen for signals").cause(error))?;
     if let Some(line) = line {
         no_effect::print_notes(session, line);
+        session.named_nodes = line.nodes().into_iter().map(PathBuf::from).collect();
     }
     dispatch(session, command)
 }

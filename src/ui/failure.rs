@@ -89,6 +89,8 @@ pub struct Failure {
     pub finding: Option<Finding>,
     /// The remedy of `finding`, or of whatever else `message` is about.
     pub advice: Option<Advice>,
+    /// Whether `hints` begin with the steps that save deleted files.
+    pub has_rescue: bool,
 }
 
 impl Failure {
@@ -109,6 +111,7 @@ impl Failure {
             findings: Findings::default(),
             finding: None,
             advice: None,
+            has_rescue: false,
         })
     }
 

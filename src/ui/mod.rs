@@ -2,6 +2,7 @@
 
 pub(crate) mod changing;
 pub(crate) mod consent;
+pub(crate) mod deleted_files;
 pub(crate) mod destination;
 pub(crate) mod errors;
 pub(crate) mod extent;

@@ -16,6 +16,7 @@ use crate::store::servers::libraries::NewId;
 use crate::store::servers::steps_to_rejoin;
 use crate::store::{Recognised, procedure_of, unused_name};
 use crate::ui::changing::{command_to_apply_later, consent_flag};
+use crate::ui::deleted_files::steps_for_deleted_log;
 use crate::ui::flags::time_form_word;
 use crate::ui::location;
 use crate::ui::quote::{new_path, quoted_path};
@@ -248,9 +249,11 @@ fn words_allowing(advice: &Advice, consent: Losses) -> Words {
             let ending = format!(". Save the log with `raftlog backup`. {stop}");
             Words::new(ending, [Step::say(stop)]).after_backup()
         }
-        Remedy::SaveOpenFiles { pid, file } => {
-            let ending = format!(". First pause the process, and copy the log from /proc/{pid}/fd");
-            Words::new(ending, saving_open_files(*pid, file.as_ref(), subject))
+        Remedy::SaveOpenFiles { pid, .. } => {
+            let ending = format!(
+                ". First pause the process, and copy every deleted file from /proc/{pid}/fd"
+            );
+            Words::new(ending, steps_for_deleted_log(subject, *pid))
         }
         Remedy::RestoreFile(lost, file, otherwise) => {
             let (joint, mut sentences) = restoring(*lost, *otherwise);
@@ -631,43 +634,6 @@ fn moving_away(obstacle: Obstacle, paths: &[PathBuf]) -> (&'static str, Vec<Stri
         _ => (": ", &["remove it before the next start"]),
     };
     (joint, sentences.iter().copied().map(str::to_owned).collect())
-}
-
-fn saving_open_files(pid: u32, file: Option<&(PathBuf, PathBuf)>, node: &Path) -> Vec<Step> {
-    let pause = Step::both("pause the process", format!("kill -STOP {pid}"));
-    let Some((open, _)) = file else {
-        let copy = "copy each file of the log that this list marks as deleted to a new directory, under its former name";
-        return vec![
-            pause,
-            Step::both(copy, format!("ls -l /proc/{pid}/fd")),
-            Step::both(
-                "then let the process go on. The copies end here",
-                format!("kill -CONT {pid}"),
-            ),
-        ];
-    };
-    let copy = unused_name(&OsFs, &subject_name(node), ".saved.db");
-    let (open, saved) = (quoted_path(open), quoted_path(&copy));
-    vec![
-        pause,
-        Step::say(
-            "if the server has written other files since this check, repeat the check, and follow its steps instead",
-        ),
-        Step::both(
-            "copy the log out of the process",
-            format!("cp -p {open} {saved} && sync {saved}"),
-        ),
-        Step::both(
-            "continue only if the copy has no errors",
-            location::command("verify", &copy, ""),
-        ),
-        Step::say("Terminating the process destroys the deleted log, and leaves only your copy"),
-        Step::both("Terminate the process", format!("cmp {open} {saved} && kill -KILL {pid}")),
-        Step::both(
-            "install the copy",
-            command_to_apply_later(&copy, node, Losses::NONE, Losses::NONE),
-        ),
-    ]
 }
 
 /// The punctuation before the first sentence, and the sentences.

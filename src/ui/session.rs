@@ -16,6 +16,7 @@ use crate::model::{Finding, Findings, IoError, Severity};
 use crate::store::target::missing_owner;
 use crate::store::target::partial_of;
 use crate::store::{FailedReads, OpenOptions, StoreError};
+use crate::ui::deleted_files::Rescue;
 use crate::ui::failure::{Context, Failure, Kind, Result};
 use crate::ui::flags::{LiveArgs, OutputArgs, OutputFormat, ReadingArgs, StoreArgs};
 use crate::ui::grammar::{Grammar, Prints};
@@ -61,6 +62,8 @@ pub struct Session {
     pub with_fastlog_archive: bool,
     /// The logs that `--wal-dir` hides, unless the job reports them itself.
     pub(super) hidden_logs: Vec<HiddenLog>,
+    /// The nodes that the command line names.
+    pub named_nodes: Vec<PathBuf>,
     arguments: Vec<OsString>,
     started: Duration,
 }
@@ -81,6 +84,8 @@ pub struct Answer<R> {
     pub has_results: bool,
     /// Commands worth running next.
     pub next: Next,
+    /// Whether the text has the steps of each node, including those for its deleted files.
+    pub has_steps_in_text: bool,
     /// What the node needs after this command, for the JSON.
     pub advice: Option<Advice>,
     /// The recommendation of an assessment, which the JSON has instead of `advice`.
@@ -108,6 +113,7 @@ impl<R> Answer<R> {
             is_plan: false,
             has_results: false,
             next: Next::default(),
+            has_steps_in_text: false,
             advice: None,
             recommended: None,
             superseding: Vec::new(),
@@ -134,6 +140,7 @@ impl Session {
             named_state: None,
             with_fastlog_archive: false,
             hidden_logs: Vec::new(),
+            named_nodes: Vec::new(),
             arguments,
             started: now(),
         }
@@ -246,7 +253,41 @@ impl Session {
             answer.exit = failure.kind.exit();
             answer.failure = Some(failure);
         }
+        self.rescue_first(command, &mut answer);
         Ok(self.print(command, answer))
+    }
+
+    /// Keeps the steps of any command from stopping a process that has the last copy of a deleted file.
+    fn rescue_first<R>(&self, command: &str, answer: &mut Answer<R>) {
+        // The search reads every descriptor of the machine.
+        let is_due = answer.exit != Exit::Ok
+            || self.live.live
+            || command == "verify"
+            || !answer.next.0.is_empty();
+        if !is_due || answer.has_steps_in_text {
+            return;
+        }
+        let Some(rescue) = Rescue::of(&self.named_nodes, answer.exit) else { return };
+        match &mut answer.failure {
+            Some(failure) => rescue.amend(failure),
+            None => answer.next.0 = rescue.instead_of(std::mem::take(&mut answer.next.0)),
+        }
+        let Some(remedy) = rescue.remedy() else { return };
+        if answer.failure.is_some() {
+            answer.next.0.clear();
+        }
+        let all = answer.findings.iter().filter(|finding| finding.is_error());
+        let superseded = all.filter_map(|finding| finding.advice.clone());
+        answer.superseding =
+            superseded.map(|advice| Superseding { advice, remedy: remedy.clone() }).collect();
+        answer.recommended = Some(remedy);
+    }
+
+    /// As [`Session::rescue_first`], for a command that ends with only a failure.
+    pub fn add_rescue(&self, failure: &mut Failure) {
+        if let Some(rescue) = Rescue::of(&self.named_nodes, failure.kind.exit()) {
+            rescue.amend(failure);
+        }
     }
 
     /// Prints `text` as the command's entire output.
@@ -366,7 +407,8 @@ impl Session {
         };
         let advice = answer.advice.as_ref().or(failure.and_then(|it| it.advice.as_ref()));
         let has_steps = |it: &Failure| {
-            matches!(it.kind, Kind::Refused | Kind::Damaged | Kind::Loss)
+            it.has_rescue
+                || matches!(it.kind, Kind::Refused | Kind::Damaged | Kind::Loss)
                 || (it.kind == Kind::NotFound && it.hints.len() > 1)
         };
         AdvisedEnvelope {

@@ -313,31 +313,6 @@ fn a_missing_log_is_an_error_and_its_directory_is_still_backed_up() {
 }
 
 #[test]
-fn a_deleted_log_is_copied_from_the_process_that_has_it_open() {
-    let (temp, dir) = unpacked("dkron-single", "dkron-single");
-    let log = dir.join("raft/raft.db");
-    let opened = fs::File::open(&log).expect("the log");
-    // The file is dropped at the end of the statement, so only the new process has it open.
-    let mut server =
-        std::process::Command::new("sleep").arg("60").stdin(opened).spawn().expect("a process");
-    fs::remove_file(&log).expect("deleted");
-    let (code, report, _) =
-        crate::support::raftlog_in(temp.path(), &["verify", "dkron-single", "--json"]);
-    let report: Value = serde_json::from_str(&report).expect("JSON");
-    assert!(report["next"][0]["say"].as_str().expect("a step").contains("do not stop"), "{report}");
-    let steps = report["findings"][0]["remedy"]["steps"].as_array().expect("steps").iter();
-    let mut commands: Vec<&str> = steps.filter_map(|step| step["command"].as_str()).collect();
-    let install = commands.pop().expect("a command");
-    let saved = paste(temp.path(), &commands.join(" && "));
-    let _has_ended_already = server.kill();
-    server.wait().expect("ended");
-    assert!(code == 1 && saved.status.success(), "{report}: {saved:?}");
-    assert!(verify(&dir).2.contains("the log is missing"));
-    let installed = paste(temp.path(), install);
-    assert!(installed.status.success() && verify(&dir).2.contains("613 entries"), "{installed:?}");
-}
-
-#[test]
 fn snapshots_in_a_renamed_directory_are_found() {
     let (_temp, dir) = unpacked("compacted-server", "nomad");
     let snapshots = dir.join("server/raft/snapshots");

@@ -1,5 +1,5 @@
-"""Checks on real servers that the printed steps keep the last copy of the data: in the memory of a server whose
-snapshots or store are deleted, and on the restored members of etcd beside one that was left out of the restore."""
+"""Checks on real servers that the printed steps keep the last copy of the data: in the memory and the open files of a
+server whose files are deleted, and on the restored members of etcd beside one that was left out of the restore."""
 
 import json
 import shlex
@@ -11,10 +11,21 @@ from pathlib import Path
 
 from servers import SERVERS, Cluster
 from servers.cluster import wait
-from tools import raftlog
+from tools import commands_of, raftlog
 
 PORT = 24600
 KEYS = [f"k{number}" for number in range(130)]
+# What follows the data directory in each `rm -r`.
+REMOVED = {
+    "vault": ["/vault.db n1/raft/raft.db", "/vault.db", "/*"],
+    "consul": ["/raft/raft.db", ""],
+    "nomad": ["/*"],
+    "etcd": ["/member/wal", "/member/snap/db", "/member"],
+}
+
+
+def environment_of_client(cluster: Cluster) -> dict[str, str]:
+    return cluster.environment() | dict.fromkeys(("CONSUL_HTTP_ADDR", "NOMAD_ADDR"), f"http://{cluster.address(1)}")
 
 
 def write(cluster: Cluster, keys: list[str]) -> None:
@@ -40,27 +51,38 @@ def without_snapshots(cluster: Cluster) -> None:
         assert "GET /v1/jobs" in first["say"], first
         assert set(KEYS) <= {job["name"] for job in json.loads(cluster.insist(1, "GET", "/v1/jobs"))}
         return
-    addresses = dict.fromkeys(("CONSUL_HTTP_ADDR", "NOMAD_ADDR"), f"http://{cluster.address(1)}")
-    subprocess.run(shlex.split(first["command"]), cwd=cluster.root, env=cluster.environment() | addresses, capture_output=True, check=True)
+    subprocess.run(shlex.split(first["command"]), cwd=cluster.root, env=environment_of_client(cluster), capture_output=True, check=True)
     assert raftlog(cluster.root, "verify", "--live", cluster.path(1))["exit_code"] == 0
     cluster.kill()
     assert_serves(cluster, [1], KEYS)
 
 
-def without_store(cluster: Cluster) -> None:
-    write(cluster, KEYS)
-    # The log of a restored member cannot rebuild its store.
-    cluster.restore()
-    write(cluster, ["last"])
-    (cluster.data(1) / "member/snap/db").unlink()
-    copy, check, plan, *_ = raftlog(cluster.root, "verify", "--live", cluster.path(1))["next"]
-    for step, code in ((copy, 0), (check, 3)):
-        assert subprocess.run(step["command"], shell=True, cwd=cluster.root, capture_output=True, check=False).returncode == code, step
-    cluster.kill()
-    steps = raftlog(cluster.root, *shlex.split(plan["command"])[1:])["next"]
-    repair = next(step["command"] for step in steps if step["command"])
-    assert raftlog(cluster.root, *shlex.split(repair)[1:])["exit_code"] == 0, steps
-    assert_serves(cluster, [1], [*KEYS, "last"])
+def follow_steps(cluster: Cluster, removed: str, flags: list[str]) -> None:
+    """Deletes files of the running server, and runs every command that `verify` prints."""
+    subprocess.run(f"rm -r {cluster.path(1)}{removed}", shell=True, cwd=cluster.root, check=True)
+    commands = commands_of(raftlog(cluster.root, "verify", *flags, cluster.path(1)))
+    if cluster.program == "etcd":
+        # etcd exits within 30 seconds if its directory `wal` is gone.
+        assert commands[0].startswith("kill -STOP"), commands
+    for command in commands:
+        done = subprocess.run(command, shell=True, cwd=cluster.root, env=environment_of_client(cluster), capture_output=True, check=False)
+        has_warnings = command.startswith("raftlog ") and done.returncode == 3
+        assert done.returncode == 0 or has_warnings, (removed, done)
+    assert not cluster.is_alive(1), (removed, commands)
+
+
+def with_deleted_files(cluster: Cluster) -> None:
+    keys = list(KEYS)
+    write(cluster, keys)
+    if cluster.program == "etcd":
+        # The log of a restored member cannot rebuild its store.
+        cluster.restore()
+    cluster.snapshot()
+    for number, removed in enumerate(REMOVED[cluster.program]):
+        keys.append(f"last{number}")
+        write(cluster, keys[-1:])
+        follow_steps(cluster, removed, ["--live"] if number % 2 else [])
+        assert_serves(cluster, [1], keys)
 
 
 def left_out_of_restore(cluster: Cluster) -> None:
@@ -81,11 +103,16 @@ def left_out_of_restore(cluster: Cluster) -> None:
 
 
 def main(names: list[str]) -> None:
-    for name in names or [name for name in SERVERS if name.startswith(("consul", "nomad", "dkron", "etcd"))]:
+    for name in names or [name for name in SERVERS if name.startswith(("consul", "nomad", "dkron", "vault", "etcd"))]:
         if not SERVERS[name].is_installed():
             print(f"skipped: {name} is not installed")
             continue
-        drills = [(3, left_out_of_restore), (1, without_store)] if name.startswith("etcd") else [(1, without_snapshots)]
+        program = SERVERS[name].program
+        drills = [(1, with_deleted_files)] if program in REMOVED else []
+        if program == "etcd":
+            drills.append((3, left_out_of_restore))
+        elif program != "vault":
+            drills.append((1, without_snapshots))
         for size, drill in drills:
             with tempfile.TemporaryDirectory() as root:
                 cluster = SERVERS[name](Path(root), PORT, size, is_trimmed=True)

@@ -3,6 +3,7 @@
 mod archives;
 mod before_start;
 mod changed_entries;
+mod deleted_files;
 mod directory_names;
 mod dkron;
 mod hashicorp;

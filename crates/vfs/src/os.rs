@@ -54,6 +54,8 @@ pub use machine::{
     processors, reader_has_left,
 };
 #[doc(hidden)]
+pub use open_files::{DeletedDescriptor, deleted_descriptors};
+#[doc(hidden)]
 pub use pause::Pause;
 #[doc(hidden)]
 pub use pipe::Pipe;

@@ -10,10 +10,10 @@ use crate::commands::verify::steps::{next_steps, step_for_unfinished, step_to_di
 use crate::commands::verify::{Verify, failure};
 use crate::commands::{compact, compare};
 use crate::gate;
-use crate::model::remedy::Precaution;
-use crate::model::{Finding, Order, Severity};
+use crate::model::{Order, Severity};
 use crate::store::servers::all;
 use crate::store::{Found, Level, journal};
+use crate::ui::deleted_files::Rescue;
 use crate::ui::destination::archives_in;
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind};
@@ -30,7 +30,7 @@ use crate::ui::report::start::{self, BackupNote, VerdictWithStart, VerdictsWithS
 use crate::ui::report::status::Status;
 use crate::ui::report::table::detail;
 use crate::ui::report::{Exit, Paint, Source, SourceFile, Sources, StoreVerdict, words};
-use crate::ui::running::{steps_to_copy_deleted_store, steps_to_save};
+use crate::ui::running::steps_to_save;
 use crate::ui::session::{Answer, Session, exit_for_severity};
 use crate::ui::step::{self, Next, Step, append_alike};
 use crate::verify::{Problem, Report};
@@ -146,14 +146,23 @@ impl<'l> Listing<'l> {
             backup: backup.as_ref(),
             is_wrapped: report.is_wrapped,
         };
+        // The session adds these steps to those at the end.
+        let mut rescue = None;
+        if !self.has_steps_at_end() {
+            self.answer.has_steps_in_text = true;
+            rescue = Rescue::of(&[path.to_owned()], exit);
+        }
         // Damage is a verdict.
         match failure.filter(|it| it.kind != Kind::Damaged || findings.total() == 0) {
-            None => self.show(options, diagnosis, elapsed_ms),
+            None => self.show(options, diagnosis, rescue, elapsed_ms),
             Some(mut failure) => {
                 // A directory that has lost all of its Raft files may no longer show its server.
                 let may_be_node = session.fs.metadata(options.path).is_ok();
                 if session.live.live && may_be_node && failure.kind == Kind::NotFound {
-                    failure.hints.splice(..0, saving_steps(session, options));
+                    failure.hints.splice(..0, saving_steps(options));
+                }
+                if let Some(rescue) = rescue {
+                    rescue.amend(&mut failure);
                 }
                 let (status, is_node) = (Status::Incomplete, start.is_some());
                 self.blocks.push(Block { status, text: None, is_node });
@@ -171,7 +180,13 @@ impl<'l> Listing<'l> {
     }
 
     /// Adds the text of a verdict, and plans its steps.
-    fn show(&mut self, options: Options<'_>, diagnosis: Diagnosis<'_>, elapsed_ms: u64) {
+    fn show(
+        &mut self,
+        options: Options<'_>,
+        diagnosis: Diagnosis<'_>,
+        rescue: Option<Rescue>,
+        elapsed_ms: u64,
+    ) {
         let report = &options.assessment.report;
         let (session, Diagnosis { path, verdict, findings, .. }) = (self.session, diagnosis);
         if let (Some(saving), Some(Found::Store(found))) = (report.saving, &report.found)
@@ -232,7 +247,10 @@ impl<'l> Listing<'l> {
         if is_from_findings {
             plan = finding_parts::before_plan(&diagnosis.causes(), findings, plan);
         }
-        let plan = self.after_stop(plan, options);
+        let mut plan = self.after_stop(plan, options);
+        if let Some(rescue) = rescue {
+            plan = rescue.instead_of(plan);
+        }
         if !is_at_end && !is_one_line {
             let mut own = Next(plan.clone());
             own.explain(findings);
@@ -264,13 +282,7 @@ impl<'l> Listing<'l> {
             steps.insert(0, Step::say(STOP_FIRST).ranked(rank));
         }
         if is_due && findings.errors() > 0 && report.archive.is_none() {
-            steps.splice(..0, saving_steps(self.session, options));
-        } else if findings.iter().any(is_held_by_process) {
-            // The log in that process is of no use if the snapshots were deleted with it.
-            steps.splice(
-                ..0,
-                saving_steps(self.session, options).into_iter().take(1).map(Step::for_a_person),
-            );
+            steps.splice(..0, saving_steps(options));
         }
         steps
     }
@@ -440,17 +452,8 @@ fn has_run_since_change(node: &Node, report: &Report) -> bool {
     change_and_state.is_some_and(|(change, state)| gate::has_advanced(change, state) == Some(true))
 }
 
-fn is_held_by_process(finding: &Finding) -> bool {
-    finding.precautions().any(|precaution| *precaution == Precaution::KeepRunning)
-}
-
 /// The steps that save the data of the running server.
-fn saving_steps(session: &Session, options: Options<'_>) -> Vec<Step> {
-    let report = &options.assessment.report;
-    let has_log = report.node.is_some() && !report.findings.iter().any(is_held_by_process);
-    if let Some(steps) = steps_to_copy_deleted_store(session.fs.as_ref(), options.path, has_log) {
-        return steps;
-    }
+fn saving_steps(options: Options<'_>) -> Vec<Step> {
     let name = options.assessment.report.start.as_ref().and_then(|start| start.server);
     let server = all().find(|server| Some(server.name) == name);
     steps_to_save(server, location::command("verify", options.path, " --live"))

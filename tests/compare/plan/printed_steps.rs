@@ -302,22 +302,3 @@ fn a_running_server_without_its_raft_directory_is_saved_first() {
     case.run(0, "mkdir emptied");
     case.says("verify --live emptied", 10, &["do not stop the server yet", "save a snapshot"]);
 }
-
-#[test]
-#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
-fn a_deleted_store_is_copied_from_its_running_server() {
-    let case = Case::at("repair/etcd-old-restore");
-    case.run(0, "cp old/member/snap/db original.db");
-    let store = std::fs::File::open(case.path("old/member/snap/db")).unwrap();
-    let mut server = std::process::Command::new("sleep").arg("60").stdin(store).spawn().unwrap();
-    case.remove("old/member/snap/db");
-    let report = case.json("verify --live old");
-    let copied = case.attempt(next_commands(&report)[0]);
-    case.remove("old/member/wal");
-    let without_log = case.json("verify --live old").to_string();
-    server.kill().unwrap();
-    server.wait().unwrap();
-    assert!(copied.status.success(), "{report}");
-    case.run(0, "cmp original.db before-stop.db");
-    assert!(without_log.contains("keep all clients away"), "{without_log}");
-}

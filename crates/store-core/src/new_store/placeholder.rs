@@ -25,7 +25,8 @@ use crate::new_store::{PartialTarget, Target, remove_tree};
 use raftlog_vfs::{FileKind, Fs, parent_of};
 
 /// The first bytes of every redb file.
-pub(crate) const MAGIC: [u8; 9] = *b"redb\x1a\x0a\xa9\x0d\x0a";
+#[doc(hidden)]
+pub const MAGIC: [u8; 9] = *b"redb\x1a\x0a\xa9\x0d\x0a";
 /// The size of a placeholder, unless the path in it is too long for that.
 pub const BYTES: usize = 4096;
 const TEXT_AT: usize = 512;

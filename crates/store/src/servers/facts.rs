@@ -218,9 +218,6 @@ pub struct OperationFacts {
     pub new_address_of_node: Option<fn(&Recognised) -> Option<String>>,
     /// How its own tools make a cluster of a store without its log.
     pub cluster_from_store: Option<StepsForStore>,
-    /// What those tools need for a store that was copied as a file, and so has no checksum.
-    #[doc(hidden)]
-    pub flag_for_copied_store: Option<&'static str>,
     /// The command that shows what fills the file `state.bin` of a snapshot.
     pub state_viewer: Option<&'static str>,
     /// What a node needs after its start, as a sentence.
@@ -438,7 +435,6 @@ impl Facts {
             new_address: None,
             new_address_of_node: None,
             cluster_from_store: None,
-            flag_for_copied_store: None,
             state_viewer: None,
             after_start: None,
             after_going_back: None,

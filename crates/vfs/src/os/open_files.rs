@@ -3,10 +3,11 @@
 //! process is found.
 
 use std::collections::HashMap;
-use std::ffi::{CStr, CString};
+use std::ffi::{CStr, CString, OsStr};
 use std::fs;
 use std::io;
 use std::os::fd::BorrowedFd;
+use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
@@ -197,12 +198,51 @@ pub(super) fn deleted_file(paths: &[&Path]) -> Option<(usize, Holder, PathBuf)> 
     let wanted: Vec<Option<PathBuf>> = paths.iter().map(former_path).collect();
     let (descriptors, _) = search(&|directory, number| {
         let link = rustix::fs::readlinkat(directory, number, Vec::new()).ok()?;
-        // Linux appends this suffix to the former path of a deleted file.
-        let deleted = Path::new(link.to_str().ok()?.strip_suffix(" (deleted)")?);
+        let deleted = path_before_deletion(link.as_bytes())?;
         wanted.iter().position(|path| path.as_ref().is_some_and(|path| deleted.starts_with(path)))
     });
     let first = descriptors.first()?;
     Some((first.file, first.holder(), first.path_in("fd")))
+}
+
+/// A descriptor of another process whose file has been deleted.
+#[derive(Clone, Debug)]
+pub struct DeletedDescriptor {
+    /// The process.
+    pub pid: u32,
+    /// The name of its program.
+    pub name: Option<String>,
+    /// The procfs path that still reaches the file.
+    pub open: PathBuf,
+    /// The path that the file had.
+    pub path: PathBuf,
+    /// Whether the process may write to the file.
+    pub may_write: bool,
+}
+
+/// All such descriptors that this user may see, those of the oldest process first.
+pub fn deleted_descriptors() -> Vec<DeletedDescriptor> {
+    let (descriptors, _) = search(&|directory, number| {
+        let link = rustix::fs::readlinkat(directory, number, Vec::new()).ok()?;
+        path_before_deletion(link.as_bytes()).map(|_| 0)
+    });
+    let describe = |descriptor: &Descriptor| {
+        let open = descriptor.path_in("fd");
+        let link = fs::read_link(&open).ok()?;
+        Some(DeletedDescriptor {
+            pid: descriptor.pid,
+            name: process_name(descriptor.pid),
+            path: path_before_deletion(link.as_os_str().as_bytes())?.to_owned(),
+            open,
+            may_write: descriptor.may_write(),
+        })
+    };
+    descriptors.iter().filter_map(describe).collect()
+}
+
+/// Linux appends a suffix to the former path of a deleted file.
+fn path_before_deletion(link: &[u8]) -> Option<&Path> {
+    Some(Path::new(OsStr::from_bytes(link.strip_suffix(b" (deleted)")?)))
 }
 
 /// The name of a running process.

@@ -103,7 +103,6 @@ static FACTS: Facts = Facts {
              way, and add the other members again. For k3s and RKE2, use their --cluster-reset instead",
         ),
         cluster_from_store: Some(procedures::new_cluster),
-        flag_for_copied_store: Some("--skip-hash-check"),
         new_address_of_node: Some(k3s::new_address),
         without_voter: Some(
             "it is a learner, and etcd panics with \"removed all voters\" if a learner starts \

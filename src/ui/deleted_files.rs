@@ -1,0 +1,314 @@
+//! The steps for a node whose deleted files are still open. They take the place of a command's own steps, all of
+//! which assume that the server may be stopped.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use crate::live::deleted::{DeletedFile, DeletedFiles, Remains};
+use crate::model::remedy::Loss;
+use crate::store::unused_name;
+use crate::ui::failure::Failure;
+use crate::ui::location;
+use crate::ui::quote::quoted_path;
+use crate::ui::remedy::{WordedRemedy, subject_name};
+use crate::ui::report::Exit;
+use crate::ui::step::Step;
+use crate::vfs::os::OsFs;
+use crate::vfs::{Fs, parent_of};
+
+const KEEP_RUNNING: &str = "do not stop the server yet";
+/// The names of more files would hide the steps.
+const NAMES_MAX: usize = 4;
+
+/// What comes before anything else that is done to some nodes.
+#[derive(Clone, Default)]
+pub struct Rescue {
+    /// The steps that put the files back.
+    restoring: Vec<Step>,
+    /// The checks that follow them.
+    checks: Vec<Step>,
+    /// The steps that only copy files which the node may not need.
+    copying: Vec<Step>,
+}
+
+impl Rescue {
+    /// For the `nodes` of a command that ends with `exit`. `None` if they have no deleted files that matter.
+    pub fn of(nodes: &[PathBuf], exit: Exit) -> Option<Rescue> {
+        let remains = match exit {
+            Exit::Usage | Exit::Interrupted | Exit::Terminated => return None,
+            Exit::Findings | Exit::Partial => Remains::Damaged,
+            Exit::NotFound | Exit::Io | Exit::Unsupported => Remains::NoLog,
+            _ => Remains::MayBeSound,
+        };
+        let may_be_stopped =
+            remains != Remains::NoLog && !matches!(exit, Exit::Ok | Exit::Warnings);
+        let mut rescue = Rescue::default();
+        let mut taken = BTreeSet::new();
+        let mut seen = BTreeSet::new();
+        for node in nodes {
+            let Some(deleted) = search(node) else { continue };
+            // One process may serve several of the nodes.
+            let files = Vec::from_iter(deleted.files.iter().map(|file| file.open.clone()));
+            if files.iter().all(|open| seen.contains(open)) {
+                continue;
+            }
+            seen.extend(files);
+            let saving = Saving::new(&deleted, node, &mut taken);
+            if deleted.are_needed(remains) {
+                rescue.restoring.extend(saving.restoring());
+                let say = "check the node, and start the server once it has no errors";
+                rescue.checks.push(Step::both(say, saving.command("verify", "")));
+            } else if may_be_stopped {
+                rescue.copying.push(saving.copying());
+            }
+        }
+        (!rescue.restoring.is_empty() || !rescue.copying.is_empty()).then_some(rescue)
+    }
+
+    /// Whether the command's own steps no longer apply, because they were made without the files.
+    pub fn replaces_steps(&self) -> bool {
+        !self.restoring.is_empty()
+    }
+
+    /// What to print in the place of the `usual` steps.
+    pub fn instead_of(&self, usual: Vec<Step>) -> Vec<Step> {
+        let rest = if self.replaces_steps() { self.checks.clone() } else { usual };
+        let own = self.copying.iter().chain(&self.restoring).map(Step::escaped);
+        own.chain(rest).collect()
+    }
+
+    /// Puts the steps into the hints of `failure`.
+    pub fn amend(&self, failure: &mut Failure) {
+        failure.hints = self.instead_of(std::mem::take(&mut failure.hints));
+        failure.has_rescue = true;
+    }
+
+    /// The recommendation for JSON, if it supersedes that of the command.
+    pub fn remedy(&self) -> Option<WordedRemedy> {
+        self.replaces_steps().then(|| WordedRemedy {
+            name: "save-open-files",
+            loses: Loss::Nothing.as_str(),
+            lost: Vec::new(),
+            steps: self.restoring.clone(),
+        })
+    }
+}
+
+/// The steps of the remedy for a deleted log, which the process `pid` had open when `node` was checked.
+pub fn steps_for_deleted_log(node: &Path, pid: u32) -> Vec<Step> {
+    match search(node) {
+        Some(deleted) => Saving::new(&deleted, node, &mut BTreeSet::new()).restoring(),
+        None => vec![Step::both(
+            format!("{KEEP_RUNNING}, but first copy each file that this list marks as deleted"),
+            format!("ls -l /proc/{pid}/fd"),
+        )],
+    }
+}
+
+fn search(node: &Path) -> Option<DeletedFiles> {
+    DeletedFiles::of(node, location::wal_dir_of(node).as_deref())
+}
+
+/// The deleted files of one node, and where their copies go.
+struct Saving<'d> {
+    deleted: &'d DeletedFiles,
+    node: &'d Path,
+    /// A new directory outside the node.
+    folder: PathBuf,
+    /// Each file with the quoted path of its copy.
+    copies: Vec<(&'d DeletedFile, String)>,
+}
+
+impl<'d> Saving<'d> {
+    /// `taken` has the folders of other nodes.
+    fn new(deleted: &'d DeletedFiles, node: &'d Path, taken: &mut BTreeSet<PathBuf>) -> Self {
+        let has_working_dir = OsFs.canonicalize(Path::new(".")).is_ok();
+        let name = if has_working_dir { subject_name(&deleted.root) } else { deleted.root.clone() };
+        let mut folder = unused_name(&OsFs, &name, ".saved");
+        if taken.contains(&folder) {
+            folder = unused_name(&OsFs, &name, &format!(".saved-{}", taken.len()));
+        }
+        taken.insert(folder.clone());
+        let mut names = BTreeSet::new();
+        let mut copies = Vec::new();
+        for (position, file) in deleted.files.iter().enumerate() {
+            let mut name = file.path.file_name().unwrap_or_default().to_owned();
+            while !names.insert(name.clone()) {
+                name.push(format!(".{position}"));
+            }
+            copies.push((file, quoted_path(&folder.join(name))));
+        }
+        Saving { deleted, node, folder, copies }
+    }
+
+    /// The files go back before the process ends, because a service manager restarts the server at once, and it
+    /// would then create empty ones.
+    fn restoring(&self) -> Vec<Step> {
+        let mut steps = Vec::from_iter(self.saving_memory());
+        let processes = numbers(self.deleted.writers.union(&self.deleted.readers));
+        let mut pause = format!("{KEEP_RUNNING}: {}", self.what_is_open());
+        if !self.deleted.has_state_in_memory() {
+            pause += ". Act at once, because a server may exit by itself when it misses its files";
+        }
+        pause += ". If the files were deleted by mistake, do not terminate the process; pause it instead";
+        steps.push(Step::both(pause, self.after_snapshot(format!("kill -STOP {processes}"))));
+        steps.push(Step::both("copy every deleted file", self.copy_command()));
+        steps.push(self.putting_back());
+        if !self.deleted.writers.is_empty() {
+            steps.push(self.terminating());
+        }
+        if !self.deleted.readers.is_empty() {
+            let say = "resume each process that only reads the files";
+            steps.push(Step::both(say, format!("kill -CONT {}", numbers(&self.deleted.readers))));
+        }
+        if self.deleted.may_need_repair() {
+            let say = "write any missing file that no process had open";
+            steps.push(Step::both(say, self.command("repair", " --in-place")));
+        }
+        steps
+    }
+
+    fn copying(&self) -> Step {
+        let say = format!(
+            "{}. Unless the server has deleted them itself, copy them before you stop any process",
+            self.what_is_open()
+        );
+        Step::both(say, self.copy_command())
+    }
+
+    fn what_is_open(&self) -> String {
+        let name = |file: &DeletedFile| {
+            let below = file.path.strip_prefix(&self.deleted.root).ok();
+            below
+                .filter(|below| below.file_name().is_some())
+                .unwrap_or(&file.path)
+                .display()
+                .to_string()
+        };
+        let files = &self.deleted.files;
+        let mut names = Vec::from_iter(files.iter().take(NAMES_MAX).map(name));
+        if files.len() > NAMES_MAX {
+            names.push(format!("{} more", files.len() - NAMES_MAX));
+        }
+        format!("deleted files of {} are still open ({})", self.node.display(), names.join(", "))
+    }
+
+    /// A server does not keep its snapshots open, so it must write a new one.
+    fn saving_memory(&self) -> Option<Step> {
+        if !self.deleted.has_state_in_memory() {
+            return None;
+        }
+        let reason =
+            format!("{KEEP_RUNNING}: its memory may have the only complete copy of the data");
+        let Some(command) = self.snapshot_command() else {
+            let export =
+                self.deleted.server.and_then(|server| server.operation.export_while_running);
+            let export = export.unwrap_or("export the data through its API");
+            return Some(Step::say(format!("{reason}. First {export}")));
+        };
+        let say = format!("{reason}. Save a snapshot from this server's address");
+        let step = Step::both(say, format!("{} && {command}", self.folder_command()));
+        Some(if self.deleted.is_server_process { step } else { step.for_a_person() })
+    }
+
+    fn snapshot_command(&self) -> Option<String> {
+        let command = self.deleted.server?.operation.snapshot_command?;
+        Some(command.replace("backup.snap", &self.snapshot()))
+    }
+
+    fn snapshot(&self) -> String {
+        quoted_path(&self.folder.join("before-stop.snap"))
+    }
+
+    /// `command`, which fails as long as the memory of the server is the only copy of its state.
+    fn after_snapshot(&self, command: String) -> String {
+        if self.deleted.lacks_snapshots() && self.snapshot_command().is_some() {
+            return format!("test -s {} && {command}", self.snapshot());
+        }
+        command
+    }
+
+    fn folder_command(&self) -> String {
+        format!("mkdir -p -m 700 {}", quoted_path(&self.folder))
+    }
+
+    fn copy_command(&self) -> String {
+        let mut commands = vec![self.folder_command()];
+        for (file, copy) in &self.copies {
+            commands.push(format!("cp -p {} {copy}", quoted_path(&file.open)));
+        }
+        commands.push("sync".to_owned());
+        commands.join(" && ")
+    }
+
+    /// The commands that fail unless every file has an exact copy.
+    fn comparisons(&self) -> Vec<String> {
+        let compare = |(file, copy): &(&DeletedFile, String)| {
+            format!("cmp {} {copy}", quoted_path(&file.open))
+        };
+        self.copies.iter().map(compare).collect()
+    }
+
+    fn putting_back(&self) -> Step {
+        let mut say = "put the files back".to_owned();
+        let mut commands = self.comparisons();
+        for (directory, file) in self.deleted.missing_directories() {
+            // The old mode is unknown, so only those get in who can use the file.
+            let mode = match file.metadata.mode & 0o060 {
+                0o060 => "770",
+                0o040 => "750",
+                _ => "700",
+            };
+            let directory = quoted_path(directory);
+            commands.push(format!("mkdir -p -m {mode} {directory}"));
+            commands.push(format!("chown {} {directory}", file.metadata.owner));
+        }
+        let returning = Vec::from_iter(self.copies.iter().filter(|(file, _)| file.is_put_back));
+        for (file, copy) in &returning {
+            let path = quoted_path(&file.path);
+            if file.is_replaced {
+                commands.push(format!("mv {path} {copy}.replacement"));
+            }
+            commands.push(format!("cp -p {copy} {path}"));
+        }
+        if returning.iter().any(|(file, _)| file.is_replaced) {
+            say +=
+                &format!(", and move those that took their place into {}", self.folder.display());
+        }
+        commands.push("sync".to_owned());
+        Step::both(say, commands.join(" && "))
+    }
+
+    fn terminating(&self) -> Step {
+        let writers = numbers(&self.deleted.writers);
+        let mut commands = Vec::new();
+        for (file, copy) in &self.copies {
+            let kept = if file.is_put_back { quoted_path(&file.path) } else { copy.clone() };
+            commands.push(format!("cmp {} {kept}", quoted_path(&file.open)));
+        }
+        // The check would fail on what the repair is about to write.
+        if !self.deleted.may_need_repair() {
+            commands.push(self.command("verify", " --live --before-start --quiet"));
+        }
+        commands.push(format!("kill -KILL {writers}"));
+        // A command that follows must not meet the locks of the dying process.
+        commands.push("sleep 1".to_owned());
+        let say = format!(
+            "Terminating the process destroys the deleted files and its memory. If a check in this command fails, \
+             resume the process with `kill -CONT {writers}`, and export its data. Otherwise it terminates the process"
+        );
+        Step::both(say, self.after_snapshot(commands.join(" && ")))
+    }
+
+    /// A command on the whole node, even if only a part of it was named.
+    fn command(&self, name: &str, flags: &str) -> String {
+        let root = &self.deleted.root;
+        let is_part = self.deleted.server.is_some()
+            && std::path::absolute(self.node).is_ok_and(|node| parent_of(&node).starts_with(root));
+        location::command(name, if is_part { root } else { self.node }, flags)
+    }
+}
+
+fn numbers<'p>(pids: impl IntoIterator<Item = &'p u32>) -> String {
+    Vec::from_iter(pids.into_iter().map(u32::to_string)).join(" ")
+}
