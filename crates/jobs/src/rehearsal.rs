@@ -18,7 +18,7 @@ pub(crate) fn fits_in_memory(fs: &dyn Fs, source: &Path) -> bool {
     if found.kind != FileKind::Dir {
         return found.size_bytes <= SOURCE_BYTES_MAX;
     }
-    let Ok(files) = fs.walk(source, NAMES_MAX) else { return false };
+    let Ok(files) = fs.walk_node(source, NAMES_MAX) else { return false };
     files.iter().map(|(_, file)| file.size_bytes).fold(0, u64::saturating_add) <= SOURCE_BYTES_MAX
 }
 

@@ -33,7 +33,9 @@ pub mod sim;
 pub mod view;
 
 #[doc(hidden)]
-pub use own_folders::{LOST_AND_FOUND, has_file_system_name, is_file_system_folder};
+pub use own_folders::{
+    CHANGES_FOLDER, LOST_AND_FOUND, has_file_system_name, is_file_system_folder,
+};
 
 /// Finds out whether a large buffer of `bytes` can be allocated now. A failed allocation would end
 /// the process at once, with its unfinished files in place.
@@ -368,6 +370,22 @@ pub trait Fs: Vfs {
     /// not follow links or enter other file systems, and skips the contents of the file system's own
     /// folders, such as `lost+found` and `.zfs`. Fails if there are more than `limit` names.
     fn walk(&self, dir: &Path, limit: usize) -> io::Result<Vec<(PathBuf, Metadata)>> {
+        self.walk_skipping(dir, limit, &|_| false)
+    }
+    /// Like [`Fs::walk`], and also skips the contents of [`CHANGES_FOLDER`]. They are no part of the
+    /// node, and a user who may read the whole node may be unable to list them.
+    #[doc(hidden)]
+    fn walk_node(&self, dir: &Path, limit: usize) -> io::Result<Vec<(PathBuf, Metadata)>> {
+        self.walk_skipping(dir, limit, &|folder| folder.ends_with(CHANGES_FOLDER))
+    }
+    /// Like [`Fs::walk`]. A directory for which `is_skipped` holds is listed, but not entered.
+    #[doc(hidden)]
+    fn walk_skipping(
+        &self,
+        dir: &Path,
+        limit: usize,
+        is_skipped: &dyn Fn(&Path) -> bool,
+    ) -> io::Result<Vec<(PathBuf, Metadata)>> {
         let (device, _) = self.metadata(dir)?.identity;
         let mut walked = Vec::new();
         let mut waiting = vec![dir.to_owned()];
@@ -382,6 +400,7 @@ pub trait Fs: Vfs {
                 let found = self.symlink_metadata(&path)?;
                 if found.kind == FileKind::Dir
                     && found.identity.0 == device
+                    && !is_skipped(&path)
                     && !is_file_system_folder(self, &path)
                 {
                     waiting.push(path.clone());

@@ -134,7 +134,12 @@ impl Fs for OsFs {
         self
     }
 
-    fn walk(&self, dir: &Path, limit: usize) -> io::Result<Vec<(PathBuf, Metadata)>> {
+    fn walk_skipping(
+        &self,
+        dir: &Path,
+        limit: usize,
+        is_skipped: &dyn Fn(&Path) -> bool,
+    ) -> io::Result<Vec<(PathBuf, Metadata)>> {
         let (device, _) = self.metadata(dir)?.identity;
         // walkdir would take a file for a tree without names.
         fs::read_dir(dir)?;
@@ -154,7 +159,8 @@ impl Fs for OsFs {
             let found = metadata(&name.metadata().map_err(cause)?);
             // For a mount point, which is not entered, walkdir would skip the rest of the parent.
             let is_entered = found.kind == FileKind::Dir && found.identity.0 == device;
-            if is_entered && crate::is_file_system_folder(self, name.path()) {
+            let path = name.path();
+            if is_entered && (is_skipped(path) || crate::is_file_system_folder(self, path)) {
                 names.skip_current_dir();
             }
             walked.push((name.into_path(), found));

@@ -1,4 +1,4 @@
-//! The folders that a file system keeps for itself among the user's files.
+//! The folders that a file system or raftlog keeps for itself among the user's files.
 
 use std::path::{Path, PathBuf};
 
@@ -6,6 +6,9 @@ use crate::{FileKind, Fs, parent_of};
 
 /// The folder in which fsck puts orphaned files. Only root can read it.
 pub const LOST_AND_FOUND: &str = "lost+found";
+
+/// The folder of a node in which raftlog prepares its changes, and keeps the files that they replace.
+pub const CHANGES_FOLDER: &str = ".raftlog";
 
 /// The folders with snapshots of the file system, which hold earlier copies of every file.
 const SNAPSHOT_FOLDERS: [&str; 8] = [

@@ -11,7 +11,7 @@ use crate::backup::names::{MemberName, member_name};
 use crate::backup::{Error, io_error, own_paths};
 use crate::model::{IoError, Order};
 use crate::store::journal::resolved;
-use crate::store::node_files::{NodeFiles, Role};
+use crate::store::node_files::{NodeFiles, Role, is_reserved};
 use crate::store::open::live::Habits;
 use crate::store::target::{CHANGES_FOLDER, wal_placeholder};
 use crate::vfs::{FileKind, Fs, Metadata, is_file_system_folder, parent_of};
@@ -69,13 +69,10 @@ impl FileList {
         // `identity.0` is the number of the device that a file is on.
         let mut unwalked = vec![(root.to_owned(), metadata.identity.0)];
         while let Some((top, device)) = unwalked.pop() {
-            let names = fs.walk(&top, NAMES_MAX);
+            let names = fs.walk_node(&top, NAMES_MAX);
             let names =
                 names.map_err(|error| IoError::new("list", unreadable_below(fs, &top), error))?;
             for (path, mut metadata) in names {
-                if list.change_folders.last().is_some_and(|folder| path.starts_with(folder)) {
-                    continue;
-                }
                 if path.ends_with(CHANGES_FOLDER) {
                     list.change_folders.push(path);
                     continue;
@@ -253,8 +250,9 @@ fn unreadable_below(fs: &dyn Fs, top: &Path) -> PathBuf {
             .list(&dir)
             .and_then(|names| names.into_iter().map(is_dir).collect::<io::Result<Vec<_>>>());
         match below {
-            Ok(below) => waiting
-                .extend(below.into_iter().flatten().filter(|dir| !is_file_system_folder(fs, dir))),
+            Ok(below) => {
+                waiting.extend(below.into_iter().flatten().filter(|dir| !is_reserved(fs, dir)));
+            }
             Err(_) => return dir,
         }
     }

@@ -19,11 +19,11 @@ use crate::event::{Event, Observer, Phase};
 use crate::live;
 use crate::model::{Code, Fault, FaultKind, Findings, Place, Severity};
 use crate::store::StoreError;
-use crate::store::node_files::unrelated;
+use crate::store::node_files::{is_reserved, unrelated};
 use crate::store::open::live::{check_room, copy_stored};
 use crate::store::servers::with_known_state;
 use crate::vfs::view::{Shown, View};
-use crate::vfs::{Clock, FileKind, Fs, OpenMode, VfsFile, is_file_system_folder};
+use crate::vfs::{Clock, FileKind, Fs, OpenMode, VfsFile};
 
 /// A file that was not written for this long is read where it is, once `COPIED_BYTES` are copied.
 const QUIET: Duration = Duration::from_secs(3600);
@@ -361,7 +361,7 @@ impl Copier<'_> {
         waiting: &mut Vec<PathBuf>,
         progress: &mut dyn FnMut(u64) -> io::Result<()>,
     ) -> io::Result<Option<Shown>> {
-        if self.state.iter().any(|state| state == path) || is_file_system_folder(self.fs, path) {
+        if self.state.iter().any(|state| state == path) || is_reserved(self.fs, path) {
             return Ok(Some(Shown::Below));
         }
         let found = self.fs.symlink_metadata(path)?;

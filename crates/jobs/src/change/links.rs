@@ -29,7 +29,7 @@ impl Node {
         let mut outside = Vec::from_iter(paths.iter().map(|path| resolved(fs, path.as_ref())));
         outside.retain(|path| !path.starts_with(&top));
         if !outside.is_empty()
-            && let Ok(names) = fs.walk(&top, NAMES_MAX)
+            && let Ok(names) = fs.walk_node(&top, NAMES_MAX)
         {
             // A change may have removed what a link leads to.
             let target_of =

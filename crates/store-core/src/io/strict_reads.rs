@@ -142,6 +142,7 @@ impl Fs for StrictFs {
         metadata(path: &Path) -> io::Result<Metadata>;
         canonicalize(path: &Path) -> io::Result<PathBuf>;
         walk(dir: &Path, limit: usize) -> io::Result<Vec<(PathBuf, Metadata)>>;
+        walk_node(dir: &Path, limit: usize) -> io::Result<Vec<(PathBuf, Metadata)>>;
         rename_new(from: &Path, to: &Path) -> io::Result<()>;
         exchange(one: &Path, other: &Path) -> io::Result<()>;
         exchange_across(one: &Path, other: &Path) -> io::Result<()>;

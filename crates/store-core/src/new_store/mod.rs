@@ -33,6 +33,8 @@ pub use name::partial_of;
 #[doc(hidden)]
 pub use ownership::{Ownership, missing_owner, sync_attributes};
 #[doc(hidden)]
+pub use raftlog_vfs::CHANGES_FOLDER;
+#[doc(hidden)]
 pub use sink::LogSink;
 #[doc(hidden)]
 pub use space_estimate::SpaceEstimator;
@@ -50,9 +52,6 @@ const PARTIAL_SUFFIX: &str = ".partial";
 /// The temporary name inside a directory that is filled.
 #[doc(hidden)]
 pub const INSIDE: &str = ".raftlog.partial";
-/// The folder of a node in which raftlog prepares its changes, and keeps the files that they replace.
-#[doc(hidden)]
-pub const CHANGES_FOLDER: &str = ".raftlog";
 #[doc(hidden)]
 pub use raftlog_vfs::LOST_AND_FOUND;
 
