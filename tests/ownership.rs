@@ -4,6 +4,8 @@
 
 #![allow(clippy::print_stdout)]
 
+mod other_users;
+
 use std::fs;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
 use std::path::Path;

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use clap::{ArgGroup, Args};
 
 use crate::backup::{self, Manifest, Part, Provenance, Restoration, RestoreOptions, RestoreResult};
+use crate::change::Grant;
 use crate::commands::backup::{failure_of, verify_command};
 use crate::model::Order;
 use crate::store::open::recognise;
@@ -19,12 +20,13 @@ use crate::ui::destination::{
 };
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{TargetArgs, *};
+use crate::ui::grants;
 use crate::ui::opening::{archive_source, is_stream};
 use crate::ui::pipe::is_piped;
 use crate::ui::quote::quoted_path;
 use crate::ui::remedy::beside;
 use crate::ui::report::{Exit, SourceFile, Sources, archive, words};
-use crate::ui::session::{Answer, Session, chown_command, exit_for_severity};
+use crate::ui::session::{Answer, Session, exit_for_severity};
 use crate::ui::shared_flags::{self, Shared};
 use crate::ui::step::Step;
 use crate::vfs::parent_of;
@@ -123,7 +125,7 @@ fn restore_archive(
         answer.sources = Sources::One(source);
     }
     answer.text = archive::restoration_text(&name, &done, session.out);
-    let Restoration { restored, provenance, .. } = done;
+    let Restoration { restored, provenance, missing_grant, .. } = done;
     let wal_flag = provenance.wal_dir.as_deref().map(wal_dir_flag);
     if wal_flag.is_some() {
         answer.text.push_str(&format!(
@@ -136,7 +138,8 @@ fn restore_archive(
     answer.is_plan = dry_run;
     let is_strict = false;
     answer.exit = exit_for_severity(restored.findings.worst(), is_strict);
-    answer.chown = restored.owner.map(|owner| chown_command(owner, dest));
+    let missing_owner = restored.owner.map(|owner| Grant::Owner(owner, vec![dest.clone()]));
+    answer.chown = grants::command(missing_owner.iter().chain(&missing_grant));
     let verdict = &restored.manifest.verdict;
     if verdict.lack().is_some() {
         let say = "do not start a server on these files alone: restore a backup of the whole data \

@@ -154,10 +154,11 @@ fn write_copy(
                 steps.insert(0, Step::say(own_log).ranked(rank));
             }
             answer.next.steps(steps);
-            answer.chown = rewound
-                .missing_owner
-                .filter(|_| !node.is_dir())
-                .map(|owner| chown_command(owner, out));
+            // `apply` gives the files the owner of the node.
+            let is_installed_later = rewound.replaces_node && node.is_dir();
+            if !is_installed_later {
+                answer.chown = rewound.missing_owner.map(|owner| chown_command(owner, out));
+            }
         }
         Some(_) => answer.next.push(session.context(node).without_dry_run()),
         None => answer.next.push(session.context(node).without_dry_run() + " --out NEW"),

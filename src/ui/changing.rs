@@ -28,7 +28,7 @@ use crate::ui::report::table::detail;
 use crate::ui::report::{Exit, diagnosis, findings, start, words};
 use crate::ui::session::{Answer, Session, exit_for_severity};
 use crate::ui::step::Step;
-use crate::ui::{errors, location};
+use crate::ui::{errors, grants, location};
 use crate::verify;
 use crate::vfs::graft::Graft;
 use crate::vfs::os::OsFs;
@@ -330,6 +330,7 @@ impl InPlace<'_> {
         answer.text += &changed::text(&changed, (&self.path, home), place, session.out);
         session.warn_of_links(&changed.behind_links, answer);
         answer.is_plan = self.dry_run;
+        answer.chown = grants::command(&changed.missing_grants);
         answer.next.steps(changed.conditions.iter().map(Step::say));
         match changed.effect {
             Effect::Planned => answer.next.steps([session.context(path).step_after_plan()]),
@@ -404,6 +405,9 @@ impl InPlace<'_> {
             answer.text.insert_str(0, &status.line(meaning, paint));
         }
         let mut outlook = outlook.map_or(String::new(), |it| format!(": {it}"));
+        if answer.chown.is_some() && status == Verdict::Ok {
+            outlook += ", if the server's user can open the new files";
+        }
         if report.is_state_unchecked {
             outlook += &format!(" ({})", diagnosis::STATE_UNCHECKED);
         }

@@ -10,6 +10,7 @@ pub(crate) mod failure;
 pub(crate) mod finding_parts;
 pub(crate) mod flags;
 pub(crate) mod grammar;
+pub(crate) mod grants;
 pub(crate) mod interruption;
 pub(crate) mod keys;
 pub(crate) mod later_writes;

@@ -79,6 +79,7 @@ fn replace(
         path: &path,
         manifest: &restored.manifest,
         provenance: &done.provenance,
+        attributes: &done.attributes,
     };
     let allowed = arguments.loss.allowed();
     let leader_notes =

@@ -6,6 +6,7 @@
 //!
 //! Symbolic links are created after all files, and never followed, so nothing is written through one.
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
@@ -27,12 +28,14 @@ use crate::backup::read::{
 use crate::backup::{
     Error, Provenance, RestoreOptions, RestoreResult, Restored, Source, findings_of, io_error,
 };
+use crate::change::{Grant, RecordedAttributes, ServerAccess};
 use crate::event::{Observer, Phase};
 use crate::model::remedy::Precaution;
 use crate::model::{Code, Fault, FaultKind, Finding, Findings, IoError, Order, Rule, Severity};
 use crate::store::StoreError;
+use crate::store::target::privacy::{Guard, ROOT, allowed_mode, guards_above};
 use crate::store::target::{Sealed, Target, wal_placeholder};
-use crate::vfs::{FileKind, Fs, OpenMode, Owner, VfsFile};
+use crate::vfs::{FileKind, Fs, Metadata, OpenMode, Owner, VfsFile, parent_of};
 
 /// A streamed archive is spooled to this file in the partial target, so that it can be verified
 /// before it is unpacked. If the archive has a file of this name, the restore fails and
@@ -58,6 +61,12 @@ pub struct Restoration {
     pub provenance: Provenance,
     /// Number of symbolic links in the backup.
     pub links: u64,
+    /// The owners and modes that the manifest records.
+    #[doc(hidden)]
+    pub attributes: RecordedAttributes,
+    /// What root must do so that a server that is not the recorded owner can use the restored files.
+    #[doc(hidden)]
+    pub missing_grant: Option<Grant>,
 }
 
 /// Verifies the whole archive, then writes its files into the new directory `target`.
@@ -97,6 +106,8 @@ pub fn restore_described(
 ) -> Result<Restoration, Error> {
     refuse_file(fs.as_ref(), target)?;
     let checked = Target::check_to_fill(Arc::clone(fs), target, options.replace_partial)?;
+    // The restore replaces the owner and the mode of an existing target.
+    let volume = fs.metadata(target).or_else(|_| fs.metadata(parent_of(target))).ok();
     let name = match &archive {
         Source::File(path) => path.clone(),
         Source::Stream(_) => PathBuf::from("-"),
@@ -143,11 +154,14 @@ pub fn restore_described(
         files: manifest.files.len() as u64,
         bytes: manifest.total_bytes(),
     };
-    let owner = if options.dry_run {
-        None
-    } else {
-        missing_owner(fs.as_ref(), target, &manifest, &read.own_paths)?
-    };
+    let mut owner = None;
+    let mut missing_grant = None;
+    if !options.dry_run {
+        let owners = RestoredOwners::read(fs.as_ref(), target, &manifest, &read.own_paths)?;
+        owner = owners.missing();
+        missing_grant = volume.and_then(|volume| owners.grant_on(&volume, target));
+    }
+    let attributes = recorded_attributes(&manifest, &read.own_paths);
     Ok(Restoration {
         restored: Restored {
             result,
@@ -158,29 +172,81 @@ pub fn restore_described(
         },
         provenance: read.provenance.unwrap_or_default(),
         links: read.links.len() as u64,
+        attributes,
+        missing_grant,
     })
 }
 
-/// If any restored file lacks its recorded owner, returns the most common owner in the manifest.
-fn missing_owner(
-    fs: &dyn Fs,
-    target: &Path,
-    manifest: &Manifest,
-    paths: &OwnPaths,
-) -> Result<Option<Owner>, Error> {
-    let mut owners: BTreeMap<Owner, usize> = BTreeMap::new();
-    let mut has_all_owners = true;
-    let directories = manifest.directories.iter().map(|line| (&line.path, line.attributes()));
-    let files = manifest.files.iter().map(|line| (&line.path, line.attributes()));
-    for (name, attributes) in directories.chain(files) {
-        let Ok(Attributes { owner: Some(owner), .. }) = attributes else { continue };
-        let path = paths.below(target, name);
-        has_all_owners &=
-            fs.symlink_metadata(&path).map_err(io_error("access", &path))?.owner == owner;
-        *owners.entry(owner).or_default() += 1;
+/// The name and the attributes of each directory and file in `manifest`, with the mode bits that are restored.
+fn restored_attributes(manifest: &Manifest) -> Vec<(&str, Attributes)> {
+    let directories = manifest.directories.iter();
+    let directories = directories.map(|line| (&line.path, line.attributes(), DIRECTORY_MODE_MASK));
+    let files = manifest.files.iter().map(|line| (&line.path, line.attributes(), FILE_MODE_MASK));
+    let mut all = Vec::new();
+    for (name, attributes, mask) in directories.chain(files) {
+        // The manifest was checked, so every line is valid.
+        if let Ok(attributes) = attributes {
+            all.push((name.as_str(), Attributes { mode: attributes.mode & mask, ..attributes }));
+        }
     }
-    let most_frequent = owners.into_iter().max_by_key(|(_, names)| *names);
-    Ok(most_frequent.map(|(owner, _)| owner).filter(|_| !has_all_owners))
+    all
+}
+
+fn recorded_attributes(manifest: &Manifest, paths: &OwnPaths) -> RecordedAttributes {
+    let is_one_file = manifest.directories.is_empty();
+    let mut recorded = RecordedAttributes::default();
+    for (name, attributes) in restored_attributes(manifest) {
+        let below_source = if is_one_file { Path::new("") } else { paths.of(name) };
+        recorded.add(below_source, attributes.owner, attributes.mode);
+    }
+    recorded
+}
+
+/// Compares the owners of the restored files with those in the manifest.
+struct RestoredOwners {
+    /// The most common owner in the manifest, if it records any.
+    recorded: Option<Owner>,
+    has_all_owners: bool,
+    files: Vec<Metadata>,
+}
+
+impl RestoredOwners {
+    fn read(
+        fs: &dyn Fs,
+        target: &Path,
+        manifest: &Manifest,
+        paths: &OwnPaths,
+    ) -> Result<RestoredOwners, Error> {
+        let mut counts: BTreeMap<Owner, usize> = BTreeMap::new();
+        let mut has_all_owners = true;
+        let mut files = Vec::new();
+        for (name, attributes) in restored_attributes(manifest) {
+            let Some(owner) = attributes.owner else { continue };
+            let path = paths.below(target, name);
+            let found = fs.symlink_metadata(&path).map_err(io_error("access", &path))?;
+            has_all_owners &= found.owner == owner;
+            *counts.entry(owner).or_default() += 1;
+            files.push(found);
+        }
+        let recorded = counts.into_iter().max_by_key(|(_, count)| *count).map(|(owner, _)| owner);
+        Ok(RestoredOwners { recorded, has_all_owners, files })
+    }
+
+    /// The owner that root must still set.
+    fn missing(&self) -> Option<Owner> {
+        if self.has_all_owners { None } else { self.recorded }
+    }
+
+    /// What a server on this `volume` needs if it is not the recorded owner.
+    fn grant_on(&self, volume: &Metadata, target: &Path) -> Option<Grant> {
+        // A directory such as /tmp is no server's volume.
+        const STICKY: u32 = 0o1000;
+        if volume.mode & STICKY != 0 {
+            return None;
+        }
+        let server = ServerAccess::to_volume(volume, self.recorded?)?;
+        server.grant(&self.files, vec![target.to_owned()])
+    }
 }
 
 fn refuse_file(fs: &dyn Fs, target: &Path) -> Result<(), Error> {
@@ -247,6 +313,22 @@ impl Job<'_> {
         Ok((sealed, found.mode))
     }
 
+    /// `None` if the target gets the recorded mode. `root` is the partial target.
+    fn kept_target(&self, root: &Path, manifest: &Manifest) -> Option<KeptTarget> {
+        let fs = self.fs.as_ref();
+        let target = self.target.path();
+        let is_filled = self.target.work_dir() == target;
+        let own_user = fs.metadata(root).ok()?.owner.uid;
+        let found = fs.metadata(target).ok()?;
+        if !is_filled || [ROOT, found.owner.uid].contains(&own_user) {
+            return None;
+        }
+        let top = manifest.directories.iter().find(|line| line.path == DATA_NAME)?;
+        let Attributes { owner, mode, .. } = top.attributes().ok()?;
+        let recorded = Metadata { owner: owner.unwrap_or(found.owner), mode, ..found };
+        Some(KeptTarget { lost_guard: Guard::of(&recorded), kept_guards: guards_above(fs, root) })
+    }
+
     /// Writes a stream to the file `spool`.
     fn spool(
         &self,
@@ -292,6 +374,8 @@ impl Job<'_> {
             paths: &read.own_paths,
             fingerprints: &read.fingerprints,
             buffer: vec![0; BLOCK_BYTES],
+            kept_target: self.kept_target(&root, manifest),
+            has_all_groups: Cell::new(true),
         };
         let input = Input { path: &self.name, ..file_input(fs, archive)? };
         let mut progress = Progress::new(observer, Phase::Unpacking);
@@ -326,6 +410,13 @@ impl Job<'_> {
     }
 }
 
+/// A target that is another user's directory, such as a volume of root. It keeps its own mode, so the files
+/// in it must be as private as the recorded directory has made them.
+struct KeptTarget {
+    lost_guard: Option<Guard>,
+    kept_guards: Vec<Guard>,
+}
+
 /// Writes the files of an archive into a directory.
 struct FileWriter<'w> {
     fs: &'w dyn Fs,
@@ -335,6 +426,9 @@ struct FileWriter<'w> {
     /// Those of the files that were verified.
     fingerprints: &'w HashMap<String, Fingerprint>,
     buffer: Vec<u8>,
+    kept_target: Option<KeptTarget>,
+    /// Whether every file so far has got its recorded group.
+    has_all_groups: Cell<bool>,
 }
 
 impl FileWriter<'_> {
@@ -476,8 +570,8 @@ impl FileWriter<'_> {
         Ok(())
     }
 
-    /// Sets the mode, modification time and, if permitted, the owner. If the owner cannot be set,
-    /// the root directory stays private so that the wrong group cannot read it.
+    /// Sets the mode, the modification time and, as far as permitted, the owner. Once a file has not got its
+    /// recorded group, the outermost paths stay private, so that the wrong group cannot read it.
     fn set_attributes(
         &self,
         path: &Path,
@@ -485,17 +579,31 @@ impl FileWriter<'_> {
         mode_mask: u32,
     ) -> Result<(), Error> {
         let Attributes { owner, mode, modified_unix_ns } = *attributes;
-        let mode = mode & mode_mask;
+        let mut mode = mode & mode_mask;
         let Some(owner) = owner else {
             return set_attributes(self.fs, path, mode, modified_unix_ns);
         };
+        let mut is_outermost = path == self.root;
+        if let Some(kept) = &self.kept_target
+            && parent_of(path) == self.root
+        {
+            is_outermost = true;
+            mode &= allowed_mode(kept.lost_guard.as_slice(), &kept.kept_guards, owner);
+        }
         // Set the owner last, because the new owner could modify the file immediately.
         set_attributes(self.fs, path, mode & PRIVATE_MODE, modified_unix_ns)?;
-        if self.fs.hand_over(path, owner, mode).is_err() {
-            let mode = if path == self.root { mode & PRIVATE_MODE } else { mode };
-            set_attributes(self.fs, path, mode, modified_unix_ns)?;
+        if self.fs.hand_over(path, owner, mode).is_ok() {
+            return Ok(());
         }
-        Ok(())
+        let own_user = self.fs.symlink_metadata(path).map_err(io_error("access", path))?.owner.uid;
+        let only_group = Owner { uid: own_user, ..owner };
+        if self.fs.hand_over(path, only_group, mode & PRIVATE_MODE).is_err() {
+            self.has_all_groups.set(false);
+        }
+        if is_outermost && !self.has_all_groups.get() {
+            mode &= PRIVATE_MODE;
+        }
+        set_attributes(self.fs, path, mode, modified_unix_ns)
     }
 
     fn sync_dir(&self, path: &Path) -> Result<(), Error> {

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use crate::change::access::IntendedAccess;
 use crate::change::files::{failed, files_below, links_below};
 use crate::change::inventory::{Inventory, Progress};
 use crate::change::plan::{Content, Plan};
@@ -33,7 +34,8 @@ impl Lease<'_> {
         if change.losses.beyond(allowed) != Losses::NONE {
             return Err(Error::Loss(change.losses));
         }
-        let Some(journal) = self.prepare(origin, change, observer)? else {
+        let mut intended = IntendedAccess::default();
+        let Some(journal) = self.prepare(origin, change, &mut intended, observer)? else {
             return Ok(Changed {
                 effect: Effect::AlreadyDone,
                 paths: Vec::new(),
@@ -48,8 +50,10 @@ impl Lease<'_> {
             return Err(self.abandon(&recorded, error, observer));
         }
         self.conclude(&mut recorded, Status::Applied)?;
+        let server_access = change.recorded_modes.server_access;
         Ok(Changed {
             loses: change.losses.names(),
+            missing_grants: intended.missing(self.node.fs.as_ref(), server_access),
             ..Changed::recorded(&recorded, Effect::Applied)
         })
     }
@@ -65,6 +69,7 @@ impl Lease<'_> {
         &mut self,
         origin: &Origin,
         change: &Change,
+        intended: &mut IntendedAccess,
         observer: &mut dyn Observer,
     ) -> Result<Option<Journal>, Error> {
         let node = self.node.clone();
@@ -133,8 +138,15 @@ impl Lease<'_> {
         // Each copy is written, and read again.
         let mut progress = Progress::copying(copied.saturating_mul(2), observer)?;
         let (work, known) = (&mut self.work, &self.known);
-        let mut stage =
-            Stage { node: &node, change, work, known, after: before, progress: &mut progress };
+        let mut stage = Stage {
+            node: &node,
+            change,
+            work,
+            known,
+            after: before,
+            intended,
+            progress: &mut progress,
+        };
         stage.run(&plan, &mut journal)?;
         journal.after = stage.after.text(&node.home);
         progress.finish()?;

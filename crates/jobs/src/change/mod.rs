@@ -9,6 +9,7 @@
 //! them from the result of a job. `stage` copies each new file to the file system of its
 //! destination, syncs it and reads it back.
 
+mod access;
 mod discard;
 mod error;
 mod execute;
@@ -42,12 +43,15 @@ use crate::model::change::{Action, Losses};
 use crate::store::journal::{GroupEnd, Recorded, Status};
 use crate::store::redb::described::ConfirmedLayout;
 
+pub use access::Grant;
+pub(crate) use access::{ServerAccess, group_sharing};
 pub use discard::{Discarded, Kept, kept_at, kept_bytes, may_be_needed};
 pub use error::Error;
 pub(crate) use files::duplicate;
 pub use imported::ImportedStore;
+pub(crate) use recorded_modes::{OriginalFiles, RestoredNode};
 #[doc(hidden)]
-pub use recorded_modes::RecordedModes;
+pub use recorded_modes::{RecordedAttributes, RecordedModes};
 
 pub use installation::{Fingerprint, Installation, replace_with_placeholder};
 pub use lease::Lease;
@@ -253,6 +257,9 @@ pub struct Changed {
     /// Whether it has brought back the files from before another change.
     #[serde(skip)]
     pub is_revert: bool,
+    /// What root must still do so that the users of the node can open the new files.
+    #[serde(skip)]
+    pub missing_grants: Vec<Grant>,
 }
 
 impl Changed {
@@ -268,6 +275,7 @@ impl Changed {
             loses: change.losses.names(),
             conditions: change.conditions.clone(),
             is_revert: false,
+            missing_grants: Vec::new(),
         }
     }
 
@@ -301,6 +309,7 @@ impl Changed {
             kept: kept.filter(|_| is_applied).collect(),
             loses: Vec::new(),
             is_revert: change.status == Status::Reverted || journal.command == REVERT,
+            missing_grants: Vec::new(),
             conditions: if is_applied { journal.conditions.clone() } else { Vec::new() },
         }
     }

@@ -1,8 +1,10 @@
 //! Prepares the new files of a plan in its work directories, and lists the renames that put them in
 //! place. The node's own files are only read.
 
+use std::cell::RefCell;
 use std::path::{Path, PathBuf};
 
+use crate::change::access::IntendedAccess;
 use crate::change::files::{copy_contents, exists, failed, files_below, kind_of, moved, tree};
 use crate::change::inventory::{Inventory, Progress, digest_of_file};
 use crate::change::node::Spot;
@@ -24,6 +26,7 @@ pub(super) struct Stage<'s, 'o> {
     pub known: &'s Inventory,
     /// The digests of the node's files after the change.
     pub after: Inventory,
+    pub intended: &'s mut IntendedAccess,
     pub progress: &'s mut Progress<'o>,
 }
 
@@ -138,10 +141,26 @@ impl Stage<'_, '_> {
             }
             self.work.unsynced.add(&path);
         }
+        let ownership = self.ownership_for(real)?;
+        self.set_permissions(ownership, staged, top)
+    }
+
+    /// Sets the owner and the mode of everything at or below `staged`, which will be at `top`.
+    fn set_permissions(
+        &mut self,
+        ownership: Ownership,
+        staged: &Path,
+        top: &Path,
+    ) -> Result<(), Error> {
+        let intended = RefCell::new(&mut *self.intended);
         let choose = |path: &Path, owner, usual| {
-            self.change.recorded_modes.choose(&moved(path, staged, top), owner, usual)
+            let place = moved(path, staged, top);
+            let mode = self.change.recorded_modes.choose(&place, owner, usual);
+            // The file that replaces a barrier was prepared first, and is the one that stays.
+            intended.borrow_mut().add_unless_known(place, owner, mode);
+            mode
         };
-        Ok(self.ownership_for(real)?.apply_with(fs, staged, &choose)?)
+        Ok(ownership.apply_with(self.node.fs.as_ref(), staged, &choose)?)
     }
 
     fn copy_tree(&mut self, source: &Path, staged: &Path) -> Result<(), Error> {
@@ -233,9 +252,10 @@ impl Stage<'_, '_> {
             self.work.unsynced.add(dir);
             top = (owner(dir) != owner(parent_of(dir))).then(|| dir.to_owned()).or(top);
         }
-        let choose =
-            |path: &Path, owner, usual| self.change.recorded_modes.choose(path, owner, usual);
-        Ok(top.iter().try_for_each(|top| ownership.apply_with(fs, top, &choose))?)
+        match top {
+            Some(top) => self.set_permissions(ownership, &top, &top),
+            None => Ok(()),
+        }
     }
 
     /// Adds the two swaps that put a barrier at `gate` and remove it. They take the place of the swap for
@@ -270,6 +290,10 @@ impl Stage<'_, '_> {
         let used = with_suffix(&waiting, ".used");
         self.write_barrier(gate, &moved(real, first, &waiting))?;
         self.complete(&waiting, first, real)?;
+        if !plan.items.iter().any(|item| item.new.is_some() && item.spot.real == real) {
+            // Whatever is there afterwards is the node's own file.
+            self.intended.remove(real);
+        }
         journal.close.push(swap(first, kind_at(waiting)?, old));
 
         // A directory that is to go takes its barrier along, so that the server never finds it empty.

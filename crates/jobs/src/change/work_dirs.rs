@@ -11,7 +11,7 @@ use crate::change::{Error, Node};
 use crate::store::journal::{parse_name, resolved};
 use crate::store::target::privacy::{Guard, allowed_mode, guards_above};
 use crate::store::target::{CHANGES_FOLDER, remove_tree};
-use crate::vfs::{Fs, Owner, parent_of};
+use crate::vfs::{Fs, Metadata, Owner, parent_of};
 
 /// The folder for the files that leave the node.
 pub(super) const OLD: &str = "old";
@@ -75,6 +75,9 @@ impl WorkDirs {
             if !exists(fs, new)? {
                 fs.create_dir(new).map_err(failed("create", new))?;
                 share_with_owner_of(fs, anchor, new);
+                if *new == folder {
+                    let_group_add_changes(fs, anchor, new);
+                }
             }
             // A run that was killed may have created the folder without syncing its name.
             self.unsynced.add(new);
@@ -144,7 +147,7 @@ pub(super) fn remove_results(fs: &dyn Fs, dir: &Path) -> Result<(), Error> {
 }
 
 /// Gives `path` to the owner of the directory `anchor`, who may later verify, back up or revert the
-/// node without root. Only root can do that, and nobody else needs to.
+/// node without root.
 fn share_with_owner_of(fs: &dyn Fs, anchor: &Path, path: &Path) {
     if let Ok(found) = fs.metadata(anchor) {
         share(fs, anchor, path, found.owner);
@@ -156,7 +159,27 @@ pub(super) fn share(fs: &dyn Fs, anchor: &Path, path: &Path, owner: Owner) {
     if let (Ok(anchor), Ok(found)) = (fs.metadata(anchor), fs.metadata(path)) {
         // The names and journals are no secret from those who may read the node. Each file keeps its mode.
         let readable = anchor.mode & if found.mode & 0o100 == 0 { 0o044 } else { 0o055 };
-        let _needs_root = fs.hand_over(path, owner, found.mode | readable);
+        hand_over_or_share(fs, path, &found, owner, found.mode | readable);
+    }
+}
+
+/// A group that may change the node in `anchor` may also add its changes to the `folder` of changes. On a
+/// volume of root, the server's user has no other access.
+fn let_group_add_changes(fs: &dyn Fs, anchor: &Path, folder: &Path) {
+    const GROUP_WRITE_AND_STICKY: u32 = 0o1020;
+    if let (Ok(anchor), Ok(found)) = (fs.metadata(anchor), fs.metadata(folder))
+        && anchor.owner.gid == found.owner.gid
+    {
+        let mode = found.mode | anchor.mode & GROUP_WRITE_AND_STICKY;
+        let _stays_as_it_is = fs.hand_over(folder, found.owner, mode);
+    }
+}
+
+/// Gives `path` this `owner` and `mode`. A user other than root can at most set the group. If that fails too,
+/// the path stays private.
+fn hand_over_or_share(fs: &dyn Fs, path: &Path, found: &Metadata, owner: Owner, mode: u32) {
+    if fs.hand_over(path, owner, mode).is_err() {
+        let _stays_private = fs.hand_over(path, Owner { uid: found.owner.uid, ..owner }, mode);
     }
 }
 
@@ -177,5 +200,5 @@ fn share_like_parent_of(
     let owner = if Guard::of(&parent).is_some() { parent.owner } else { anchor.owner };
     let allowed = allowed_mode(&guards_above(fs, original), &of_copy, owner);
     let readable = if is_for_old_files { parent.mode & allowed & 0o055 } else { 0 };
-    let _needs_root = fs.hand_over(dir, owner, found.mode | readable);
+    hand_over_or_share(fs, dir, &found, owner, found.mode | readable);
 }

@@ -324,8 +324,8 @@ fn carry_over(
     Ok(())
 }
 
-/// Gives everything the owner of the node's log, as far as this process may, and hides it from others.
-/// Returns that owner if the process may not.
+/// Gives everything the owner of the node's log, as far as this process may, and hides it from all but
+/// the group with which that log is shared. Returns that owner if the process may not.
 pub(super) fn hand_over(
     plan: &Plan<'_>,
     fs: &dyn Fs,
@@ -333,12 +333,17 @@ pub(super) fn hand_over(
 ) -> Result<Option<Owner>, IoError> {
     let (owner, mut missing) = (plan.node().owner(), None);
     let own = fs.metadata(top).map_err(|error| IoError::new("access", top, error))?;
+    let group_bits = plan.node().shared_group_bits();
     for (path, found) in walk(fs, top)?.into_iter().chain([(top.to_owned(), own)]) {
-        let mode = if found.kind == FileKind::Dir { 0o700 } else { 0o600 };
-        if found.mode == mode && owner.is_none_or(|owner| owner == found.owner) {
+        let is_dir = found.kind == FileKind::Dir;
+        let mode = if is_dir { 0o700 } else { 0o600 };
+        // Whoever may read the files may also enter their directories.
+        let may_enter = if is_dir { (group_bits & 0o040) >> 2 } else { 0 };
+        let shared_mode = mode | group_bits | may_enter;
+        if found.mode == shared_mode && owner.is_none_or(|owner| owner == found.owner) {
             continue;
         }
-        if owner.is_none_or(|owner| fs.hand_over(&path, owner, mode).is_err()) {
+        if owner.is_none_or(|owner| fs.hand_over(&path, owner, shared_mode).is_err()) {
             missing = missing.or(owner.filter(|owner| *owner != found.owner));
             fs.set_attributes(&path, mode, found.modified_unix_ns)
                 .map_err(|error| IoError::new("set the mode of", &path, error))?;

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::backup::{self, Foreign, Innermost};
+use crate::change::group_sharing;
 use crate::event::Observer;
 use crate::model::{Code, IndexRange, Rule, Severity};
 use crate::model::{
@@ -539,6 +540,18 @@ impl Input {
             true => self.recorded_owners.get(log).copied(),
             false => Some(self.fs.metadata(parent_of(log)).ok()?.owner),
         }
+    }
+
+    /// What the group of [`Self::owner`] may do with the log, if the operator shares the log with that group.
+    pub fn shared_group_bits(&self) -> u32 {
+        const GROUP_READ_WRITE: u32 = 0o060;
+        let Some(opened) = self.opened() else { return 0 };
+        let log = &opened.description.store;
+        let sharing_group = group_sharing(self.fs.as_ref(), log);
+        if self.is_backup || sharing_group != self.owner().map(|owner| owner.gid) {
+            return 0;
+        }
+        self.fs.metadata(log).map_or(0, |found| found.mode & GROUP_READ_WRITE)
     }
 
     pub fn data_dir(&self) -> Option<&Path> {

@@ -77,6 +77,14 @@ impl Ownership {
         Ok(ownership)
     }
 
+    /// The same modes for another `owner`.
+    #[must_use]
+    pub fn with_owner(mut self, owner: Owner) -> Ownership {
+        self.file.owner = owner;
+        self.dir.owner = owner;
+        self
+    }
+
     fn for_kind(&self, kind: FileKind) -> OwnerAndMode {
         if kind == FileKind::Dir { self.dir } else { self.file }
     }

@@ -5,10 +5,12 @@ use std::path::Path;
 
 use raftlog_vfs::{FileKind, Fs, Metadata, Owner};
 
-const GROUP_BITS: u32 = 0o070;
+/// The permissions of a file's group.
+pub const GROUP_BITS: u32 = 0o070;
 const OTHER_BITS: u32 = 0o007;
 const ALL_BITS: u32 = 0o7777;
-const ROOT: u32 = 0;
+/// The user id of root.
+pub const ROOT: u32 = 0;
 
 /// A file or directory that not everybody may use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,7 +81,7 @@ pub(super) fn guards_within(fs: &dyn Fs, dir: &Path) -> Vec<Guard> {
         let Some(top) = found.filter(|found| found.kind == FileKind::Dir && !is_foreign) else {
             continue;
         };
-        match fs.walk(&path, NAMES_MAX) {
+        match fs.walk_node(&path, NAMES_MAX) {
             Ok(below) if below.is_empty() => {}
             Ok(below) => guards
                 .extend(below.iter().map(|(_, found)| found).chain([&top]).filter_map(Guard::of)),

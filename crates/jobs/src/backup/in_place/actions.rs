@@ -9,7 +9,7 @@ use crate::backup::file_list::is_database;
 use crate::backup::in_place::Unpacked;
 use crate::backup::in_place::place::Place;
 use crate::backup::links::target_inside;
-use crate::change::Node;
+use crate::change::{Node, OriginalFiles};
 use crate::event::{Meter, Observer, Phase};
 use crate::model::bytes::set_len;
 use crate::model::change::Action;
@@ -91,7 +91,7 @@ impl Actions {
             }
         }
         walk.list_other_files(node)?;
-        walk.use_recorded_owner()?;
+        walk.use_recorded_owner(&unpacked.originals(place))?;
         walk.meter.finish(walk.observer).map_err(|_| StoreError::Stopped)?;
         Ok(walk.actions)
     }
@@ -315,13 +315,9 @@ impl Walk<'_> {
 
     /// A new volume belongs to root. Its files then get the owner that the archive records, as do the
     /// directories that the server could not write in.
-    fn use_recorded_owner(&mut self) -> Result<(), StoreError> {
+    fn use_recorded_owner(&mut self, originals: &OriginalFiles<'_>) -> Result<(), StoreError> {
         let Place { top, log, unpacked_log, .. } = self.place;
-        let owner = self
-            .backup
-            .metadata(unpacked_log)
-            .map_err(|error| IoError::new("access", unpacked_log, error))?
-            .owner;
+        let owner = originals.metadata(unpacked_log)?.owner;
         let on_way = log.ancestors().take_while(|path| path.starts_with(top));
         let existing: Vec<_> =
             on_way.filter_map(|path| Some((path, self.fs.metadata(path).ok()?))).collect();
@@ -332,7 +328,7 @@ impl Walk<'_> {
         {
             return Ok(());
         }
-        self.actions.ownership = Some(Ownership::of(self.backup, unpacked_log)?);
+        self.actions.ownership = Some(Ownership::of(self.backup, unpacked_log)?.with_owner(owner));
         let closed = existing
             .into_iter()
             .filter(|(_, found)| found.owner.uid == 0 && found.mode & 0o022 == 0);

@@ -15,7 +15,9 @@ use std::sync::Arc;
 
 use crate::backup::manifest::NAMES_MAX;
 use crate::backup::{Manifest, Provenance, VerdictFinding};
-use crate::change::{Change, Lineage, Log, Node, RecordedModes};
+use crate::change::{
+    Change, Lineage, Log, Node, OriginalFiles, RecordedAttributes, RecordedModes, RestoredNode,
+};
 use crate::event::Observer;
 use crate::migrate::layout_file::confirmed_in;
 use crate::model::change::Losses;
@@ -41,6 +43,8 @@ pub struct Unpacked<'u> {
     pub manifest: &'u Manifest,
     /// What else that archive records.
     pub provenance: &'u Provenance,
+    /// The owners and modes in the manifest.
+    pub attributes: &'u RecordedAttributes,
 }
 
 /// How a node gets the files of a backup.
@@ -129,7 +133,7 @@ impl Unpacked<'_> {
         let (staying, later): (Vec<_>, Vec<_>) =
             later.into_iter().partition(|file| later_files::must_stay(file, &place, self, backup));
         let findings = std::mem::take(&mut actions.findings);
-        let mut change = self.change_of(fs.as_ref(), &place, actions)?;
+        let mut change = self.change_of(fs.as_ref(), node, &place, actions)?;
         change.redb_layout = layout;
         change.new_log = Some(Log::new(place.log, backup.format()));
         let mut replacement = Replacement { change, findings };
@@ -139,20 +143,40 @@ impl Unpacked<'_> {
     }
 
     /// The change that carries out `actions` at `place`.
-    fn change_of(&self, fs: &dyn Fs, place: &Place, actions: Actions) -> Result<Change, Error> {
+    fn change_of(
+        &self,
+        fs: &dyn Fs,
+        node: &Node,
+        place: &Place,
+        actions: Actions,
+    ) -> Result<Change, Error> {
         let mut change = Change::of(actions.list);
         change.replaces_other_file = actions.replaces_other_file;
         change.ownership = actions.ownership;
-        // The backup of a single file records no directory.
-        let root =
-            if self.manifest.directories.is_empty() { &place.unpacked_log } else { self.path };
-        change.recorded_modes = RecordedModes::of(fs, self.fs.as_ref(), root, &change.actions)?;
+        let restored_node = RestoredNode {
+            fs,
+            files: &place.files,
+            new_log: &place.log,
+            present_log: node.present_log(),
+        };
+        change.recorded_modes =
+            RecordedModes::of(&restored_node, &self.originals(place), &change.actions)?;
         change.other_files = Vec::from_iter(actions.other_files);
         change.lineage = Lineage::Backup {
             member: self.manifest.layout.as_ref().and_then(|it| it.node.clone()),
             directory: self.manifest.source.clone(),
         };
         Ok(change)
+    }
+
+    fn originals<'o>(&'o self, place: &'o Place) -> OriginalFiles<'o> {
+        let is_one_file = self.manifest.directories.is_empty();
+        OriginalFiles {
+            fs: self.fs.as_ref(),
+            root: if is_one_file { &place.unpacked_log } else { self.path },
+            log: &place.unpacked_log,
+            attributes: self.attributes,
+        }
     }
 
     /// A backup follows the links to the log and the state, so it never stores one. Once installed, such a

@@ -82,7 +82,7 @@ impl Unpacked<'_> {
             self.replace_equal_files(fs, &place, &mut actions.list);
         }
         let findings = std::mem::take(&mut actions.findings);
-        let mut change = self.change_of(fs, &place, actions)?;
+        let mut change = self.change_of(fs, node, &place, actions)?;
         change.goal = Goal::Any;
         Ok(Replacement { change, findings })
     }
