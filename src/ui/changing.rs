@@ -5,8 +5,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::assess::{self, Assessment};
+use crate::backup::has_no_readable_log;
 use crate::change::{
-    Change, Changed, Effect, Error, Fingerprint, Installation, Lease, Lineage, Node, Origin,
+    Change, Changed, Effect, Error, Fingerprint, Installation, Lease, Lineage, Node, Origin, REVERT,
 };
 use crate::event::{Observer, Unobserved};
 use crate::gate::{self, Forgone, Gate, Judged};
@@ -371,9 +372,22 @@ impl InPlace<'_> {
         all.into_iter().map(|log| log.assessment).max_by_key(|it| Verdict::from(it.status))
     }
 
+    /// Whether the last change has brought earlier files back to `dir`, in which raftlog reads no log.
+    fn has_restored_unread_files(&self, dir: &Path) -> bool {
+        let Session { fs, clock, .. } = self.session;
+        let last = self.lease.node().changes().last();
+        last.is_some_and(|change| ["restore", REVERT].contains(&change.journal.command.as_str()))
+            && has_no_readable_log(fs, clock, dir, &self.open).unwrap_or(false)
+    }
+
     fn verify<R>(&self, path: &Path, new_log: Option<&Path>, answer: &mut Answer<R>) {
         let (session, node) = (self.session, self.lease.node());
         let checked = &node.subject(session.fs.as_ref(), path, new_log);
+        if self.has_restored_unread_files(checked) {
+            answer.text +=
+                &detail("verify", "no log was checked, because raftlog can read none here");
+            return;
+        }
         let mut request = verify::Request::default();
         request.open = session.open_options();
         let report = request.run(&session.fs, &session.clock, checked, &mut session.watch());

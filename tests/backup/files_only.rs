@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::support::case::Case;
 use crate::support::lock::ServerLock;
-use crate::support::{names_in, raftlog_commands};
+use crate::support::{fixtures, names_in, raftlog_commands};
 
 const UNREAD: [&str; 7] = ["qdrant", "sqlite", "sled", "pebble", "badger", "lmdb", "text"];
 
@@ -45,7 +45,7 @@ fn a_directory_without_a_readable_log_is_backed_up_verified_and_restored() {
     for name in UNREAD {
         let report = case.report(0, &format!("backup {name} {name}.tgz --files-only"));
         assert_no_claim(&case, &report, &format!("{name}.tgz"));
-        case.says(&format!("verify --strict {name}.tgz"), 0, &["no log was checked"]);
+        case.says(&format!("verify --strict {name}.tgz"), 0, &["ok ", "no log was checked"]);
         case.says(&format!("restore {name}.tgz {name}.new"), 0, &["no log was checked"]);
         case.run(0, &format!("diff -r {name} {name}.new"));
     }
@@ -132,6 +132,42 @@ fn the_flag_works_with_the_other_flags_of_backup() {
 }
 
 #[test]
+fn a_restore_in_place_replaces_the_whole_directory_and_can_be_reverted() {
+    let case = directories();
+    for name in ["qdrant", "pebble"] {
+        case.run(0, &format!("rm -rf a.tgz n old new; cp -a {name} n; echo 1 > n/vote"));
+        case.run(0, "raftlog backup n a.tgz --files-only; cp -a n old");
+        case.run(0, "raftlog restore a.tgz n --in-place");
+        case.run(0, "echo 2 > n/vote; mkdir n/later; echo 2 > n/later/segment; cp -a n new");
+        case.run(12, "raftlog restore a.tgz n --in-place");
+        case.run(0, "raftlog restore a.tgz n --in-place --allow-loss --dry-run; diff -r n new");
+        case.run(
+            0,
+            "raftlog restore - n --in-place --allow-loss < a.tgz; diff -r -x .raftlog n old",
+        );
+        case.run(0, "raftlog revert n; diff -r -x .raftlog n new");
+
+        // The program runs on the restored files.
+        for write in ["touch n/newest", "for file in $(find n/* -type f); do echo 3 >> $file; done"]
+        {
+            case.run(0, &format!("raftlog restore a.tgz n --in-place --allow-loss; {write}"));
+            case.run(12, "raftlog revert n");
+            case.run(0, "raftlog revert n --allow-loss; diff -r -x .raftlog n new");
+        }
+    }
+}
+
+#[test]
+fn a_restore_in_place_fills_an_empty_volume_and_keeps_excluded_files() {
+    let case = directories();
+    case.run(0, "echo 1 > qdrant/cache; raftlog backup qdrant a.tgz --files-only --exclude cache");
+    case.run(0, "mkdir volume; touch volume/.keep; raftlog restore a.tgz volume --in-place");
+    assert_eq!(case.stdout(0, "ls volume"), "empty\nraft_state.json\nwal\n");
+    case.run(0, "touch qdrant/later; raftlog restore a.tgz qdrant --in-place --allow-loss");
+    assert_eq!(case.stdout(0, "ls qdrant"), "cache\nempty\nraft_state.json\nwal\n");
+}
+
+#[test]
 fn a_restore_in_place_refuses_another_directory_and_follows_no_link() {
     let case = directories();
     case.out("backup qdrant a.tgz --files-only");
@@ -140,6 +176,41 @@ fn a_restore_in_place_refuses_another_directory_and_follows_no_link() {
     case.run(0, "rm -r qdrant/wal; ln -s ../sled qdrant/wal");
     case.raftlog(12, "restore a.tgz qdrant --in-place --allow-loss");
     assert_eq!(names_in(&case.path("sled")), ["conf", "db"]);
+}
+
+#[test]
+fn an_archive_of_a_recognised_format_is_still_made_without_the_flag_and_restored_in_place() {
+    let case = directories();
+    assert_eq!(case.report(0, "backup pebble a.tgz")["source"]["format"], "pebble");
+    case.run(0, "cp -a pebble old; touch pebble/000004.log");
+    case.run(
+        0,
+        "raftlog restore a.tgz pebble --in-place --allow-loss; diff -r -x .raftlog pebble old",
+    );
+}
+
+#[test]
+fn a_directory_with_names_like_those_of_a_node_needs_no_flag() {
+    let case = directories();
+    case.run(
+        0,
+        "touch sled/state_machine; mkdir -p sqlite/a/b/state_machine qdrant/raft/snapshots",
+    );
+    for name in ["hiqlite", "sled", "sqlite", "qdrant"] {
+        let report = case.report(0, &format!("backup {name} {name}.tgz"));
+        assert_no_claim(&case, &report, &format!("{name}.tgz"));
+        case.out(&format!("verify {name}.tgz"));
+    }
+    case.out("backup hiqlite live.tgz --live");
+}
+
+#[test]
+fn the_archive_that_release_0_8_0_called_damaged_because_of_a_name_is_restored() {
+    let case = Case::empty();
+    std::fs::copy(fixtures().join("unread/hiqlite-0.8.0.tar.gz"), case.path("a.tgz")).unwrap();
+    case.run(0, "raftlog verify a.tgz; raftlog restore a.tgz old; cp -a old n");
+    case.run(0, "echo later > n/logs/later.wal; raftlog restore a.tgz n --in-place --allow-loss");
+    case.run(0, "diff -r -x .raftlog n old");
 }
 
 #[test]

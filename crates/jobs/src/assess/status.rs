@@ -55,6 +55,7 @@ impl Status {
             return Status::Incomplete;
         }
         let manifest = report.archive.as_ref().and_then(|it| it.manifest.as_ref());
+        let manifest = manifest.filter(|manifest| !manifest.is_files_only());
         let of_start = match &report.start {
             _ if manifest.is_some_and(|it| it.verdict.sound.is_none()) => Status::Warning,
             Some(start) if start.answer == Answer::No => Status::Warning,

@@ -17,12 +17,10 @@ const NO_FORMAT: &str = "unknown";
 /// The reason in its verdict, which earlier releases print.
 const NOT_CHECKED: &str = "no log was checked; the archive has only the checksums of the files";
 
-/// Releases up to 0.8.0 took a directory with this name in it for a d-engine node, and so backed it up.
+/// Releases up to 0.8.0 took a directory with this name in it for a d-engine node.
 const STATE_NAME: &str = "state_machine";
 /// They recorded that the log of this name was missing beside it.
 const LOG_NAME: &str = "storage";
-/// They searched this many levels below the source.
-const SEARCH_DEPTH: usize = 5;
 /// How the names of d-engine's own files begin, with its file store or with RocksDB.
 const D_ENGINE_FILES: [&str; 7] = [
     "state.data",
@@ -98,24 +96,6 @@ pub(super) fn files_below(fs: &dyn Fs, dir: &Path) -> impl Iterator<Item = PathB
     })
 }
 
-/// Whether releases up to 0.8.0 backed up `dir` because of a name in it. Nightly jobs rely on that.
-pub(super) fn was_taken_for_node(fs: &dyn Fs, dir: &Path) -> bool {
-    let mut waiting = vec![(dir.to_owned(), 0)];
-    while let Some((dir, depth)) = waiting.pop() {
-        for path in fs.list(&dir).unwrap_or_default() {
-            if path.ends_with(STATE_NAME) {
-                return true;
-            }
-            let found = if depth == 0 { fs.metadata(&path) } else { fs.symlink_metadata(&path) };
-            let is_dir = found.is_ok_and(|found| found.kind == FileKind::Dir);
-            if is_dir && depth < SEARCH_DEPTH && !is_reserved(fs, &path) {
-                waiting.push((path, depth + 1));
-            }
-        }
-    }
-    false
-}
-
 /// Refuses `files` of which another process has locked one, because that means that their program is running.
 pub(super) fn refuse_locked(fs: &dyn Fs, files: &[PathBuf]) -> Result<(), Error> {
     for file in files {
@@ -167,7 +147,7 @@ impl Manifest {
         self.verdict = Verdict::not_judged(NOT_CHECKED);
     }
 
-    /// Drops the verdict of a release up to 0.8.0 that only a name has caused. See [`was_taken_for_node`].
+    /// Drops the verdict of a release up to 0.8.0 that only a name has caused.
     pub(super) fn drop_verdict_by_name(&mut self) {
         let [finding] = self.verdict.findings.as_slice() else { return };
         let Some(place) = &finding.place else { return };

@@ -21,7 +21,7 @@ use crate::backup::digests::{FirstPass, SourceFile};
 use crate::backup::draft::{Draft, directory_line, file_line};
 use crate::backup::ending::method_named;
 use crate::backup::file_list::ListedFile;
-use crate::backup::files_only::{has_files, has_no_readable_log, was_taken_for_node};
+use crate::backup::files_only::{has_files, has_no_readable_log};
 use crate::backup::links::Link;
 use crate::backup::manifest::{
     Additions, LayoutNote, MANIFEST_VERSION, Manifest, Origin, PLAIN_VERSION, Tool, Verdict,
@@ -38,6 +38,7 @@ use crate::live;
 use crate::model::remedy::{Wording, facts_only};
 use crate::model::{Code, Fault, FaultKind, IoError};
 use crate::node::Evidence;
+use crate::store::detect::has_names_of_node;
 use crate::store::journal::resolved;
 use crate::store::target::Target;
 use crate::store::{OpenError, OpenStore, Recognised, StoreError};
@@ -156,7 +157,8 @@ impl Request {
         path: &Path,
         is_described: bool,
     ) -> Result<bool, OpenError> {
-        let is_named_like_node = || !is_described && was_taken_for_node(fs.as_ref(), path);
+        // Nightly jobs rely on the archives that such a directory has always got.
+        let is_named_like_node = || !is_described && has_names_of_node(fs.as_ref(), path);
         let is_wanted = (self.files_only && has_files(fs.as_ref(), path)) || is_named_like_node();
         if !is_wanted {
             return Ok(false);

@@ -362,6 +362,8 @@ impl<'n> Plan<'n> {
     pub fn watched(&self, change: &Change) -> Vec<PathBuf> {
         let mut paths = self.node.watched();
         paths.extend(change.new_log.iter().map(|log| resolved(self.node.fs.as_ref(), &log.path)));
+        paths
+            .extend(change.unread_directory.iter().map(|dir| resolved(self.node.fs.as_ref(), dir)));
         for item in &self.items {
             paths.push(item.spot.real.clone());
             if let Some(Content::Renamed(from)) = &item.new {

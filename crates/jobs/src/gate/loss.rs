@@ -184,7 +184,9 @@ impl Gate<'_> {
         observer: &mut dyn Observer,
     ) -> Result<Forgone, StoreError> {
         let Some(after) = all_after.furthest() else {
-            return Ok(Forgone { is_uncertain: true, ..Forgone::default() });
+            let is_empty = |dir: &PathBuf| !has_data(self.fs.as_ref(), dir);
+            let is_uncertain = !change.unread_directory.as_ref().is_some_and(is_empty);
+            return Ok(Forgone { is_uncertain, ..Forgone::default() });
         };
         let own = before.furthest().map(|it| &it.node);
         // A server's own tool founds a new cluster from a state file, and counts its entries anew.

@@ -84,6 +84,7 @@ impl Unpacked<'_> {
         let findings = std::mem::take(&mut actions.findings);
         let mut change = self.change_of(fs, node, &place, actions)?;
         change.goal = Goal::Any;
+        change.unread_directory = Some(place.root.clone());
         Ok(Replacement { change, findings })
     }
 
