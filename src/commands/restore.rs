@@ -139,7 +139,7 @@ fn restore_archive(
     let is_strict = false;
     answer.exit = exit_for_severity(restored.findings.worst(), is_strict);
     let missing_owner = restored.owner.map(|owner| Grant::Owner(owner, vec![dest.clone()]));
-    answer.chown = grants::command(missing_owner.iter().chain(&missing_grant));
+    grants::report(&Vec::from_iter(missing_owner.into_iter().chain(missing_grant)), answer);
     let verdict = &restored.manifest.verdict;
     if verdict.lack().is_some() {
         let say = "do not start a server on these files alone: restore a backup of the whole data \

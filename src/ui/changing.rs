@@ -331,7 +331,7 @@ impl InPlace<'_> {
         answer.text += &changed::text(&changed, (&self.path, home), place, session.out);
         session.warn_of_links(&changed.behind_links, answer);
         answer.is_plan = self.dry_run;
-        answer.chown = grants::command(&changed.missing_grants);
+        grants::report(&changed.missing_grants, answer);
         answer.next.steps(changed.conditions.iter().map(Step::say));
         match changed.effect {
             Effect::Planned => answer.next.steps([session.context(path).step_after_plan()]),

@@ -4,11 +4,23 @@ use std::path::PathBuf;
 
 use crate::change::Grant;
 use crate::ui::quote::quoted_path;
+use crate::ui::session::Answer;
 
-/// One line for the shell; `None` if there is nothing to grant.
-pub fn command<'g>(grants: impl IntoIterator<Item = &'g Grant>) -> Option<String> {
-    let commands: Vec<String> = grants.into_iter().map(command_for).collect();
-    (!commands.is_empty()).then(|| commands.join(" && "))
+const FOR_GROUP: &str = "the volume lets its group write, but the new files do not. Unless the server \
+    runs as their owner, it cannot open them";
+const FOR_UNKNOWN_USER: &str = "everybody may write to the volume, but only root to the new files. Unless \
+    the server runs as root, it cannot open them";
+
+/// Adds one command line for all `grants` to `answer`.
+pub fn report<R>(grants: &[Grant], answer: &mut Answer<R>) {
+    match grants {
+        [] => return,
+        [Grant::Group(..)] => answer.chown_reason = FOR_GROUP,
+        [Grant::UnknownUser(_)] => answer.chown_reason = FOR_UNKNOWN_USER,
+        _ => {}
+    }
+    let commands: Vec<String> = grants.iter().map(command_for).collect();
+    answer.chown = Some(commands.join(" && "));
 }
 
 fn command_for(grant: &Grant) -> String {
