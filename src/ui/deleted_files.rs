@@ -58,7 +58,8 @@ impl Rescue {
                 rescue.restoring.extend(saving.restoring());
                 let say = "check the node, and start the server once it has no errors";
                 rescue.checks.push(Step::both(say, saving.command("verify", "")));
-            } else if may_be_stopped {
+            } else if may_be_stopped || (remains == Remains::MayBeSound && deleted.may_have_data())
+            {
                 rescue.copying.push(saving.copying());
             }
         }
@@ -207,7 +208,11 @@ impl<'d> Saving<'d> {
             return Some(Step::say(format!("{reason}. First {export}")));
         };
         let say = format!("{reason}. Save a snapshot from this server's address");
-        let step = Step::both(say, format!("{} && {command}", self.folder_command()));
+        let mut commands = vec![self.folder_command()];
+        // The server writes the snapshot into its directory first, and may not be allowed to create that.
+        commands.extend(self.directory_commands());
+        commands.push(command);
+        let step = Step::both(say, commands.join(" && "));
         Some(if self.deleted.is_server_process { step } else { step.for_a_person() })
     }
 
@@ -249,9 +254,9 @@ impl<'d> Saving<'d> {
         self.copies.iter().map(compare).collect()
     }
 
-    fn putting_back(&self) -> Step {
-        let mut say = "put the files back".to_owned();
-        let mut commands = self.comparisons();
+    /// The commands that create the deleted directories again.
+    fn directory_commands(&self) -> Vec<String> {
+        let mut commands = Vec::new();
         for (directory, file) in self.deleted.missing_directories() {
             // The old mode is unknown, so only those get in who can use the file.
             let mode = match file.metadata.mode & 0o060 {
@@ -263,6 +268,13 @@ impl<'d> Saving<'d> {
             commands.push(format!("mkdir -p -m {mode} {directory}"));
             commands.push(format!("chown {} {directory}", file.metadata.owner));
         }
+        commands
+    }
+
+    fn putting_back(&self) -> Step {
+        let mut say = "put the files back".to_owned();
+        let mut commands = self.comparisons();
+        commands.extend(self.directory_commands());
         let returning = Vec::from_iter(self.copies.iter().filter(|(file, _)| file.is_put_back));
         for (file, copy) in &returning {
             let path = quoted_path(&file.path);
@@ -294,8 +306,9 @@ impl<'d> Saving<'d> {
         // A command that follows must not meet the locks of the dying process.
         commands.push("sleep 1".to_owned());
         let say = format!(
-            "Terminating the process destroys the deleted files and its memory. If a check in this command fails, \
-             resume the process with `kill -CONT {writers}`, and export its data. Otherwise it terminates the process"
+            "Terminating the process destroys the deleted files and its memory, so this command first checks the \
+             files. If a check fails, resume the process with `kill -CONT {writers}`, and export its data. To check \
+             the files and terminate the process"
         );
         Step::both(say, self.after_snapshot(commands.join(" && ")))
     }

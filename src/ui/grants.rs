@@ -6,10 +6,10 @@ use crate::change::Grant;
 use crate::ui::quote::quoted_path;
 use crate::ui::session::Answer;
 
-const FOR_GROUP: &str = "the volume lets its group write, but the new files do not. Unless the server \
-    runs as their owner, it cannot open them";
-const FOR_UNKNOWN_USER: &str = "everybody may write to the volume, but only root to the new files. Unless \
-    the server runs as root, it cannot open them";
+const FOR_GROUP: &str = "the volume lets its group write, but the new files do not. The command lets every \
+    member of that group read and write them. Only if the server does not run as their owner,";
+const FOR_UNKNOWN_USER: &str = "everybody may write to the volume, but only root to the new files. Only \
+    if the server does not run as root,";
 
 /// Adds one command line for all `grants` to `answer`.
 pub fn report<R>(grants: &[Grant], answer: &mut Answer<R>) {

@@ -7,6 +7,7 @@
 use std::cell::RefCell;
 use std::path::{Path, PathBuf};
 
+use crate::store::journal::resolved;
 use crate::store::servers::usual_place_of_log;
 use crate::ui::quote::quoted_path;
 use crate::vfs::os::OsFs;
@@ -62,7 +63,11 @@ pub fn wal_dir_of(node: &Path) -> Option<PathBuf> {
     })
 }
 
-/// The folder in which the log of `node` usually lies. It is the same for every spelling of `node`.
+/// The folder in which the log of `node` usually lies. It is the same for every spelling of `node`. If that
+/// folder is gone, the path of the node stands for it.
 fn log_folder(node: &Path) -> Option<PathBuf> {
-    OsFs.canonicalize(parent_of(&usual_place_of_log(&OsFs, node)?)).ok()
+    match usual_place_of_log(&OsFs, node) {
+        Some(log) => OsFs.canonicalize(parent_of(&log)).ok(),
+        None => Some(resolved(&OsFs, node)),
+    }
 }

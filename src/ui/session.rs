@@ -93,7 +93,7 @@ pub struct Answer<R> {
     pub superseding: Vec<Superseding>,
     /// The `chown` command that root has to run, if raftlog could not set the target's owner.
     pub chown: Option<String>,
-    /// Why that command may be needed.
+    /// Why that command may be needed. The words "run as root" follow.
     pub chown_reason: &'static str,
     /// What the command has done to the node.
     pub change: Option<Changed>,
@@ -120,7 +120,7 @@ impl<R> Answer<R> {
             recommended: None,
             superseding: Vec::new(),
             chown: None,
-            chown_reason: "the server may not be able to open the new files",
+            chown_reason: "the server may not be able to open the new files;",
             change: None,
             backup: None,
             undo: None,
@@ -353,7 +353,7 @@ impl Session {
             None => {}
         }
         if let Some(chown) = &answer.chown {
-            let step = Step::both(format!("{}; run as root", answer.chown_reason), chown);
+            let step = Step::both(format!("{} run as root", answer.chown_reason), chown);
             tell(&step.lines(&self.err.warning("owner:"), self.err));
         }
         if answer.change.is_some() || command == "discard" {

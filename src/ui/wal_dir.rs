@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::model::Finding;
+use crate::store::etcd_wal::has_segments;
 use crate::store::open::hidden_log;
 use crate::store::servers::usual_place_of_log;
 use crate::ui::failure::{Failure, Kind, Result};
@@ -60,6 +61,9 @@ impl Session {
             return Err(Failure::new(Kind::Usage, message)
                 .hint("give --wal-dir once for each node, in the order of the nodes"));
         }
+        // The steps for deleted files need the flags even if these directories are gone.
+        let redb_flags = self.context(Path::new("")).given_redb_flags();
+        location::record(redb_flags, nodes.iter().map(AsRef::as_ref).zip(&dirs));
         let plain = Arc::clone(&self.fs);
         for (node, dir) in nodes.iter().map(AsRef::as_ref).zip(&dirs) {
             let place = self.place_of_log(node, dir)?;
@@ -85,15 +89,24 @@ impl Session {
             }
             self.fs = Arc::new(graft);
         }
-        let redb_flags = self.context(Path::new("")).given_redb_flags();
-        location::record(redb_flags, nodes.iter().map(AsRef::as_ref).zip(&dirs));
         self.announce_hidden_logs(on_hidden_log)?;
         Ok(self)
     }
 
     /// The usual place of the log that `node` keeps in `wal_dir`.
     fn place_of_log(&self, node: &Path, wal_dir: &Path) -> Result<PathBuf> {
-        self.fs.list(wal_dir).map_err(self.io_failure("list", wal_dir))?;
+        if let Err(error) = self.fs.list(wal_dir) {
+            let mut failure = self.io_failure("list", wal_dir)(error);
+            let usual = usual_place_of_log(self.fs.as_ref(), node);
+            if let Some(usual) = usual.filter(|usual| has_segments(self.fs.as_ref(), usual)) {
+                failure = failure.hint(format!(
+                    "{} has a log. If the --wal-dir has never had one, leave out that flag, both \
+                     for etcd and for raftlog",
+                    words::path(&usual)
+                ));
+            }
+            return Err(failure);
+        }
         usual_place_of_log(self.fs.as_ref(), node).ok_or_else(|| {
             let message = format!(
                 "{}: --wal-dir needs an etcd data directory, but this path has no `member` \
@@ -145,6 +158,9 @@ impl Session {
     fn refusal_for(&self, node: &Path, finding: Finding) -> Box<Failure> {
         let mut failure = errors::for_store(finding, &self.context(node));
         failure.kind = Kind::Refused;
+        // The finding is about a whole directory, and its code also stands for other servers' risks.
+        failure.place = None;
+        failure.facts.retain(|(name, _)| *name != "meaning");
         failure
     }
 }

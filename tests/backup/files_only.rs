@@ -53,6 +53,45 @@ fn a_directory_without_a_readable_log_is_backed_up_verified_and_restored() {
     case.run(0, "diff -r qdrant streamed; raftlog verify - < s");
 }
 
+/// A job that keeps the newest archives must not replace good ones with these.
+#[test]
+fn a_node_that_has_lost_its_files_gets_no_healthy_archive() {
+    let case = Case::empty();
+    case.run(0, "mkdir -p etcd/member/snap etcd/member/wal app/state_machine");
+    case.report(10, "backup etcd a.tgz");
+    case.run(0, "echo started > etcd/etcd.log");
+    case.report(10, "backup etcd a.tgz");
+    case.report(3, "backup app b.tgz");
+}
+
+#[test]
+fn a_directory_that_is_in_use_gets_a_warning_without_the_flag() {
+    let case = directories();
+    let _open = OpenOptions::new().write(true).open(case.path("hiqlite/logs/53.wal")).unwrap();
+    case.says("backup hiqlite a.tgz", 3, &["open for writing"]);
+}
+
+#[test]
+fn hidden_files_are_data_that_a_restore_replaces() {
+    let case = Case::empty();
+    case.run(0, "mkdir -p n/.data; echo 1 > n/.data/vote; cp -a n old");
+    case.run(0, "raftlog backup n a.tgz --files-only; echo 2 > n/.data/vote; echo 2 > n/.data/seg");
+    case.raftlog(12, "restore a.tgz n --in-place");
+    case.run(0, "raftlog restore a.tgz n --in-place --allow-loss; diff -r -x .raftlog n old");
+    case.raftlog(12, "discard n");
+    case.run(0, "mkdir kept; raftlog discard n --move-to kept");
+}
+
+#[test]
+fn a_known_server_is_not_replaced_even_if_its_log_is_lost() {
+    let case = Case::at("repair/sole-voters");
+    case.run(0, "mkdir -p other/raft; echo 1 > other/raft/log");
+    case.run(0, "raftlog backup other a.tgz --files-only");
+    case.raftlog(12, "restore a.tgz consul --in-place --allow-loss");
+    case.remove("consul/raft/raft.db");
+    case.raftlog(12, "restore a.tgz consul --in-place --allow-loss");
+}
+
 #[test]
 fn the_refusal_prints_a_command_with_the_flag() {
     let case = directories();

@@ -47,6 +47,11 @@ fn assert_only_note(case: &Case) {
 }
 
 #[test]
+fn the_log_is_named_if_the_wal_dir_does_not_exist() {
+    members().says("verify solo --wal-dir missing", 10, &["solo/member/wal has a log"]);
+}
+
+#[test]
 fn the_only_log_is_moved_into_an_empty_wal_dir() {
     let case = members();
     let log = case.out("dump solo --output csv");

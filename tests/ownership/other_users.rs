@@ -15,7 +15,8 @@ const MEMBER: &str = "setpriv --reuid=4002 --regid=4002 --groups=4000";
 const OUTSIDER: &str = "setpriv --reuid=4003 --regid=4003 --groups=4001,4002";
 
 const PRIVATE: &str = "chown -R 4001:4001 node; chmod -R u+rwX,go= node";
-const SHARED: &str = "chown -R 4001:4000 node; chmod -R u+rwX,g=u,o= node";
+const SHARED: &str = "chown -R 4001:4000 node; chmod -R u+rwX,g=u,o= node
+    find node -type d -exec chmod g+s {} +";
 const READABLE_BY_GROUP: &str = "chown -R 4001:4000 node; chmod -R u+rwX,g=rX,o= node";
 /// As Kubernetes prepares a volume with `fsGroup`.
 const VOLUME_OF_ROOT: &str = "chown -R 4001:4000 node; chmod -R u+rwX,g=u,o= node; chown 0 node
@@ -162,6 +163,17 @@ fn a_member_who_restores_files_that_only_the_server_may_write_is_warned() {
 }
 
 #[test]
+fn a_member_is_warned_if_the_owner_may_not_be_in_the_group() {
+    if !is_root() {
+        return;
+    }
+    let site = Site::new(Program::Application, "chown -R 4005:4000 node; chmod -R ug+rwX,o= node");
+    let report = site.succeed(MEMBER, "migrate node --to fastlog --in-place");
+    assert!(site.follow_warning(&report), "{report:#}");
+    site.succeed("setpriv --reuid=4005 --regid=4005 --clear-groups", "verify node");
+}
+
+#[test]
 fn a_restore_onto_the_volume_of_a_group_warns_unless_the_server_is_known() {
     if !is_root() {
         return;
@@ -212,6 +224,18 @@ fn a_node_that_was_shared_after_its_backup_stays_shared() {
     site.succeed(ROOT, "restore out/b.tar node --in-place --allow-loss");
     assert!(site.can_back_up(MEMBER));
     assert_eq!(site.readable_by(OUTSIDER), "");
+}
+
+#[test]
+fn a_private_backup_stays_private_in_a_public_node() {
+    if !is_root() {
+        return;
+    }
+    let site = Site::new(Program::Application, PRIVATE);
+    site.succeed(ROOT, "backup node out/b.tar");
+    site.case.run(0, "truncate -s 0 node/*; chown -R 4001:4000 node; chmod -R a+rX node");
+    site.succeed(ROOT, "restore out/b.tar node --in-place --allow-loss");
+    assert_eq!(site.owner_and_mode("node/log.redb"), "4001:4000 600");
 }
 
 #[test]

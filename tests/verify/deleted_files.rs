@@ -118,6 +118,24 @@ fn every_command_prints_the_same_steps() {
 }
 
 #[test]
+fn a_deleted_wal_dir_is_put_back() {
+    const SEGMENT: &str = "0000000000000000-0000000000000000.wal";
+    for removed in ["wal", "wal node/member"] {
+        let case = Case::of("etcd-hidden-log");
+        case.run(0, "mv solo node; cp -a node original; mv node/member/wal wal");
+        let mut etcd = Process::with(&case, &format!("3<>node/member/snap/db 4<>wal/{SEGMENT}"));
+        case.run(0, &format!("rm -r {removed}"));
+        let report = case.json("verify node --wal-dir wal");
+        let mut own_commands = next_commands(&report);
+        own_commands.retain(|command| command.starts_with("raftlog "));
+        assert!(own_commands.iter().all(|command| command.contains("--wal-dir wal")), "{report}");
+        follow(&case, &report);
+        assert!(etcd.has_ended(), "{removed}");
+        case.run(0, &format!("cmp original/member/wal/{SEGMENT} wal/{SEGMENT}"));
+    }
+}
+
+#[test]
 fn the_files_of_several_processes_are_saved() {
     let case = application();
     let mut log = Process::with(&case, "3<>node/log.redb");
@@ -178,6 +196,30 @@ fn a_file_that_took_the_place_of_the_log_is_kept() {
     follow(&case, &case.json("verify node"));
     assert_restored(&case, "log.redb");
     case.prints(0, "cat node.saved/log.redb.replacement", "other");
+}
+
+#[test]
+fn a_process_that_writes_the_file_in_the_place_of_the_log_is_ended_too() {
+    let case = application();
+    let _first = Process::with(&case, "3<>node/log.redb");
+    case.run(0, "rm node/log.redb; echo other > node/log.redb");
+    let mut second = Process::with(&case, "3<>node/log.redb");
+    follow(&case, &case.json("verify node"));
+    assert!(second.has_ended());
+    assert_restored(&case, "log.redb");
+}
+
+#[test]
+fn a_deleted_cache_of_a_healthy_node_is_only_copied() {
+    let case = application();
+    case.run(0, r"printf '\1\2cached' > node/cache.bin");
+    let mut process = Process::with(&case, "3<>node/cache.bin");
+    case.remove("node/cache.bin");
+    let report = case.report(0, "verify node");
+    let [copy] = next_commands(&report)[..] else { panic!("{report}") };
+    case.run(0, copy);
+    case.prints(0, "cat node.saved/cache.bin", "cached");
+    assert!(!process.has_ended());
 }
 
 #[test]

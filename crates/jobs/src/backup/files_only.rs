@@ -4,12 +4,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::backup::file_list::FileList;
 use crate::backup::manifest::{DATA_NAME, Manifest, Verdict};
 use crate::backup::source::open_stores;
 use crate::backup::{Error, io_error};
-use crate::model::Rule;
+use crate::model::{Finding, Rule};
 use crate::store::node_files::is_reserved;
-use crate::store::{OpenError, OpenOptions, StoreError};
+use crate::store::{OpenError, OpenOptions, StoreError, place_of};
 use crate::vfs::{Clock, FileKind, Fs, LockState};
 
 /// The `format` in the manifest of such a backup. Earlier releases require a text there.
@@ -129,6 +130,23 @@ pub(super) fn refuse_in_use(
         clock.sleep(time_left.min(PAUSE));
         time_left = time_left.saturating_sub(PAUSE);
     }
+}
+
+/// The reasons why an archive of the files in `list`, which lie below `dir`, may not restore their program.
+/// Only a directory that is backed up without the flag can be in use.
+pub(super) fn doubts(real: &dyn Fs, dir: &Path, list: &FileList) -> Vec<Finding> {
+    let mut doubts = Vec::new();
+    if list.files.iter().all(|file| file.metadata.size_bytes == 0) {
+        let found = "no file in this directory has any contents, so the archive has no data";
+        doubts.push(Finding::note(Rule::STRAY_FILES, found).at(place_of(dir)));
+    }
+    let files = Vec::from_iter(list.files.iter().map(|file| file.path.clone()));
+    if let Some((file, _)) = real.writer_of_any(&files) {
+        let found = "a process has this file open for writing, and raftlog cannot read the log, so \
+            the files in the archive may not be consistent with each other";
+        doubts.push(Finding::note(Rule::STRAY_FILES, found).at(place_of(&file)));
+    }
+    doubts
 }
 
 impl Manifest {

@@ -21,7 +21,7 @@ use crate::backup::digests::{FirstPass, SourceFile};
 use crate::backup::draft::{Draft, directory_line, file_line};
 use crate::backup::ending::method_named;
 use crate::backup::file_list::ListedFile;
-use crate::backup::files_only::{has_files, has_no_readable_log};
+use crate::backup::files_only::{self, has_files, has_no_readable_log};
 use crate::backup::links::Link;
 use crate::backup::manifest::{
     Additions, LayoutNote, MANIFEST_VERSION, Manifest, Origin, PLAIN_VERSION, Tool, Verdict,
@@ -446,6 +446,9 @@ pub(super) fn prepare(
     }
     source.add_special_files(real.as_ref(), &special, selection.live.is_some());
     source.findings.merge(findings);
+    if is_files_only {
+        source.findings.extend(files_only::doubts(real.as_ref(), path, &source.list));
+    }
     if source.description.as_ref().is_some_and(|found| !found.has_free_names()) {
         source.excluded = selection.excluded_state(real, (path, &log))?;
     }

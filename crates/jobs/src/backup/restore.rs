@@ -107,7 +107,7 @@ pub fn restore_described(
     refuse_file(fs.as_ref(), target)?;
     let checked = Target::check_to_fill(Arc::clone(fs), target, options.replace_partial)?;
     // The restore replaces the owner and the mode of an existing target.
-    let volume = fs.metadata(target).or_else(|_| fs.metadata(parent_of(target))).ok();
+    let volume = volume_of(fs.as_ref(), target);
     let name = match &archive {
         Source::File(path) => path.clone(),
         Source::Stream(_) => PathBuf::from("-"),
@@ -247,6 +247,15 @@ impl RestoredOwners {
         let server = ServerAccess::to_volume(volume, self.recorded?)?;
         server.grant(&self.files, vec![target.to_owned()])
     }
+}
+
+/// The directory that may be a server's volume: `target`, or else the directory above it if that belongs to root.
+/// A directory of another user is more likely one in which a team works.
+fn volume_of(fs: &dyn Fs, target: &Path) -> Option<Metadata> {
+    if let Ok(existing) = fs.metadata(target) {
+        return Some(existing);
+    }
+    fs.metadata(parent_of(target)).ok().filter(|parent| parent.owner.uid == ROOT)
 }
 
 fn refuse_file(fs: &dyn Fs, target: &Path) -> Result<(), Error> {

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use crate::store::target::privacy::{GROUP_BITS, Guard, ROOT, allowed_mode, guards_above};
-use crate::vfs::{FileKind, Fs, Metadata, Owner};
+use crate::vfs::{FileKind, Fs, Metadata, Owner, parent_of};
 
 const GROUP_READ: u32 = 0o040;
 const GROUP_WRITE: u32 = 0o020;
@@ -117,10 +117,15 @@ struct Intended {
 
 impl Intended {
     /// Whether a user who is meant to have access lacks it in the file as it is `found`.
-    fn is_missed_by(self, found: &Metadata) -> bool {
+    fn is_missed_by(self, found: &Metadata, directory: Option<&Metadata>) -> bool {
         let has_group = found.owner.gid == self.owner.gid;
         let has_user = self.owner.uid == ROOT || found.owner.uid == self.owner.uid;
-        let user_is_shut_out = !(has_user || has_group && is_usable_by_group(found));
+        // No file shows the groups of a user. An owner is taken to be in the group of the same number, and in
+        // one that the directory passes on to all new files.
+        let is_passed_on = directory.is_some_and(|dir| dir.mode & SET_GROUP_ID != 0);
+        let user_is_in_group = self.owner.uid == self.owner.gid || is_passed_on;
+        let user_has_access = user_is_in_group && has_group && is_usable_by_group(found);
+        let user_is_shut_out = !has_user && !user_has_access;
         let group_bits = if has_group { found.mode & GROUP_BITS } else { 0 };
         let group_is_shut_out = self.mode & GROUP_BITS & !group_bits != 0;
         user_is_shut_out || group_is_shut_out
@@ -154,7 +159,8 @@ impl IntendedAccess {
             }
             add_topmost(&mut new_paths, path);
             new_files.push(found);
-            if intended.is_missed_by(&found) {
+            let directory = fs.metadata(parent_of(path)).ok();
+            if intended.is_missed_by(&found, directory.as_ref()) {
                 add_topmost(by_owner.entry(intended.owner).or_default(), path);
                 if found.mode != intended.mode {
                     by_mode.entry(intended.mode).or_default().push(path.clone());

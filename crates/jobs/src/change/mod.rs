@@ -103,6 +103,8 @@ pub struct Change {
     pub(crate) later_files: Vec<PathBuf>,
     /// Set if raftlog reads no log in the new files. Any file of this directory may then be Raft state.
     pub(crate) unread_directory: Option<PathBuf>,
+    /// Whether that directory has files, which may be newer than the new ones.
+    pub(crate) replaces_unread_data: bool,
     /// Whether a restore replaces a file besides the log.
     pub(crate) replaces_other_file: bool,
     /// See [`Journal::redb_layout`](crate::store::journal::Journal::redb_layout).

@@ -184,8 +184,7 @@ impl Gate<'_> {
         observer: &mut dyn Observer,
     ) -> Result<Forgone, StoreError> {
         let Some(after) = all_after.furthest() else {
-            let is_empty = |dir: &PathBuf| !has_data(self.fs.as_ref(), dir);
-            let is_uncertain = !change.unread_directory.as_ref().is_some_and(is_empty);
+            let is_uncertain = change.unread_directory.is_none() || change.replaces_unread_data;
             return Ok(Forgone { is_uncertain, ..Forgone::default() });
         };
         let own = before.furthest().map(|it| &it.node);

@@ -48,6 +48,12 @@ pub struct DeletedFile {
     is_store: bool,
 }
 
+impl DeletedFile {
+    fn may_be_in_use(&self) -> bool {
+        self.is_written && self.is_binary && !may_be_purged(&self.path)
+    }
+}
+
 /// All deleted files of a node that are still open.
 #[derive(Clone, Debug)]
 pub struct DeletedFiles {
@@ -107,10 +113,15 @@ impl DeletedFiles {
     pub fn are_needed(&self, remains: Remains) -> bool {
         let mut files = self.files.iter().filter(|file| file.is_put_back);
         files.any(|file| match remains {
-            Remains::MayBeSound => file.is_written && file.is_binary && !may_be_purged(&file.path),
+            Remains::MayBeSound => file.is_store && file.may_be_in_use(),
             Remains::Damaged => file.is_binary || file.is_store,
             Remains::NoLog => file.is_store,
         })
+    }
+
+    /// Whether a process may still keep data in one of the files, although it may be only a cache.
+    pub fn may_have_data(&self) -> bool {
+        self.files.iter().any(|file| file.is_put_back && file.may_be_in_use())
     }
 
     /// Whether the server may have data that is only in its memory, because no process keeps snapshots open.

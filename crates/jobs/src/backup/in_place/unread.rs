@@ -19,6 +19,7 @@ use crate::model::change::Action;
 use crate::node::logs::NodeLogs;
 use crate::store::journal::resolved;
 use crate::store::node_files::is_reserved;
+use crate::store::servers::owner_of_directory;
 use crate::store::{OpenOptions, StoreError};
 use crate::vfs::{Clock, FileKind, Fs};
 
@@ -72,7 +73,8 @@ impl Unpacked<'_> {
                 link.display()
             )));
         }
-        if has_data(fs, &place.root) {
+        let replaces_data = has_data(fs, &place.root);
+        if replaces_data {
             for path in std::mem::take(&mut actions.unmatched) {
                 let must_stay = |path: &Path| is_excluded(path) || self.must_stay(fs, &place, path);
                 set_aside(fs, path, &must_stay, &mut actions.list);
@@ -85,6 +87,7 @@ impl Unpacked<'_> {
         let mut change = self.change_of(fs, node, &place, actions)?;
         change.goal = Goal::Any;
         change.unread_directory = Some(place.root.clone());
+        change.replaces_unread_data = replaces_data;
         Ok(Replacement { change, findings })
     }
 
@@ -97,6 +100,16 @@ impl Unpacked<'_> {
         if let Some(server) = server.filter(|server| server.is_known) {
             return Err(Error::Foreign(format!(
                 "raftlog reads no log in it, but the node has a log of {}",
+                server.name
+            )));
+        }
+        // A node whose log is damaged or lost is still that server's.
+        let owner = owner_of_directory(fs, dir).filter(|server| server.is_known);
+        if let Some(server) = owner
+            && owner_of_directory(self.fs.as_ref(), self.path) != owner
+        {
+            return Err(Error::Foreign(format!(
+                "raftlog reads no log in it, but the node has files of {}",
                 server.name
             )));
         }
@@ -165,12 +178,18 @@ fn set_aside(
     }
 }
 
-/// Whether a program may have written to `dir`. A new volume has only empty directories and hidden files.
+/// Whether a program may have written to `dir`. A new volume has only empty directories, and hidden files
+/// without contents, such as `.keep`.
 fn has_data(fs: &dyn Fs, dir: &Path) -> bool {
     let is_data = |path: &PathBuf| {
+        let Ok(found) = fs.symlink_metadata(path) else { return true };
         let name = path.file_name().unwrap_or_default();
         let is_hidden = name.as_encoded_bytes().starts_with(b".");
-        !is_hidden && !is_reserved(fs, path) && (fs.list(path).is_err() || has_files(fs, path))
+        match found.kind {
+            FileKind::Dir => !is_reserved(fs, path) && has_files(fs, path),
+            FileKind::File => !is_hidden || found.size_bytes > 0,
+            FileKind::Link | FileKind::Other => !is_hidden,
+        }
     };
     fs.list(dir).is_ok_and(|paths| paths.iter().any(is_data))
 }

@@ -106,6 +106,6 @@ impl LogDirectories<'_> {
 }
 
 /// Whether `dir` has a file that etcd would take for a segment.
-pub(crate) fn has_segments(fs: &dyn Fs, dir: &Path) -> bool {
+pub fn has_segments(fs: &dyn Fs, dir: &Path) -> bool {
     segment_paths(fs, dir).is_ok_and(|segments| !segments.is_empty())
 }

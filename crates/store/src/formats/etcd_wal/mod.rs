@@ -52,7 +52,9 @@ pub(crate) use db::is_etcd_database;
 pub(crate) use db::{Database, open_file as open_database};
 pub(crate) use driver::EtcdWalDriver;
 pub use format::{Metadata, is_segment};
-pub(crate) use hidden::{LogDirectories, has_segments};
+pub(crate) use hidden::LogDirectories;
+#[doc(hidden)]
+pub use hidden::has_segments;
 pub(crate) use member::{REFUSALS, is_cut_segment, reads_snap_files};
 pub use member::{etcd_restore, snapshot_beyond_log};
 pub(crate) use misplaced::misplaced_leaves;

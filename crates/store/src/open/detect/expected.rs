@@ -80,9 +80,16 @@ impl ExpectedLog {
 /// Whether `dir` or a directory below it has names like those of a server's files. Releases up to 0.8.0
 /// took such a directory for a node without its log, and so backed it up.
 pub fn has_names_of_node(fs: &dyn Fs, dir: &Path) -> bool {
-    let has_files = |name: &str| fs.list(&dir.join(name)).is_ok_and(|names| !names.is_empty());
-    let is_like_alpha = has_files("p") && fs.list(&dir.join("w")).is_ok();
+    let has_names = |folder: &Path| fs.list(folder).is_ok_and(|names| !names.is_empty());
+    let is_like_alpha = has_names(&dir.join("p")) && fs.list(&dir.join("w")).is_ok();
+    // They refused a member of etcd whose folders are empty, as after its files were deleted.
+    let is_emptied_member = |log: &ExpectedLog| {
+        log.path.ends_with("member/wal")
+            && !has_names(&log.dir.join("snap"))
+            && !has_names(&log.path)
+    };
+    let found = DirectoryContents::below(fs, dir);
     is_like_alpha
-        || has_files("member/wal")
-        || DirectoryContents::below(fs, dir).is_ok_and(|found| !found.expected_logs.is_empty())
+        || has_names(&dir.join("member/wal"))
+        || found.is_ok_and(|found| !found.expected_logs.iter().all(is_emptied_member))
 }
