@@ -154,7 +154,10 @@ fn a_running_program_is_refused() {
     // This program takes no lock, and its log looks like a text log.
     let _writer = OpenOptions::new().append(true).open(case.path("text/raft.log")).unwrap();
     case.raftlog(11, "backup text a.tgz --files-only");
-    case.run(0, "touch text/other; raftlog backup text a.tgz --files-only --exclude raft.log");
+    case.run(
+        0,
+        "echo kept > text/other; raftlog backup text a.tgz --files-only --exclude raft.log",
+    );
 }
 
 #[test]
@@ -187,7 +190,8 @@ fn a_restore_in_place_replaces_the_whole_directory_and_can_be_reverted() {
         case.run(0, "raftlog revert n; diff -r -x .raftlog n new");
 
         // The program runs on the restored files.
-        for write in ["touch n/newest", "for file in $(find n/* -type f); do echo 3 >> $file; done"]
+        for write in
+            ["echo 3 > n/newest", "for file in $(find n/* -type f); do echo 3 >> $file; done"]
         {
             case.run(0, &format!("raftlog restore a.tgz n --in-place --allow-loss; {write}"));
             case.run(12, "raftlog revert n");

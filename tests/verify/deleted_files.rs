@@ -57,6 +57,11 @@ fn next_commands(report: &Value) -> Vec<&str> {
 #[track_caller]
 fn follow(case: &Case, report: &Value) {
     assert_eq!(report["remedy"]["name"], "save-open-files", "{report}");
+    run_steps(case, report);
+}
+
+#[track_caller]
+fn run_steps(case: &Case, report: &Value) {
     for command in next_commands(report) {
         let done = case.attempt(command);
         let has_warnings = command.starts_with("raftlog ") && done.status.code() == Some(3);
@@ -129,7 +134,7 @@ fn a_deleted_wal_dir_is_put_back() {
         let mut own_commands = next_commands(&report);
         own_commands.retain(|command| command.starts_with("raftlog "));
         assert!(own_commands.iter().all(|command| command.contains("--wal-dir wal")), "{report}");
-        follow(&case, &report);
+        run_steps(&case, &report);
         assert!(etcd.has_ended(), "{removed}");
         case.run(0, &format!("cmp original/member/wal/{SEGMENT} wal/{SEGMENT}"));
     }

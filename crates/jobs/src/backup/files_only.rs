@@ -10,7 +10,7 @@ use crate::backup::source::open_stores;
 use crate::backup::{Error, io_error};
 use crate::model::{Finding, Rule};
 use crate::store::node_files::is_reserved;
-use crate::store::{OpenError, OpenOptions, StoreError, place_of};
+use crate::store::{OpenError, OpenOptions, StoreError};
 use crate::vfs::{Clock, FileKind, Fs, LockState};
 
 /// The `format` in the manifest of such a backup. Earlier releases require a text there.
@@ -133,18 +133,22 @@ pub(super) fn refuse_in_use(
 }
 
 /// The reasons why an archive of the files in `list`, which lie below `dir`, may not restore their program.
-/// Only a directory that is backed up without the flag can be in use.
+/// Only a directory that is backed up without the flag can be in use. The findings have no place, because a
+/// warning with a place is about a path that was left out.
 pub(super) fn doubts(real: &dyn Fs, dir: &Path, list: &FileList) -> Vec<Finding> {
     let mut doubts = Vec::new();
     if list.files.iter().all(|file| file.metadata.size_bytes == 0) {
-        let found = "no file in this directory has any contents, so the archive has no data";
-        doubts.push(Finding::note(Rule::STRAY_FILES, found).at(place_of(dir)));
+        let found = format!("all files in {} are empty, so the archive has no data", dir.display());
+        doubts.push(Finding::note(Rule::STRAY_FILES, found));
     }
     let files = Vec::from_iter(list.files.iter().map(|file| file.path.clone()));
     if let Some((file, _)) = real.writer_of_any(&files) {
-        let found = "a process has this file open for writing, and raftlog cannot read the log, so \
-            the files in the archive may not be consistent with each other";
-        doubts.push(Finding::note(Rule::STRAY_FILES, found).at(place_of(&file)));
+        let found = format!(
+            "a process has {} open for writing, and raftlog cannot read the log, so the files in \
+             the archive may not be consistent with each other",
+            file.display()
+        );
+        doubts.push(Finding::note(Rule::STRAY_FILES, found));
     }
     doubts
 }
