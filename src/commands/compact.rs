@@ -242,9 +242,6 @@ fn replace_in_place(
     let exit = answer.exit;
     node.carry_out(&change, Losses::NONE, answer).inspect_err(|_| forget_copy(answer))?;
     answer.exit = exit;
-    if answer.chown.is_none() {
-        answer.chown = session.chown_hint(&old, &store);
-    }
     Ok(())
 }
 

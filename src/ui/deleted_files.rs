@@ -318,7 +318,15 @@ impl<'d> Saving<'d> {
         let root = &self.deleted.root;
         let is_part = self.deleted.server.is_some()
             && std::path::absolute(self.node).is_ok_and(|node| parent_of(&node).starts_with(root));
-        location::command(name, if is_part { root } else { self.node }, flags)
+        let node = if is_part { root } else { self.node };
+        let mut command = location::command(name, node, flags);
+        // Without the flag, the command would report the log that was just put back as lost.
+        if location::wal_dir_of(node).is_none()
+            && let Some(directory) = self.deleted.separate_log_directory()
+        {
+            command += &format!(" --wal-dir {}", quoted_path(directory));
+        }
+        command
     }
 }
 

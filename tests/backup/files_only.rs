@@ -62,6 +62,8 @@ fn a_node_that_has_lost_its_files_gets_no_healthy_archive() {
     case.run(0, "echo started > etcd/etcd.log");
     case.report(10, "backup etcd a.tgz");
     case.report(3, "backup app b.tgz");
+    case.run(0, "rmdir etcd/member/wal; touch etcd/member/snap/db");
+    case.report(3, "backup etcd c.tgz");
 }
 
 #[test]

@@ -125,15 +125,17 @@ fn every_command_prints_the_same_steps() {
 #[test]
 fn a_deleted_wal_dir_is_put_back() {
     const SEGMENT: &str = "0000000000000000-0000000000000000.wal";
-    for removed in ["wal", "wal node/member"] {
+    for (removed, flag) in
+        [("wal", "--wal-dir wal"), ("wal node/member", "--wal-dir wal"), ("wal node", "")]
+    {
         let case = Case::of("etcd-hidden-log");
         case.run(0, "mv solo node; cp -a node original; mv node/member/wal wal");
         let mut etcd = Process::with(&case, &format!("3<>node/member/snap/db 4<>wal/{SEGMENT}"));
         case.run(0, &format!("rm -r {removed}"));
-        let report = case.json("verify node --wal-dir wal");
+        let report = case.json(&format!("verify node {flag}"));
         let mut own_commands = next_commands(&report);
         own_commands.retain(|command| command.starts_with("raftlog "));
-        assert!(own_commands.iter().all(|command| command.contains("--wal-dir wal")), "{report}");
+        assert!(own_commands.iter().all(|command| command.contains("--wal-dir")), "{report}");
         run_steps(&case, &report);
         assert!(etcd.has_ended(), "{removed}");
         case.run(0, &format!("cmp original/member/wal/{SEGMENT} wal/{SEGMENT}"));

@@ -150,6 +150,16 @@ impl DeletedFiles {
         store_of(server).is_some_and(|store| OsFs.metadata(&self.root.join(store)).is_err())
     }
 
+    /// The directory of the deleted segments, if the server was told to keep its log outside the node.
+    pub fn separate_log_directory(&self) -> Option<&Path> {
+        let server = self.server.filter(|server| server.files.state_elsewhere.is_some())?;
+        let usual_log = self.root.join(log_of(server)?);
+        let is_segment =
+            |file: &&DeletedFile| file.path.extension().is_some_and(|end| end == "wal");
+        let directory = parent_of(&self.files.iter().find(is_segment)?.path);
+        (directory != resolved(&usual_log)).then_some(directory)
+    }
+
     /// The directories that must be created again, each after its parent, with a file that was below it.
     pub fn missing_directories(&self) -> Vec<(&Path, &DeletedFile)> {
         let mut missing = std::collections::BTreeMap::new();

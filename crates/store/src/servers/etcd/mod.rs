@@ -342,9 +342,10 @@ fn evidence(fs: &dyn Fs, member: &Path) -> Evidence {
     let is_segment = |path: &PathBuf| {
         find_segment_name(&path.file_name().unwrap_or_default().to_string_lossy()).is_some()
     };
-    // The first page of a BoltDB file has zeros, even if the file is damaged.
-    let has_store =
-        has_remains_at(fs, &store) && (text_of(fs, &store).contains('\0') || fs.list(&wal).is_ok());
+    // The first page of a BoltDB file has zeros, even if the file is damaged, unless it was truncated.
+    let head = text_of(fs, &store);
+    let may_be_boltdb = head.is_empty() || head.contains('\0');
+    let has_store = has_remains_at(fs, &store) && (may_be_boltdb || fs.list(&wal).is_ok());
     let has_files = has_store
         || etcd_snap::list(fs, &member.join("snap")).is_ok_and(|files| !files.is_empty())
         || fs.list(&wal).unwrap_or_default().iter().any(is_segment);
