@@ -171,6 +171,7 @@ fn work(queue: &Mutex<Receiver<Job>>, method: Method) {
         let compressed = match method {
             Method::Gzip(level) => gzip_member(&input, output, Compression::new(level.into())),
             Method::Zstd(level) => zstd_frame(&mut zstd, &input, output, level),
+            // The buffers swap roles, so the block is not copied.
             Method::Plain => Ok(mem::replace(&mut input, output)),
         };
         let compressed = compressed.map(|output| Buffers { input, output });
@@ -197,7 +198,7 @@ fn zstd_frame(
 }
 
 fn zstd_compressor(level: u8) -> io::Result<zstd::bulk::Compressor<'static>> {
-    // The usual level of gzip, 6, becomes that of zstd, 3.
+    // gzip's default level, 6, maps to zstd's default level, 3.
     let level = match level {
         0..=6 => level.div_ceil(2).max(1),
         7 => 6,
@@ -209,8 +210,8 @@ fn zstd_compressor(level: u8) -> io::Result<zstd::bulk::Compressor<'static>> {
     Ok(compressor)
 }
 
-/// `input` as a reader of `method` accepts it, but not compressed. `None` for gzip, whose members all
-/// hold one block of input.
+/// Wraps `input` in the format of `method` without compressing it. Returns `None` for gzip, because each
+/// gzip member of an archive must hold one full block of input.
 pub(super) fn uncompressed(input: Vec<u8>, method: Method) -> Option<Vec<u8>> {
     /// The largest block of zstd.
     const RAW_BYTES_MAX: usize = 128 << 10;
@@ -229,6 +230,7 @@ fn raw_zstd_frame(input: &[u8]) -> Vec<u8> {
     const DESCRIPTOR: u8 = 0b1010_0100;
     const LAST_RAW_BLOCK: u32 = 1;
     let size = u32::try_from(input.len()).unwrap_or_default();
+    // A block header has three bytes, and the checksum is the low four bytes of the hash.
     let [block @ .., _] = ((size << 3) | LAST_RAW_BLOCK).to_le_bytes();
     let [checksum @ .., _, _, _, _] = xxh64(input, 0).to_le_bytes();
     [&MAGIC[..], &[DESCRIPTOR], &size.to_le_bytes(), &block, input, &checksum].concat()

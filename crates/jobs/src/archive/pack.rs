@@ -11,9 +11,9 @@ use crate::model::IoError;
 /// Two blocks of zeros end a tar stream.
 pub(super) const TAR_END: [u8; 1024] = [0; 1024];
 
-/// A file as the beginning of an archive, in a form whose length does not depend on its bytes. A
-/// [`Packer`] can therefore write the other members behind it before those bytes are known. `None` if
-/// `method` has no such form.
+/// Encodes a file as the first member of an archive, in a form whose length does not depend on the
+/// file's bytes. A [`Packer`] can therefore write the other members before those bytes are known.
+/// Returns `None` if `method` has no such form.
 pub(crate) fn uncompressed_member(
     member: &Member,
     content: &[u8],

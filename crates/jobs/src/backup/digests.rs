@@ -9,13 +9,13 @@ use std::thread::{Builder, Scope, ScopedJoinHandle, available_parallelism};
 
 use crate::archive::{self, ContentDigester, Digested, Digester, Extent, Fingerprint, Sha};
 use crate::backup::content::{Part, SPARSE_HOLE_BYTES_MIN, extents_if_sparse, read_parts};
+use crate::backup::error::changed;
 use crate::backup::file_list::ListedFile;
-use crate::backup::pack::changed;
 use crate::backup::{Error, io_error};
 use crate::model::Order;
 use crate::vfs::{Fs, OpenMode};
 
-/// For less, another thread is not worth its start.
+/// A source below this size is read by the calling thread, because another thread would save no time.
 pub(super) const THREAD_BYTES_MIN: u64 = 16 << 20;
 /// More readers would only make a disk seek.
 const THREADS_MAX: usize = 4;
@@ -34,7 +34,8 @@ pub(super) struct SourceFile {
 
 impl SourceFile {
     pub fn of(fs: &dyn Fs, listed: &ListedFile) -> Result<SourceFile, Error> {
-        let (path, size_bytes) = (&listed.path, listed.metadata.size_bytes);
+        let path = &listed.path;
+        let size_bytes = listed.metadata.size_bytes;
         let mut extents = None;
         if size_bytes >= SPARSE_HOLE_BYTES_MIN && archive::fits_sparse_header(&listed.name) {
             let opened = fs.open(path, OpenMode::Read).map_err(io_error("open", path))?;
@@ -53,10 +54,11 @@ impl SourceFile {
         buffer: &mut [u8],
         visit: &mut dyn FnMut(Part<'_>) -> Result<(), Error>,
     ) -> Result<Digested, Error> {
-        let (path, expected) = (&self.listed.path, self.listed.metadata.size_bytes);
+        let path = &self.listed.path;
+        let expected = self.listed.metadata.size_bytes;
         // The digest of a sparse file covers only its stored blocks.
-        let (whole, stored) = (self.extents.is_none(), self.extents.is_some());
-        let mut digests = ContentDigester::new(digester, whole, stored);
+        let is_sparse = self.extents.is_some();
+        let mut digests = ContentDigester::new(digester, !is_sparse, is_sparse);
         let opened = fs.open(path, OpenMode::Read).map_err(io_error("open", path))?;
         let range = (expected, self.extents.as_deref());
         let read = read_parts(opened.as_ref(), path, range, buffer, &mut |part| {
@@ -127,9 +129,11 @@ impl<'s> FirstPass<'s> {
         } else {
             available_parallelism().map_or(1, usize::from).min(THREADS_MAX).min(files.len())
         };
-        let ((sender, steps), next) = (channel(), Arc::new(AtomicUsize::new(0)));
+        let (sender, steps) = channel();
+        let next = Arc::new(AtomicUsize::new(0));
         let start = |_| {
-            let (sender, next) = (sender.clone(), Arc::clone(&next));
+            let sender = sender.clone();
+            let next = Arc::clone(&next);
             let mut advance = move |bytes| sender.send(bytes).or(Err(Error::Cancelled));
             let work = move || digest_rest(fs, files, &next, &mut advance);
             Builder::new().name("digester".to_owned()).spawn_scoped(scope, work).ok()
@@ -140,6 +144,7 @@ impl<'s> FirstPass<'s> {
 
     /// Waits for the digests of all files, or computes them if no thread was started.
     pub fn finish(self, advance: &mut Advance<'_>) -> Result<Vec<FileDigest>, Error> {
+        // The channel closes when the last worker has exited.
         self.steps.iter().try_for_each(&mut *advance)?;
         let mut digests = Numbered::new();
         for worker in self.workers {
@@ -151,20 +156,25 @@ impl<'s> FirstPass<'s> {
     }
 }
 
-/// Takes files from `next` on, until none is left.
+/// Computes the digests of the files that no other thread has taken. All threads share `next`.
 fn digest_rest(
     fs: &dyn Fs,
     files: &[SourceFile],
     next: &AtomicUsize,
     advance: &mut Advance<'_>,
 ) -> Result<Numbered, Error> {
-    let (mut digests, mut buffer) = (Numbered::new(), vec![0; BUFFER_BYTES]);
+    let mut digests = Numbered::new();
+    let mut buffer = vec![0; BUFFER_BYTES];
     loop {
         let position = next.fetch_add(1, Ordering::Relaxed);
         let Some(file) = files.get(position) else { return Ok(digests) };
-        // After an error, the other threads begin no further file.
-        let digest = file.digest(fs, &mut buffer, advance);
-        digests
-            .push((position, digest.inspect_err(|_| next.store(files.len(), Ordering::Relaxed))?));
+        match file.digest(fs, &mut buffer, advance) {
+            Ok(digest) => digests.push((position, digest)),
+            Err(error) => {
+                // After an error, the other threads begin no further file.
+                next.store(files.len(), Ordering::Relaxed);
+                return Err(error);
+            }
+        }
     }
 }

@@ -4,9 +4,9 @@ use std::path::Path;
 
 use crate::archive::{Fingerprint, Sha};
 use crate::backup::digests::{Advance, FirstPass, SourceFile};
+use crate::backup::error::internal_error;
 use crate::backup::file_list::ListedFile;
 use crate::backup::manifest::{Additions, DirectoryLine, FileLine, MANIFEST_BYTES_MAX, Manifest};
-use crate::backup::pack::internal_error;
 use crate::backup::{Error, codec};
 use crate::vfs::Owner;
 
@@ -29,8 +29,14 @@ impl<'s> Draft<'s> {
         additions: Additions,
         first_pass: FirstPass<'s>,
     ) -> Result<Draft<'s>, Error> {
-        let (bytes, fingerprints, first_pass) = (Vec::new(), Vec::new(), Some(first_pass));
-        let mut draft = Draft { source, manifest, additions, bytes, fingerprints, first_pass };
+        let mut draft = Draft {
+            source,
+            manifest,
+            additions,
+            bytes: Vec::new(),
+            fingerprints: Vec::new(),
+            first_pass: Some(first_pass),
+        };
         draft.encode()?;
         Ok(draft)
     }
@@ -55,9 +61,13 @@ impl<'s> Draft<'s> {
             .map_err(|kind| internal_error(self.source, kind))?;
         let value = self.bytes.len() as u64;
         if value > MANIFEST_BYTES_MAX {
-            let (path, limit) = (self.source.to_owned(), MANIFEST_BYTES_MAX);
             let what = "the size of the manifest in bytes";
-            return Err(Error::TooLarge { path, what, value, limit });
+            return Err(Error::TooLarge {
+                path: self.source.to_owned(),
+                what,
+                value,
+                limit: MANIFEST_BYTES_MAX,
+            });
         }
         Ok(())
     }
@@ -71,7 +81,7 @@ pub(super) fn directory_line(found: &ListedFile) -> DirectoryLine {
     DirectoryLine { path, mode, mtime_s, mtime_ns, uid: Some(uid), gid: Some(gid) }
 }
 
-/// The line for a draft.
+/// The manifest's line for a file, with zeros in place of its digests.
 pub(super) fn file_line(SourceFile { listed, extents }: &SourceFile) -> FileLine {
     let DirectoryLine { path, mode, mtime_s, mtime_ns, uid, gid } = directory_line(listed);
     FileLine {

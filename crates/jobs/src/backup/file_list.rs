@@ -86,15 +86,8 @@ impl FileList {
                     continue;
                 }
                 let is_link = metadata.kind == FileKind::Link;
-                if is_link && log.starts_with(&path) {
-                    metadata = match fs.metadata(&path) {
-                        // The other files may be all that is left of the node.
-                        Err(error) if error.kind() == io::ErrorKind::NotFound => metadata,
-                        found => found.map_err(io_error("follow", &path))?,
-                    };
-                } else if is_link && is_followed(fs, root, nodes, &path) {
-                    // A link to nothing is reported as one that is not packed.
-                    metadata = fs.metadata(&path).unwrap_or(metadata);
+                if is_link && let Some(target) = follow(fs, root, log, nodes, &path)? {
+                    metadata = target;
                 }
                 let is_mounted = metadata.identity.0 != device;
                 if metadata.kind == FileKind::Dir && (is_link || is_mounted) {
@@ -110,7 +103,7 @@ impl FileList {
 
     /// Lists these paths as links, in place of the files and directories that they lead to.
     pub fn keep_as_links(&mut self, links: &BTreeSet<PathBuf>) {
-        let is_behind_link = |path: &Path| path.ancestors().any(|it| links.contains(it));
+        let is_behind_link = |path: &Path| path.ancestors().any(|above| links.contains(above));
         self.directories.retain(|dir| !is_behind_link(&dir.path));
         self.files.retain(|file| !is_behind_link(&file.path));
         self.placeholders.retain(|path| !is_behind_link(path));
@@ -122,7 +115,7 @@ impl FileList {
         self.directories.iter().chain(&self.files).filter(|file| file.own_path.is_some())
     }
 
-    /// Their own paths, as the manifest records them.
+    /// The original paths of the renamed files and directories, as the manifest records them.
     pub fn original_paths(&self) -> BTreeMap<String, String> {
         let line = |file: &ListedFile| {
             Some((file.name.clone(), own_paths::encode(file.own_path.as_deref()?)))
@@ -140,7 +133,8 @@ impl FileList {
     pub fn add_fastlog_archive(
         &mut self,
         fs: &dyn Fs,
-        (root, log): (&Path, &Path),
+        root: &Path,
+        log: &Path,
         archived: &[&Path],
     ) -> Result<(), Error> {
         let packed: HashSet<(u64, u64)> =
@@ -196,15 +190,40 @@ impl FileList {
 
     /// The first difference from `later`: the path and a one-line description of the change.
     pub fn difference(&self, later: &FileList) -> Option<(PathBuf, String)> {
-        // An excluded file changes the time of its directory.
+        // The times of directories are ignored, because an excluded file may change them.
         let timeless = |list: &FileList| -> Vec<ListedFile> {
             let mut directories = list.directories.clone();
-            directories.iter_mut().for_each(|dir| dir.metadata.modified_unix_ns = 0);
+            for dir in &mut directories {
+                dir.metadata.modified_unix_ns = 0;
+            }
             directories
         };
         difference(&timeless(self), &timeless(later))
             .or_else(|| difference(&self.files, &later.files))
     }
+}
+
+/// The metadata of the target of `link`, or `None` if the backup lists the link as a link.
+fn follow(
+    fs: &dyn Fs,
+    root: &Path,
+    log: &Path,
+    nodes: &[NodeFiles],
+    link: &Path,
+) -> Result<Option<Metadata>, Error> {
+    if log.starts_with(link) {
+        return match fs.metadata(link) {
+            Ok(target) => Ok(Some(target)),
+            // The log is lost. The backup continues, because the other files may be all that is left.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(IoError::new("follow", link, error).into()),
+        };
+    }
+    if is_followed(fs, root, nodes, link) {
+        // A link without a target is later reported as not packed.
+        return Ok(fs.metadata(link).ok());
+    }
+    Ok(None)
 }
 
 /// Whether a backup of `root`, live or not, packs what `link` leads to. `nodes` has the files of each log.
@@ -217,7 +236,8 @@ pub(super) fn is_followed(fs: &dyn Fs, root: &Path, nodes: &[NodeFiles], link: &
         && !is_second_name(fs, root, nodes, link)
 }
 
-/// An application chooses the name of its state machine, so only the format shows it.
+/// Whether `path` is a file of a known database. An application chooses the name of its state machine,
+/// so only the format identifies that file.
 pub(super) fn is_database(fs: &dyn Fs, path: &Path) -> bool {
     fs.metadata(path).is_ok_and(|found| found.kind == FileKind::File)
         && Habits::of(fs, path).is_ok_and(|habits| habits.are_known())
@@ -244,19 +264,20 @@ fn unreadable_below(fs: &dyn Fs, top: &Path) -> PathBuf {
     let mut waiting = vec![top.to_owned()];
     for _ in 0..NAMES_MAX {
         let Some(dir) = waiting.pop() else { break };
-        let is_dir =
-            |path: PathBuf| Ok((fs.symlink_metadata(&path)?.kind == FileKind::Dir).then_some(path));
-        let below = fs
-            .list(&dir)
-            .and_then(|names| names.into_iter().map(is_dir).collect::<io::Result<Vec<_>>>());
-        match below {
-            Ok(below) => {
-                waiting.extend(below.into_iter().flatten().filter(|dir| !is_reserved(fs, dir)));
-            }
-            Err(_) => return dir,
-        }
+        let Ok(below) = subdirectories(fs, &dir) else { return dir };
+        waiting.extend(below.into_iter().filter(|dir| !is_reserved(fs, dir)));
     }
     top.to_owned()
+}
+
+fn subdirectories(fs: &dyn Fs, dir: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut found = Vec::new();
+    for path in fs.list(dir)? {
+        if fs.symlink_metadata(&path)?.kind == FileKind::Dir {
+            found.push(path);
+        }
+    }
+    Ok(found)
 }
 
 /// The first difference between two lists that are sorted by name.

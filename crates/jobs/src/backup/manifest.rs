@@ -274,15 +274,17 @@ impl Verdict {
 
     /// Whether the store had errors, or was too damaged to be opened.
     pub fn is_damaged(&self) -> bool {
-        self.errors > 0 || self.sound == Some(false) && self.not_judged.is_some()
+        let failed_to_open = self.sound == Some(false) && self.not_judged.is_some();
+        self.errors > 0 || failed_to_open
     }
 
     /// Combines the verdicts on two stores in the same backup.
     pub(super) fn combine(self, other: Verdict) -> Verdict {
         let sound = match (self.sound, other.sound) {
-            (Some(one), Some(two)) => Some(one && two),
-            // At least one store was not verified, so the result is either unsound or unknown.
-            (one, two) => one.or(two).filter(|sound| !sound),
+            (Some(true), Some(true)) => Some(true),
+            (Some(false), _) | (_, Some(false)) => Some(false),
+            // No store is known to be unsound, but at least one was not verified.
+            _ => None,
         };
         Verdict {
             level: self.level.or(other.level),
@@ -302,7 +304,8 @@ impl Verdict {
             let line = || VerdictFinding::of(fault, findings.with_code(fault.code));
             match lines.iter_mut().find(|(code, ..)| *code == fault.code) {
                 Some((_, severity, shown)) if *severity < fault.severity => {
-                    (*severity, *shown) = (fault.severity, line());
+                    *severity = fault.severity;
+                    *shown = line();
                 }
                 Some(_) => {}
                 None => lines.push((fault.code, fault.severity, line())),
@@ -341,7 +344,7 @@ impl VerdictFinding {
         }
     }
 
-    /// The finding again, as one that a backup has recorded.
+    /// Converts this summary back to a finding, whose message says that a backup has recorded it.
     pub(super) fn read(&self) -> Finding {
         let VerdictFinding { code, severity, count, message, group, index, place } = self.clone();
         let message = match count {
@@ -353,7 +356,8 @@ impl VerdictFinding {
             offset_bytes,
             len_bytes,
         });
-        let (group, index) = (group.as_deref().map(GroupId::named), index.map(LogIndex));
+        let group = group.as_deref().map(GroupId::named);
+        let index = index.map(LogIndex);
         StoredFinding { code, severity, message, group, index, place }.read()
     }
 }

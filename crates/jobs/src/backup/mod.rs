@@ -61,6 +61,7 @@ mod dated_name;
 mod digests;
 mod draft;
 mod ending;
+mod error;
 mod etcd;
 mod extract;
 mod file_list;
@@ -71,12 +72,15 @@ pub mod in_place;
 mod links;
 #[doc(hidden)]
 pub mod manifest;
+mod missing_state;
 mod mounted;
 mod names;
+mod new_manifest;
 mod own_paths;
 mod pack;
 mod part;
 mod plain_copy;
+mod prepare;
 pub(crate) mod procedures;
 mod progress;
 mod provenance;
@@ -95,17 +99,18 @@ mod verdict;
 mod wrapped;
 mod write;
 
-use std::io::{self, Read, Write};
+use std::io::{Read, Write};
 use std::ops::ControlFlow;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::event::Observer;
-use crate::model::{Fault, Findings, IoError};
-use crate::store::{OpenError, OpenOptions, OpenStore, Recognised, StoreError};
+use crate::model::Findings;
+use crate::store::{OpenOptions, OpenStore, Recognised};
 use crate::vfs::Owner;
+use error::{findings_of, io_error};
 
 #[doc(hidden)]
 pub use as_directory::{UNPACKED_BYTES_MAX, unpacked, unpacked_observed};
@@ -116,6 +121,9 @@ pub use check::{begins_as_backup, verify, verify_stream};
 pub use dated_name::DatedName;
 #[doc(hidden)]
 pub use ending::is_named_as_tar;
+#[doc(hidden)]
+pub use error::Failure;
+pub use error::{Error, Stop};
 #[doc(hidden)]
 pub use files_only::{has_files, has_no_readable_log};
 #[doc(hidden)]
@@ -160,7 +168,10 @@ pub struct Compression(u8);
 impl Compression {
     /// `None` for a level above 9.
     pub fn new(level: u8) -> Option<Compression> {
-        (level <= 9).then_some(Compression(level))
+        if level > 9 {
+            return None;
+        }
+        Some(Compression(level))
     }
 
     /// The level as a number.
@@ -220,30 +231,6 @@ pub struct RestoreOptions {
 /// Verifies an opened store for the manifest, and gives it back. `Break` if the operator stopped the job.
 pub(crate) type Examiner<'e> =
     dyn FnMut(OpenStore, &mut dyn Observer) -> ControlFlow<(), (OpenStore, Verdict)> + 'e;
-
-/// Why a backup was not made.
-#[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum Stop {
-    /// The source is not found, locked or refused.
-    #[error(transparent)]
-    Source(#[from] OpenError),
-    /// It could not be packed.
-    #[error(transparent)]
-    Backup(#[from] Error),
-    /// Its server runs, and its files could not be caught.
-    #[error(transparent)]
-    Live(#[from] crate::live::Error),
-}
-
-impl From<Failure> for Stop {
-    fn from(failure: Failure) -> Stop {
-        match failure {
-            Failure::Backup(error) => Stop::Backup(error),
-            Failure::Live(error) => Stop::Live(error),
-        }
-    }
-}
 
 /// The result of a backup, as printed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
@@ -352,137 +339,4 @@ pub struct Checked {
     pub files: u64,
     /// Total size of these files.
     pub checked_bytes: u64,
-}
-
-/// Why a backup, restore or archive verification failed.
-#[derive(Debug, thiserror::Error)]
-pub enum Error {
-    /// The source or the target is locked, not found, refused or ambiguous.
-    #[error(transparent)]
-    Store(#[from] StoreError),
-    /// The operating system reported an error.
-    #[error(transparent)]
-    Io(#[from] IoError),
-    /// An archive cannot hold this name.
-    #[error("{}: {reason}", path.display())]
-    Name {
-        /// The file.
-        path: PathBuf,
-        /// The reason, in one line.
-        reason: String,
-    },
-    /// A file changed during the backup, because another process is using it without a lock.
-    #[error("{} changed during the backup: {what}", path.display())]
-    Changed {
-        /// The file.
-        path: PathBuf,
-        /// What changed, in one line.
-        what: String,
-    },
-    /// There are too many files, or the manifest is too large.
-    #[error("{}: {what} is {value}, but an archive can hold at most {limit}", path.display())]
-    TooLarge {
-        /// The source.
-        path: PathBuf,
-        /// What is too large.
-        what: &'static str,
-        /// How large it is.
-        value: u64,
-        /// How large it may be.
-        limit: u64,
-    },
-    /// The file system has too little free space.
-    #[error("{}: {needed_bytes} bytes are needed, {free_bytes} are free", path.display())]
-    NoSpace {
-        /// The target.
-        path: PathBuf,
-        /// Bytes needed.
-        needed_bytes: u64,
-        /// Bytes free.
-        free_bytes: u64,
-    },
-    /// The archive is damaged. Nothing was written.
-    #[error("{}: {}", path.display(), summary(findings))]
-    Damaged {
-        /// The archive.
-        path: PathBuf,
-        /// What is wrong with it; never empty.
-        findings: Findings,
-    },
-    /// A newer version of raftlog wrote the archive.
-    #[error(
-        "{}: the archive has version {found}, but this raftlog reads versions 1 to {known}",
-        path.display()
-    )]
-    Unsupported {
-        /// The archive.
-        path: PathBuf,
-        /// Its version.
-        found: u64,
-        /// The newest version that this raftlog reads.
-        known: u32,
-    },
-    /// The archive is not a raftlog backup.
-    #[error("{}: {}", path.display(), foreign.words())]
-    Foreign {
-        /// The archive.
-        path: PathBuf,
-        /// What it is.
-        foreign: Foreign,
-    },
-    /// The files read back differ from what was written. They were set aside for inspection.
-    #[error("{} differs from what raftlog wrote: {}", path.display(), summary(findings))]
-    Mismatch {
-        /// Where the files are now.
-        path: PathBuf,
-        /// What differs; never empty.
-        findings: Findings,
-    },
-    /// The operator stopped the job. Its unfinished files were removed.
-    #[error("stopped")]
-    Cancelled,
-}
-
-/// Why [`backup_selected`] failed.
-#[derive(Debug, thiserror::Error)]
-#[doc(hidden)]
-pub enum Failure {
-    /// As for any backup.
-    #[error(transparent)]
-    Backup(#[from] Error),
-    /// The files of a running server were not caught.
-    #[error(transparent)]
-    Live(#[from] crate::live::Error),
-}
-
-impl Failure {
-    pub(crate) fn into_error(self, path: &Path) -> Error {
-        match self {
-            Failure::Backup(error) => error,
-            Failure::Live(error) => {
-                Error::Changed { path: path.to_owned(), what: error.to_string() }
-            }
-        }
-    }
-}
-
-/// The first finding, and how many more there are.
-fn summary(findings: &Findings) -> String {
-    let more = findings.total().saturating_sub(1);
-    match findings.iter().next().map(Fault::from) {
-        Some(fault) if more > 0 => format!("{fault} (and {more} more)"),
-        Some(fault) => fault.to_string(),
-        None => "damaged".to_owned(),
-    }
-}
-
-fn findings_of(fault: Fault) -> Findings {
-    let mut findings = Findings::default();
-    findings.add(fault);
-    findings
-}
-
-/// Wraps an I/O error. `action` is what raftlog tried to do with `path`.
-fn io_error(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> IoError {
-    move |source| IoError::new(action, path, source)
 }

@@ -5,8 +5,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::backup::copy_record::CopyRecord;
+use crate::backup::error::changed;
 use crate::backup::file_list::ListedFile;
-use crate::backup::pack::{Prepared, changed, plan_of, prepare};
+use crate::backup::pack::plan_of;
+use crate::backup::prepare::{Prepared, prepare};
+use crate::backup::selection::Copying;
 use crate::backup::source::LockedSource;
 use crate::backup::verdict::{verdict_at, verdict_without_entries};
 use crate::backup::{Error, MemberSearch, Planned, Request, Stop, io_error};
@@ -45,8 +48,8 @@ impl Request {
         observer: &mut dyn Observer,
     ) -> Result<Option<Planned>, Stop> {
         refuse_existing_copy(fs, copy)?;
-        let mut prepared =
-            prepare(self, fs, (clock, Some(clock.wall())), path, Some(dest), observer)?;
+        let copying = Copying::sparing_quiet_files(clock);
+        let mut prepared = prepare(self, fs, clock, path, Some(dest), copying, observer)?;
         let needed_bytes = prepared
             .source
             .list

@@ -23,7 +23,7 @@ const BLOCKS_WAITING: usize = 8;
 
 /// The bytes that were written to an archive.
 pub(super) struct Written {
-    /// Its beginning, if that was written last.
+    /// The beginning of the archive if the manifest was written last, and otherwise empty.
     pub head: Vec<u8>,
     /// The fingerprint of the rest.
     pub body: Fingerprint,
@@ -46,8 +46,8 @@ pub(super) fn read_back(
     let input = Input { source, path, archive_bytes: Some(archive_bytes), database: None };
     let read = read_through(input, Purpose::ReadBack, progress)?;
     let end = hasher.join().unwrap_or_else(|panic| resume_unwind(panic));
-    // The notes about special files that were left out are no difference.
-    let differences = read.findings.iter().filter(|it| it.code != Rule::STRAY_FILES);
+    // A note about an omitted special file does not mean that the archive differs.
+    let differences = read.findings.iter().filter(|finding| finding.code != Rule::STRAY_FILES);
     let mut findings: Findings = differences.cloned().collect();
     if findings.total() > 0 {
         return Ok(Err(findings));
@@ -55,29 +55,34 @@ pub(super) fn read_back(
     let mut files = draft.manifest.files.iter().zip(&draft.fingerprints);
     let has_same_contents = read.manifest.as_ref() == Some(&draft.manifest)
         && files.all(|(line, first)| read.fingerprints.get(&line.path) == Some(first));
-    let end = if has_same_contents { end } else { None };
-    Ok(end.ok_or_else(|| {
-        let found = "the archive on the disk differs from what raftlog wrote".to_owned();
-        let place = Place { file: path.into(), offset_bytes: 0, len_bytes: archive_bytes };
-        findings.add(Fault::new(Code::DAMAGE, FaultKind::Note { found }).at(place));
-        findings
-    }))
+    if has_same_contents && let Some(end) = end {
+        return Ok(Ok(end));
+    }
+    let found = "the archive on the disk differs from what raftlog wrote".to_owned();
+    let place = Place { file: path.into(), offset_bytes: 0, len_bytes: archive_bytes };
+    findings.add(Fault::new(Code::DAMAGE, FaultKind::Note { found }).at(place));
+    Ok(Err(findings))
 }
 
 impl Written {
     /// The size and the SHA-256 of `blocks`. `None` unless they are what was written.
     fn end_of(&self, blocks: &Receiver<Vec<u8>>) -> Option<End> {
-        let (mut archive_bytes, mut sha256) = (0, Sha256::new());
-        let (mut head, mut body) = (Vec::new(), Fingerprinter::new());
+        let mut archive_bytes = 0;
+        let mut sha256 = Sha256::new();
+        let mut head = Vec::new();
+        let mut body = Fingerprinter::new();
         for block in blocks {
             archive_bytes += block.len() as u64;
             sha256.update(&block);
-            let (in_head, in_body) = block.split_at(block.len().min(self.head.len() - head.len()));
+            let missing_head_bytes = self.head.len() - head.len();
+            let (in_head, in_body) = block.split_at(block.len().min(missing_head_bytes));
             head.extend_from_slice(in_head);
             body.update(in_body);
         }
-        let is_same = head == self.head && body.finish() == self.body;
-        is_same.then(|| End { archive_bytes, sha256: sha256.finish() })
+        if head != self.head || body.finish() != self.body {
+            return None;
+        }
+        Some(End { archive_bytes, sha256: sha256.finish() })
     }
 }
 

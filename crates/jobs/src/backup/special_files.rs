@@ -4,8 +4,9 @@
 //! A link that stays inside the source is stored. A socket, a pipe or a device holds no data, so a note
 //! says that it is left out. Any other link may lead to data, so a warning says that.
 //!
-//! The links to the log and the server's state are followed instead, so an archive has those files where
-//! the server opens them. If such a link stays inside the source, the archive has it the other way round.
+//! The links to the log and to the server's state are followed instead, so that the archive has those
+//! files where the server opens them. If such a link stays inside the source, it is *reversed*: the
+//! archive has the files at the path of the link, and a link to them at their real path.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
@@ -48,7 +49,7 @@ pub(super) struct OnDisk<'d> {
 impl OnDisk<'_> {
     /// The links that a live copy shows as files or directories, although the backup does not follow them.
     /// A live copy follows every link that might lead to a log.
-    pub fn followed_in_vain(self, list: &FileList) -> BTreeSet<PathBuf> {
+    pub fn links_followed_only_by_live_copy(self, list: &FileList) -> BTreeSet<PathBuf> {
         let is_unfollowed = |path: &&PathBuf| {
             path.starts_with(self.root)
                 && self.fs.read_link(path).is_ok()
@@ -68,7 +69,8 @@ impl OnDisk<'_> {
         let links = listed().filter(|path| self.fs.read_link(path).is_ok());
         let followed: Vec<(PathBuf, PathBuf)> = links.filter_map(with_real_path).collect();
         let mut tops = Vec::from_iter(with_real_path(self.root));
-        let is_dir = |path: &Path| self.fs.metadata(path).is_ok_and(|it| it.kind == FileKind::Dir);
+        let is_dir =
+            |path: &Path| self.fs.metadata(path).is_ok_and(|found| found.kind == FileKind::Dir);
         tops.extend(followed.iter().filter(|(link, _)| is_dir(link)).cloned());
         let mut reached = BTreeMap::new();
         for (link, real) in &followed {
@@ -86,8 +88,8 @@ impl OnDisk<'_> {
         reached
     }
 
-    /// Sorts out the special files at `paths`. `list` has what else is packed, and `reversed` is the result
-    /// of [`OnDisk::packed_through_links`].
+    /// Decides for each special file in `paths` whether it is stored or left out. `list` has the packed
+    /// files and directories, and `reversed` is the result of [`OnDisk::packed_through_links`].
     pub fn special_files(
         self,
         paths: BTreeSet<PathBuf>,
@@ -95,8 +97,8 @@ impl OnDisk<'_> {
         list: &FileList,
     ) -> SpecialFiles {
         let mut special = SpecialFiles::default();
-        let directories: HashSet<&Path> = list.directories.iter().map(|it| &*it.path).collect();
-        let files = list.files.iter().map(|it| &*it.path);
+        let directories: HashSet<&Path> = list.directories.iter().map(|dir| &*dir.path).collect();
+        let files = list.files.iter().map(|file| &*file.path);
         let packed: HashSet<&Path> = files.chain(directories.iter().copied()).collect();
         let tasks = with_known_state(self.fs, self.root).map(|server| server.task_folders());
         for path in &paths {
@@ -108,15 +110,7 @@ impl OnDisk<'_> {
             // A running program may have removed it since it was listed.
             let Ok(found) = self.fs.symlink_metadata(path) else { continue };
             if let Some(link) = reversed.get(path) {
-                let target = relative_target(parent_of(path), link);
-                special.note(
-                    path,
-                    format!(
-                        "this path is stored as a symbolic link to {target:?}, because the server \
-                         opens it under that name"
-                    ),
-                );
-                special.store(self, below, target, &found);
+                special.store_reversed(self, path, below, link, &found);
                 continue;
             }
             if found.kind == FileKind::Other {
@@ -128,30 +122,19 @@ impl OnDisk<'_> {
             let leads_into_archive = |target: &PathBuf| {
                 let end = self.root.join(reached_below(below, target));
                 packed.contains(&*end)
-                    || end.ancestors().any(|it| paths.contains(it))
+                    || end.ancestors().any(|above| paths.contains(above))
                     || self.fs.metadata(path).is_err()
             };
-            let Some(target) = self.stored_target(below, &written).filter(leads_into_archive)
-            else {
+            let target = self.stored_target(below, &written).filter(leads_into_archive);
+            let Some(target) = target else {
                 // A task can create any link, and must not be able to make a backup warn.
-                let is_of_task = tasks.unwrap_or_default().iter().any(|it| below.starts_with(it));
+                let is_of_task =
+                    tasks.unwrap_or_default().iter().any(|folder| below.starts_with(folder));
                 let kind = if is_of_task { NotPacked::TASK_LINK } else { NotPacked::LINK };
                 special.leave_out(path, below, kind);
                 continue;
             };
-            if self.fs.metadata(path).is_err() {
-                special.note(
-                    path,
-                    format!(
-                        "this symbolic link is stored, but its target {target:?} does not exist"
-                    ),
-                );
-            } else if target != written {
-                special.note(
-                    path,
-                    format!("this symbolic link is stored with the relative target {target:?}"),
-                );
-            }
+            special.note_unusual_target(self.fs, path, &written, &target);
             special.store(self, below, target, &found);
         }
         special.links.order_by(|one, other| compare_names(&one.name, &other.name));
@@ -186,6 +169,39 @@ impl SpecialFiles {
             target,
             owner: found.owner,
         });
+    }
+
+    /// Stores `path` as a link to `link`, under whose name its contents are packed.
+    fn store_reversed(
+        &mut self,
+        source: OnDisk<'_>,
+        path: &Path,
+        below: &Path,
+        link: &Path,
+        found: &Metadata,
+    ) {
+        let target = relative_target(parent_of(path), link);
+        let text = format!(
+            "this path is stored as a symbolic link to {target:?}, because the server opens it \
+             under that name"
+        );
+        self.note(path, text);
+        self.store(source, below, target, found);
+    }
+
+    /// Adds a note if the stored `target` of a link does not exist, or differs from the `written` target.
+    fn note_unusual_target(&mut self, fs: &dyn Fs, path: &Path, written: &Path, target: &Path) {
+        if fs.metadata(path).is_err() {
+            self.note(
+                path,
+                format!("this symbolic link is stored, but its target {target:?} does not exist"),
+            );
+        } else if target != written {
+            self.note(
+                path,
+                format!("this symbolic link is stored with the relative target {target:?}"),
+            );
+        }
     }
 
     fn note(&mut self, path: &Path, found: String) {

@@ -11,9 +11,9 @@ use crate::backup::codec::{self, Line, MemberOrder, compare_names};
 use crate::backup::content::Part;
 use crate::backup::digests::{SourceFile, THREAD_BYTES_MIN};
 use crate::backup::draft::Draft;
+use crate::backup::error::{changed, internal_error};
 use crate::backup::links::Link;
 use crate::backup::manifest::{END_NAME, MANIFEST_NAME, Manifest};
-use crate::backup::pack::{changed, internal_error};
 use crate::backup::progress::Progress;
 use crate::backup::read_back::{Written, read_back};
 use crate::backup::source::LockedSource;
@@ -22,7 +22,8 @@ use crate::event::{Observer, Phase};
 use crate::store::target::Target;
 use crate::vfs::{Fs, OpenMode};
 
-/// The manifest is left uncompressed only if the files are so many times as large.
+/// A manifest that is written last cannot be compressed. It is therefore written last only if the files
+/// are at least this many times as large, so that the archive hardly grows.
 const FILES_PER_MANIFEST_MIN: u64 = 1024;
 
 pub(super) struct ArchiveWriter<'w> {
@@ -110,28 +111,11 @@ impl ArchiveWriter<'_> {
         if draft.is_complete() {
             members.add_own_file(&draft.manifest, MANIFEST_NAME, &draft.bytes)?;
         }
-        let (mut order, mut packed) = (MemberOrder::default(), Vec::new());
-        let mut links = self.source.special.links.iter().peekable();
-        while let Some(line) = order.next(&draft.manifest) {
-            while let Some(link) = links.next_if(|it| compare_names(&it.name, line.name()).is_lt())
-            {
-                members.add_link(&draft.manifest, link)?;
-            }
-            let member = line.member().map_err(|kind| internal_error(path, kind))?;
-            let file = match line {
-                Line::File(position, _) => self.files.get(position),
-                Line::Directory(_) => None,
-            };
-            match file {
-                Some(file) => packed.push((file, members.add_file(self.fs, &member, file)?)),
-                None => members.packer.begin(&member).map_err(packing_error)?,
-            }
-        }
-        links.try_for_each(|link| members.add_link(&draft.manifest, link))?;
+        let packed = members.add_source(self.fs, self.source, self.files, &draft.manifest, path)?;
         draft.complete(&mut |_| members.progress.advance(0))?;
-        for ((file, second), first) in packed.into_iter().zip(&draft.fingerprints) {
-            if second != Some(*first) {
-                return Err(changed(&file.listed.path, "its contents changed"));
+        for (file, first) in packed.into_iter().zip(&draft.fingerprints) {
+            if file.fingerprint != Some(*first) {
+                return Err(changed(file.path, "its contents changed"));
             }
         }
         self.source.check_unchanged(self.fs)?;
@@ -144,6 +128,12 @@ impl ArchiveWriter<'_> {
     }
 }
 
+/// A file as the second pass has read it.
+struct PackedFile<'f> {
+    path: &'f Path,
+    fingerprint: Option<Fingerprint>,
+}
+
 /// Adds members to an archive.
 struct Members<'o, W: Write> {
     packer: Packer<W>,
@@ -152,6 +142,42 @@ struct Members<'o, W: Write> {
 }
 
 impl<W: Write> Members<'_, W> {
+    /// Adds the directories, files and links of `source`, sorted by name. `path` is used in error messages.
+    fn add_source<'f>(
+        &mut self,
+        fs: &dyn Fs,
+        source: &LockedSource,
+        files: &'f [SourceFile],
+        manifest: &Manifest,
+        path: &Path,
+    ) -> Result<Vec<PackedFile<'f>>, Error> {
+        let mut packed = Vec::new();
+        let mut order = MemberOrder::default();
+        let mut links = source.special.links.iter().peekable();
+        while let Some(line) = order.next(manifest) {
+            let comes_first = |link: &&Link| compare_names(&link.name, line.name()).is_lt();
+            while let Some(link) = links.next_if(comes_first) {
+                self.add_link(manifest, link)?;
+            }
+            let member = line.member().map_err(|kind| internal_error(path, kind))?;
+            let file = match line {
+                Line::File(position, _) => files.get(position),
+                Line::Directory(_) => None,
+            };
+            match file {
+                Some(file) => {
+                    let fingerprint = self.add_file(fs, &member, file)?;
+                    packed.push(PackedFile { path: &file.listed.path, fingerprint });
+                }
+                None => self.packer.begin(&member).map_err(packing_error)?,
+            }
+        }
+        for link in links {
+            self.add_link(manifest, link)?;
+        }
+        Ok(packed)
+    }
+
     fn add_own_file(&mut self, manifest: &Manifest, name: &str, bytes: &[u8]) -> Result<(), Error> {
         self.packer.begin(&own_file(manifest, name, bytes)).map_err(packing_error)?;
         self.packer.content(bytes).map_err(packing_error)
