@@ -1,30 +1,29 @@
 //! `backup`: packs a store or a data directory into an archive.
 
+mod failure;
+mod mistaken_paths;
+mod omissions;
+
 use std::io::{self, IsTerminal, Write};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use clap::Args;
 
 use crate::backup::{
     self, BackupOptions, BackupResult, Compression, DatedName, Destination, Exclusion,
-    MemberSearch, Request, Selection, Stop, is_named_as_tar, is_needed_by_server,
+    MemberSearch, Request, Selection, Stop, is_named_as_tar,
 };
 use crate::commands::arguments::no_effect;
-use crate::model::remedy::Remedy;
-use crate::model::{Finding, Findings, Rule, Severity};
+use crate::model::Findings;
 use crate::node::NodeState;
 use crate::store::open::recognise;
-use crate::store::{
-    Found, Level, OpenOptions, OpenStore, Recognised, StoreError, servers, unused_name,
-};
-use crate::ui::destination::{archive_for, archives_in, is_new_archive, refuse_false_promise};
-use crate::ui::errors;
+use crate::store::{Found, Level, OpenOptions, OpenStore, Recognised, StoreError, unused_name};
+use crate::ui::destination::{archive_for, is_new_archive, refuse_false_promise};
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{TargetArgs, *};
 use crate::ui::location;
 use crate::ui::opening::{is_stream, source_at, source_of};
-use crate::ui::quote::{exclude_flag, quoted_path};
+use crate::ui::quote::quoted_path;
 use crate::ui::remedy;
 use crate::ui::report::output::{Watched, tell};
 use crate::ui::report::{Exit, Sources, archive, words};
@@ -33,6 +32,11 @@ use crate::ui::shared_flags::{self, Shared};
 use crate::ui::step::Step;
 use crate::vfs::os::host_name;
 use crate::vfs::{Clock, parent_of};
+use failure::failure_of_stop;
+use mistaken_paths::refuse_mistaken_paths;
+use omissions::{note_files_outside, note_scope, offer_exclusion, step_to_pack_all};
+
+pub(super) use failure::failure_of;
 
 #[derive(Debug, Args)]
 #[command(override_usage = "raftlog backup [OPTIONS] <PATH> <DEST>")]
@@ -105,7 +109,8 @@ fn compression_level(text: &str) -> std::result::Result<u8, String> {
 }
 
 impl Backup {
-    /// The source and the target. Servers call the first `--data-dir`, and `repair` the second `--out`.
+    /// The source and the target. `--data-dir` is accepted because servers use that name for the source,
+    /// and `--out` because `repair` uses it for the target.
     pub fn paths(&self, session: &Session) -> Result<(&PathBuf, &PathBuf)> {
         let given = [&self.data_dir, &self.path, &self.dest, &self.out];
         let given: Vec<&PathBuf> = given.into_iter().flatten().collect();
@@ -116,6 +121,11 @@ impl Backup {
             }
             _ => "backup accepts one source and one archive",
         };
+        Err(Failure::new(Kind::Usage, message).command(self.corrected_command(session, given)))
+    }
+
+    /// The command line with one source and one archive, chosen from the `given` paths.
+    fn corrected_command(&self, session: &Session, given: Vec<&PathBuf>) -> String {
         let (archives, sources): (Vec<&PathBuf>, Vec<_>) =
             given.into_iter().partition(|path| is_new_archive(path));
         let source = sources.first().map_or(Path::new("PATH"), |path| path.as_path());
@@ -125,12 +135,11 @@ impl Backup {
         for flag in ["--data-dir", "--out", "-o"] {
             context.arguments = context.arguments_without(Some(flag));
         }
-        let command = match (&self.path, &self.dest) {
+        match (&self.path, &self.dest) {
             (Some(path), Some(dest)) => context.replacing(&[(path, &meant), (dest, &[])]),
             (Some(path), None) => context.replacing(&[(path, &meant)]),
             (None, _) => context.rerun_with(&meant.map(quoted_path).join(" ")),
-        };
-        Err(Failure::new(Kind::Usage, message).command(command))
+        }
     }
 }
 
@@ -139,6 +148,14 @@ struct Resolved<'r> {
     path: PathBuf,
     dest: PathBuf,
     flags: &'r Backup,
+}
+
+/// What a backup, its dry run or `--copy-to` has to report.
+struct Outcome {
+    result: BackupResult,
+    description: Recognised,
+    /// These include the links, sockets and devices that are not packed.
+    findings: Findings,
 }
 
 pub fn run(session: &Session, flags: &Backup) -> Result<Exit> {
@@ -166,9 +183,9 @@ pub fn run(session: &Session, flags: &Backup) -> Result<Exit> {
         refuse_false_promise(&session.context(dest), &arguments.path, &arguments.dest)?;
         if let Some(copy) = &flags.copy_to {
             backup::refuse_existing_copy(&session.fs, copy)
-                .map_err(|error| failure_of_selected(session, error.into(), arguments))?;
+                .map_err(|error| failure_of_stop(session, error.into(), arguments))?;
         }
-        let (result, description, findings) = if flags.target_args.dry_run {
+        let outcome = if flags.target_args.dry_run {
             plan_backup(session, arguments, answer)?
         } else if let Some(copied) = make_copy(session, arguments, answer)? {
             // There is no archive yet.
@@ -177,36 +194,58 @@ pub fn run(session: &Session, flags: &Backup) -> Result<Exit> {
         } else {
             make_backup(session, arguments, answer)?
         };
-        for pattern in flags.exclude.iter().filter_map(Exclusion::unused) {
-            let flag = format!("--exclude {}", words::path(Path::new(pattern)));
-            no_effect::print_note(session, &flag, "it leaves out nothing");
-        }
-        let is_files_only = answer.backup.as_ref().is_some_and(|backup| backup.files_only);
-        let source = if is_files_only { source_at(path) } else { source_of(&description) };
-        session.print_evidence(&source);
-        answer.sources = Sources::One(source);
-        let is_strict = false;
-        answer.exit = exit_for_severity(findings.worst(), is_strict).more_serious(answer.exit);
+        record_outcome(session, arguments, outcome, answer);
         if is_plain_run {
             answer.text.push_str(&note_on_name(&arguments.dest));
         }
-        answer.result = Some(result);
-        answer.findings = findings;
-        let is_silent = session.flags.messages.quiet && answer.exit == Exit::Ok && !answer.is_plan;
-        if (is_stream(&arguments.dest) || prints_name) && !is_silent {
-            // Standard output is taken, so print the text on standard error.
-            tell(&std::mem::take(&mut answer.text));
-        }
-        if prints_name {
-            let line = [arguments.dest.as_os_str().as_encoded_bytes(), b"\n"].concat();
-            let written = Watched(io::stdout()).write_all(&line);
-            written.map_err(session.io_failure("print the name of", &arguments.dest))?;
-        }
-        Ok(())
+        print_around_standard_output(session, &arguments.dest, prints_name, answer)
     })
 }
 
-/// Says what was written, if the name `dest` does not. It may have been meant as a directory.
+/// Puts the `outcome` into the answer, and notes each `--exclude` that had no effect.
+fn record_outcome(
+    session: &Session,
+    arguments: &Resolved<'_>,
+    outcome: Outcome,
+    answer: &mut Answer<BackupResult>,
+) {
+    let Resolved { path, flags, .. } = arguments;
+    let Outcome { result, description, findings } = outcome;
+    for pattern in flags.exclude.iter().filter_map(Exclusion::unused) {
+        let flag = format!("--exclude {}", words::path(Path::new(pattern)));
+        no_effect::print_note(session, &flag, "it leaves out nothing");
+    }
+    let is_files_only = answer.backup.as_ref().is_some_and(|backup| backup.files_only);
+    let source = if is_files_only { source_at(path) } else { source_of(&description) };
+    session.print_evidence(&source);
+    answer.sources = Sources::One(source);
+    let is_strict = false;
+    answer.exit = exit_for_severity(findings.worst(), is_strict).more_serious(answer.exit);
+    answer.result = Some(result);
+    answer.findings = findings;
+}
+
+/// Moves the report to standard error if standard output is reserved for the archive or for its name,
+/// and prints that name.
+fn print_around_standard_output(
+    session: &Session,
+    dest: &Path,
+    prints_name: bool,
+    answer: &mut Answer<BackupResult>,
+) -> Result<()> {
+    let is_silent = session.flags.messages.quiet && answer.exit == Exit::Ok && !answer.is_plan;
+    if (is_stream(dest) || prints_name) && !is_silent {
+        tell(&std::mem::take(&mut answer.text));
+    }
+    if prints_name {
+        let line = [dest.as_os_str().as_encoded_bytes(), b"\n"].concat();
+        let written = Watched(io::stdout()).write_all(&line);
+        written.map_err(session.io_failure("print the name of", dest))?;
+    }
+    Ok(())
+}
+
+/// A note that `dest` is an archive, if its name does not show that. The operator may have meant a directory.
 fn note_on_name(dest: &Path) -> String {
     if is_stream(dest) || is_named_as_tar(dest) {
         return String::new();
@@ -219,86 +258,6 @@ fn note_on_name(dest: &Path) -> String {
         "note: {} is a file that contains a compressed tar archive{directory}\n",
         words::path(dest)
     )
-}
-
-/// Refuses a part of a node that looks like a backup, the order of tar, which names the archive first,
-/// and a second node in place of the archive.
-fn refuse_mistaken_paths(session: &Session, path: &Path, dest: &Path) -> Result<()> {
-    let (fs, context) = (session.fs.as_ref(), session.context(path));
-    if let Some(again) = errors::on_member_of(path, &context) {
-        let message = format!(
-            "{}: this is the key-value store of an etcd member, without its log",
-            words::path(path)
-        );
-        let step = Step::both("back up the whole data directory", again);
-        return Err(Failure::new(Kind::Refused, message).hints([step]));
-    }
-    if is_stream(path) {
-        let message = "backup reads the files of a node, and cannot read them from standard input";
-        let failure = Failure::new(Kind::NotFound, message);
-        if !dest.is_dir() {
-            return Err(failure.hint("specify the data directory or the log as the source"));
-        }
-        let swapped = context.replacing(&[(path, &[dest]), (dest, &[path])]);
-        return Err(failure.hint("the source comes first:").command(swapped));
-    }
-    let resolved = |path: &Path| session.fs.canonicalize(path).ok();
-    let Some(there) = resolved(dest).filter(|_| !is_stream(dest)) else { return Ok(()) };
-    let swapped = |kind, what: &str| {
-        let archive = if path.is_dir() { path.to_owned() } else { unused_name(fs, path, "") };
-        Failure::new(kind, format!("{}: {what}", words::path(path)))
-            .hint("the source comes first:")
-            .command(context.replacing(&[(path, &[dest]), (dest, &[&archive])]))
-    };
-    if is_new_archive(path) {
-        return Err(swapped(Kind::NotFound, "no such file or directory"));
-    }
-    let is_store = |path: &Path| {
-        matches!(recognise(&session.fs, path, &OpenOptions::default()), Ok(Found::Store(_)))
-    };
-    if is_for_archives(session, path) && !is_store(path) && is_store(dest) {
-        let what = if path.is_dir() { "this contains no Raft log" } else { "this is an archive" };
-        return Err(swapped(Kind::Refused, what));
-    }
-    let is_apart = |dir: &&Path| resolved(path).is_some_and(|source| !source.starts_with(dir));
-    // The job itself refuses a target inside its source.
-    let is_inside = resolved(path).is_some_and(|source| there.starts_with(source));
-    // Recognising a directory searches it, so of those above only the likely ones are tried.
-    let above = there.ancestors().skip(1).filter(|dir| is_named_like_home(dir));
-    let mut dirs = std::iter::once(there.as_path()).chain(above).filter(is_apart);
-    if there.is_dir() && !is_inside && dirs.any(|dir| belongs_to_node(session, dir)) {
-        let message = format!(
-            "{}: this directory belongs to a node, so an archive must not be written there",
-            words::path(dest)
-        );
-        let failure = Failure::new(Kind::Refused, message).hint("back up one node at a time:");
-        let archive = unused_name(fs, &remedy::beside(path), ".tar.gz");
-        return Err(failure.command(context.replacing(&[(dest, &[&archive])])));
-    }
-    Ok(())
-}
-
-/// Whether `path` is an archive, or a directory with nothing but archives.
-fn is_for_archives(session: &Session, path: &Path) -> bool {
-    let fs = session.fs.as_ref();
-    match fs.list(path) {
-        Ok(names) => names.len() == archives_in(fs, path).len(),
-        Err(_) => path.is_file() && (is_named_as_tar(path) || backup::begins_as_backup(fs, path)),
-    }
-}
-
-/// Whether some server has a folder of this name on the way to its log.
-fn is_named_like_home(dir: &Path) -> bool {
-    let mut homes = servers::all().flat_map(|server| server.log.homes);
-    homes.any(|home| Path::new(home.path).iter().any(|name| dir.ends_with(name)))
-}
-
-fn belongs_to_node(session: &Session, dir: &Path) -> bool {
-    let Ok(Found::Store(found)) = recognise(&session.fs, dir, &OpenOptions::default()) else {
-        return false;
-    };
-    let is_in_node = found.data_dir.as_ref().is_some_and(|node| dir.starts_with(node));
-    found.store == dir || found.ownership.is_some() && is_in_node
 }
 
 fn backup_options(session: &Session, arguments: &Resolved<'_>) -> Result<BackupOptions> {
@@ -320,7 +279,8 @@ fn backup_options(session: &Session, arguments: &Resolved<'_>) -> Result<BackupO
 
 fn request(session: &Session, arguments: &Resolved<'_>) -> Result<Request> {
     let mut request = Request::new(backup_options(session, arguments)?);
-    (request.selection, request.wording) = (selection(session, arguments), remedy::wording);
+    request.selection = selection(session, arguments);
+    request.wording = remedy::wording;
     request.from_copy.clone_from(&arguments.flags.from_copy);
     request.files_only = arguments.flags.files_only;
     Ok(request)
@@ -334,86 +294,30 @@ fn selection(session: &Session, arguments: &Resolved<'_>) -> Selection {
     let is_usable = session.fs.check_writable(&scratch).is_ok() || is_stream(&arguments.dest);
     let scratch = if is_usable { scratch } else { parent_of(&arguments.dest).to_owned() };
     selection.live = session.live_options();
-    selection.live.iter_mut().for_each(|live| live.scratch.clone_from(&scratch));
+    if let Some(live) = &mut selection.live {
+        live.scratch.clone_from(&scratch);
+    }
     selection.scratch = Some(scratch);
-    // Whoever fixes the date wants the same archive on every machine.
-    selection.host = std::env::var_os("SOURCE_DATE_EPOCH").is_none().then(host_name);
+    // A fixed date asks for the same archive on every machine, so the host is then not recorded.
+    if std::env::var_os("SOURCE_DATE_EPOCH").is_none() {
+        selection.host = Some(host_name());
+    }
     let wal_dir = location::wal_dir_of(&arguments.path);
     selection.wal_dir = wal_dir.and_then(|dir| std::path::absolute(dir).ok());
     selection
 }
 
-fn failure_of_selected(session: &Session, stop: Stop, arguments: &Resolved<'_>) -> Box<Failure> {
-    let context = &session.context(&arguments.path);
-    match stop {
-        Stop::Source(error) => {
-            let mut failure = errors::for_store(error, context);
-            if matches!(failure.kind, Kind::NotFound | Kind::Unsupported) {
-                failure.hints.splice(..0, step_to_pack_files(session, arguments));
-            }
-            failure
-        }
-        // No live copy can be made of files that raftlog does not know.
-        Stop::Backup(error @ (backup::Error::Changed { .. } | backup::Error::Store(StoreError::Locked { .. })))
-            if has_only_files(session, &arguments.path) =>
-        {
-            Failure::new(Kind::Locked, error.to_string())
-                .hint("stop the program that uses this directory, or use --exclude if it does not need this file")
-                .hints([Step::both("to wait until it has stopped", context.rerun_with("--lock-timeout 30s"))])
-        }
-        Stop::Backup(error) => {
-            let dest = &arguments.dest;
-            let is_taken = matches!(&error, backup::Error::Store(StoreError::Refused { path, .. }) if path == dest);
-            let may_mean_directory = is_taken && dest.is_file() && dest.extension().is_none();
-            failure_of(session, error, &arguments.path, dest)
-                .hints(may_mean_directory.then(|| step_to_directory(session, dest)))
-        }
-        Stop::Live(error) => errors::for_live(error, context),
-        other => Failure::new(Kind::Internal, other.to_string()),
-    }
-}
-
-/// Whether `--files-only` would pack the directory `path` with no claim about a log.
-fn has_only_files(session: &Session, path: &Path) -> bool {
-    let options = OpenOptions { lock_timeout: Duration::ZERO, ..session.open_options() };
-    backup::has_files(session.fs.as_ref(), path)
-        && backup::has_no_readable_log(&session.fs, &session.clock, path, &options).unwrap_or(false)
-}
-
-/// The command again with `--files-only`, if that would succeed.
-fn step_to_pack_files(session: &Session, arguments: &Resolved<'_>) -> Option<Step> {
-    if arguments.flags.files_only || !has_only_files(session, &arguments.path) {
-        return None;
-    }
-    let mut context = session.context(&arguments.path);
-    context.arguments = context.arguments_without(Some("--pause"));
-    context.arguments.retain(|word| word != "--live");
-    let say = "to back up the files without checking a log, stop their program and run";
-    Some(Step::both(say, context.rerun_with("--files-only")))
-}
-
-/// The step for a `dest` that an earlier run made a file, although a directory may have been meant.
-fn step_to_directory(session: &Session, dest: &Path) -> Step {
-    let dir = unused_name(session.fs.as_ref(), dest, ".d");
-    let again = session.context(dest).with_paths(&[&dir]);
-    Step {
-        command: again.map(|again| format!("mkdir {} && {again}", quoted_path(&dir))),
-        ..Step::say("to write dated archives into a directory, create the directory first")
-    }
-}
-
-/// The result of `backup` or of its dry run, the description of the store, and the findings. The
-/// findings name the links, sockets and devices that were found, because these are not packed.
-type Packed = (BackupResult, Recognised, Findings);
-
-/// `--copy-to`. `None` if the archive is to be written now.
+/// Makes the copy of `--copy-to`. Returns `None` if the archive is to be written now instead.
 fn make_copy(
     session: &Session,
     arguments: &Resolved<'_>,
     answer: &mut Answer<BackupResult>,
-) -> Result<Option<Packed>> {
+) -> Result<Option<Outcome>> {
     let Resolved { path, dest, flags } = arguments;
-    let Some(copy) = flags.copy_to.as_ref().filter(|_| !is_stream(dest)) else { return Ok(None) };
+    let Some(copy) = &flags.copy_to else { return Ok(None) };
+    if is_stream(dest) {
+        return Ok(None);
+    }
     let mut request = request(session, arguments)?;
     // The server is down meanwhile, and only the JSON names the member. The archive will record it.
     let member_search = if session.flags.output.is_json() {
@@ -426,8 +330,7 @@ fn make_copy(
         let observer = &mut session.watch();
         request.copy(&session.fs, &session.clock, path, dest, copy, member_search, observer)
     });
-    let Some(copied) = copied.map_err(|error| failure_of_selected(session, error, arguments))?
-    else {
+    let Some(copied) = copied.map_err(|error| failure_of_stop(session, error, arguments))? else {
         return Ok(None);
     };
     answer.text = format!(
@@ -444,36 +347,67 @@ fn make_copy(
         command,
     )]);
     answer.backup = Some(copied.provenance);
-    Ok(Some((copied.result, copied.description, copied.findings)))
+    Ok(Some(Outcome {
+        result: copied.result,
+        description: copied.description,
+        findings: copied.findings,
+    }))
 }
 
 fn make_backup(
     session: &Session,
     arguments: &Resolved<'_>,
     answer: &mut Answer<BackupResult>,
-) -> Result<Packed> {
-    let (path, dest) = (&arguments.path, &arguments.dest);
+) -> Result<Outcome> {
+    let Resolved { path, dest, .. } = arguments;
     if is_stream(dest) && io::stdout().is_terminal() {
         let failure = Failure::new(Kind::Refused, "an archive cannot be written to a terminal");
         let archive = archive_for(session.fs.as_ref(), path);
         return Err(failure.command(session.context(dest).replacing(&[(dest, &[&archive])])));
     }
     let mut request = request(session, arguments)?;
-    if let (Ok(Found::Store(found)), None) =
-        (recognise(&session.fs, path, &request.options.open), &request.selection.live)
-        && request.from_copy.is_none()
-    {
+    warn_of_lock(session, &request, path);
+    let done = write_archive(session, arguments, &mut request)?;
+    let findings = if done.provenance.files_only {
+        report_files_only(session, arguments, &done, answer)
+    } else {
+        report_backup_of_log(session, arguments, &request, &done, answer)
+    };
+    answer.backup = Some(done.provenance);
+    Ok(Outcome { result: done.result, description: done.description, findings })
+}
+
+/// Warns of the lock on the store, unless the backup reads a copy of the store.
+fn warn_of_lock(session: &Session, request: &Request, path: &Path) {
+    let Ok(Found::Store(found)) = recognise(&session.fs, path, &request.options.open) else {
+        return;
+    };
+    if !reads_copy(request) {
         let prints_stream = false;
         session.warn_of_lock(&found, prints_stream);
     }
+}
+
+fn reads_copy(request: &Request) -> bool {
+    request.selection.live.is_some() || request.from_copy.is_some()
+}
+
+/// Runs the job. If it finds an unfinished archive that the operator agrees to replace, it runs again.
+fn write_archive(
+    session: &Session,
+    arguments: &Resolved<'_>,
+    request: &mut Request,
+) -> Result<backup::Packed> {
+    let Resolved { path, dest, .. } = arguments;
     let mut pack = |replace_partial| {
         request.options.replace_partial = replace_partial;
         session.retry_while_locked(is_locked_backup, |lock_timeout| {
             request.options.open.lock_timeout = lock_timeout;
             let mut stdout = Watched(io::stdout().lock());
-            let destination = match is_stream(dest) {
-                true => Destination::Stream(&mut stdout),
-                false => Destination::File(dest.clone()),
+            let destination = if is_stream(dest) {
+                Destination::Stream(&mut stdout)
+            } else {
+                Destination::File(dest.clone())
             };
             request.run(&session.fs, &session.clock, path, destination, &mut session.watch())
         })
@@ -484,44 +418,61 @@ fn make_backup(
     {
         done = pack(true);
     }
-    let done = done.map_err(|error| failure_of_selected(session, error, arguments))?;
-    if done.provenance.files_only {
-        answer.text =
-            archive::packed_text(&path.to_string_lossy(), &done, &done.findings, session.out);
-        offer_exclusion(session, arguments, None, &done.findings, answer);
-        answer.backup = Some(done.provenance);
-        return Ok((done.result, done.description, done.findings));
-    }
+    done.map_err(|error| failure_of_stop(session, error, arguments))
+}
+
+/// Reports a backup that makes no claim about a log, and returns the findings to print.
+fn report_files_only(
+    session: &Session,
+    arguments: &Resolved<'_>,
+    done: &backup::Packed,
+    answer: &mut Answer<BackupResult>,
+) -> Findings {
+    answer.text =
+        archive::packed_text(&arguments.path.to_string_lossy(), done, &done.findings, session.out);
+    offer_exclusion(session, arguments, None, &done.findings, answer);
+    done.findings.clone()
+}
+
+/// Reports a backup with its verdict and the next steps, and returns the findings to print.
+fn report_backup_of_log(
+    session: &Session,
+    arguments: &Resolved<'_>,
+    request: &Request,
+    done: &backup::Packed,
+    answer: &mut Answer<BackupResult>,
+) -> Findings {
+    let path = &arguments.path;
     let verdict = &done.verdict;
     // A damaged store is still backed up in full, so damage is only a warning.
     if verdict.is_damaged() {
         answer.exit = Exit::Warnings;
     }
     let whole = step_to_pack_all(session, arguments, &done.description, &done.findings);
-    let is_only_selection =
-        verdict.has_only_lack() || whole.is_some() && has_no_error(session, &request, path);
-    // The remedies for what the selection lacks would harm a sound node.
-    let findings = if is_only_selection { done.findings.clone() } else { done.all_findings() };
-    answer.text = archive::packed_text(&path.to_string_lossy(), &done, &findings, session.out)
+    // The errors may come only from files that the backup lacks. Their remedies would harm a sound node.
+    let is_only_incomplete =
+        verdict.has_only_lack() || (whole.is_some() && has_no_error(session, request, path));
+    let findings = if is_only_incomplete { done.findings.clone() } else { done.all_findings() };
+    answer.text = archive::packed_text(&path.to_string_lossy(), done, &findings, session.out)
         + &archive::several_logs_text(&done.logs);
-    if verdict.sound != Some(true) && !verdict.is_damaged() && findings.is_sound() {
+    let is_inconclusive = verdict.sound != Some(true) && !verdict.is_damaged();
+    if is_inconclusive && findings.is_sound() {
         answer.text.push_str(
             "note: the archive is complete, so `backup` exits with 0; `verify` on the archive also \
              checks the store, and exits with 3\n",
         );
     }
-    if is_only_selection {
+    if is_only_incomplete {
         answer.next.steps([Step::say("the store has no errors: only this backup is incomplete")]);
     }
     note_files_outside(session, arguments, &done.description, whole.as_ref(), answer);
-    note_scope(session, arguments, &done, answer);
+    note_scope(session, arguments, done, answer);
     answer.next.steps(whole);
-    if verdict.sound != Some(true) && !is_only_selection {
+    if verdict.sound != Some(true) && !is_only_incomplete {
         answer.next.push(verify_command(session, path, &done.logs));
     }
     offer_exclusion(session, arguments, Some(&done.description), &done.findings, answer);
-    answer.backup = Some(done.provenance);
-    Ok((done.result, done.description, findings))
+    findings
 }
 
 /// A dry run that prints nothing.
@@ -536,20 +487,20 @@ fn plan_backup(
     session: &Session,
     arguments: &Resolved<'_>,
     answer: &mut Answer<BackupResult>,
-) -> Result<Packed> {
-    let (path, dest) = (&arguments.path, &arguments.dest);
+) -> Result<Outcome> {
+    let Resolved { path, dest, .. } = arguments;
     let mut request = request(session, arguments)?;
     let planned = session.retry_while_locked(is_locked_backup, |lock_timeout| {
         request.options.open.lock_timeout = lock_timeout;
-        let file = (!is_stream(dest)).then_some(dest.as_path());
+        let file = if is_stream(dest) { None } else { Some(dest.as_path()) };
         request.plan(&session.fs, &session.clock, path, file)
     });
-    let plan = planned.map_err(|error| failure_of_selected(session, error, arguments))?;
+    let plan = planned.map_err(|error| failure_of_stop(session, error, arguments))?;
     answer.text = archive::planned_text(&path.to_string_lossy(), &plan, session.out)
         + &archive::several_logs_text(&plan.logs);
     answer.is_plan = true;
     let whole = step_to_pack_all(session, arguments, &plan.description, &plan.findings);
-    let log = (!plan.provenance.files_only).then_some(&plan.description);
+    let log = if plan.provenance.files_only { None } else { Some(&plan.description) };
     if let Some(log) = log {
         note_files_outside(session, arguments, log, whole.as_ref(), answer);
     }
@@ -557,151 +508,7 @@ fn plan_backup(
     answer.next.steps([whole.unwrap_or_else(as_planned)]);
     offer_exclusion(session, arguments, log, &plan.findings, answer);
     answer.backup = Some(plan.provenance);
-    Ok((plan.result, plan.description, plan.findings))
-}
-
-/// Offers `--exclude` for what could not be packed, because it makes every backup exit with 3. For
-/// what the server needs, that warning must stay.
-fn offer_exclusion(
-    session: &Session,
-    arguments: &Resolved<'_>,
-    log: Option<&Recognised>,
-    findings: &Findings,
-    answer: &mut Answer<BackupResult>,
-) {
-    const FLAGS_MAX: usize = 20;
-    let Resolved { path, dest, .. } = arguments;
-    let resolved = session.fs.canonicalize(path).unwrap_or_default();
-    let left_out = findings
-        .iter()
-        .filter(|it| it.code == Rule::STRAY_FILES && it.severity == Severity::Warning);
-    let below = left_out.filter_map(|it| {
-        let file = it.file()?;
-        file.strip_prefix(path).or_else(|_| file.strip_prefix(&resolved)).ok()
-    });
-    let unneeded =
-        below.filter(|below| !log.is_some_and(|log| is_needed_by_server(&path.join(below), log)));
-    let flags: Vec<String> = unneeded.take(FLAGS_MAX).map(exclude_flag).collect();
-    if flags.is_empty() {
-        return;
-    }
-    let mut context = session.context(path);
-    // This run has taken the name of the archive.
-    let name = context.arguments.iter_mut().rfind(|word| Path::new(word) == dest);
-    if let Some(name) = name.filter(|_| !is_stream(dest)) {
-        *name = unused_name(session.fs.as_ref(), dest, "").into();
-    }
-    let say = "if the server does not need what was left out, exclude it";
-    let step = Step::both(say, context.rerun_with(&flags.join(" ")));
-    // A nightly run is quiet, and so prints no next steps.
-    if session.flags.messages.quiet {
-        tell(&step.lines("next:", session.err));
-    }
-    answer.next.steps([step]);
-}
-
-/// Names the files of the node that lie outside the source. If the log needs one of them, a finding
-/// says so too, and `whole` is its step.
-fn note_files_outside(
-    session: &Session,
-    arguments: &Resolved<'_>,
-    description: &Recognised,
-    whole: Option<&Step>,
-    answer: &mut Answer<BackupResult>,
-) {
-    let names = files_outside(session, &arguments.path, description).unwrap_or_default();
-    let names = words::escaped(&names.join(", "));
-    let (mut note, mut step) = (String::new(), None);
-    if !names.is_empty() {
-        note = format!("note: these files of the node are MISSING from the backup: {names}\n");
-        let say = format!("to include {names}, back up the whole data directory");
-        let command = command_to_pack_all(arguments, description);
-        step = command.filter(|_| whole.is_none()).map(|command| Step::both(say, command));
-    }
-    // A nightly run is quiet, and would never show that its archives are incomplete.
-    if session.flags.messages.quiet && !session.flags.output.is_json() {
-        note.extend(whole.or(step.as_ref()).map(|step| step.lines("next:", session.err)));
-        tell(&note);
-    } else {
-        answer.text.push_str(&note);
-    }
-    answer.next.steps(step);
-}
-
-/// Suggests a backup of the whole node, if only the purged log of an application was named.
-fn note_scope(
-    session: &Session,
-    arguments: &Resolved<'_>,
-    done: &backup::Packed,
-    answer: &mut Answer<BackupResult>,
-) {
-    let is_note = |finding: &Finding| {
-        finding.code == Rule::GAP_AFTER_SNAPSHOT && finding.severity == Severity::Info
-    };
-    let has_files_beside = done.description.store == done.description.path
-        && done.provenance.scope.as_ref().is_some_and(|scope| !scope.left_out.is_empty());
-    if !has_files_beside || !done.findings.iter().any(is_note) {
-        return;
-    }
-    let say = "to include the application's state, back up the whole data directory";
-    let command = command_to_pack_all(arguments, &done.description);
-    answer.next.steps(command.map(|command| Step::both(say, command)));
-    // A nightly run is quiet, and would never show what its archives lack.
-    if session.flags.messages.quiet
-        && !session.flags.output.is_json()
-        && let Some(scope) = archive::scope_words(&done.provenance)
-    {
-        tell(&format!("note: {scope}\n"));
-    }
-}
-
-/// The node's id, keys and state outside `source`, from the folder above that of the log on.
-fn files_outside(session: &Session, source: &Path, node: &Recognised) -> Option<Vec<String>> {
-    let fs = session.fs.as_ref();
-    let undo = node.server()?.operation.undo?;
-    let (source, dir) =
-        (fs.canonicalize(source).ok()?, fs.canonicalize(parent_of(&node.store)).ok()?);
-    let folder = Path::new(dir.file_name()?);
-    let state = backup::state_beside(fs, &node.store).into_iter().map(|name| folder.join(name));
-    let names = undo.carried.iter().chain(undo.keyrings).map(PathBuf::from).chain(state);
-    // A link can put the log's folder or the one above it elsewhere, and the backup follows it.
-    let has_folder = parent_of(&node.store).starts_with(&node.path);
-    let is_outside = |name: &PathBuf| {
-        let file = dir.with_file_name(name);
-        let in_node = parent_of(&node.store).with_file_name(name);
-        let is_packed = file.starts_with(&source)
-            || (has_folder && file.starts_with(&dir))
-            || (in_node.starts_with(&node.path) && fs.metadata(&in_node).is_ok());
-        !is_packed && fs.metadata(&file).is_ok()
-    };
-    Some(names.filter(is_outside).map(|name| name.display().to_string()).collect())
-}
-
-fn command_to_pack_all(arguments: &Resolved<'_>, description: &Recognised) -> Option<String> {
-    let node = description.data_dir.as_deref().unwrap_or_else(|| parent_of(&description.store));
-    let command = remedy::backup_step(node).command?;
-    let live = if arguments.flags.live.live { " --live" } else { "" };
-    Some(format!("{command}{live}"))
-}
-
-/// The step for a backup whose `findings` say that it leaves out Raft state.
-fn step_to_pack_all(
-    session: &Session,
-    arguments: &Resolved<'_>,
-    description: &Recognised,
-    findings: &Findings,
-) -> Option<Step> {
-    let lack = findings.iter().find(|it| matches!(it.remedy(), Some(Remedy::BackUpAll)))?;
-    let resolved = |path: &Path| session.fs.canonicalize(path).ok();
-    // The finding names the log itself if raftlog does not know where the rest is.
-    if lack.file().and_then(resolved) == resolved(&description.store) {
-        return Some(Step::say("back up a directory that contains both the log and that state"));
-    }
-    let say = match arguments.flags.exclude.is_empty() {
-        true => "back up the whole data directory",
-        false => "back up the whole data directory, without that --exclude",
-    };
-    Some(Step::both(say, command_to_pack_all(arguments, description)?))
+    Ok(Outcome { result: plan.result, description: plan.description, findings: plan.findings })
 }
 
 /// Whether the store at `path` has no error when nothing is excluded. A running one is not read again.
@@ -710,9 +517,7 @@ fn has_no_error(session: &Session, request: &Request, path: &Path) -> bool {
         NodeState::read((&opened).into(), Level::Full, None, None, &mut session.watch())
             .is_ok_and(|node| node.findings().errors() == 0)
     };
-    request.selection.live.is_none()
-        && request.from_copy.is_none()
-        && session.open(path, &request.options.open).is_ok_and(is_clean)
+    !reads_copy(request) && session.open(path, &request.options.open).is_ok_and(is_clean)
 }
 
 /// The command that verifies `path`, or each of its several `logs`.
@@ -728,36 +533,5 @@ fn is_locked_backup(stop: &Stop) -> bool {
     match stop {
         Stop::Source(error) => error.is_locked(),
         other => matches!(other, Stop::Backup(backup::Error::Store(StoreError::Locked { .. }))),
-    }
-}
-
-/// Converts an error of `backup` or `restore` to a [`Failure`] with hints for the operator. The
-/// hints refer to the source, unless the error concerns the target.
-pub(super) fn failure_of(
-    session: &Session,
-    error: backup::Error,
-    source: &Path,
-    target: &Path,
-) -> Box<Failure> {
-    let concerns_target = |error: &StoreError| match error {
-        StoreError::Refused { path, .. } | StoreError::NotFound { path, .. } => {
-            path == target || errors::is_unfinished(error, target)
-        }
-        _ => false,
-    };
-    match error {
-        backup::Error::Store(error) if concerns_target(&error) => {
-            errors::for_target(error, session, target)
-        }
-        backup::Error::Io(error) if error.source.kind() == io::ErrorKind::BrokenPipe => {
-            let message = "the receiving program exited before it had read the whole archive, \
-                           so there is no backup";
-            let archive = archive_for(session.fs.as_ref(), source);
-            Failure::new(Kind::Io, message)
-                .cause(&error.source)
-                .hint("find out why that program exited, or write a file first:")
-                .command(session.context(target).replacing(&[(target, &[&archive])]))
-        }
-        error => errors::for_backup(error, &session.context(source)),
     }
 }
