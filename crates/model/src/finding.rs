@@ -9,7 +9,7 @@
 //! 3. `servers/advice.rs` adds a remedy to each finding that has none. It recommends a repair or a
 //!    copy if the format's `Facts` indicate that this helps, and otherwise that the node rejoin its
 //!    cluster. The server may then replace the remedy with its own procedure.
-//! 4. `verify/request.rs` asks the server whether it will start, and returns a `Report`.
+//! 4. `verify/check/store.rs` asks the server whether it will start, and returns a `Report`.
 //! 5. `assess` turns the remedies into options. It runs a repair, a rewind or the gate without
 //!    writing, to learn what each option loses, and ranks the options in `assess/fix.rs`.
 //! 6. `commands/verify/listing.rs` chooses the exit code.

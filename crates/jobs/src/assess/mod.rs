@@ -150,7 +150,7 @@ impl Request {
         }
     }
 
-    /// The first half of [`Request::run`].
+    /// The first half of [`Request::run`]: verifies the node.
     ///
     /// # Errors
     /// If a base does not exist, or the files contradict the request.
@@ -166,41 +166,48 @@ impl Request {
             fs.metadata(base).map_err(|error| IoError::new("open", base, error))?;
         }
         let mut fs = Arc::clone(fs);
-        let report = self.check.run_on_caught(&mut fs, clock, path, observer);
-        self.refuse_contradiction(
-            report.node.as_ref().map_or(Voters::Unknown, |it| it.voters()),
-            path,
-        )?;
+        let report = self.check.run_on_live_copy(&mut fs, clock, path, observer);
+        self.refuse_contradiction(voters_of(&report), path)?;
         Ok(CheckedNode { fs, report })
     }
 
-    /// The second half, with the `trial` of a caller that has salvaged the log in between.
+    /// The second half of [`Request::run`]: finds the options. A caller that has salvaged the log in
+    /// between passes that result as `trial`, so that the log is not salvaged again.
     #[doc(hidden)]
     pub fn conclude(
         &self,
-        CheckedNode { fs, mut report }: CheckedNode,
+        checked: CheckedNode,
         trial: Option<Trial>,
         clock: &dyn Clock,
         path: &Path,
         observer: &mut dyn Observer,
     ) -> Assessment {
+        let CheckedNode { fs, report } = checked;
         if !candidates::is_node(&report) && trial.is_none() {
             return Assessment::of_report(report);
         }
-        let mut assessor = Assessor { trial, ..Assessor::new(self, &fs, clock, path, observer) };
-        let assessed = assessor.options(&mut report).and_then(|(voters, mut options)| {
-            assessor.add_evidence_of_bases(&mut report, voters, &mut options);
-            self.refuse_contradiction(voters, path)?;
-            Ok(Assessment {
-                kept_logs: assessor.helpful_kept_logs(options.first())?,
-                voters,
-                options,
-                trial: assessor.trial,
-                refused_base: assessor.refused_base,
-                ..Assessment::of_report(report)
-            })
-        });
-        assessed.unwrap_or_else(Assessment::of_error)
+        let assessor = Assessor { trial, ..Assessor::new(self, &fs, clock, path, observer) };
+        self.find_options(assessor, report, path).unwrap_or_else(Assessment::of_error)
+    }
+
+    fn find_options(
+        &self,
+        mut assessor: Assessor<'_>,
+        mut report: Report,
+        path: &Path,
+    ) -> Result<Assessment, StoreError> {
+        let (voters, mut options) = assessor.options(&mut report)?;
+        assessor.add_evidence_of_bases(&mut report, voters, &mut options);
+        // The search for options may find voters that the check has not seen.
+        self.refuse_contradiction(voters, path)?;
+        Ok(Assessment {
+            kept_logs: assessor.helpful_kept_logs(options.first())?,
+            voters,
+            options,
+            trial: assessor.trial,
+            refused_base: assessor.refused_base,
+            ..Assessment::of_report(report)
+        })
     }
 
     /// Opens the log at `path` and the bases, for a [repair into a new log](crate::repair::Request).
@@ -215,10 +222,12 @@ impl Request {
         observer: &mut dyn Observer,
     ) -> Result<(DamagedStore, Bases), OpenError> {
         let options = &OpenOptions { format: self.format, ..self.check.open.clone() };
-        let (bases, scratch) = (&self.bases, &self.check.scratch);
+        let bases = &self.bases;
+        let scratch = &self.check.scratch;
         Opening { fs, clock, options, bases, scratch }.open(path, observer)
     }
 
+    /// Fails if the operator states that the node is the sole voter, but its files show other voters.
     fn refuse_contradiction(&self, voters: Voters, path: &Path) -> Result<(), StoreError> {
         if self.is_sole_voter && voters == Voters::Several {
             return Err(StoreError::Refused {
@@ -231,6 +240,11 @@ impl Request {
     }
 }
 
+/// What the log shows about other voters, if it was read.
+fn voters_of(report: &Report) -> Voters {
+    report.node.as_ref().map_or(Voters::Unknown, |node| node.voters())
+}
+
 impl Assessment {
     fn of_error(error: StoreError) -> Assessment {
         Assessment::of_report(Report {
@@ -239,10 +253,10 @@ impl Assessment {
         })
     }
 
-    /// For what raftlog cannot change, such as an archive.
+    /// The assessment of something that raftlog cannot change, such as an archive.
     #[doc(hidden)]
     pub fn of_report(report: Report) -> Assessment {
-        let voters = report.node.as_ref().map_or(Voters::Unknown, |it| it.voters());
+        let voters = voters_of(&report);
         Assessment {
             status: Status::of(&report),
             cause: status::cause(&report).cloned(),
@@ -273,8 +287,8 @@ impl Assessment {
 
     /// The options that keep more than the recommended one, once the operator gives what they need.
     pub fn better_options(&self) -> impl Iterator<Item = &Fix> {
-        let is_better = |it: &&Fix| self.recommended().is_some_and(|first| it.improves_on(first));
-        self.options.iter().filter(|it| it.is_waiting()).filter(is_better)
+        let is_better = |fix: &&Fix| self.recommended().is_some_and(|first| fix.improves_on(first));
+        self.options.iter().filter(|fix| fix.is_waiting()).filter(is_better)
     }
 
     /// Whether the node can continue only after the other voters have elected a leader.
@@ -289,7 +303,7 @@ impl Assessment {
     /// Whether the options keep more than `advice`, which was chosen for a single finding.
     #[doc(hidden)]
     pub fn supersedes(&self, advice: &Advice) -> bool {
-        Rescue::may_improve(advice) && self.options.iter().any(|it| it.kind == Kind::Rebuild)
+        Rescue::may_improve(advice) && self.options.iter().any(|fix| fix.kind == Kind::Rebuild)
     }
 
     /// Whether the recommended option certainly leaves a node that starts with all its data.
@@ -297,9 +311,13 @@ impl Assessment {
     pub fn has_lossless_fix(&self) -> bool {
         // Only a log that was read shows where it ends.
         let is_end_known = self.report.node.is_some()
-            && !self.report.findings.iter().any(|it| it.code == crate::model::Rule::TORN_WRITE);
+            && !self
+                .report
+                .findings
+                .iter()
+                .any(|finding| finding.code == crate::model::Rule::TORN_WRITE);
         let is_lossless =
-            |it: &Fix| it.is_cure && it.changes_node() && it.loss.consent == Losses::NONE;
+            |fix: &Fix| fix.is_cure && fix.changes_node() && fix.loss.consent == Losses::NONE;
         is_end_known && self.recommended().is_some_and(is_lossless)
     }
 }

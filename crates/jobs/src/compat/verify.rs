@@ -9,7 +9,7 @@ use crate::model::{Fault, Finding, GroupId};
 use crate::node::{self, Node};
 use crate::store::open::recognise;
 use crate::store::{Description, Level, OpenError, OpenOptions, Opened, Product, Snapshots, Store};
-use crate::verify::{Error, Outcome, Start, read};
+use crate::verify::{Error, Location, Outcome, Start, read};
 use crate::vfs::Fs;
 
 #[derive(Clone, Debug)]
@@ -72,7 +72,7 @@ pub fn verify_node(
     node::Source::from(source).lend(|source| {
         let (outcome, node) = read(source, *level, group.as_ref(), observer)?;
         let is_partial = *level == Level::Quick || group.is_some();
-        let start = Start::of_node(fs, source.description, &node, is_partial, None);
+        let start = Start::of_node(fs, source.description, &node, is_partial, Location::Virtual);
         // A `Description` does not keep the evidence.
         let is_by_files =
             Description::around(fs, &view.store).product() != Some(Product::Hashicorp);

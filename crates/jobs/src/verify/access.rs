@@ -10,12 +10,20 @@ use crate::store::node_files::NodeFiles;
 use crate::store::{Input, Recognised, has_own_name, place_of};
 use crate::vfs::{FileKind, Fs, Metadata, Owner, parent_of};
 
-/// So many names in the folder of the snapshots are looked at.
+/// At most this many names are examined in a folder of snapshots.
 const NAMES_MAX: usize = 1_000;
 pub(super) const CHOWN: &str = "chown";
 const READ: u32 = 0o4;
 const WRITE: u32 = 0o2;
 const ENTER: u32 = 0o1;
+
+/// A file or folder that exists, and that the server opens.
+struct Needed {
+    path: PathBuf,
+    /// The permission bits that the server needs.
+    rights: u32,
+    metadata: Metadata,
+}
 
 /// The finding for all such files. The server's user is the first owner other than root, or else the
 /// owner of the data directory. A server that runs as root opens everything, and often does so in a
@@ -29,38 +37,31 @@ pub(super) fn finding(
 ) -> Option<Finding> {
     let named_dir = Some(&node.path).filter(|path| **path != node.store);
     let top = node.data_dir.as_ref().or(named_dir)?;
-    let found = needed(fs, node, top, source).into_iter();
-    let found: Vec<(PathBuf, u32, Metadata)> = found
-        .filter_map(|(path, rights)| fs.metadata(&path).ok().map(|it| (path, rights, it)))
-        .collect();
-    let of_files = found.iter().map(|(.., file)| file.owner).find(|owner| owner.uid != 0);
+    let mut files = Vec::new();
+    for (path, rights) in needed_rights(fs, node, top, source) {
+        if let Ok(metadata) = fs.metadata(&path) {
+            files.push(Needed { path, rights, metadata });
+        }
+    }
+    let file_owner = files.iter().map(|file| file.metadata.owner).find(|owner| owner.uid != 0);
     // The path of the working directory may be empty.
-    let of_directory = fs.metadata(&Path::new(".").join(top)).ok().map(|dir| dir.owner);
-    let user = of_files.or(of_directory).filter(|owner| owner.uid != 0)?;
-    // In a copy that was made read-only, the modes say nothing about the node.
-    let is_writable = |it: &Metadata| it.kind == FileKind::File && it.mode & 0o222 != 0;
-    let asked = if found.iter().any(|(.., it)| is_writable(it)) { !0 } else { !WRITE };
-    let is_closed = |(_, rights, it): &&(PathBuf, u32, Metadata)| {
-        let rights = if it.kind == FileKind::Dir { rights | ENTER } else { *rights } & asked;
-        granted(it, user) & rights != rights
-    };
-    let closed: Vec<_> = found.iter().filter(is_closed).collect();
-    let (first, _, metadata) = closed.first()?;
+    let directory_owner = fs.metadata(&Path::new(".").join(top)).ok().map(|dir| dir.owner);
+    let user = file_owner.or(directory_owner).filter(|owner| owner.uid != 0)?;
+    let closed = closed_to(user, &files);
+    let Needed { path: first, metadata, .. } = closed.first()?;
     let others = match closed.len() - 1 {
         0 => String::new(),
         more => format!(" and {more} more"),
     };
-    let owned = if of_files.is_some() { "the server's other files" } else { "the data directory" };
+    let owned =
+        if file_owner.is_some() { "the server's other files" } else { "the data directory" };
     let message = format!("user {}, who owns {owned}, cannot open this file{others}", user.uid);
     let seen = format!("owner {}, mode {:o}", metadata.owner, metadata.mode);
-    let hand_over = |(path, ..): &&(PathBuf, u32, Metadata)| Action::SetOwner {
-        path: path.clone(),
-        uid: user.uid,
-        gid: user.gid,
-    };
+    let hand_over =
+        |file: &&Needed| Action::SetOwner { path: file.path.clone(), uid: user.uid, gid: user.gid };
     let mut say = format!("as root, change the owner of these files to {user}");
     let is_known = node.data_dir.is_some() && node.server().is_some_and(|server| server.is_known);
-    let is_note = of_files.is_none() || !is_known;
+    let is_note = file_owner.is_none() || !is_known;
     if is_note {
         say.push_str(", unless the server runs as root");
     }
@@ -72,24 +73,50 @@ pub(super) fn finding(
     if is_note {
         finding.severity = Severity::Info;
     }
-    // Without a log, the path of `node` is only the place of one.
-    let subject = node.data_dir.as_ref().filter(|_| source.is_none()).unwrap_or(&node.path);
+    // If the log could not be opened, the path of `node` is only where that log should be.
+    let subject = match &node.data_dir {
+        Some(data_dir) if source.is_none() => data_dir,
+        _ => &node.path,
+    };
     finding.advice = Some(Advice::specific(chown.into(), subject.as_path().into()));
     Some(finding)
 }
 
-/// No file shows the groups of a user, so what the group may do counts as granted.
+/// The `files` that `user` cannot open with the rights that the server needs.
+fn closed_to(user: Owner, files: &[Needed]) -> Vec<&Needed> {
+    let is_writable =
+        |file: &Needed| file.metadata.kind == FileKind::File && file.metadata.mode & 0o222 != 0;
+    // In a copy that was made read-only, a missing write permission says nothing about the node.
+    let is_read_only_copy = !files.iter().any(is_writable);
+    let is_closed = |file: &&Needed| {
+        let mut rights = file.rights;
+        if file.metadata.kind == FileKind::Dir {
+            rights |= ENTER;
+        }
+        if is_read_only_copy {
+            rights &= !WRITE;
+        }
+        granted(&file.metadata, user) & rights != rights
+    };
+    files.iter().filter(is_closed).collect()
+}
+
+/// The rights of `user`, in the lowest three bits. No file shows the groups of a user, so the user is
+/// assumed to be in the group of a file that its group may write.
 fn granted(file: &Metadata, user: Owner) -> u32 {
-    match file.owner.uid == user.uid {
-        true => file.mode >> 6,
-        false if file.mode & 0o020 != 0 || file.owner.gid == user.gid => file.mode >> 3 | file.mode,
-        false => file.mode,
+    let may_be_in_group = file.mode & 0o020 != 0 || file.owner.gid == user.gid;
+    if file.owner.uid == user.uid {
+        file.mode >> 6
+    } else if may_be_in_group {
+        file.mode >> 3 | file.mode
+    } else {
+        file.mode
     }
 }
 
 /// What the server opens below its data directory `top`, and with which rights. That directory itself is
-/// often made by somebody else.
-fn needed(
+/// left out, because another user often creates it.
+fn needed_rights(
     fs: &dyn Fs,
     node: &Recognised,
     top: &Path,
@@ -102,7 +129,8 @@ fn needed(
     if let Some(name) = server.and_then(|server| server.files.read_beside_each_log) {
         let folders: BTreeSet<PathBuf> =
             needed.keys().map(|file| parent_of(file).with_file_name(name)).collect();
-        let files = folders.iter().flat_map(|it| fs.walk(it, NAMES_MAX).unwrap_or_default());
+        let files =
+            folders.iter().flat_map(|folder| fs.walk(folder, NAMES_MAX).unwrap_or_default());
         needed.extend(files.map(|(path, _)| (path, READ)));
     }
     // A reader does not list the files that hold no Raft state, such as dqlite's `cluster.yaml`.
@@ -111,13 +139,14 @@ fn needed(
             needed.entry(path).or_insert(READ);
         }
     }
-    let id_file = server.and_then(|server| server.id_path(&node.store));
-    needed.extend(id_file.map(|path| (path, READ)));
+    if let Some(id_file) = server.and_then(|server| server.id_path(&node.store)) {
+        needed.insert(id_file, READ);
+    }
     if let Some(dir) =
-        source.and_then(|it| it.snapshots).map(|all| all.dir()).filter(|dir| *dir != top)
+        source.and_then(|log| log.snapshots).map(|all| all.dir()).filter(|dir| *dir != top)
     {
         let is_snapshot = |path: &Path| {
-            path.extension().is_some_and(|it| it == "snap")
+            path.extension().is_some_and(|extension| extension == "snap")
                 || ["meta.json", "state.bin"].iter().any(|name| path.ends_with(name))
         };
         let names = fs.walk(dir, NAMES_MAX).unwrap_or_default().into_iter();
@@ -128,6 +157,7 @@ fn needed(
     if server.is_some_and(|server| server.files.state_file.is_some()) {
         needed.insert(node.store.with_file_name("snapshots"), READ | WRITE);
     }
+    // The server writes to the store and to its folder, and only passes through the folders above.
     let folders = node.store.ancestors().take_while(|dir| dir.starts_with(top) && *dir != top);
     for (depth, folder) in folders.enumerate() {
         needed.entry(folder.to_owned()).or_insert(if depth < 2 { READ | WRITE } else { 0 });

@@ -3,6 +3,9 @@
 //!
 //! Damage is not an error: [`Request::run`] always returns a [`Report`].
 //!
+//! `request.rs` has the entry points. `check/` runs the checks for a store or an archive, and `start/`
+//! derives from their findings whether the server will start.
+//!
 //! ```
 //! use std::path::Path;
 //! use std::sync::Arc;
@@ -21,6 +24,7 @@
 //! ```
 
 mod access;
+mod check;
 mod procedures;
 mod report;
 mod request;
@@ -43,6 +47,7 @@ pub use report::{Problem, Report, Sizes};
 pub use request::Request;
 #[doc(hidden)]
 pub use start::Cause;
+pub(crate) use start::Location;
 pub use start::{Answer, Start};
 
 #[doc(hidden)]
@@ -145,11 +150,13 @@ pub fn verify_state_file(
     };
     let checked = node::check_snapshots(Some(&state), level, observer)?;
     let mut findings: Findings = checked.findings.into_iter().collect();
-    let applied = checked.newest.map(|state| ("applied entries".to_owned(), state.index.0));
-    let mut containers: BTreeMap<String, u64> = applied.into_iter().collect();
+    let mut containers = BTreeMap::new();
+    if let Some(newest) = checked.newest {
+        containers.insert("applied entries".to_owned(), newest.index.0);
+    }
     if format == SNAPSHOT_FORMAT {
         containers.insert("snapshots".to_owned(), checked.count);
-        // Every remedy changes a node.
+        // Every remedy changes a node, and these snapshots were named without their node.
         findings.update(|finding| finding.advice = None);
     }
     let verdict = Verdict {
@@ -175,7 +182,9 @@ pub(crate) fn read(
     observer: &mut dyn Observer,
 ) -> Result<(Outcome, NodeState), Error> {
     let Input { store, description, .. } = source;
-    if let (Some(group), Ok(present)) = (group, store.groups())
+    let present = store.groups();
+    if let Some(group) = group
+        && let Ok(present) = present
         && !present.contains(group)
     {
         return Err(Error::NoSuchGroup { group: group.clone(), present });

@@ -5,7 +5,7 @@ use std::path::Path;
 use crate::backup::procedures::name_for_tar;
 use crate::model::remedy::{Advice, Loss, Procedure, Word};
 
-/// The way to the remedies of a node in `archive`.
+/// The advice to unpack `archive`, because no remedy works on the node inside it.
 pub(super) fn unpacking(archive: &Path, is_tar: bool) -> Advice {
     let dir = || Word::Unused(archive.to_owned(), ".unpacked");
     let name = name_for_tar(archive);

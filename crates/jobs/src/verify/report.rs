@@ -78,7 +78,7 @@ pub enum Problem {
         /// The groups of the store.
         present: Vec<GroupId>,
     },
-    /// The files of a running server cannot be caught.
+    /// The files of a running server cannot be copied.
     #[error(transparent)]
     Live(#[from] live::Error),
     /// An archive, or the manifest of a restored one, cannot be read.
@@ -149,6 +149,8 @@ impl Report {
 
     pub(super) fn add(&mut self, findings: Findings) {
         self.findings.merge(findings);
-        self.verdict.iter_mut().for_each(|verdict| verdict.sound &= self.findings.is_sound());
+        if let Some(verdict) = &mut self.verdict {
+            verdict.sound &= self.findings.is_sound();
+        }
     }
 }
