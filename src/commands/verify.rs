@@ -60,28 +60,7 @@ pub fn run(session: &Session, arguments: &Verify) -> Result<Exit> {
     session.run("verify", |answer| {
         let mut listing = Listing::new(session, arguments, answer);
         for path in &arguments.paths {
-            let began = session.elapsed_ms();
-            let mut checked = match assess(session, request.clone(), path) {
-                Ok(checked) => checked,
-                Err(failure) => {
-                    listing.add(path, &request, unread(path), Some(failure), 0);
-                    Vec::new()
-                }
-            };
-            checked.retain(|(_, assessment)| !assessment.report.is_unused);
-            if checked.len() > 1 {
-                listing.expect_several_logs(path, &checked);
-            }
-            let elapsed_ms = session.elapsed_ms().saturating_sub(began);
-            for (log, mut assessment) in checked {
-                let is_only_answer = |problem: &mut Problem| {
-                    matches!(problem, Problem::UnfinishedRestore(_)) && arguments.paths.len() == 1
-                };
-                if let Some(problem) = assessment.report.problem.take_if(is_only_answer) {
-                    return Err(failure_of(problem, None, &session.context(path)));
-                }
-                listing.add(&log, &request, assessment, None, elapsed_ms);
-            }
+            verify_path(session, arguments, &request, path, &mut listing)?;
             if session.interruption.exit().is_some() {
                 break;
             }
@@ -89,6 +68,41 @@ pub fn run(session: &Session, arguments: &Verify) -> Result<Exit> {
         listing.finish();
         Ok(())
     })
+}
+
+/// Adds the results for `path` to `listing`.
+fn verify_path(
+    session: &Session,
+    arguments: &Verify,
+    request: &Request,
+    path: &Path,
+    listing: &mut Listing<'_>,
+) -> Result<()> {
+    let began_ms = session.elapsed_ms();
+    let mut results = match assess(session, request.clone(), path) {
+        Ok(results) => results,
+        Err(failure) => {
+            listing.add(path, request, unread(path), Some(failure), 0);
+            return Ok(());
+        }
+    };
+    // Before a first start, there is nothing to report.
+    results.retain(|(_, assessment)| !assessment.report.is_unused);
+    if results.len() > 1 {
+        listing.expect_several_logs(path, &results);
+    }
+    let elapsed_ms = session.elapsed_ms().saturating_sub(began_ms);
+    // An unfinished restore of the only path is reported as the command's error, without a listing.
+    let ends_command = |problem: &mut Problem| {
+        matches!(problem, Problem::UnfinishedRestore(_)) && arguments.paths.len() == 1
+    };
+    for (log, mut assessment) in results {
+        if let Some(problem) = assessment.report.problem.take_if(ends_command) {
+            return Err(failure_of(problem, None, &session.context(path)));
+        }
+        listing.add(&log, request, assessment, None, elapsed_ms);
+    }
+    Ok(())
 }
 
 fn request_of(session: &Session, arguments: &Verify) -> Request {
@@ -127,20 +141,26 @@ fn assess(
             request.check.run_on_pipe(&session.fs, &session.clock, stream, &mut session.watch());
         return Ok(vec![(path.to_owned(), Assessment::of_report(report))]);
     }
-    let is_locked = |checked: &Assessed| matches!(&checked.assessment.report.problem, Some(Problem::Store(error)) if error.is_locked());
     let attempt = |lock_timeout| {
         request.check.open.lock_timeout = lock_timeout;
         let all = request.run_on_each_log(&session.fs, &session.clock, path, &mut session.watch());
         if all.iter().any(is_locked) { Err(all) } else { Ok(all) }
     };
+    // If a log stays locked, the results of the last attempt report that.
     let (Ok(all) | Err(all)) = session.retry_while_locked(|_| true, attempt);
     Ok(all.into_iter().map(|checked| (checked.path, checked.assessment)).collect())
 }
 
-/// For an empty path, or a pipe that cannot be opened.
+fn is_locked(checked: &Assessed) -> bool {
+    matches!(&checked.assessment.report.problem, Some(Problem::Store(error)) if error.is_locked())
+}
+
+/// The assessment of an empty path, or of a pipe that cannot be opened.
 fn unread(path: &Path) -> Assessment {
     let mut report = Report::default();
-    report.found = (!path.as_os_str().is_empty()).then(|| Found::Archive(Vec::new()));
+    if !path.as_os_str().is_empty() {
+        report.found = Some(Found::Archive(Vec::new()));
+    }
     let mut assessment = Assessment::of_report(report);
     assessment.status = Status::Incomplete;
     assessment

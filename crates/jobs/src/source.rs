@@ -14,16 +14,17 @@ use crate::vfs::{Clock, Fs};
 
 /// A source whose log is not open yet, because the jobs need different readers for it.
 pub struct NamedSource {
-    /// The file system in which it must be read.
+    /// The file system in which the source must be read. For a running server, this is its live copy.
     pub fs: Arc<dyn Fs>,
     pub path: PathBuf,
-    /// What is at the path. After an error, it may still be a state without a log.
+    /// What is at the path. If no log was recognised, the path may still be a state file or a
+    /// snapshot.
     pub found: Result<Found, OpenError>,
 }
 
 /// What a source is once any archive around it has been unpacked.
 pub(crate) enum Unpacked {
-    /// It is no archive.
+    /// The source is not an archive.
     Files(Box<NamedSource>),
     /// A backup, or another archive of a node.
     Node(Box<Mounted>),
@@ -51,7 +52,7 @@ impl NamedSource {
         Ok(NamedSource::stopped(fs, path, options))
     }
 
-    /// For a source to which `--live` does not apply, such as a base.
+    /// Opens a source to which `--live` does not apply, such as a base.
     pub(crate) fn stopped(fs: &Arc<dyn Fs>, path: &Path, options: &OpenOptions) -> NamedSource {
         let found = recognise(fs, path, options);
         NamedSource { fs: Arc::clone(fs), path: path.to_owned(), found }
@@ -79,7 +80,7 @@ impl NamedSource {
     }
 }
 
-/// How the files of a running application are copied.
+/// Makes a live copy of the state machine's store, which the live copy of the log may not include.
 pub(crate) struct Running<'r> {
     pub clock: &'r dyn Clock,
     pub options: &'r live::Options,

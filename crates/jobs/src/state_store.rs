@@ -1,4 +1,8 @@
 //! Judges the store of an application's state machine, for `verify`, `backup` and `discard` alike.
+//!
+//! A FastLog records where its application keeps that store. The store must exist, be readable and fit
+//! the log. A log that was never purged can rebuild the store, but a purged log cannot. A finding with
+//! the severity `Info` means that the store was not checked, or was not identified with certainty.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -28,7 +32,8 @@ pub(crate) trait LiveCopy {
     ) -> Result<Arc<dyn Fs>, live::Error>;
 }
 
-/// What is wrong with the state machine of the FastLog `log`, or is not known of it.
+/// The finding about the state machine's store of the FastLog `log`, if there is one. A warning becomes
+/// a note if the application has since started without declaring that store.
 pub(crate) fn check(
     fs: &Arc<dyn Fs>,
     log: Input<'_>,
@@ -72,27 +77,32 @@ pub(crate) fn check_recorded(
     let Some(files) = log.app_files(fs.as_ref()) else { return Ok(None) };
     let Some(state) = &files.state else { return Ok(None) };
     let Some(path) = state.existing(fs.as_ref()) else {
-        let is_missed = !files.is_detached && state.is_needed(is_purged(log.store));
-        let mut finding = missing(state, &files.fastlog, is_purged(log.store));
-        if is_purged(log.store) && !may_be_unrecognised(fs.as_ref(), state, &files.fastlog) {
+        let is_log_purged = is_purged(log.store);
+        let mut finding = missing(state, &files.fastlog, is_log_purged);
+        if is_log_purged && !may_be_unrecognised(fs.as_ref(), state, &files.fastlog) {
             finding = finding.as_severity(Severity::Warning);
         }
-        return Ok(is_missed.then_some(finding));
+        if files.is_detached || !state.is_needed(is_log_purged) {
+            return Ok(None);
+        }
+        return Ok(Some(finding));
     };
     let mut fs = Arc::clone(fs);
-    // The copy of the log has the store only if it is in the same directory. A later copy of the store
-    // has applied no fewer entries.
-    let how = StateCheck { level, may_be_later: is_in_use(fs.as_ref(), path) };
-    if how.may_be_later {
+    // The live copy of the log includes the store only if both are in the same directory. Otherwise the
+    // store is still in use, and is copied now. That later copy may have applied more entries, but not
+    // fewer.
+    let is_running = is_in_use(fs.as_ref(), path);
+    if is_running {
         let Some(running) = running else {
             return Ok(Some(remark(path, "is in use, and was not checked")));
         };
         match running.copy(&fs, path, observer) {
-            Ok(caught) => fs = caught,
+            Ok(live_copy) => fs = live_copy,
             Err(live::Error::Store(StoreError::Stopped)) => return Err(StoreError::Stopped),
             Err(error) => return Ok(Some(unreadable(path, &error))),
         }
     }
+    let how = StateCheck { level, may_be_later: is_running };
     let finding = check_contents(fs.as_ref(), state, path, log.store, how, observer)?;
     if finding.is_none() && !state.is_certain {
         return Ok(Some(remark(
@@ -103,8 +113,9 @@ pub(crate) fn check_recorded(
     Ok(finding)
 }
 
-/// The file that passes for the state machine of `log`, if its source among the `old_logs` shows that it
-/// is another store.
+/// The path of the state machine's store of `log`, if that file turns out to be another store.
+/// It is compared with the state in the first of the `old_logs` that has one, which is the log from which
+/// `log` was converted.
 pub(crate) fn foreign_store(
     fs: &Arc<dyn Fs>,
     log: Input<'_>,
@@ -116,6 +127,7 @@ pub(crate) fn foreign_store(
     let Some(state) = files.state.as_ref().filter(|state| state.is_split) else { return Ok(None) };
     let Some(path) = state.existing(fs.as_ref()) else { return Ok(None) };
     let has_run = files.was_opened || has_new_end(log.store);
+    // The more the application may have changed the store, the less it must resemble the old state.
     let required = if !has_run {
         Resemblance::Equal
     } else if !state.is_certain {
@@ -133,7 +145,7 @@ pub(crate) fn foreign_store(
         let is_foreign = with_progress(fs.as_ref(), old_log, observer, |progress| {
             old.rules_out(current.as_ref(), path, required, progress)
         })?;
-        return Ok(is_foreign.then(|| path.to_owned()));
+        return Ok(if is_foreign { Some(path.to_owned()) } else { None });
     }
     Ok(None)
 }
@@ -143,7 +155,7 @@ fn has_new_end(log: &dyn Store) -> bool {
     states_of(log).iter().any(|(_, group)| has_moved_on(group, group) == Some(true))
 }
 
-/// Shows how far `read` has got in the file at `path`.
+/// Runs `read`, and reports its progress in the file at `path` to `observer`.
 fn with_progress<T>(
     fs: &dyn Fs,
     path: &Path,
@@ -182,8 +194,9 @@ fn is_in_use(fs: &dyn Fs, store: &Path) -> bool {
     let files = fs.list(store).unwrap_or_else(|_| vec![store.to_owned()]);
     let mut redb_files =
         files.iter().filter(|file| kind_of_store(fs, file) == Some(StoreKind::Redb));
-    redb_files.any(|file| {
-        matches!(fs.probe_lock(file), Ok(LockState::Held(holder)) if holder.pid != Some(std::process::id()))
+    redb_files.any(|file| match fs.probe_lock(file) {
+        Ok(LockState::Held(holder)) => holder.pid != Some(std::process::id()),
+        _ => false,
     })
 }
 
@@ -197,31 +210,39 @@ fn check_contents(
 ) -> Result<Option<Finding>, StoreError> {
     let checked =
         with_progress(fs, path, observer, |progress| state.check(fs, path, log, how, progress));
+    match checked {
+        Ok(fault) => Ok(fault.map(|fault| finding_for(fault, path))),
+        Err(StoreError::Stopped) => Err(StoreError::Stopped),
+        Err(StoreError::Fault(fault)) => {
+            Ok(Some(unusable(path, &format!("is damaged: {}", fault.kind), Severity::Error)))
+        }
+        Err(error) => Ok(Some(unreadable(path, &error))),
+    }
+}
+
+fn finding_for(fault: StateFault, path: &Path) -> Finding {
     // The application may fill the gap from a snapshot that raftlog does not know.
     let behind = |what: String| {
         let what = format!("{what}.\nThe application starts only if it first loads a snapshot");
         unusable(path, &what, Severity::Warning)
     };
-    Ok(Some(match checked {
-        Ok(None) => return Ok(None),
-        Ok(Some(StateFault::Unchecked)) => {
-            remark(path, "exists, but raftlog cannot check its format")
-        }
-        Ok(Some(StateFault::NotRedb)) => unusable(path, "is not a redb file", Severity::Error),
-        Ok(Some(StateFault::Replaced)) => {
+    match fault {
+        StateFault::Unchecked => remark(path, "exists, but raftlog cannot check its format"),
+        StateFault::NotRedb => unusable(path, "is not a redb file", Severity::Error),
+        StateFault::Replaced => {
             unusable(path, "is another kind of database than at the last start", Severity::Warning)
         }
-        Ok(Some(StateFault::Reset)) => {
+        StateFault::Reset => {
             let what = "has no bytes, so the application will rebuild it from the log, without any keys \
                 that do not come from the log, such as a cluster id";
             let rebuild = "Without one, start the application";
             remark(path, what).as_severity(Severity::Warning).with_remedy(find_state(rebuild))
         }
-        Ok(Some(StateFault::Empty(purged))) => {
+        StateFault::Empty(purged) => {
             behind(format!("is empty, but the log is purged up to {purged}"))
         }
-        Ok(Some(StateFault::Outdated(applied, purged))) => behind(applied.behind(purged)),
-        Ok(Some(StateFault::Ahead(applied, last))) => {
+        StateFault::Outdated(applied, purged) => behind(applied.behind(purged)),
+        StateFault::Ahead(applied, last) => {
             let what = format!(
                 "is newer than the log: its key {} is {}, but the log ends at {last}",
                 applied.key,
@@ -229,17 +250,14 @@ fn check_contents(
             );
             unusable(path, &what, Severity::Warning)
         }
-        Err(StoreError::Stopped) => return Err(StoreError::Stopped),
-        Err(StoreError::Fault(fault)) => {
-            unusable(path, &format!("is damaged: {}", fault.kind), Severity::Error)
-        }
-        Err(error) => unreadable(path, &error),
-    }))
+    }
 }
 
-/// This is only a warning, because the application may have been given another path since its last start.
+/// A missing store is at most a warning, because the application may
+/// have been given another path since its last start.
 fn missing(state: &StateStore, fastlog: &Path, is_log_purged: bool) -> Finding {
-    match state.path.as_deref().filter(|_| state.is_certain) {
+    let recorded_path = if state.is_certain { state.path.as_deref() } else { None };
+    match recorded_path {
         Some(path) if !is_log_purged && state.kind == Some(StoreKind::Redb) => {
             let rebuild = "Without one, create an empty file at that path, so that the application \
                 rebuilds the store from the log; that loses any keys that do not come from the log";
@@ -271,7 +289,8 @@ fn unusable(path: &Path, what: &str, severity: Severity) -> Finding {
     remark(path, what).as_severity(severity).with_remedy(find_state(rejoin))
 }
 
-/// `without_copy` is the step for a store that is lost.
+/// The remedy for a missing or unusable store. `without_copy` is its last step, for an operator who has
+/// no current copy of the store.
 fn find_state(without_copy: &str) -> Remedy {
     let steps = format!(
         "If the application now keeps its state elsewhere, move any old store out of the directory, \

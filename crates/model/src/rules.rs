@@ -109,6 +109,18 @@ pub struct Explanation {
     pub reason: String,
 }
 
+/// What a rule expects, and what the log has instead.
+struct Values {
+    expected: String,
+    found: Option<String>,
+}
+
+impl Values {
+    fn new(expected: String, found: Option<String>) -> Values {
+        Values { expected, found }
+    }
+}
+
 /// Looks up the file range of an entry.
 type PlaceOf<'a> = dyn Fn(LogIndex) -> Option<Place> + 'a;
 
@@ -217,7 +229,8 @@ impl<'s> Checker<'s> {
     /// Checks a run of entries in one step, if none of them can break a rule. Otherwise returns
     /// false, and [`Checker::check_entry`] must check them one by one.
     pub fn check_run(&mut self, run: &HeadRun) -> bool {
-        let (first, last) = (run.range.first(), run.range.last());
+        let first = run.range.first();
+        let last = run.range.last();
         let follows = match self.previous {
             Some(previous) => previous.index.next() == Some(first) && previous.term <= run.term,
             None => self.may_begin_with(run),
@@ -279,7 +292,12 @@ impl<'s> Checker<'s> {
         let message = format!("the membership in entry {} cannot be decoded", head.index);
         let expected =
             format!("a list of members in the encoding of an entry of type {}", head.kind.as_str());
-        findings.push(self.fault(Code::DOUBTFUL_MEMBERS, message, (expected, None), Some(head)));
+        findings.push(self.fault(
+            Code::DOUBTFUL_MEMBERS,
+            message,
+            Values::new(expected, None),
+            Some(head),
+        ));
     }
 
     /// Checks the rules that need the whole log and the state.
@@ -302,13 +320,19 @@ impl<'s> Checker<'s> {
             self.check_term_exists(last, findings, place_of);
             self.check_membership(findings);
         }
-        if let (Some(applied), Some(commit)) = (self.surroundings.applied, self.state.hard.commit)
+        self.check_applied(findings);
+    }
+
+    /// Checks that only committed entries were applied.
+    fn check_applied(&self, findings: &mut Findings) {
+        if let Some(applied) = self.surroundings.applied
+            && let Some(commit) = self.state.hard.commit
             && applied > commit
         {
             let message = format!(
                 "entries up to {applied} were applied, but only those up to {commit} are committed"
             );
-            let values = (format!("at most {commit}"), Some(applied.to_string()));
+            let values = Values::new(format!("at most {commit}"), Some(applied.to_string()));
             findings.push(self.fault(Code::STATE_MISMATCH, message, values, None));
         }
     }
@@ -322,54 +346,63 @@ impl<'s> Checker<'s> {
         let before = head.index.previous();
         // The record of the last purged entry. This record explains why a log begins after index 1,
         // but only if the program can start without a snapshot of the purged entries.
-        let record = self.state.compacted.filter(|_| purge_mark != PurgeMark::Nothing);
+        let record = if purge_mark == PurgeMark::Nothing { None } else { self.state.compacted };
         let is_explained = record.is_some_and(|purged| before <= Some(purged.index));
         // Most logs begin at 1, even if the format allows an entry 0.
         let begins_late = head.index > self.surroundings.index_usual_min.max(LogIndex(1));
         if begins_late && record.is_none() && purge_mark == PurgeMark::Needed {
-            let message = format!(
-                "the log begins at {}, but no purge of earlier entries is recorded: the \
-                 application looks for entry 1 and fails to start",
-                head.index
-            );
-            let expected =
-                format!("a record that entries up to {} were purged", before.unwrap_or_default());
-            findings.push(self.fault(
-                Code::GAP_AFTER_SNAPSHOT,
-                message,
-                (expected, None),
-                Some(head),
-            ));
+            findings.push(self.missing_purge_record(head));
             return;
         }
-        let expected = format!("a snapshot up to {} or later", before.unwrap_or_default());
-        let is_outrun = |snapshot: &LogId| {
-            !is_explained
-                && before.is_some_and(|before| {
-                    snapshot.index < before && self.may_outrun_snapshot(before)
-                })
-        };
-        if let Some(snapshot) = self.state.snapshot_id().filter(|snapshot| !is_outrun(snapshot)) {
-            if !is_explained && before.is_some_and(|before| snapshot.index < before) {
-                let message = format!(
-                    "the log begins at {}, but its snapshot ends at {}: entries between them are \
-                     missing",
-                    head.index, snapshot.index
-                );
-                let found = format!("a snapshot up to {}", snapshot.index);
-                let values = (expected, Some(found));
-                findings.push(self.fault(Code::GAP_AFTER_SNAPSHOT, message, values, Some(head)));
+        if let Some(snapshot) = self.state.snapshot_id() {
+            let Some(before) = before else { return };
+            if is_explained || snapshot.index >= before {
+                return;
             }
-        } else if begins_late && purge_mark != PurgeMark::Elsewhere {
-            let (code, reason) = match self.surroundings.snapshots_in_view && !is_explained {
-                true => (Code::GAP_AFTER_SNAPSHOT, "no snapshot covers the earlier entries"),
-                false => {
-                    (Code::UNSEEN_SNAPSHOT, "raftlog has read no snapshot of the earlier entries")
-                }
-            };
-            let message = format!("the log begins at {}, and {reason}", head.index);
-            findings.push(self.fault(code, message, (expected, None), Some(head)));
+            if !self.may_outrun_snapshot(before) {
+                findings.push(self.gap_after_snapshot(snapshot, head));
+                return;
+            }
+            // The application may have a newer snapshot than the recorded one, so the log is judged
+            // as if no snapshot were recorded.
         }
+        if begins_late && purge_mark != PurgeMark::Elsewhere {
+            findings.push(self.missing_snapshot(head, is_explained));
+        }
+    }
+
+    fn missing_purge_record(&self, first: &EntryHead) -> Fault {
+        let message = format!(
+            "the log begins at {}, but no purge of earlier entries is recorded: the application \
+             looks for entry 1 and fails to start",
+            first.index
+        );
+        let before = first.index.previous().unwrap_or_default();
+        let values = Values::new(format!("a record that entries up to {before} were purged"), None);
+        self.fault(Code::GAP_AFTER_SNAPSHOT, message, values, Some(first))
+    }
+
+    fn gap_after_snapshot(&self, snapshot: LogId, first: &EntryHead) -> Fault {
+        let message = format!(
+            "the log begins at {}, but its snapshot ends at {}: entries between them are missing",
+            first.index, snapshot.index
+        );
+        let found = format!("a snapshot up to {}", snapshot.index);
+        let values = Values::new(snapshot_needed_before(first), Some(found));
+        self.fault(Code::GAP_AFTER_SNAPSHOT, message, values, Some(first))
+    }
+
+    /// The fault for a log that begins late without a snapshot. The earlier entries are known to be
+    /// missing only if raftlog has looked for snapshots, and no purge record explains their absence.
+    fn missing_snapshot(&self, first: &EntryHead, is_explained: bool) -> Fault {
+        let (code, reason) = if self.surroundings.snapshots_in_view && !is_explained {
+            (Code::GAP_AFTER_SNAPSHOT, "no snapshot covers the earlier entries")
+        } else {
+            (Code::UNSEEN_SNAPSHOT, "raftlog has read no snapshot of the earlier entries")
+        };
+        let message = format!("the log begins at {}, and {reason}", first.index);
+        let values = Values::new(snapshot_needed_before(first), None);
+        self.fault(code, message, values, Some(first))
     }
 
     /// Like [`Checker::check_first`] for a log without entries: a program that needs a snapshot of
@@ -392,7 +425,7 @@ impl<'s> Checker<'s> {
             findings.push(self.fault(
                 Code::GAP_AFTER_SNAPSHOT,
                 message,
-                (expected, Some(found)),
+                Values::new(expected, Some(found)),
                 None,
             ));
         }
@@ -409,7 +442,7 @@ impl<'s> Checker<'s> {
             );
             let before = head.index.previous().unwrap_or_default();
             let found = format!("purged up to {}", purged.index);
-            let values = (format!("purged up to {before}"), Some(found));
+            let values = Values::new(format!("purged up to {before}"), Some(found));
             let fault = self.fault(Code::GAP_AFTER_SNAPSHOT, message, values, Some(head));
             findings.push(fault.as_severity(Severity::Warning));
             return;
@@ -438,12 +471,15 @@ impl<'s> Checker<'s> {
     /// Checks an entry's index and term against those of the previous entry.
     fn check_order(&self, previous: LogId, head: &EntryHead, findings: &mut Findings) {
         if head.index <= previous.index {
-            let message = match head.index == previous.index {
-                true => format!("index {} exists twice", head.index),
-                false => format!("index {} comes after {}", head.index, previous.index),
+            let message = if head.index == previous.index {
+                format!("index {} exists twice", head.index)
+            } else {
+                format!("index {} comes after {}", head.index, previous.index)
             };
-            let values =
-                (format!("an index above {}", previous.index), Some(head.index.to_string()));
+            let values = Values::new(
+                format!("an index above {}", previous.index),
+                Some(head.index.to_string()),
+            );
             findings.push(self.fault(Code::CONFLICTING_ENTRIES, message, values, Some(head)));
         } else if previous.index.next() != Some(head.index) && !self.after_unreadable {
             self.report_missing(previous.index, head, findings);
@@ -468,7 +504,8 @@ impl<'s> Checker<'s> {
                 "entry {} has term {}, but the log records it as {what} in term {}",
                 head.index, head.term, id.term
             );
-            let values = (format!("term {}", id.term), Some(format!("term {}", head.term)));
+            let values =
+                Values::new(format!("term {}", id.term), Some(format!("term {}", head.term)));
             findings.push(self.fault(Code::TERM_MISMATCH, message, values, Some(head)));
         }
         if let Some(snapshot) = &self.state.snapshot
@@ -479,7 +516,8 @@ impl<'s> Checker<'s> {
                 "entry {} has term {}, but the snapshot that ends with it has term {}",
                 head.index, head.term, snapshot.term
             );
-            let values = (format!("term {}", snapshot.term), Some(format!("term {}", head.term)));
+            let values =
+                Values::new(format!("term {}", snapshot.term), Some(format!("term {}", head.term)));
             findings.push(self.fault(Code::TERM_MISMATCH, message, values, Some(head)));
         }
         if head.payload_len_bytes > self.surroundings.payload_bytes_max {
@@ -497,12 +535,17 @@ impl<'s> Checker<'s> {
             };
             let expected = "a type that the library defines".to_owned();
             let found = head.kind_code.map(|code| format!("type {code}"));
-            findings.push(self.fault(Code::UNKNOWN_ENTRY, message, (expected, found), Some(head)));
+            findings.push(self.fault(
+                Code::UNKNOWN_ENTRY,
+                message,
+                Values::new(expected, found),
+                Some(head),
+            ));
         }
         if head.index < self.surroundings.index_usual_min {
             let message = format!("index {} is too low for this format's log library", head.index);
             let expected = format!("at least {}", self.surroundings.index_usual_min);
-            let values = (expected, Some(head.index.to_string()));
+            let values = Values::new(expected, Some(head.index.to_string()));
             findings.push(self.fault(Code::UNFIT_INDEX, message, values, Some(head)));
         }
     }
@@ -510,10 +553,12 @@ impl<'s> Checker<'s> {
     /// Reports that all entries between `before` and `head` are missing. If the snapshot covers
     /// them, nobody needs them, so the finding has only the severity `Info`.
     fn report_missing(&self, before: LogIndex, head: &EntryHead, findings: &mut Findings) {
-        let (Some(first), Some(last)) = (before.next(), head.index.previous()) else { return };
-        let missing = match first == last {
-            true => format!("index {first} is missing"),
-            false => format!("indexes {first} to {last} are missing"),
+        let Some(first) = before.next() else { return };
+        let Some(last) = head.index.previous() else { return };
+        let missing = if first == last {
+            format!("index {first} is missing")
+        } else {
+            format!("indexes {first} to {last} are missing")
         };
         let covering = self.state.snapshot.as_ref().filter(|snapshot| snapshot.index >= last);
         let mut message = match (covering, &self.state.snapshot) {
@@ -525,7 +570,7 @@ impl<'s> Checker<'s> {
             }
             (None, None) => missing,
         };
-        let values = (format!("index {first}"), Some(format!("index {}", head.index)));
+        let values = Values::new(format!("index {first}"), Some(format!("index {}", head.index)));
         let severity = if covering.is_some() {
             Severity::Info
         } else if self.previous.is_some() {
@@ -539,7 +584,8 @@ impl<'s> Checker<'s> {
 
     fn report_lower_term(&self, before: LogId, head: &EntryHead, findings: &mut Findings) {
         if self.allows_forced_configuration
-            && (head.kind, head.term) == (EntryKind::Configuration, Term(1))
+            && head.kind == EntryKind::Configuration
+            && head.term == Term(1)
         {
             return;
         }
@@ -547,8 +593,10 @@ impl<'s> Checker<'s> {
             "the term decreases from {} at index {} to {} at index {}",
             before.term, before.index, head.term, head.index
         );
-        let values =
-            (format!("term {} or above", before.term), Some(format!("term {}", head.term)));
+        let values = Values::new(
+            format!("term {} or above", before.term),
+            Some(format!("term {}", head.term)),
+        );
         let fault = self.fault(Code::FALLING_TERM, message, values, Some(head));
         // Once the current term has reached the snapshot's, later snapshots are sorted correctly.
         let is_term_raised = self.state.hard.term >= Some(before.term);
@@ -565,17 +613,17 @@ impl<'s> Checker<'s> {
     /// Reports a log that ends before its snapshot, if the library accepts no holes. The server
     /// would append the next entry after the snapshot, and the library would refuse it.
     fn check_log_end(&self, last: LogId, findings: &mut Findings, place_of: &PlaceOf<'_>) {
-        let snapshot = self.state.snapshot_id().filter(|_| self.surroundings.is_gapless);
-        let Some(snapshot) = snapshot.filter(|snapshot| last.index < snapshot.index) else {
+        let Some(snapshot) = self.state.snapshot_id() else { return };
+        if !self.surroundings.is_gapless || last.index >= snapshot.index {
             return;
-        };
+        }
         let message = format!(
             "the log ends at {}, but its snapshot ends at {}: the server would append after the \
              snapshot, but its log library refuses such a hole, so the server never gets a \
              leader",
             last.index, snapshot.index
         );
-        let values = (
+        let values = Values::new(
             format!("entries up to {} or later, or no entry", snapshot.index),
             Some(format!("entries up to {}", last.index)),
         );
@@ -601,7 +649,7 @@ impl<'s> Checker<'s> {
             };
             let mut message =
                 format!("entries up to {commit} are committed, but the log {log_end}{lost}");
-            let values = (format!("at most {last}"), Some(commit.to_string()));
+            let values = Values::new(format!("at most {last}"), Some(commit.to_string()));
             let severity = self.judge_missing(commit, &mut message);
             let fault = self.fault(Code::COMMIT_BEYOND_LOG, message, values, None);
             findings.push(fault.as_severity(severity));
@@ -610,15 +658,28 @@ impl<'s> Checker<'s> {
 
     /// Checks that the current term is not below any other term. `end` is where the log ends.
     fn check_terms(&self, end: Option<LogId>, findings: &mut Findings, place_of: &PlaceOf<'_>) {
-        let hard = &self.state.hard;
-        let Some(current) = hard.term else { return };
+        let Some(current) = self.state.hard.term else { return };
+        self.check_term_of_end(current, end, findings, place_of);
+        self.check_recorded_terms(current, end, findings);
+        self.check_term_of_vote(current, findings);
+    }
+
+    /// Compares the `current` term with that of the snapshot or of the log's `end`, whichever is higher.
+    fn check_term_of_end(
+        &self,
+        current: Term,
+        end: Option<LogId>,
+        findings: &mut Findings,
+        place_of: &PlaceOf<'_>,
+    ) {
         let is_highest = |id: &LogId| end.is_none_or(|end| end.term < id.term) && current < id.term;
         if let Some(snapshot) = self.state.snapshot_id().filter(is_highest) {
             let message = format!(
                 "current term {current} is below term {} of the snapshot up to {}",
                 snapshot.term, snapshot.index
             );
-            let values = (format!("at least {}", snapshot.term), Some(current.to_string()));
+            let values =
+                Values::new(format!("at least {}", snapshot.term), Some(current.to_string()));
             findings.push(self.fault(Code::LOW_TERM, message, values, None).at_term(snapshot.term));
         } else if let Some(last) = end.filter(|end| current < end.term)
             && !self.is_unfinished_write(last.index)
@@ -627,19 +688,23 @@ impl<'s> Checker<'s> {
                 "current term {current} is below term {} of index {}",
                 last.term, last.index
             );
-            let values = (format!("at least {}", last.term), Some(current.to_string()));
+            let values = Values::new(format!("at least {}", last.term), Some(current.to_string()));
             let fault = self.fault(Code::LOW_TERM, message, values, None);
             let fault = self.with_log_end(fault, last, place_of);
             let marks = [self.state.snapshot_id(), self.state.compacted];
             let is_just_received = self.previous.is_none() && marks == [Some(last); 2];
-            findings.push(match self.snapshot_before_term && is_just_received {
-                true => fault.as_severity(Severity::Warning),
-                false => fault,
+            findings.push(if self.snapshot_before_term && is_just_received {
+                fault.as_severity(Severity::Warning)
+            } else {
+                fault
             });
         }
-        // The state may also record the term of the last purged and of the last committed entry.
-        // Check only records that point past the end of the log. If the log has the entry,
-        // `check_entry_alone` has already compared its term with the recorded one.
+    }
+
+    /// Compares the `current` term with the terms that the state records for the last purged and the
+    /// last committed entry. Checks only records that point past the `end` of the log. If the log has
+    /// the entry, `check_entry_alone` has already compared its term with the recorded one.
+    fn check_recorded_terms(&self, current: Term, end: Option<LogId>, findings: &mut Findings) {
         let is_missing = |id: &LogId| end.is_none_or(|end| end.index < id.index);
         for (what, id) in self.recorded_ids().filter(|(_, id)| current < id.term && is_missing(id))
         {
@@ -648,14 +713,17 @@ impl<'s> Checker<'s> {
                  {what}",
                 id.term, id.index
             );
-            let values = (format!("at least {}", id.term), Some(current.to_string()));
+            let values = Values::new(format!("at least {}", id.term), Some(current.to_string()));
             findings.push(self.fault(Code::LOW_TERM, message, values, None).at_term(id.term));
         }
-        let voted = hard.vote.as_ref().and_then(|vote| vote.term);
+    }
+
+    fn check_term_of_vote(&self, current: Term, findings: &mut Findings) {
+        let voted = self.state.hard.vote.as_ref().and_then(|vote| vote.term);
         if let Some(voted) = voted.filter(|voted| *voted > current) {
             let message =
                 format!("the node voted in term {voted}, above the current term {current}");
-            let values = (format!("at most {current}"), Some(voted.to_string()));
+            let values = Values::new(format!("at most {current}"), Some(voted.to_string()));
             findings.push(self.fault(Code::LOW_TERM, message, values, None).at_term(voted));
         }
     }
@@ -677,7 +745,7 @@ impl<'s> Checker<'s> {
                 "{key} is missing, but there is {damaged}, which differs in one byte: the server \
                  starts without the value and may vote twice in one term"
             );
-            let values = (format!("the key {key}"), Some(damaged));
+            let values = Values::new(format!("the key {key}"), Some(damaged));
             findings.push(self.fault(Code::IMPOSSIBLE_STATE, message, values, None));
         }
     }
@@ -698,7 +766,7 @@ impl<'s> Checker<'s> {
         {
             return;
         }
-        let values = (format!("at least {}", last.term), None);
+        let values = Values::new(format!("at least {}", last.term), None);
         if !self.places_of_vote.is_empty() && last.term > Term(0) {
             let fault = self.fault(Code::MISSING_TERM, self.unknown_vote(), values, None);
             return findings.push(fault.as_severity(Severity::Warning));
@@ -714,9 +782,10 @@ impl<'s> Checker<'s> {
         // but no term, the term was lost. Before the first election, in term 0, there was no term
         // to record.
         let never_voted = self.state.hard == HardState::default() && self.state.stable.is_empty();
-        findings.push(match never_voted || last.term == Term(0) {
-            true => fault.as_severity(Severity::Info),
-            false => fault,
+        findings.push(if never_voted || last.term == Term(0) {
+            fault.as_severity(Severity::Info)
+        } else {
+            fault
         });
     }
 
@@ -724,7 +793,9 @@ impl<'s> Checker<'s> {
         const SHOWN_MAX: usize = 10;
         let mut places: Vec<String> = self.places_of_vote.iter().take(SHOWN_MAX).cloned().collect();
         let more = self.places_of_vote.len() - places.len();
-        places.extend((more > 0).then(|| format!("{more} more")));
+        if more > 0 {
+            places.push(format!("{more} more"));
+        }
         format!(
             "raftlog does not know which key holds the vote, or cannot read it, so the term is not \
              checked; it may be in: {}",
@@ -737,24 +808,16 @@ impl<'s> Checker<'s> {
         if self.has_membership || self.surroundings.membership_in_snapshot || is_elsewhere {
             return;
         }
-        let message = match self.surroundings.snapshots_in_view {
-            true => {
-                "neither the log nor a snapshot records the membership of the cluster".to_owned()
-            }
-            false => "this log has no member list, which is normal if the application keeps it \
-                      elsewhere, such as in a snapshot"
-                .to_owned(),
+        let is_certain = self.surroundings.snapshots_in_view;
+        let message = if is_certain {
+            "neither the log nor a snapshot records the membership of the cluster"
+        } else {
+            "this log has no member list, which is normal if the application keeps it elsewhere, \
+             such as in a snapshot"
         };
-        let fault = self.fault(
-            Code::DOUBTFUL_MEMBERS,
-            message,
-            ("a list of members".to_owned(), None),
-            None,
-        );
-        findings.push(match self.surroundings.snapshots_in_view {
-            true => fault,
-            false => fault.as_severity(Severity::Info),
-        });
+        let values = Values::new("a list of members".to_owned(), None);
+        let fault = self.fault(Code::DOUBTFUL_MEMBERS, message.to_owned(), values, None);
+        findings.push(if is_certain { fault } else { fault.as_severity(Severity::Info) });
     }
 
     /// The fault for a broken rule, with the expected and the found value.
@@ -762,9 +825,10 @@ impl<'s> Checker<'s> {
         &self,
         code: Code,
         message: String,
-        (expected, found): (String, Option<String>),
+        values: Values,
         head: Option<&EntryHead>,
     ) -> Fault {
+        let Values { expected, found } = values;
         let fault = Fault::new(code, FaultKind::Broken { message, expected, found });
         match head {
             Some(head) => self.with_entry(fault, head),
@@ -789,6 +853,11 @@ impl<'s> Checker<'s> {
             None => fault,
         }
     }
+}
+
+/// Describes the snapshot that a log needs if it begins with `first`.
+fn snapshot_needed_before(first: &EntryHead) -> String {
+    format!("a snapshot up to {} or later", first.index.previous().unwrap_or_default())
 }
 
 #[cfg(test)]

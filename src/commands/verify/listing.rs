@@ -56,6 +56,7 @@ pub struct Listing<'l> {
     sources: Vec<Source>,
     failures: Vec<Failure>,
     blocks: Vec<Block>,
+    /// The metrics of each path.
     samples: Vec<(String, Vec<Sample>)>,
     /// The steps for each path that needs any, with its worst finding.
     plans: Vec<(Option<Severity>, Vec<Step>)>,
@@ -63,6 +64,7 @@ pub struct Listing<'l> {
     compact: Option<String>,
     /// A step for each sound node that keeps unfinished snapshots or old files.
     discard: Vec<Step>,
+    /// Whether a check before a start must fail because of one of the paths.
     forbids_start: bool,
     /// Whether one of the paths has a result for each of its logs.
     has_several_logs: bool,
@@ -74,21 +76,19 @@ impl<'l> Listing<'l> {
         arguments: &'l Verify,
         answer: &'l mut Answer<VerdictsWithStart>,
     ) -> Self {
-        let (verdicts, sources, failures, samples, plans, compact, forbids_start) =
-            Default::default();
         Listing {
             session,
             arguments,
             answer,
-            verdicts,
-            sources,
-            failures,
-            samples,
-            plans,
-            compact,
+            verdicts: VerdictsWithStart::default(),
+            sources: Vec::new(),
+            failures: Vec::new(),
             blocks: Vec::new(),
+            samples: Vec::new(),
+            plans: Vec::new(),
+            compact: None,
             discard: Vec::new(),
-            forbids_start,
+            forbids_start: false,
             has_several_logs: false,
         }
     }
@@ -101,7 +101,7 @@ impl<'l> Listing<'l> {
         }
     }
 
-    /// `unread` is why there is nothing in the `assessment`.
+    /// Adds the result for one path. `unread` is set if the path could not even be passed to the job.
     pub fn add(
         &mut self,
         path: &Path,
@@ -110,7 +110,8 @@ impl<'l> Listing<'l> {
         unread: Option<Box<Failure>>,
         elapsed_ms: u64,
     ) {
-        let (session, now) = (self.session, self.session.clock.wall().as_secs());
+        let session = self.session;
+        let now = session.clock.wall().as_secs();
         let report = &mut assessment.report;
         self.forbids_start |= !report.lets_start() || unread.is_some();
         // The report has the finding that the failure is about, if that is in a store.
@@ -120,179 +121,193 @@ impl<'l> Listing<'l> {
         session.print_evidence(&source);
         warn_of_archives(session, path, failure.as_deref());
         let verdict = verdict_of(&source, self.arguments.level, report, failure.as_deref());
-        let mut exit = exit_for_severity(report.findings.worst(), self.arguments.strict);
-        if self.arguments.before_start && !report.lets_start() {
-            exit = Exit::Findings;
-        }
+        let exit = self.exit_for(report, failure.as_deref());
         if let Some(failure) = &mut failure {
-            exit = failure.kind.exit();
-            report.findings.extend(failure.finding.take().filter(|_| !has_finding));
+            if let Some(finding) = failure.finding.take()
+                && !has_finding
+            {
+                report.findings.push(finding);
+            }
             report.findings.merge(std::mem::take(&mut failure.findings));
         }
         self.answer.exit = self.answer.exit.more_serious(exit);
         self.samples.push((source.path.clone(), samples_of(session, path, report, &verdict, exit)));
 
-        let (report, options) = (&assessment.report, Options::new(&assessment, request, path));
-        let manifest = report.archive.as_ref().and_then(|it| it.manifest.as_ref());
+        let report = &assessment.report;
+        let options = Options::new(&assessment, request, path);
+        let manifest = report.archive.as_ref().and_then(|archive| archive.manifest.as_ref());
         let provenance = report.provenance.clone().unwrap_or_default();
         let backup = manifest.map(|manifest| BackupNote::of(manifest, provenance, now));
-        let (findings, start) = (&report.findings, report.start.as_ref());
+        let findings = &report.findings;
         let diagnosis = Diagnosis {
             path,
             verdict: &verdict,
             assessment: &assessment,
             findings,
-            start,
+            start: report.start.as_ref(),
             backup: backup.as_ref(),
             is_wrapped: report.is_wrapped,
         };
-        // The session adds these steps to those at the end.
+        // The steps that rescue deleted files from a running server. If the steps end the output, the
+        // session adds them there.
         let mut rescue = None;
         if !self.has_steps_at_end() {
             self.answer.has_steps_in_text = true;
             rescue = Rescue::of(&[path.to_owned()], exit);
         }
-        // Damage is a verdict.
-        match failure.filter(|it| it.kind != Kind::Damaged || findings.total() == 0) {
-            None => self.show(options, diagnosis, rescue, elapsed_ms),
-            Some(mut failure) => {
-                // A directory that has lost all of its Raft files may no longer show its server.
-                let may_be_node = session.fs.metadata(options.path).is_ok();
-                if session.live.live && may_be_node && failure.kind == Kind::NotFound {
-                    failure.hints.splice(..0, saving_steps(options));
-                }
-                if let Some(rescue) = rescue {
-                    rescue.amend(&mut failure);
-                }
-                let (status, is_node) = (Status::Incomplete, start.is_some());
-                self.blocks.push(Block { status, text: None, is_node });
-                self.failures.push(*failure);
-            }
+        // Damage with a finding is shown as a verdict, and not as a failure of the command.
+        let is_verdict = |failure: &Failure| failure.kind == Kind::Damaged && findings.total() > 0;
+        match failure {
+            Some(failure) if !is_verdict(&failure) => self.add_failure(*failure, options, rescue),
+            _ => self.add_verdict(options, diagnosis, rescue, elapsed_ms),
         }
 
         let mut verdict = VerdictWithStart::new(verdict, options);
         verdict.backup = backup;
         self.verdicts.stores.push(verdict);
-        let advice = report.findings.iter().filter_map(|it| it.advice.as_ref());
+        let advice = report.findings.iter().filter_map(|finding| finding.advice.as_ref());
         self.answer.superseding.extend(options.superseding(advice));
         self.answer.findings.merge(assessment.report.findings);
         self.sources.push(source);
     }
 
+    /// The exit code that one path calls for.
+    fn exit_for(&self, report: &Report, failure: Option<&Failure>) -> Exit {
+        if let Some(failure) = failure {
+            return failure.kind.exit();
+        }
+        if self.arguments.before_start && !report.lets_start() {
+            return Exit::Findings;
+        }
+        exit_for_severity(report.findings.worst(), self.arguments.strict)
+    }
+
+    /// Records a path that could not be checked.
+    fn add_failure(&mut self, mut failure: Failure, options: Options<'_>, rescue: Option<Rescue>) {
+        // A directory that has lost all of its Raft files may no longer show its server.
+        let may_be_node = self.session.fs.metadata(options.path).is_ok();
+        if self.session.live.live && may_be_node && failure.kind == Kind::NotFound {
+            failure.hints.splice(..0, saving_steps(options));
+        }
+        if let Some(rescue) = rescue {
+            rescue.amend(&mut failure);
+        }
+        let is_node = options.assessment.report.start.is_some();
+        self.blocks.push(Block { status: Status::Incomplete, text: None, is_node });
+        self.failures.push(failure);
+    }
+
     /// Adds the text of a verdict, and plans its steps.
-    fn show(
+    fn add_verdict(
         &mut self,
         options: Options<'_>,
         diagnosis: Diagnosis<'_>,
         rescue: Option<Rescue>,
         elapsed_ms: u64,
     ) {
+        let session = self.session;
+        let paint = session.out;
         let report = &options.assessment.report;
-        let (session, Diagnosis { path, verdict, findings, .. }) = (self.session, diagnosis);
-        if let (Some(saving), Some(Found::Store(found))) = (report.saving, &report.found)
-            && findings.is_sound()
-        {
-            self.compact.get_or_insert_with(|| compact::command(&found.store, saving));
-        }
+        let Diagnosis { path, verdict, findings, .. } = diagnosis;
+        self.suggest_compaction(report);
+
         let usual = compare::steps_without_leader(session, options)
             .unwrap_or_else(|| next_steps(&session.context(path), options, verdict));
-        let discard = usual.is_empty().then(|| {
-            step_for_unfinished(session, path, report)
-                .or_else(|| step_to_discard(&session.context(path), report).map(Step::routine))
-        });
-        let discard = discard.flatten();
+        let suggests_discard = usual.is_empty() && self.suggest_discard(path, report);
         // Tidying leaves the other warnings, which have steps of their own.
-        let is_tidying = options.assessment.recommended().is_some_and(|it| it.is_tidying);
+        let is_tidying = options.assessment.recommended().is_some_and(|fix| fix.is_tidying);
         let has_remedy = (usual.iter().any(Step::is_main) && !is_tidying)
-            || (discard.is_some() && findings.is_sound());
-        if let Some(step) = discard {
-            append_alike(&mut self.discard, step);
-        }
+            || (suggests_discard && findings.is_sound());
         let mut plan = finding_parts::after_precautions(findings, usual);
-        let is_changed =
-            journal::concerning(session.fs.as_ref(), path).is_ok_and(|it| !it.is_empty());
-        let node = is_changed.then(|| session.node(path).ok()).flatten();
-        if let Some(node) = node.filter(|node| !has_run_since_change(node, report)) {
-            // A conversion has given its advice. Any other change may have set the node back.
-            let is_routine = node.last_change().is_some_and(|last| last.journal.is_conversion());
-            let conditions = node.conditions_of_start().iter();
-            plan.extend(conditions.map(|say| Step { is_routine, ..Step::say(say).escaped() }));
-            if let Some(change) = node.last_change()
-                && report.node.is_some()
-                && let Some(script) = LaterWrites::script_of(session.fs.as_ref(), change)
-            {
-                plan.push(later_writes::reminder(&script));
-            }
-        }
+        plan.extend(steps_after_change(session, path, report));
 
-        let (paint, is_quiet) = (session.out, session.flags.messages.quiet);
-        let is_at_end = self.has_steps_at_end();
-        // `--quiet` prints only because of another path, whose findings must not drown.
-        let is_one_line = is_quiet && findings.is_sound() && report.lets_start();
+        // `--quiet` prints a healthy path only because of another path, whose findings must stand out.
+        let is_one_line =
+            session.flags.messages.quiet && findings.is_sound() && report.lets_start();
         let mut text = diagnosis.headline(paint);
-        if paint.is_brief {
-            if !is_one_line {
-                text += &diagnosis.brief_lines(paint);
-            }
-        } else {
-            let lines = report.start.as_ref().map(|it| start::text(it, paint));
-            let mut lines = lines.or(diagnosis.backup.map(BackupNote::text)).unwrap_or_default();
-            lines.extend(options.pointer().map(|it| detail("first", &it)));
-            let listed = finding_parts::without_planned(options.assessment, &plan);
-            text += &verdict.details(&lines, &listed, elapsed_ms, paint);
+        if !paint.is_brief {
+            text += &details(options, diagnosis, &plan, elapsed_ms, paint);
+        } else if !is_one_line {
+            text += &diagnosis.brief_lines(paint);
         }
         let mut text = paint.folded(&text);
+
         // The short report has no steps below its findings, so the plan must have them.
-        let is_from_findings = paint.is_brief && !has_remedy && !session.flags.output.is_json();
-        if is_from_findings {
+        if paint.is_brief && !has_remedy && !session.flags.output.is_json() {
             plan = finding_parts::before_plan(&diagnosis.causes(), findings, plan);
         }
-        let mut plan = self.after_stop(plan, options);
+        plan = self.after_stop(plan, options);
         if let Some(rescue) = rescue {
             plan = rescue.instead_of(plan);
         }
-        if !is_at_end && !is_one_line {
+        if !self.has_steps_at_end() && !is_one_line {
             let mut own = Next(plan.clone());
             own.explain(findings);
             let steps = step::shown(&own.0, !findings.is_sound(), paint);
             text += &step::block("  next:", &steps, paint);
         }
-        let (status, is_node) = (diagnosis.status(), report.start.is_some());
-        self.blocks.push(Block { status, text: Some(text), is_node });
+
+        let is_node = report.start.is_some();
+        self.blocks.push(Block { status: diagnosis.status(), text: Some(text), is_node });
         self.answer.has_results = true;
-        self.plans.extend((!plan.is_empty()).then(|| (findings.worst(), plan)));
+        if !plan.is_empty() {
+            self.plans.push((findings.worst(), plan));
+        }
+    }
+
+    fn suggest_compaction(&mut self, report: &Report) {
+        if let Some(saving) = report.saving
+            && let Some(Found::Store(found)) = &report.found
+            && report.findings.is_sound()
+        {
+            self.compact.get_or_insert_with(|| compact::command(&found.store, saving));
+        }
+    }
+
+    /// Suggests removing the node's unfinished snapshots or old files. Returns whether it has any.
+    fn suggest_discard(&mut self, path: &Path, report: &Report) -> bool {
+        let session = self.session;
+        let step = step_for_unfinished(session, path, report)
+            .or_else(|| step_to_discard(&session.context(path), report).map(Step::routine));
+        let Some(step) = step else { return false };
+        append_alike(&mut self.discard, step);
+        true
     }
 
     /// Whether the steps of the worst path end the output. Otherwise each path is followed by its own.
     fn has_steps_at_end(&self) -> bool {
         let flags = &self.session.flags;
-        flags.output.is_json()
-            || flags.output.is_prometheus()
-            || self.arguments.paths.len() == 1 && !self.has_several_logs && !flags.messages.quiet
+        let is_for_program = flags.output.is_json() || flags.output.is_prometheus();
+        let has_one_result = self.arguments.paths.len() == 1 && !self.has_several_logs;
+        is_for_program || (has_one_result && !flags.messages.quiet)
     }
 
-    /// `steps` for a server that may be running.
+    /// With `--live`, begins `steps` with saving the data of the running server and stopping it.
     fn after_stop(&self, mut steps: Vec<Step>, options: Options<'_>) -> Vec<Step> {
         let report = &options.assessment.report;
         let findings = &report.findings;
         // The conditions for starting a healthy node are no reason to stop it.
-        let has_command = steps.iter().any(|it| it.command.is_some());
-        let is_due = self.session.live.live && (has_command || !findings.is_sound());
-        if let Some(rank) = steps.iter().map(|it| it.rank).min().filter(|_| is_due) {
+        let has_command = steps.iter().any(|step| step.command.is_some());
+        let needs_stop = self.session.live.live && (has_command || !findings.is_sound());
+        if needs_stop && let Some(rank) = steps.iter().map(|step| step.rank).min() {
             steps.insert(0, Step::say(STOP_FIRST).ranked(rank));
         }
-        if is_due && findings.errors() > 0 && report.archive.is_none() {
+        if needs_stop && findings.errors() > 0 && report.archive.is_none() {
             steps.splice(..0, saving_steps(options));
         }
         steps
     }
 
+    /// Completes the answer: the text, the exit code, the failures and the steps at the end.
     pub fn finish(mut self) {
         let is_at_end = self.has_steps_at_end();
         // `min_by_key` picks the first store if several are equally bad.
         let worst = self.plans.drain(..).min_by_key(|(severity, _)| Reverse(*severity));
-        let steps = worst.filter(|_| is_at_end).unwrap_or_default().1;
-        let to_plan = self.step_to_plan();
+        let steps = match worst {
+            Some((_, steps)) if is_at_end => steps,
+            _ => Vec::new(),
+        };
+        let for_cluster = self.step_for_cluster();
         let Listing { session, arguments, answer, sources, .. } = self;
         answer.text = text_of(self.blocks, arguments.paths.len(), session.out);
         if arguments.before_start && !self.forbids_start {
@@ -309,8 +324,9 @@ impl<'l> Listing<'l> {
         if session.flags.output.is_prometheus() {
             answer.text = metrics::text(&self.samples);
         }
-        answer.next.steps(steps.into_iter().chain(to_plan).chain(self.discard));
-        let compact = self.compact.filter(|_| !session.live.live);
+        answer.next.steps(steps.into_iter().chain(for_cluster).chain(self.discard));
+        // The log of a running server cannot be compacted.
+        let compact = if session.live.live { None } else { self.compact };
         answer.next.steps(compact.map(Step::run));
         if is_at_end && (session.flags.messages.verbose || !answer.findings.is_sound()) {
             answer.next.explain(&answer.findings);
@@ -320,7 +336,7 @@ impl<'l> Listing<'l> {
     }
 
     /// The steps for one node may wait for a leader, which a cluster with a damaged majority never gets.
-    fn step_to_plan(&self) -> Option<Step> {
+    fn step_for_cluster(&self) -> Option<Step> {
         let paths = &self.arguments.paths;
         let damaged = self
             .blocks
@@ -328,15 +344,21 @@ impl<'l> Listing<'l> {
             .filter(|block| block.is_node && block.status == Status::Damaged)
             .count();
         let lacks_majority = damaged > 1 && paths.len() > 1 && damaged * 2 >= paths.len();
+        if !lacks_majority {
+            return None;
+        }
         let say = "if these nodes are one cluster and have no leader, get one plan for all of them";
-        lacks_majority.then(|| Step::both(say, location::command_on_all("compare", paths, "")))
+        Some(Step::both(say, location::command_on_all("compare", paths, "")))
     }
 }
 
 /// One path is one source, even if it has several logs. That source is the first log with the files
 /// of all.
 fn sources_of(paths: &[PathBuf], mut sources: Vec<Source>) -> Sources {
-    let ([path], false) = (paths, sources.is_empty()) else { return Sources::Many(sources) };
+    let [path] = paths else { return Sources::Many(sources) };
+    if sources.is_empty() {
+        return Sources::Many(sources);
+    }
     let mut source = sources.remove(0);
     for other in sources {
         source.path = path.to_string_lossy().into_owned();
@@ -362,10 +384,13 @@ fn text_of(mut blocks: Vec<Block>, given_paths: usize, paint: Paint) -> String {
     if texts.is_empty() {
         return texts;
     }
-    let counts = KINDS.into_iter().filter_map(|(status, words)| {
+    let mut counts = Vec::new();
+    for (status, words) in KINDS {
         let count = blocks.iter().filter(|block| block.status == status).count();
-        (count > 0).then(|| format!("{count} {words}"))
-    });
+        if count > 0 {
+            counts.push(format!("{count} {words}"));
+        }
+    }
     let noun = if given_paths == 1 {
         "logs"
     } else if blocks.iter().all(|block| block.is_node) {
@@ -373,7 +398,7 @@ fn text_of(mut blocks: Vec<Block>, given_paths: usize, paint: Paint) -> String {
     } else {
         "paths"
     };
-    let total = format!("{} {noun}: {}", blocks.len(), counts.collect::<Vec<_>>().join(", "));
+    let total = format!("{} {noun}: {}", blocks.len(), counts.join(", "));
     paint.folded(&worst.status.line(total, paint)) + &texts
 }
 
@@ -409,7 +434,8 @@ fn verdict_of(
     report: &Report,
     failure: Option<&Failure>,
 ) -> StoreVerdict {
-    let (name, level) = (source.path.clone(), level.as_str().to_owned());
+    let name = source.path.clone();
+    let level = level.as_str().to_owned();
     let mut verdict = match (failure, &report.verdict, &report.archive) {
         (Some(failure), ..) => StoreVerdict::of_failure(name, level, failure.note()),
         (None, Some(verdict), _) => StoreVerdict::of_store(verdict.clone()),
@@ -445,6 +471,49 @@ fn samples_of(
         _ => Vec::new(),
     });
     samples
+}
+
+/// The lines that `-v` prints below the headline. Their findings omit the steps that are in `plan`.
+fn details(
+    options: Options<'_>,
+    diagnosis: Diagnosis<'_>,
+    plan: &[Step],
+    elapsed_ms: u64,
+    paint: Paint,
+) -> String {
+    let about_start = diagnosis.start.map(|start| start::text(start, paint));
+    let mut lines = about_start.or(diagnosis.backup.map(BackupNote::text)).unwrap_or_default();
+    if let Some(pointer) = options.pointer() {
+        lines += &detail("first", &pointer);
+    }
+    let listed = finding_parts::without_planned(options.assessment, plan);
+    diagnosis.verdict.details(&lines, &listed, elapsed_ms, paint)
+}
+
+/// The conditions for the first start after raftlog has changed the node at `path`. Empty if there was no
+/// change, or if the server has run since.
+fn steps_after_change(session: &Session, path: &Path, report: &Report) -> Vec<Step> {
+    let fs = session.fs.as_ref();
+    let is_changed = journal::concerning(fs, path).is_ok_and(|changes| !changes.is_empty());
+    if !is_changed {
+        return Vec::new();
+    }
+    let Ok(node) = session.node(path) else { return Vec::new() };
+    if has_run_since_change(&node, report) {
+        return Vec::new();
+    }
+    // A conversion has given its advice. Any other change may have set the node back.
+    let is_routine = node.last_change().is_some_and(|last| last.journal.is_conversion());
+    let conditions = node.conditions_of_start().iter();
+    let mut steps: Vec<Step> =
+        conditions.map(|say| Step { is_routine, ..Step::say(say).escaped() }).collect();
+    if let Some(change) = node.last_change()
+        && report.node.is_some()
+        && let Some(script) = LaterWrites::script_of(fs, change)
+    {
+        steps.push(later_writes::reminder(&script));
+    }
+    steps
 }
 
 fn has_run_since_change(node: &Node, report: &Report) -> bool {

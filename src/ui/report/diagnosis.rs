@@ -33,9 +33,10 @@ pub struct Diagnosis<'d> {
 
 /// What the findings mean for the server. `None` if raftlog cannot say anything about it.
 pub fn outlook(assessment: &Assessment) -> Option<String> {
-    let (findings, start) = (&assessment.report.findings, assessment.report.start.as_ref());
-    let start = start.filter(|start| is_informative(start))?;
-    let (server, remedy) = (start::server(start), start.advice.as_ref().map(|it| &it.remedy));
+    let findings = &assessment.report.findings;
+    let start = assessment.report.start.as_ref().filter(|start| is_informative(start))?;
+    let server = start::server(start);
+    let remedy = start.advice.as_ref().map(|advice| &advice.remedy);
     let is_lossless = assessment.has_lossless_fix();
     Some(match (start.answer, start.starts) {
         (Answer::Yes, _) if let Some(Remedy::Start(last)) = remedy => {
@@ -75,17 +76,18 @@ impl<'d> Diagnosis<'d> {
     }
 
     pub fn headline(self, paint: Paint) -> String {
-        let meaning = outlook(self.assessment).unwrap_or_else(|| self.condition());
-        let facts = self.facts(paint).into_iter().flatten().collect::<Vec<_>>().join("; ");
+        let meaning = outlook(self.assessment).unwrap_or_else(|| self.meaning_without_server());
+        let facts = self.facts(paint).join("; ");
         let facts = if facts.is_empty() { facts } else { format!(" ({facts})") };
         let path = paint.strong(words::path(self.path));
         self.status().line(format!("{path}: {meaning}{facts}"), paint)
     }
 
     /// What the findings mean for a path without a server.
-    fn condition(self) -> String {
+    fn meaning_without_server(self) -> String {
         let verdict = self.verdict;
-        let is_unchecked = verdict.recorded.as_ref().is_some_and(|it| it.sound.is_none());
+        let is_unchecked =
+            verdict.recorded.as_ref().is_some_and(|recorded| recorded.sound.is_none());
         let is_archive = verdict.format.as_deref() == Some("archive");
         let what = if verdict.has_entries() { "log" } else { "snapshot or store" };
         let mut faults = self.findings.iter().filter(|finding| finding.severity > Severity::Info);
@@ -124,38 +126,60 @@ impl<'d> Diagnosis<'d> {
         }
     }
 
-    /// What stands in brackets after a good verdict.
-    fn facts(self, paint: Paint) -> [Option<String>; 4] {
-        let verdict = self.verdict;
+    /// The facts in brackets after a good verdict: how much was checked, and the limits of the check.
+    fn facts(self, paint: Paint) -> Vec<String> {
+        let mut facts = Vec::new();
         if self.status() > Status::Unknown {
-            return Default::default();
+            return facts;
         }
-        let extent = match (self.end_of_sole_voter(), self.backup) {
-            (Some(end), _) => Some(end),
-            (None, Some(backup)) => backup.last_entry(),
-            (None, None) => verdict.has_entries().then(|| verdict.entries_in_groups()),
-        };
-        let lacks_checksums = verdict.format.as_deref() == Some(Format::BoltDb.as_str());
-        let has_limits = self.start.is_some_and(|it| it.server.is_some())
-            || lacks_checksums
-            || self.findings.with_code(Rule::UNCHECKED) > 0;
-        let more =
-            match (has_limits, self.findings.infos().saturating_sub(self.causes().len() as u64)) {
-                _ if !paint.is_brief || self.end_of_sole_voter().is_some() => None,
-                (true, _) => Some("-v lists what cannot be checked".to_owned()),
-                (false, 0) => None,
-                (false, infos) => {
-                    Some(format!("-v shows {}", words::count(infos, "note", "notes")))
-                }
-            };
-        let quick = (verdict.level == "quick").then(|| "quick check only".to_owned());
-        let scope = self.assessment.report.is_state_unchecked.then(|| STATE_UNCHECKED.to_owned());
-        [extent, quick, scope, more]
+        if let Some(extent) = self.extent() {
+            facts.push(extent);
+        }
+        if self.verdict.level == "quick" {
+            facts.push("quick check only".to_owned());
+        }
+        if self.assessment.report.is_state_unchecked {
+            facts.push(STATE_UNCHECKED.to_owned());
+        }
+        // For a sole voter, the note about an older copy already points to `-v`.
+        if paint.is_brief
+            && self.end_of_sole_voter().is_none()
+            && let Some(pointer) = self.pointer_to_details()
+        {
+            facts.push(pointer);
+        }
+        facts
+    }
+
+    /// Where the log ends, or how many entries it has.
+    fn extent(self) -> Option<String> {
+        if let Some(end) = self.end_of_sole_voter() {
+            return Some(end);
+        }
+        match self.backup {
+            Some(backup) => backup.last_entry(),
+            None if self.verdict.has_entries() => Some(self.verdict.entries_in_groups()),
+            None => None,
+        }
+    }
+
+    /// Says what `-v` adds to the short report, if it adds anything.
+    fn pointer_to_details(self) -> Option<String> {
+        let has_server = self.start.is_some_and(|start| start.server.is_some());
+        let lacks_checksums = self.verdict.format.as_deref() == Some(Format::BoltDb.as_str());
+        if has_server || lacks_checksums || self.findings.with_code(Rule::UNCHECKED) > 0 {
+            return Some("-v lists what cannot be checked".to_owned());
+        }
+        let hidden_notes = self.findings.infos().saturating_sub(self.causes().len() as u64);
+        if hidden_notes == 0 {
+            return None;
+        }
+        Some(format!("-v shows {}", words::count(hidden_notes, "note", "notes")))
     }
 
     fn end_of_sole_voter(self) -> Option<String> {
-        let (last, time) =
-            self.start.filter(|it| it.server.is_some())?.end_of_sole_voter.as_ref()?;
+        let start = self.start.filter(|start| start.server.is_some())?;
+        let (last, time) = start.end_of_sole_voter.as_ref()?;
         let time = time.as_ref().and_then(UtcTime::of);
         let time = time.map_or(String::new(), |time| format!(" at {}", short_time(time)));
         Some(format!("last entry {}{time}", words::grouped(last.0)))
@@ -163,60 +187,91 @@ impl<'d> Diagnosis<'d> {
 
     /// The findings that the short report shows. The one that decides the verdict comes first.
     pub fn causes(self) -> Vec<&'d Finding> {
-        let (all, worst) = (causes::by_relevance(self.findings), self.findings.worst());
-        let is_planned = |it: &&Finding| {
-            self.start
-                .iter()
-                .flat_map(|start| &start.then)
-                .any(|then| it.remedy() == Some(&then.remedy))
-        };
-        let first = self.assessment.cause.as_ref();
-        let first_error = all.iter().copied().find(|it| it.is_error());
-        let others = all.iter().copied().filter(|it| match worst {
-            _ if it.severity == Severity::Info => causes::affects_decision(it),
+        let all = causes::by_relevance(self.findings);
+        let cause = self.assessment.cause.as_ref();
+        let first_error = all.iter().copied().find(|finding| finding.is_error());
+        let has_errors = self.findings.worst() == Some(Severity::Error);
+        let is_shown = |finding: &&Finding| {
+            if finding.severity == Severity::Info {
+                return causes::affects_decision(finding);
+            }
+            if !has_errors {
+                return true;
+            }
             // Other errors mostly follow from the first one, and the next check shows those that remain.
-            Some(Severity::Error) if first.is_some_and(Finding::is_error) => is_planned(it),
-            Some(Severity::Error) => first_error == Some(*it) || is_planned(it),
-            _ => true,
-        });
-        causes::distinct(first.into_iter().chain(others))
+            let is_first_shown_error =
+                !cause.is_some_and(Finding::is_error) && first_error == Some(*finding);
+            is_first_shown_error || self.has_later_step(finding)
+        };
+        causes::distinct(cause.into_iter().chain(all.iter().copied().filter(is_shown)))
+    }
+
+    /// Whether the remedy of `finding` is one of the steps that follow the first advice.
+    fn has_later_step(self, finding: &Finding) -> bool {
+        let Some(start) = self.start else { return false };
+        start.then.iter().any(|advice| finding.remedy() == Some(&advice.remedy))
     }
 
     /// The lines below the headline, unless `-v` replaces them with every detail.
     pub fn brief_lines(self, paint: Paint) -> String {
-        let (verdict, shown) = (self.verdict, self.causes());
-        let mut text: String = shown.iter().map(|it| causes::line(it, self.path)).collect();
-        let unexplained =
-            self.start.filter(|start| is_informative(start) && start.answer != Answer::Yes);
-        let reason = unexplained.and_then(|start| match &start.cause {
-            Some(cause) => cause.meaning.map(str::to_owned),
-            None => start.reason.as_ref().map(|reason| format!("reason: {reason}")),
-        });
-        let condition = self.start.and_then(|it| it.condition.as_ref());
-        let recorded = verdict.recorded.as_ref();
-        let recorded =
-            recorded.filter(|it| it.sound == Some(false) && self.status() != Status::Unusable);
-        let starts = self.start.is_some_and(|it| it.answer == Answer::Yes);
-        let is_reassuring = self.findings.is_sound() || starts && self.findings.errors() == 0;
-        let older_copy = self.end_of_sole_voter().filter(|_| is_reassuring);
-        let notes = [
-            reason,
-            condition.map(|it| format!("this result applies {it}")),
-            recorded.map(|it| format!("the store: {}", recorded_verdict_text(it))),
-            verdict.foreign.clone().filter(|_| self.findings.is_sound()),
-            older_copy.map(|end| match self.status() {
-                Status::Warning => {
-                    format!("single node: an older copy of the log cannot be detected ({end})")
-                }
-                _ => "single node: an older copy of the log cannot be detected (-v: other limits)"
-                    .to_owned(),
-            }),
-        ];
-        for note in notes.into_iter().flatten() {
+        let shown = self.causes();
+        let mut text: String = shown.iter().map(|cause| causes::line(cause, self.path)).collect();
+        for note in self.notes() {
             text += &format!("  {}\n", words::escaped_except_backslashes(&note));
         }
-        text.extend(self.backup.map(BackupNote::brief_lines));
-        let serious = shown.iter().filter(|it| it.severity > Severity::Info).count();
+        if let Some(backup) = self.backup {
+            text += &backup.brief_lines();
+        }
+        let serious = shown.iter().filter(|cause| cause.severity > Severity::Info).count();
         text + &causes::rest(self.findings.errors() + self.findings.warnings(), serious, paint)
+    }
+
+    /// What the operator must know besides the findings.
+    fn notes(self) -> Vec<String> {
+        let mut notes = Vec::new();
+        if let Some(reason) = self.reason_against_start() {
+            notes.push(reason);
+        }
+        if let Some(condition) = self.start.and_then(|start| start.condition.as_ref()) {
+            notes.push(format!("this result applies {condition}"));
+        }
+        if let Some(recorded) = &self.verdict.recorded
+            && recorded.sound == Some(false)
+            && self.status() != Status::Unusable
+        {
+            notes.push(format!("the store: {}", recorded_verdict_text(recorded)));
+        }
+        if let Some(foreign) = &self.verdict.foreign
+            && self.findings.is_sound()
+        {
+            notes.push(foreign.clone());
+        }
+        if let Some(note) = self.note_on_older_copy() {
+            notes.push(note);
+        }
+        notes
+    }
+
+    /// Why the answer is not yes, unless the line of a finding already says that.
+    fn reason_against_start(self) -> Option<String> {
+        let start =
+            self.start.filter(|start| is_informative(start) && start.answer != Answer::Yes)?;
+        match &start.cause {
+            Some(cause) => cause.meaning.map(str::to_owned),
+            None => start.reason.as_ref().map(|reason| format!("reason: {reason}")),
+        }
+    }
+
+    /// The limit of a reassuring verdict on a sole voter.
+    fn note_on_older_copy(self) -> Option<String> {
+        let end = self.end_of_sole_voter()?;
+        let starts = self.start.is_some_and(|start| start.answer == Answer::Yes);
+        let is_reassuring = self.findings.is_sound() || (starts && self.findings.errors() == 0);
+        if !is_reassuring {
+            return None;
+        }
+        // The headline of a warning does not show where the log ends.
+        let detail = if self.status() == Status::Warning { &end } else { "-v: other limits" };
+        Some(format!("single node: an older copy of the log cannot be detected ({detail})"))
     }
 }

@@ -27,6 +27,18 @@ pub struct Assessed {
     pub assessment: Assessment,
 }
 
+/// What is reported for a path.
+struct Selection {
+    /// Whether the result for the path as a whole is reported.
+    keeps_whole: bool,
+    /// The logs that get a result of their own.
+    logs: Vec<LogBelow>,
+}
+
+impl Selection {
+    const ONLY_WHOLE: Selection = Selection { keeps_whole: true, logs: Vec::new() };
+}
+
 impl Request {
     /// As [`Request::run`], but a directory with logs in several formats gets a result for each log.
     /// There is at least one result. For a server's data directory, the first is that of the node.
@@ -40,42 +52,18 @@ impl Request {
         path: &Path,
         observer: &mut dyn Observer,
     ) -> Vec<Assessed> {
-        let whole =
-            Assessed { path: path.to_owned(), assessment: self.run(fs, clock, path, observer) };
-        let report = &whole.assessment.report;
-        if report.archive.is_some() || report.is_stopped() {
-            return vec![whole];
+        let assessment = self.run(fs, clock, path, observer);
+        let Selection { keeps_whole, logs } = self.select_logs(fs, path, &assessment.report);
+        let mut results = Vec::new();
+        if keeps_whole {
+            results.push(Assessed { path: path.to_owned(), assessment });
         }
-        let (mut results, logs) = match report.description() {
-            None if self.check.before_start && !has_identified_log(fs.as_ref(), report, path) => {
-                return vec![whole];
-            }
-            None => {
-                let logs = equal_candidates(fs, report);
-                (if logs.is_empty() { vec![whole] } else { Vec::new() }, logs)
-            }
-            Some(chosen) => {
-                let mut logs = warned_of(fs, report, chosen);
-                let is_guess = !logs.is_empty() && is_choice_a_guess(fs.as_ref(), chosen);
-                let paths = Vec::from_iter(logs.iter().map(|log| log.path.clone()));
-                let has_other_faults =
-                    report.problem.is_some() || !warn_only_of(report.findings.iter(), &paths);
-                if is_guess && !has_other_faults {
-                    let (path, format) = (chosen.store.clone(), chosen.format);
-                    logs.insert(0, LogBelow { path, format, is_headless: false });
-                    (Vec::new(), logs)
-                } else if self.check.before_start && !is_guess {
-                    return vec![whole];
-                } else {
-                    (vec![whole], logs)
-                }
-            }
-        };
-        let paths = Vec::from_iter(logs.iter().map(|log| log.path.clone()));
+        let paths = paths_of(&logs);
         for LogBelow { path, format, is_headless } in logs {
             let mut request = self.clone();
             request.logs_beside = paths.iter().filter(|other| **other != path).cloned().collect();
-            request.check.open.format = is_headless.then_some(format);
+            // A log without its header cannot be recognised, so its format must be stated.
+            request.check.open.format = if is_headless { Some(format) } else { None };
             let assessment = request.run(fs, clock, &path, observer);
             let is_stopped = assessment.report.is_stopped();
             results.push(Assessed { path, assessment });
@@ -85,6 +73,45 @@ impl Request {
         }
         results
     }
+
+    /// Decides from the `report` on the whole `path` which logs are assessed separately.
+    fn select_logs(&self, fs: &Arc<dyn Fs>, path: &Path, report: &Report) -> Selection {
+        if report.archive.is_some() || report.is_stopped() {
+            return Selection::ONLY_WHOLE;
+        }
+        if let Some(chosen) = report.description() {
+            return self.select_beside(fs, report, chosen);
+        }
+        // raftlog could not choose a log. Before a start, that error must stand.
+        if self.check.before_start && !has_identified_log(fs.as_ref(), report, path) {
+            return Selection::ONLY_WHOLE;
+        }
+        let logs = equal_candidates(fs, report);
+        Selection { keeps_whole: logs.is_empty(), logs }
+    }
+
+    /// As [`Request::select_logs`], if the check has `chosen` one log and may have passed over others.
+    fn select_beside(&self, fs: &Arc<dyn Fs>, report: &Report, chosen: &Recognised) -> Selection {
+        let mut logs = warned_of(fs, report, chosen);
+        let is_guess = !logs.is_empty() && is_choice_a_guess(fs.as_ref(), chosen);
+        let has_other_faults =
+            report.problem.is_some() || !warn_only_of(report.findings.iter(), &paths_of(&logs));
+        if is_guess && !has_other_faults {
+            // The report only warns of the other logs, so the chosen log is listed as their equal.
+            let path = chosen.store.clone();
+            logs.insert(0, LogBelow { path, format: chosen.format, is_headless: false });
+            return Selection { keeps_whole: false, logs };
+        }
+        // The server is known not to open the other logs, so they do not affect its start.
+        if self.check.before_start && !is_guess {
+            return Selection::ONLY_WHOLE;
+        }
+        Selection { keeps_whole: true, logs }
+    }
+}
+
+fn paths_of(logs: &[LogBelow]) -> Vec<PathBuf> {
+    logs.iter().map(|log| log.path.clone()).collect()
 }
 
 /// Whether a placeholder in `node` leads to one of the logs among which raftlog could not choose. The others
@@ -97,7 +124,8 @@ fn has_identified_log(fs: &dyn Fs, report: &Report, node: &Path) -> bool {
 /// The logs among which raftlog could not choose, if each of them can be checked on its own.
 fn equal_candidates(fs: &Arc<dyn Fs>, report: &Report) -> Vec<LogBelow> {
     let Some(error) = report.open_error() else { return Vec::new() };
-    let logs: Option<Vec<LogBelow>> = error.candidates().iter().map(|it| log_at(fs, it)).collect();
+    let logs: Option<Vec<LogBelow>> =
+        error.candidates().iter().map(|path| log_at(fs, path)).collect();
     let logs = logs.unwrap_or_default();
     let formats_differ = logs.array_windows().any(|[one, other]| one.format != other.format);
     let are_twins =

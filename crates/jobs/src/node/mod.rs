@@ -32,6 +32,7 @@ use crate::event::Observer;
 use crate::model::{EntryHead, Finding, Findings, GroupId, Rule, Server, Severity};
 use crate::store::servers::{Advisor, owner_of_keys};
 use crate::store::{Input, Level, Owner, StateMark, StoreError};
+use reader::Purpose;
 
 pub use crate::store::servers::{Log, Membership};
 pub use cluster::{Cluster, Hindrance};
@@ -94,7 +95,7 @@ pub struct NodeState {
 /// What a comparison needs of the stable keys. A summary has this instead of the keys.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Keys {
-    /// The groups that have some.
+    /// The groups that have stable keys.
     pub groups: BTreeSet<GroupId>,
     /// See `has_hex_votes` among the server's facts.
     pub has_hex_votes: bool,
@@ -109,14 +110,14 @@ impl Keys {
         Keys {
             resumable: Some(resumable.map(|log| log.group.clone()).collect()),
             groups: with_keys.map(|log| log.group.clone()).collect(),
-            has_hex_votes: logs
-                .iter()
-                .any(|log| owner_of_keys(&log.state).is_some_and(|it| it.members.has_hex_votes)),
+            has_hex_votes: logs.iter().any(|log| {
+                owner_of_keys(&log.state).is_some_and(|owner| owner.members.has_hex_votes)
+            }),
         }
     }
 }
 
-/// Whether this is the name that a group gets if its own is lost.
+/// Whether `name` is one that a repair gives to a group whose own name is lost.
 pub(crate) fn is_placeholder(name: &str) -> bool {
     name.strip_prefix("lost-").is_some_and(|number| number.parse::<u64>().is_ok())
 }
@@ -169,8 +170,7 @@ impl NodeState {
         visit: Option<&mut HeadVisitor<'_>>,
         observer: &mut dyn Observer,
     ) -> Result<NodeState, StoreError> {
-        let is_compared = true;
-        reader::read(source, level, is_compared, group, visit, observer)
+        reader::read(source, level, Purpose::Comparison, group, visit, observer)
     }
 
     /// As [`NodeState::read`], for a node that is compared with no other.
@@ -180,8 +180,7 @@ impl NodeState {
         group: Option<&GroupId>,
         observer: &mut dyn Observer,
     ) -> Result<NodeState, StoreError> {
-        let is_compared = false;
-        reader::read(source, level, is_compared, group, None, observer)
+        reader::read(source, level, Purpose::Check, group, None, observer)
     }
 
     /// All findings.
@@ -195,6 +194,7 @@ impl NodeState {
         self.server.is_some_and(|server| server.entries.encrypts_entries)
     }
 
+    /// Whether each node that joins writes its own entry 1, which therefore differs between nodes.
     pub(crate) fn writes_own_first_entry(&self) -> bool {
         match self.server.filter(|server| server.is_known) {
             Some(server) => server.members.writes_own_first_entry,
@@ -208,9 +208,10 @@ impl NodeState {
 
     /// The last chunk at which a start with a `peers.json` would crash. A summary has this finding too.
     pub(crate) fn unreplayable_chunk(&self) -> Option<crate::model::LogIndex> {
-        let is_note =
-            |it: &&Finding| it.code == Rule::HARMFUL_START && it.severity == Severity::Info;
-        self.broken.iter().filter(is_note).find_map(|it| it.index)
+        let is_note = |finding: &&Finding| {
+            finding.code == Rule::HARMFUL_START && finding.severity == Severity::Info
+        };
+        self.broken.iter().filter(is_note).find_map(|finding| finding.index)
     }
 
     /// The log of `group`.

@@ -33,26 +33,18 @@ use crate::store::{
 pub(super) fn read(
     source: Input<'_>,
     level: Level,
-    is_compared: bool,
+    purpose: Purpose<'_, '_>,
     group: Option<&GroupId>,
     mut visit: Option<&mut HeadVisitor<'_>>,
     observer: &mut dyn Observer,
 ) -> Result<NodeState, StoreError> {
-    let purpose = if is_compared { Purpose::Comparison } else { Purpose::Check };
-    let mut reader = Reader::checking(source, level, purpose, group, observer)?;
+    let mut reader = Reader::check_files(source, level, purpose, group, observer)?;
     reader.damage.findings.extend(source.description.findings.iter().cloned());
-    let mut groups = match source.store.groups() {
-        Ok(groups) => groups,
-        Err(error) => {
-            reader.damage.findings.push(fault_if_damage(error)?);
-            Vec::new()
-        }
-    };
-    groups.retain(|present| group.is_none_or(|group| group == present));
-    let states: Vec<(GroupId, Option<LogState>)> = groups
-        .into_iter()
-        .map(|group| Ok((group.clone(), reader.state(&group)?)))
-        .collect::<Result<_, StoreError>>()?;
+    let mut states = Vec::new();
+    for group in reader.groups(group)? {
+        let state = reader.state(&group)?;
+        states.push((group, state));
+    }
     let bounds = states.iter().filter_map(|(_, state)| state.as_ref()?.bounds);
     let total = EntryCount(bounds.map(IndexRange::count).fold(0, u64::saturating_add));
     let mut meter = Meter::start(Phase::Reading, None, Some(total), observer).map_err(stopped)?;
@@ -65,7 +57,9 @@ pub(super) fn read(
         logs.push(reader.log(group, state, &|_| {}, visitor, &mut meter, observer)?);
     }
     meter.finish(observer).map_err(stopped)?;
-    if let (Level::Full, [log]) = (level, logs.as_slice()) {
+    if level == Level::Full
+        && let [log] = logs.as_slice()
+    {
         reader.rule_findings.extend(changed_values(source, log, observer)?);
     }
     Ok(reader.into_node(logs))
@@ -98,21 +92,26 @@ pub(super) fn fault_if_damage(error: StoreError) -> Result<Fault, StoreError> {
 /// The warning for a FastLog whose entries have no terms, because they were converted as bytes.
 fn without_terms(
     store: &dyn Store,
-    (group, state): (&GroupId, &LogState),
+    group: &GroupId,
+    state: &LogState,
 ) -> Result<Option<Finding>, StoreError> {
     let is_converted = store.format() == Format::FastLog && was_read_without_terms(state);
-    let Some(last) = state.bounds.filter(|_| is_converted).map(IndexRange::last) else {
+    if !is_converted {
         return Ok(None);
-    };
+    }
+    let Some(last) = state.bounds.map(IndexRange::last) else { return Ok(None) };
     let head = store.heads(group, IndexRange::single(last))?.next().and_then(Result::ok);
     // An adapter gives its entries their terms, also if raftlog cannot read its codec.
     let has_no_term = head.is_some_and(|found| found.head.term.0 == 0) && last.0 > 1;
+    if !has_no_term {
+        return Ok(None);
+    }
     let words = "the entries have no terms, because they were converted without being decoded: no \
         Raft library can use this log.\nConvert it back to redb, and then convert it again with a \
         layout";
     let mut finding = Finding::note(Rule::MISSING_TERM, words).as_severity(Severity::Warning);
     finding.group = Some(group.clone());
-    Ok(has_no_term.then_some(finding))
+    Ok(Some(finding))
 }
 
 /// The finding for a log without a current term, if it has entries.
@@ -133,7 +132,8 @@ fn lost_term(log: &Log) -> Option<Finding> {
     })
 }
 
-/// The damage to a store. Its check and the reading of its entries often meet the same.
+/// The damage to a store. The check of its files and the pass over its entries often find the same
+/// damage, which must be reported only once.
 #[derive(Default)]
 pub(crate) struct Damage {
     pub findings: Findings,
@@ -146,22 +146,46 @@ impl Damage {
         finding.place.clone().is_some_and(|place| self.reported.contains(&(finding.code, place)))
     }
 
-    /// If the check has already reported it, only fills in missing details.
+    /// Adds `fault`. If the check of the files has already reported it, only fills in missing details.
     pub(super) fn add(&mut self, fault: Fault) {
         let finding = fault.into();
-        match self.is_reported(&finding) {
-            true => self.findings.add_details_of(&finding),
-            false => self.findings.push(finding),
+        if self.is_reported(&finding) {
+            self.findings.add_details_of(&finding);
+        } else {
+            self.findings.push(finding);
         }
     }
 }
 
 /// Why a store is read.
-enum Purpose<'p, 'l> {
+pub(super) enum Purpose<'p, 'l> {
+    /// The node is checked on its own.
     Check,
     /// Only a node that is compared with others needs the digest of its state.
     Comparison,
+    /// The log is copied. The listener gets the entries that the check decodes.
     Copy(Option<&'p mut BatchListener<'l>>),
+}
+
+/// Runs the format's check of the store's files. Damage that ends the check is its only finding.
+fn examine(
+    store: &dyn Store,
+    level: Level,
+    purpose: Purpose<'_, '_>,
+    observer: &mut dyn Observer,
+) -> Result<Examined, StoreError> {
+    let total_bytes = store.files().iter().map(|file| file.size_bytes).sum();
+    let check = |progress: &mut dyn FnMut(u64) -> _| match purpose {
+        Purpose::Comparison => store.examine(level, progress),
+        Purpose::Check | Purpose::Copy(None) => store.examine_alone(level, progress),
+        Purpose::Copy(Some(listener)) => store.examine_with_entries(progress, listener),
+    };
+    match Meter::over(Phase::Verifying, total_bytes, observer, check).map_err(stopped)? {
+        Ok(examined) => Ok(examined),
+        Err(error) => {
+            Ok(Examined { findings: vec![fault_if_damage(error)?.into()], ..Examined::default() })
+        }
+    }
 }
 
 /// Reads a node. [`Reader::new`] checks the store and the snapshots, then [`Reader::log`] reads one
@@ -197,7 +221,7 @@ impl<'s> Reader<'s> {
         group: Option<&GroupId>,
         observer: &mut dyn Observer,
     ) -> Result<Reader<'s>, StoreError> {
-        Reader::checking(source, level, Purpose::Check, group, observer)
+        Reader::check_files(source, level, Purpose::Check, group, observer)
     }
 
     /// As [`Reader::new`] at the full level, for a log that is only copied. `listener` gets the entries
@@ -208,10 +232,11 @@ impl<'s> Reader<'s> {
         listener: Option<&mut BatchListener<'_>>,
         observer: &mut dyn Observer,
     ) -> Result<Reader<'s>, StoreError> {
-        Reader::checking(source, Level::Full, Purpose::Copy(listener), group, observer)
+        Reader::check_files(source, Level::Full, Purpose::Copy(listener), group, observer)
     }
 
-    fn checking(
+    /// Checks the files of the store and the snapshots, and sorts the findings into damage and notes.
+    fn check_files(
         source: Input<'s>,
         level: Level,
         purpose: Purpose<'_, '_>,
@@ -219,45 +244,38 @@ impl<'s> Reader<'s> {
         observer: &mut dyn Observer,
     ) -> Result<Reader<'s>, StoreError> {
         let store = source.store;
-        let total = store.files().iter().map(|file| file.size_bytes).sum();
         let is_for_copy = matches!(purpose, Purpose::Copy(_));
-        let check = |progress: &mut dyn FnMut(u64) -> _| match purpose {
-            Purpose::Comparison => store.examine(level, progress),
-            Purpose::Check | Purpose::Copy(None) => store.examine_alone(level, progress),
-            Purpose::Copy(Some(listener)) => store.examine_with_entries(progress, listener),
-        };
-        let mut checked = match Meter::over(Phase::Verifying, total, observer, check)
-            .map_err(stopped)?
-        {
-            Ok(checked) => checked,
-            Err(error) => {
-                Examined { findings: vec![fault_if_damage(error)?.into()], ..Examined::default() }
-            }
-        };
+        let mut checked = examine(store, level, purpose, observer)?;
         if let Some(group) = group {
-            checked.findings.retain(|it| it.group.as_ref().is_none_or(|of| of == group));
+            checked.findings.retain(|finding| finding.group.as_ref().is_none_or(|of| of == group));
         }
-        let reported = checked.findings.iter().filter_map(|it| Some((it.code, it.place.clone()?)));
+        let reported = checked
+            .findings
+            .iter()
+            .filter_map(|finding| Some((finding.code, finding.place.clone()?)));
         let mut damage = Damage { reported: reported.collect(), ..Damage::default() };
         let mut snapshots = check_snapshots(source.snapshots, level, observer)?;
         if let Some(all) = source.snapshots {
             snapshots.admit_damaged_state(all);
         }
-        // What the check of the store says about a damaged snapshot has the remedy.
+        // If both checks report a damaged snapshot, the store's finding is kept, because it has the remedy.
         snapshots.findings.retain(|finding| !damage.is_reported(finding));
         // Information is a note, not damage, unless it was found while opening the store.
         let opening = store.opening_findings();
-        let is_note = |it: &Finding| it.severity == Severity::Info && !opening.contains(it);
+        let is_note =
+            |finding: &Finding| finding.severity == Severity::Info && !opening.contains(finding);
         let (notes, others): (Vec<Finding>, Vec<Finding>) =
             checked.findings.into_iter().partition(is_note);
         damage.findings.extend(others);
         let counts = checked.counts.iter().map(|(name, count)| ((*name).to_owned(), *count));
-        let of_snapshots = snapshots.in_view.then(|| ("snapshots".to_owned(), snapshots.count));
-        let check_stats = StoreCheckStats {
+        let mut check_stats = StoreCheckStats {
             checked_bytes: checked.checked_bytes.saturating_add(snapshots.checked_bytes),
             torn_bytes: checked.torn_bytes,
-            counts: counts.chain(of_snapshots).collect(),
+            counts: counts.collect(),
         };
+        if snapshots.in_view {
+            check_stats.counts.insert("snapshots".to_owned(), snapshots.count);
+        }
         Ok(Reader {
             unread: store.unread(),
             boundary_table: Boundaries::table_among(
@@ -271,6 +289,19 @@ impl<'s> Reader<'s> {
             snapshots,
             state: checked.state,
         })
+    }
+
+    /// The groups of the store, or only the `chosen` one. Empty if the list of groups is damaged.
+    fn groups(&mut self, chosen: Option<&GroupId>) -> Result<Vec<GroupId>, StoreError> {
+        let mut groups = match self.source.store.groups() {
+            Ok(groups) => groups,
+            Err(error) => {
+                self.damage.findings.push(fault_if_damage(error)?);
+                Vec::new()
+            }
+        };
+        groups.retain(|group| chosen.is_none_or(|chosen| chosen == group));
+        Ok(groups)
     }
 
     /// The state of a group; `None` if it is damaged.
@@ -302,18 +333,22 @@ impl<'s> Reader<'s> {
         meter: &mut Meter,
         observer: &mut dyn Observer,
     ) -> Result<Log, StoreError> {
-        let (source, store) = (self.source, self.source.store);
+        let source = self.source;
+        let store = source.store;
         let mut log = LogReader::new(state.is_none());
-        let is_term_reported = self.damage.findings.iter().any(|it| it.code == Rule::MISSING_TERM);
+        let is_term_reported =
+            self.damage.findings.iter().any(|finding| finding.code == Rule::MISSING_TERM);
         let has_lost_keys =
-            !is_term_reported && state.as_ref().is_some_and(|it| self.has_lost_keys(it));
+            !is_term_reported && state.as_ref().is_some_and(|state| self.has_lost_keys(state));
         let mut state = state.unwrap_or_default();
         let snapshot_bytes = self.add_snapshot(&group, &mut state);
         let mut surroundings = self.surroundings(&group, &state);
         adjust(&mut surroundings);
         let mut memberships = memberships(&state, store.profile());
         if source.description.server().is_some_and(|server| server.entries.encrypts_entries) {
-            (memberships.must, surroundings.membership_in_snapshot) = (&[], true);
+            // Encrypted memberships cannot be decoded, so their absence is no fault.
+            memberships.must = &[];
+            surroundings.membership_in_snapshot = true;
         }
         let unsplit_state = store.unsplit().and_then(|whole| whole.state(&group).ok());
         let own_records = Boundaries::of(
@@ -326,24 +361,29 @@ impl<'s> Reader<'s> {
             .with_snapshot_before_term(store.format() == Format::FastLog)
             .with_places_of_vote(places_of_vote(&state, || store.other_contents()))
             .with_unread_term(is_term_reported || has_lost_keys);
-        let (damage, rule_findings) = (&mut self.damage, &mut self.rule_findings);
         let pass = Pass {
             store,
             group: &group,
             memberships,
             checker,
             log: &mut log,
-            damage,
-            rule_findings,
+            damage: &mut self.damage,
+            rule_findings: &mut self.rule_findings,
         };
         pass.run(Onlookers::new(source, &state, visitor), meter, observer)?;
-        if !self.is_for_copy {
-            self.rule_findings.extend(without_terms(store, (&group, &state))?);
+        if !self.is_for_copy
+            && let Some(finding) = without_terms(store, &group, &state)?
+        {
+            self.rule_findings.push(finding);
         }
-        let newest = self.snapshots.newest.as_ref().filter(|_| group == GroupId::Unnamed);
+        let newest = if group == GroupId::Unnamed { self.snapshots.newest.as_ref() } else { None };
         let log = Log { snapshot_bytes, ..log.finish(source, (group, state), newest)? };
-        self.rule_findings.extend(lost_term(&log).filter(|_| has_lost_keys));
-        self.rule_findings.extend(commit_before_log(store.format(), &log));
+        if has_lost_keys && let Some(finding) = lost_term(&log) {
+            self.rule_findings.push(finding);
+        }
+        if let Some(finding) = commit_before_log(store.format(), &log) {
+            self.rule_findings.push(finding);
+        }
         Ok(log)
     }
 
@@ -361,17 +401,18 @@ impl<'s> Reader<'s> {
         let mut bytes = None;
         if *group == GroupId::Unnamed {
             let newest = self.snapshots.newest.as_ref();
-            if let Some(finding) = newest.and_then(|it| foreign_snapshot(self.source, state, it)) {
+            if let Some(finding) =
+                newest.and_then(|snapshot| foreign_snapshot(self.source, state, snapshot))
+            {
                 self.snapshots.findings.push(finding);
                 self.snapshots.newest = None;
             }
             let recorded = state.snapshot.as_ref().map(|snapshot| snapshot.index);
-            bytes = self
-                .snapshots
-                .newest
-                .as_ref()
-                .filter(|it| recorded < Some(it.index))
-                .map(|it| it.size_bytes);
+            if let Some(newest) = &self.snapshots.newest
+                && recorded < Some(newest.index)
+            {
+                bytes = Some(newest.size_bytes);
+            }
             self.snapshots.record_newest_in(state);
         }
         let Some(of_group) = self.source.store.snapshot_of(group) else { return bytes };
@@ -379,7 +420,8 @@ impl<'s> Reader<'s> {
         bytes.or(Some(of_group.size_bytes))
     }
 
-    /// A row that was not read may hold the purge mark, unless a layout shows that there is no mark.
+    /// Whether the log needs a record of its last purged entry. A row that was not read may hold that
+    /// record, unless a layout shows that there is none.
     fn purge_mark(&self, state: &LogState) -> PurgeMark {
         let store = self.source.store;
         if !self.unread.may_hold_purge_mark {
@@ -426,7 +468,9 @@ impl<'s> Reader<'s> {
         let members: Vec<_> = memberships.flat_map(|membership| &membership.servers).collect();
         let mut damage = self.damage.findings;
         damage.extend(description.unusual_id(&members));
-        damage.extend(logs.first().and_then(|log| description.new_address(log)));
+        if let Some(finding) = logs.first().and_then(|log| description.new_address(log)) {
+            damage.push(finding);
+        }
         let mut node = NodeState {
             server: description.server(),
             identity,
@@ -447,15 +491,18 @@ impl<'s> Reader<'s> {
         node.recovery = recovery;
         // `contradictions` says more about a `peers.json`, because it knows the node's identity.
         let about_peers = snapshots.and_then(Snapshots::peers_finding);
-        let of_snapshots = self.snapshots.findings.into_iter().filter(|it| Some(it) != about_peers);
+        let of_snapshots =
+            self.snapshots.findings.into_iter().filter(|finding| Some(finding) != about_peers);
         node.broken.extend(of_snapshots.chain(contradictions));
         if let Some((snapshots, log)) = snapshots.zip(node.logs.first()) {
-            let own_id = description.ownership.as_ref().and_then(|it| it.node.as_deref());
+            let own_id =
+                description.ownership.as_ref().and_then(|ownership| ownership.node.as_deref());
             snapshots.check_origin(description, log, &mut node.broken);
             snapshots.check_descriptions(log, own_id, &mut node.broken);
         }
-        let removal = node.server.and_then(|server| server.files.removal);
-        node.broken.extend(node.logs.iter().filter_map(|log| removal?(log)));
+        if let Some(find_removal) = node.server.and_then(|server| server.files.removal) {
+            node.broken.extend(node.logs.iter().filter_map(find_removal));
+        }
         let advisor = advisor(self.source, &node.logs);
         advisor.advise_all(&mut node.damage);
         advisor.advise_all(&mut node.broken);
