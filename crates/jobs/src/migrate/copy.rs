@@ -1,17 +1,53 @@
-//! Writes the groups of a source into the target, and keeps a digest of each batch.
+//! The second step of a migration: writes the groups of the source into the target, and keeps a digest
+//! of each batch.
 
 use std::time::Duration;
 
 use crate::copy::check_memory_to_encode;
 use crate::event::{EntryCount, Meter, Observer, Phase};
-use crate::migrate::Error;
 use crate::migrate::digest::{BatchDigest, Hasher};
+use crate::migrate::early_copy::EarlyCopy;
 use crate::migrate::group::Group;
+use crate::migrate::other_tables::Sharing;
 use crate::migrate::prepare::index_count;
+use crate::migrate::{Error, Task};
 use crate::model::{GroupId, IndexRange};
 use crate::store::ahead::for_each_batch;
-use crate::store::target::Sealed;
+use crate::store::target::{Sealed, Target};
 use crate::store::{EntryBatch, LogSink, Store, StoreError};
+
+/// A log that is complete and synced, but still has its temporary name.
+pub(super) struct Written {
+    pub(super) log: Sealed,
+    /// The digests of the source's batches, with one list for each group.
+    pub(super) digests: Vec<Vec<BatchDigest>>,
+    pub(super) elapsed: Duration,
+}
+
+/// Completes the early copy if the plan confirms it, and otherwise writes the target from the start.
+pub(super) fn copy(
+    task: Task<'_>,
+    sharing: Option<&Sharing>,
+    target: &Target,
+    groups: &[Group],
+    early_copy: EarlyCopy<'_>,
+    observer: &mut dyn Observer,
+) -> Result<Written, Error> {
+    let copier = match early_copy.confirm(groups)? {
+        Some(copier) => copier,
+        None => {
+            let started = task.clock.monotonic();
+            let sink = match sharing {
+                Some(sharing) => sharing.create_target(task, target.clone(), observer)?,
+                None => task.maker.create(task.options, target.clone())?,
+            };
+            Copier::new(started, sink)
+        }
+    };
+    let started = copier.started;
+    let (log, digests) = copier.finish(task.source.store, groups, observer)?;
+    Ok(Written { log, digests, elapsed: task.clock.monotonic().saturating_sub(started) })
+}
 
 /// A target that is being written. Dropping it removes the target.
 pub(super) struct Copier {
@@ -20,7 +56,7 @@ pub(super) struct Copier {
     pub(super) digests: Vec<Vec<BatchDigest>>,
     hasher: Hasher,
     /// When the creation of the target began, by the monotonic clock.
-    pub(super) started: Duration,
+    started: Duration,
 }
 
 impl Copier {
@@ -53,7 +89,7 @@ impl Copier {
 
     /// Copies the groups that were not begun yet, and completes the target. Returns it with the digests
     /// of all groups.
-    pub(super) fn finish(
+    fn finish(
         mut self,
         source: &dyn Store,
         groups: &[Group],

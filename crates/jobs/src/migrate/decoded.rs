@@ -35,7 +35,10 @@ fn refusal(source: Source<'_>, what: String) -> StoreError {
 pub(super) fn has_unusable_rows(source: Source<'_>, options: &Options) -> Result<bool, StoreError> {
     let has_rows = |group: &GroupId| {
         options.group.as_ref().is_none_or(|chosen| chosen == group)
-            && source.store.state(group).is_ok_and(|it| it.schema.as_deref() == Some(SCHEMA_NAME))
+            && source
+                .store
+                .state(group)
+                .is_ok_and(|state| state.schema.as_deref() == Some(SCHEMA_NAME))
     };
     Ok(!takes_rows(options) && source.store.groups()?.iter().any(has_rows))
 }
@@ -65,7 +68,8 @@ impl<'s> Decoded<'s> {
     fn decoded_state(&self, group: &GroupId) -> Option<LogState> {
         let state = self.0.store.state(group).ok()?;
         let stable = RecordedLayout::of(&state)?.keys_of_hashicorp(&state.stable)?;
-        let (schema, note) = (Some(schemas::default().name().to_owned()), Default::default());
+        let schema = Some(schemas::default().name().to_owned());
+        let note = Default::default();
         Some(with_hashicorp_keys(LogState { stable, schema, note, ..state }))
     }
 }
@@ -91,7 +95,8 @@ impl LogSource for Decoded<'_> {
         let path = self.0.path;
         Ok(Box::new(rows.map(move |located| {
             let located = located?;
-            let (id, row) = (located.entry.id(), located.entry.payload.clone().unwrap_or_default());
+            let id = located.entry.id();
+            let row = located.entry.payload.clone().unwrap_or_default();
             match ValueCodec::RaftLog.decode_in(&row, 0..row.len(), id.index) {
                 Ok(found) if found.trailing_bytes == 0 && found.entry.id() == id => {
                     Ok(Located { entry: found.entry, ..located })

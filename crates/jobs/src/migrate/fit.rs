@@ -48,7 +48,8 @@ impl Fit {
     /// Calls `lose` for each part of `entry` that is lost.
     pub(super) fn entry_losses(&self, entry: &EntryRef<'_>, mut lose: impl FnMut(LossKind)) {
         let holds = &self.target.holds;
-        // A row in a codec that raftlog cannot read has its term inside.
+        // A target without terms loses none if it keeps the encoding, because a row that raftlog
+        // cannot decode contains its term.
         if !holds.terms && !self.keeps_encoding {
             lose(LossKind::TERM);
         }
@@ -99,7 +100,9 @@ impl Fit {
     /// Removes from each entry what the target cannot hold, and converts the form of its append time.
     pub(super) fn reduce(&self, batch: &mut EntryBatch) {
         batch.entries_mut().for_each(|entry| self.reduce_entry(entry));
-        if let Some(form) = self.time_form.filter(|_| self.target.holds.time_form_matters) {
+        if let Some(form) = self.time_form
+            && self.target.holds.time_form_matters
+        {
             batch.convert(|mut located| {
                 convert_append_time(&mut located.entry, form);
                 Ok(located)
@@ -138,10 +141,11 @@ impl Fit {
             state.hard.commit = None;
         }
         if !holds.snapshot_marker {
-            (state.compacted, state.snapshot) = (None, None);
+            state.compacted = None;
+            state.snapshot = None;
         }
         let candidate = state.hard.vote.as_mut().and_then(|vote| vote.candidate.as_mut());
-        if let Some(candidate) = candidate.filter(|one| !self.holds_candidate(one)) {
+        if let Some(candidate) = candidate.filter(|candidate| !self.holds_candidate(candidate)) {
             *candidate = placeholder(candidate);
         }
         if state.hard.vote == Some(Vote::default()) {

@@ -66,8 +66,8 @@ impl Group {
         // If the source's format records no terms, the terms that its entries report are
         // meaningless. A target that records terms needs the real ones, so the term of every entry
         // counts as lost.
-        let without_terms = state.bounds.filter(|_| !source.holds.terms && target.holds.terms);
-        if let Some(bounds) = without_terms {
+        let lacks_terms = !source.holds.terms && target.holds.terms;
+        if lacks_terms && let Some(bounds) = state.bounds {
             losses.insert(LossKind::TERM, bounds.count());
         }
         let loses_name = id.name().is_some() && !target.holds.many_groups;
@@ -121,26 +121,38 @@ impl Group {
     /// Adds the next entries, which have the same term and kind. Returns false, and adds nothing,
     /// if they have to be added one by one.
     pub(super) fn add_run(&mut self, run: &HeadRun) -> bool {
-        let count = run.range.count();
         // The length of the longest entry is not known. It is at most the longest payload plus all
         // of the run's non-payload bytes.
         let other_bytes = run.encoded_bytes.saturating_sub(run.payload_bytes);
         let longest_bytes = run.payload_bytes_max.saturating_add(other_bytes);
-        let bytes_max = self.target.entry_bytes_max;
-        if count > 1 && longest_bytes > bytes_max {
+        if run.range.count() > 1 && longest_bytes > self.target.entry_bytes_max {
             return false;
         }
-        let first = run.range.first();
-        let next = self.written.last.and_then(LogIndex::next);
-        let hole = next.zip(first.previous());
-        let hole = hole.and_then(|(first, last)| IndexRange::new(first, last));
-        if let Some(hole) = hole.filter(|_| !self.target.holds.holes) {
-            let dropped = std::mem::take(&mut self.written);
-            *self.losses.entry(LossKind::HOLE).or_default() += dropped.entries;
-            // Any earlier reason concerned an entry before the hole, which is now dropped.
-            self.unfit_reason = None;
-            self.last_hole = Some(hole);
+        self.restart_after_hole(run.range.first());
+        self.count_run(run);
+        self.check_limits(run.range.first(), longest_bytes);
+        true
+    }
+
+    /// If a hole precedes the entry `first` and the target cannot hold holes, leaves out all entries
+    /// that were added so far.
+    fn restart_after_hole(&mut self, first: LogIndex) {
+        if self.target.holds.holes {
+            return;
         }
+        let Some(hole) = self.written.last.and_then(|last| hole_between(last, first)) else {
+            return;
+        };
+        let dropped = std::mem::take(&mut self.written);
+        *self.losses.entry(LossKind::HOLE).or_default() += dropped.entries;
+        // Any earlier reason concerned an entry before the hole, which is now dropped.
+        self.unfit_reason = None;
+        self.last_hole = Some(hole);
+    }
+
+    /// Adds the entries of `run` to the totals.
+    fn count_run(&mut self, run: &HeadRun) {
+        let count = run.range.count();
         let mut target_bytes = self.space.entry_bytes(run.encoded_bytes);
         if count > 1 {
             // `entry_bytes` includes the overhead of one entry only, so add that of the others.
@@ -148,7 +160,7 @@ impl Group {
             target_bytes = target_bytes.saturating_add(overhead_bytes);
         }
         let written = &mut self.written;
-        written.first.get_or_insert(first);
+        written.first.get_or_insert(run.range.first());
         written.last = Some(run.range.last());
         written.entries += count;
         written.payload_bytes = written.payload_bytes.saturating_add(run.payload_bytes);
@@ -156,7 +168,12 @@ impl Group {
         if !self.fit.keeps_kind(run.kind, run.kind_code) {
             *self.losses.entry(LossKind::ENTRY_KIND).or_default() += count;
         }
+    }
+
+    /// Marks the group as unfit if an index is too low for the target, or an entry too long.
+    fn check_limits(&mut self, first: LogIndex, longest_bytes: u64) {
         let index_min = self.index_min;
+        let bytes_max = self.target.entry_bytes_max;
         if first.0 < index_min {
             let format = self.target.format;
             self.unfit_reason.get_or_insert_with(|| {
@@ -172,7 +189,6 @@ impl Group {
                 )
             });
         }
-        true
     }
 
     /// Whether each extra byte of an entry takes exactly one byte in the target, so that the space
@@ -193,8 +209,11 @@ impl Group {
         }
     }
 
-    /// Refuses an application's log that begins where only an opaque record says. `errors` are those of
-    /// the source, which have advice of their own.
+    /// Refuses an application's log that lacks entries which only an undecodable snapshot record could
+    /// cover. The application's own code must import such a log.
+    ///
+    /// `errors` are the codes of the source's errors. If one of them reports lost entries, the advice
+    /// of that finding applies instead.
     pub(super) fn refuse_opaque_start(
         &mut self,
         mut errors: impl Iterator<Item = Code>,
@@ -211,15 +230,17 @@ impl Group {
         // Another library may have its whole purge mark in a record that is copied as bytes.
         let keeps_snapshot = GroupLayout::of(&self.state)
             .is_some_and(|layout| layout.has_opaque(&self.state, Record::Snapshot));
-        let needs_commit =
-            library == Some(RustLibrary::RaftRs) && !keeps_snapshot || self.written.last.is_some();
-        let commit = self.state.hard.commit.filter(|commit| {
-            needs_commit && *commit > end && !options.accept.contains(&Code::COMMIT_BEYOND_LOG)
-        });
-        let hole = self
-            .last_hole
-            .filter(|hole| self.unfit_reason.is_some() && covered < Some(hole.last()));
-        if let Some(index) = commit.or(hole.map(IndexRange::last)) {
+        let is_raft_rs_without_snapshot = library == Some(RustLibrary::RaftRs) && !keeps_snapshot;
+        let must_reach_commit = is_raft_rs_without_snapshot || self.written.last.is_some();
+        let checks_commit = must_reach_commit && !options.accept.contains(&Code::COMMIT_BEYOND_LOG);
+        let missing = match (self.state.hard.commit, self.last_hole) {
+            (Some(commit), _) if checks_commit && commit > end => Some(commit),
+            (_, Some(hole)) if self.unfit_reason.is_some() && covered < Some(hole.last()) => {
+                Some(hole.last())
+            }
+            _ => None,
+        };
+        if let Some(index) = missing {
             self.unfit_reason = Some(format!(
                 "the log lacks entry {index}, and raftlog cannot decode a snapshot record that covers \
                  it: {USE_IMPORT_FROM}"
@@ -232,19 +253,19 @@ impl Group {
     /// the gap. If that snapshot is only next to the log, and not recorded in the log itself, the
     /// mark counts as lost.
     fn check_compaction_mark(&mut self, snapshot: Option<&SnapshotNote>) {
+        if self.target.holds.holes {
+            return;
+        }
         let state = self.fit.reduced_state(&self.state);
-        let mark = state.compacted.filter(|_| !self.target.holds.holes);
-        let Some((mark, first)) = mark.zip(state.bounds.map(IndexRange::first)) else { return };
+        let Some(mark) = state.compacted else { return };
+        let Some(first) = state.bounds.map(IndexRange::first) else { return };
         if mark.index >= first {
             self.unfit_reason.get_or_insert_with(|| {
                 format!("the log was compacted up to {}, but begins at {first}", mark.index)
             });
             return;
         }
-        let missing = mark.index.next().zip(first.previous());
-        let Some(hole) = missing.and_then(|(first, last)| IndexRange::new(first, last)) else {
-            return;
-        };
+        let Some(hole) = hole_between(mark.index, first) else { return };
         if !covers(snapshot, hole) {
             self.unfit_reason.get_or_insert_with(|| not_covered(hole));
         } else if state.snapshot_id().is_none_or(|snapshot| snapshot.index < hole.last()) {
@@ -311,6 +332,11 @@ fn is_torn_write(error: &StoreError) -> bool {
     fault.code == Code::TORN_WRITE && fault.severity < Severity::Error
 }
 
+/// The indexes after `before` and below `after`, if there are any.
+fn hole_between(before: LogIndex, after: LogIndex) -> Option<IndexRange> {
+    IndexRange::new(before.next()?, after.previous()?)
+}
+
 /// Whether the snapshot covers all of `hole`.
 fn covers(snapshot: Option<&SnapshotNote>, hole: IndexRange) -> bool {
     snapshot.is_some_and(|snapshot| snapshot.index >= hole.last())
@@ -318,9 +344,10 @@ fn covers(snapshot: Option<&SnapshotNote>, hole: IndexRange) -> bool {
 
 /// The error message for a hole that no snapshot covers.
 fn not_covered(hole: IndexRange) -> String {
-    let missing = match hole.first() == hole.last() {
-        true => format!("index {} is missing", hole.first()),
-        false => format!("indexes {} to {} are missing", hole.first(), hole.last()),
+    let missing = if hole.first() == hole.last() {
+        format!("index {} is missing", hole.first())
+    } else {
+        format!("indexes {} to {} are missing", hole.first(), hole.last())
     };
     format!("{missing} from the log and its snapshots, and the target cannot hold holes")
 }

@@ -19,7 +19,8 @@ type Report<'r> = dyn FnMut(EntryCount, u64) -> Result<(), Stopped> + 'r;
 
 /// Compares every field of the entries of `group`. Of two differences, the earlier one is returned.
 pub(super) fn compare_in_halves(
-    (source, target): (&dyn Store, &dyn Store),
+    source: &dyn Store,
+    target: &dyn Store,
     group: &Group,
     digests: &[BatchDigest],
     report: &mut Report<'_>,
@@ -28,6 +29,7 @@ pub(super) fn compare_in_halves(
         Ok(()) => Ok(()),
         Err(Stop::Rejected(rejection)) => Err(rejection),
         Err(Stop::Mismatch(range)) => {
+            // A digest does not say which entry or field differs, so both stores are read again.
             let fields = group.fit.entry_fields();
             let expected = Ahead::without_thread(group.batches(source, range)?);
             let written = target.entries(&group.written_as, range).map_err(Rejection::of_target)?;
@@ -73,13 +75,15 @@ fn compare_digests(
     };
     let front = Part::of(target, group, front, front_digests)?;
     let back = Mutex::new(Some(Part::of(target, group, back, back_digests)?));
-    // This thread does it in the end if the system refuses to start another.
+    // If the system refuses to start a thread, this thread compares the back half afterwards. The
+    // mutex lets either thread take that half.
     let compare_back = |report: &mut Report<'_>| {
         let back = back.lock().unwrap_or_else(PoisonError::into_inner).take();
         back.map_or(Ok(()), |back| back.compare(report))
     };
     scope(|scope| {
-        // The other thread stops when `steps` is dropped.
+        // Only this thread may call `report`, so the other thread sends its progress as `steps`. It
+        // stops when `steps` is dropped.
         let (sender, steps) = channel();
         let other = Builder::new().name("comparer".to_owned()).spawn_scoped(scope, move || {
             compare_back(&mut |count, bytes| sender.send((count, bytes)).map_err(|_| Stopped))

@@ -4,9 +4,8 @@ use std::fmt::Display;
 use std::path::Path;
 
 use crate::event::Observer;
-use crate::migrate::request::outcome_of;
 use crate::migrate::{
-    Error, Outcome, RealTargets, Request, Source, run, unmigrated_snapshots_note,
+    Error, Outcome, RealTargets, Request, Source, outcome_of, run, unmigrated_snapshots_note,
 };
 use crate::model::{Finding, GroupId, IndexRange, LogIndex, Rule};
 use crate::store::servers::Advisor;
@@ -33,10 +32,13 @@ impl Joined {
     /// # Errors
     /// If the groups of a store cannot be listed, or two groups would have the same name.
     pub fn of(named: Vec<(GroupId, OpenStore)>) -> Result<Joined, StoreError> {
-        let (mut stores, mut members, mut notes) = (Vec::new(), Vec::new(), Notes::default());
+        let mut stores = Vec::new();
+        let mut members = Vec::new();
+        let mut notes = Notes::default();
         for (name, OpenStore { store, description, snapshots, .. }) in named {
-            let note = snapshots.as_ref().and_then(unmigrated_snapshots_note);
-            notes.lines.extend(note.map(|note| format!("{}: {note}", escaped(&name))));
+            if let Some(note) = snapshots.as_ref().and_then(unmigrated_snapshots_note) {
+                notes.lines.push(format!("{}: {note}", escaped(&name)));
+            }
             stores.push((name.clone(), store));
             members.push(Member { name, description });
         }
@@ -130,7 +132,9 @@ fn note_same_members(stores: &[(GroupId, Box<dyn Store>)], notes: &mut Notes) {
             .clone()
             .find(|(.., other)| is_copy(*other, store.as_ref()).unwrap_or_default());
         if let Some((_, earlier, _)) = same_log.or_else(|| same_ids.next()) {
-            let (earlier, name, member) = (escaped(earlier), escaped(name), owner.member);
+            let earlier = escaped(earlier);
+            let name = escaped(name);
+            let member = owner.member;
             let same_member = format!("{earlier} and {name} are logs of member {member:x}");
             if same_log.is_some() {
                 let found =
@@ -161,7 +165,8 @@ fn is_copy(one: &dyn Store, other: &dyn Store) -> Result<bool, StoreError> {
     let Some(range) = IndexRange::new(first, last) else { return Ok(false) };
     let mut has_payload = false;
     for (ours, theirs) in one.entries(&group, range)?.zip(other.entries(&group, range)?) {
-        let (ours, theirs) = (ours?.entry, theirs?.entry);
+        let ours = ours?.entry;
+        let theirs = theirs?.entry;
         let is_same = (ours.index, ours.term) == (theirs.index, theirs.term)
             && ours.payload_bytes() == theirs.payload_bytes();
         if !is_same {

@@ -104,9 +104,13 @@ fn unknown_key(table: &DeTable<'_>, section: &str) -> Option<(usize, String)> {
         if !known.contains(&name) {
             return Some((key.span().start, suggestion(&shortened(name, VALUE_CHARS_MAX), &known)));
         }
-        let items = value.get_ref().as_array().map_or(std::slice::from_ref(value), |it| &**it);
+        let items =
+            value.get_ref().as_array().map_or(std::slice::from_ref(value), |array| &**array);
         let is_section = section.is_empty() && !LogLayout::keys_of(name).is_empty();
-        let tables = items.iter().filter_map(|it| it.get_ref().as_table()).filter(|_| is_section);
+        if !is_section {
+            return None;
+        }
+        let tables = items.iter().filter_map(|item| item.get_ref().as_table());
         tables.filter_map(|table| unknown_key(table, name)).min()
     });
     errors.min()
@@ -114,8 +118,9 @@ fn unknown_key(table: &DeTable<'_>, section: &str) -> Option<(usize, String)> {
 
 fn suggestion(unknown: &str, known: &[&str]) -> String {
     let lower = unknown.to_lowercase();
-    let scores = known.iter().map(|it| (strsim::normalized_damerau_levenshtein(&lower, it), it));
-    match scores.max_by(|a, b| a.0.total_cmp(&b.0)).filter(|it| it.0 >= SIMILARITY_MIN) {
+    let scores =
+        known.iter().map(|name| (strsim::normalized_damerau_levenshtein(&lower, name), name));
+    match scores.max_by(|a, b| a.0.total_cmp(&b.0)).filter(|(score, _)| *score >= SIMILARITY_MIN) {
         Some((_, near)) => format!("unknown key {unknown}; did you mean {near}?"),
         None => format!("unknown key {unknown}; expected one of {}", known.join(", ")),
     }
@@ -165,7 +170,8 @@ fn text_of(bytes: &[u8]) -> Result<String, String> {
 }
 
 fn without_comment(line: &str) -> &str {
-    let (mut quote, mut is_escaped) = (None, false);
+    let mut quote = None;
+    let mut is_escaped = false;
     for (at, letter) in line.char_indices() {
         match (quote, letter) {
             _ if std::mem::take(&mut is_escaped) => {}

@@ -13,6 +13,21 @@ pub struct LossKind {
     meaning: &'static str,
 }
 
+/// A loss with a reason that is specific to the source. Unless the operator accepts the loss, the
+/// reason becomes the message of the refusal.
+#[derive(Clone)]
+pub(super) struct ExplainedLoss {
+    pub(super) kind: LossKind,
+    pub(super) count: u64,
+    pub(super) reason: String,
+}
+
+impl ExplainedLoss {
+    pub(super) fn once(kind: LossKind, reason: String) -> ExplainedLoss {
+        ExplainedLoss { kind, count: 1, reason }
+    }
+}
+
 /// Each line has a constant, the nearest released name, the name, and the meaning.
 macro_rules! losses {
     ($($constant:ident $released:ident $name:literal $meaning:literal)*) => {

@@ -1,7 +1,7 @@
 //! Converts the logs of a store to another format, in four steps: plan, copy, compare, publish. The
 //! first two share one pass over the source. To publish a target is to give it its final name.
 //!
-//! [`Request`] makes the choices that depend on the source.
+//! A caller states what it wants in a [`Request`].
 //!
 //! ```
 //! use std::path::Path;
@@ -22,6 +22,15 @@
 //! assert_eq!(done.migration.copied.map(|copied| copied.entries), Some(350));
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
+//!
+//! # The path of a request
+//!
+//! 1. `resolve.rs` makes every choice that the request leaves open, from the source. It takes the
+//!    rules for a rollback (FastLog to redb) from `rollback.rs`. The result is a `Task`.
+//! 2. `Task::run` decides how the source is read. Only if a redb file holds more than the log, or a
+//!    second file is named for those other tables, does it go through `other_tables.rs`.
+//! 3. `convert` calls the four steps: `plan` (`prepare.rs`), `copy` (`copy.rs`), `compare`
+//!    (`comparison.rs`) and `publish` (`publish.rs`).
 //!
 //! # The path of an entry
 //!
@@ -61,25 +70,33 @@ mod node_files;
 mod other_tables;
 mod plan;
 mod prepare;
+mod publish;
 mod request;
+mod resolve;
+mod rollback;
+mod source_files;
 mod state_machine;
 mod unconfirmed;
 mod unread;
 
 use std::path::{Path, PathBuf};
 
-use crate::copy::Rejection;
 use crate::event::{Observer, Stopped};
-use crate::migrate::copy::Copier;
-use crate::migrate::other_tables::Sharing;
-use crate::migrate::prepare::{Prepared, prepare};
+use crate::migrate::comparison::compare;
+use crate::migrate::copy::copy;
+use crate::migrate::decoded::Decoded;
+use crate::migrate::loss::ExplainedLoss;
+use crate::migrate::other_tables::{SecondFile, Sharing};
+use crate::migrate::prepare::{Planned, plan};
+use crate::migrate::publish::publish;
+use crate::migrate::source_files::SourceFiles;
 use crate::model::{Code, Findings, GroupId, TimeForm};
 use crate::node::describe_group;
-use crate::store::embedded::{Instructions, RollbackGap, WayBack};
+use crate::store::embedded::{Instructions, RollbackGap};
 use crate::store::redb::described::LogLayout;
 use crate::store::target::Target;
-use crate::store::{Format, Owner, Product, SinkOptions, Snapshots, Store, StoreError};
-use crate::vfs::{Clock, Metadata};
+use crate::store::{Format, Input, Owner, Product, SinkOptions, Snapshots, Store, StoreError};
+use crate::vfs::Clock;
 
 pub use formats::RealTargets;
 #[doc(hidden)]
@@ -99,7 +116,7 @@ pub use plan::{Loss, Migration, Plan};
 #[doc(hidden)]
 pub use request::Listed;
 pub use request::Request;
-pub(crate) use request::server_of;
+pub(crate) use resolve::server_of;
 #[doc(hidden)]
 pub use unconfirmed::Unconfirmed;
 
@@ -176,6 +193,21 @@ pub struct Source<'s> {
     pub snapshots: Option<&'s Snapshots>,
 }
 
+impl<'s> Source<'s> {
+    fn of(opened: Input<'s>) -> Source<'s> {
+        Source { store: opened.store, path: &opened.description.store, snapshots: opened.snapshots }
+    }
+
+    /// The same source, read through `view` if there is one. A view is a store that presents the
+    /// groups of another store in a different form.
+    fn through(self, view: Option<&'s impl Store>) -> Source<'s> {
+        match view {
+            Some(store) => Source { store, ..self },
+            None => self,
+        }
+    }
+}
+
 /// A one-line note that the snapshots next to a log are not migrated. `None` without snapshots.
 #[doc(hidden)]
 pub fn unmigrated_snapshots_note(snapshots: &Snapshots) -> Option<String> {
@@ -184,7 +216,8 @@ pub fn unmigrated_snapshots_note(snapshots: &Snapshots) -> Option<String> {
         1 => "1 snapshot stays".to_owned(),
         count => format!("{count} snapshots stay"),
     };
-    let (dir, index) = (snapshots.dir().display(), newest.index);
+    let dir = snapshots.dir().display();
+    let index = newest.index;
     Some(format!("{count} in {dir} (newest: {index}); only the log is converted"))
 }
 
@@ -275,6 +308,21 @@ pub enum Error {
     Cancelled,
 }
 
+/// The plan and the findings of a migration, whether it has succeeded or was refused.
+fn outcome_of(migrated: &mut Result<Outcome, Error>) -> Option<&mut Outcome> {
+    match migrated {
+        Ok(outcome) => Some(outcome),
+        Err(
+            Error::Findings { outcome }
+            | Error::Unfit { outcome, .. }
+            | Error::Refused { outcome, .. }
+            | Error::TimeForm { outcome, .. }
+            | Error::Space { outcome, .. },
+        ) => Some(outcome),
+        Err(_) => None,
+    }
+}
+
 fn error_count(outcome: &Outcome) -> String {
     match outcome.findings.errors() {
         1 => "1 error".to_owned(),
@@ -312,19 +360,8 @@ pub fn run(
     clock: &dyn Clock,
     observer: &mut dyn Observer,
 ) -> Result<Outcome, Error> {
-    let server = options.product.map(Owner::from);
-    Task {
-        source,
-        options,
-        server,
-        maker,
-        clock,
-        rollback: &options.instructions(),
-        destined: None,
-        loss_in_node: None,
-        rollback_gaps: None,
-    }
-    .run(target, observer)
+    let rollback = options.instructions();
+    Task::new(source, options, &rollback, maker, clock).run(target, None, observer)
 }
 
 /// A migration for which every choice is made.
@@ -336,94 +373,103 @@ struct Task<'t> {
     server: Option<Owner>,
     maker: &'t dyn TargetMaker,
     clock: &'t dyn Clock,
-    /// For a FastLog that goes to redb.
+    /// How a rollback writes the redb tables. Other migrations ignore this field.
     rollback: &'t Instructions,
     /// Where the new files will be installed, if not where they are written.
     destined: Option<&'t Destined>,
-    /// A loss that only the other files of the node show, and its reason.
-    loss_in_node: Option<&'t (LossKind, String)>,
+    /// A loss that only the other files of the node show.
+    loss_in_node: Option<&'t ExplainedLoss>,
     /// For an application's log that leaves redb: what its rollback will need.
     rollback_gaps: Option<&'t [RollbackGap]>,
 }
 
 impl<'t> Task<'t> {
-    fn run(self, target: Target, observer: &mut dyn Observer) -> Result<Outcome, Error> {
-        let way_back = self.way_back();
-        let source = way_back.as_ref().map_or(self.source, |store| Source { store, ..self.source });
-        let decoded = decoded::Decoded::for_target(source, self.options);
-        let source = decoded.as_ref().map_or(source, |store| Source { store, ..source });
-        other_tables::keep(Task { source, ..self }, target, observer)
+    /// A task that knows nothing about the node to which the source belongs.
+    fn new(
+        source: Source<'t>,
+        options: &'t Options,
+        rollback: &'t Instructions,
+        maker: &'t dyn TargetMaker,
+        clock: &'t dyn Clock,
+    ) -> Task<'t> {
+        Task {
+            source,
+            options,
+            server: options.product.map(Owner::from),
+            maker,
+            clock,
+            rollback,
+            destined: None,
+            loss_in_node: None,
+            rollback_gaps: None,
+        }
     }
 
-    /// A FastLog that goes to redb is copied as its program would hold it there.
-    fn way_back(&self) -> Option<WayBack<'t>> {
-        let Task { source, options, rollback, .. } = *self;
-        let is_way_back = source.store.format() == Format::FastLog && options.to == Format::Redb;
-        is_way_back.then(|| WayBack::new(source.store, &options.sink).following(rollback.clone()))
+    /// Chooses how the source is read and what happens to its other tables, and then converts it.
+    fn run(
+        self,
+        target: Target,
+        second_file: Option<SecondFile<'_>>,
+        observer: &mut dyn Observer,
+    ) -> Result<Outcome, Error> {
+        if let Some(file) = second_file {
+            return other_tables::split_or_join(self, target, file, observer);
+        }
+        let as_redb = rollback::view(self.source, self.options, self.rollback);
+        let source = self.source.through(as_redb.as_ref());
+        let decoded = Decoded::for_target(source, self.options);
+        let source = source.through(decoded.as_ref());
+        unread::refuse_doubts(source, self.options)?;
+
+        let task = Task { source, ..self };
+        if task.keeps_other_tables() {
+            return other_tables::keep(task, target, observer);
+        }
+        convert(task, target, None, observer)
+    }
+
+    /// A copy of a whole redb file includes the tables that are not the log's, unless the operator
+    /// has chosen to lose them.
+    fn keeps_other_tables(&self) -> bool {
+        self.source.store.format() == Format::Redb
+            && self.options.to == Format::Redb
+            && self.options.group.is_none()
+            && !self.options.allow_loss.contains(&LossName::OtherTables)
     }
 }
 
-/// The steps of every migration. The target gets the owner and mode of the file at `owner`.
-fn run_job(
-    task @ Task { source, options, maker, clock, .. }: Task<'_>,
+/// The four steps of every migration. `sharing` is `None` unless other tables are copied too.
+///
+/// The target has a temporary name until the last step, and dropping it removes it. An early return
+/// therefore leaves no target.
+fn convert(
+    task: Task<'_>,
     target: Target,
-    owner: &Path,
-    sharing: &Sharing,
+    sharing: Option<&Sharing>,
     observer: &mut dyn Observer,
 ) -> Result<Outcome, Error> {
+    let source = task.source;
+    let joined_file = sharing.and_then(Sharing::joined_file);
     target.refuse_overlap(source.path)?;
     target.refuse_placeholder_of_other(source.path)?;
-    let target = target.with_permissions_of(owner)?;
-    let files = source.store.files().iter().map(|file| file.path.as_path());
-    let source_files = SourceFiles::read(files.chain(sharing.second_source()), &target);
-    let (Prepared { groups, outcome, .. }, early_copy) = prepare(task, sharing, &target, observer)?;
-    let mut outcome = sharing.check_space(outcome)?;
-    if options.dry_run {
+    // The target gets the owner and mode of the joined file, or else those of the source.
+    let target = target.with_permissions_of(joined_file.unwrap_or(source.path))?;
+    let source_files = SourceFiles::read(target.fs().as_ref(), source.store, joined_file);
+
+    let Planned { groups, mut outcome, early_copy } = plan(task, sharing, &target, observer)?;
+    if task.options.dry_run {
         return Ok(outcome);
     }
-    let copier = match early_copy.confirm(&groups)? {
-        Some(copier) => copier,
-        None => Copier::new(
-            clock.monotonic(),
-            sharing.create((options, maker), target.clone(), observer)?,
-        ),
-    };
-    let start = copier.started;
-    let (sealed, digests) = copier.finish(source.store, &groups, observer)?;
-    let elapsed = clock.monotonic().saturating_sub(start);
-    outcome.migration.copied = Some(Copied::new(&outcome.migration.plan, &sealed, elapsed));
-    match comparison::compare(source.store, &groups, &digests, &sealed, (options, maker), observer)
-    {
-        Ok(compared) => outcome.migration.compared = Some(compared),
-        Err(Rejection::Failed(error)) => return Err(error.into()),
-        Err(Rejection::Different(difference)) => {
-            source_files.refuse_changed(&target)?;
-            return Err(Error::Mismatch { difference, set_aside: sealed.set_aside()? });
-        }
-    }
-    let written = sharing.complete(sealed, observer);
-    source_files.refuse_changed(&target)?;
-    written?.publish(&target)?;
+
+    let written = copy(task, sharing, &target, &groups, early_copy, observer)?;
+    let copied = Copied::new(&outcome.migration.plan, &written.log, written.elapsed);
+
+    let verified = compare(task, sharing, &groups, written, &source_files, observer)?;
+    outcome.migration.copied = Some(copied);
+    outcome.migration.compared = Some(verified.compared);
+
+    publish(verified, &target)?;
     Ok(outcome)
-}
-
-/// The size, time and other metadata of the source's files, read before and after the copy. A
-/// difference means that something wrote to the source in between, and the copy may be a mixture of
-/// old and new entries.
-struct SourceFiles(Vec<(PathBuf, Option<Metadata>)>);
-
-impl SourceFiles {
-    fn read<'p>(paths: impl Iterator<Item = &'p Path>, target: &Target) -> SourceFiles {
-        SourceFiles(paths.map(|path| (path.to_owned(), target.fs().metadata(path).ok())).collect())
-    }
-
-    fn refuse_changed(&self, target: &Target) -> Result<(), Error> {
-        let now = SourceFiles::read(self.0.iter().map(|(path, _)| path.as_path()), target);
-        match now.0.into_iter().zip(&self.0).find(|(now, before)| now != *before) {
-            Some(((path, _), _)) => Err(Error::SourceChanged { path }),
-            None => Ok(()),
-        }
-    }
 }
 
 #[cfg(test)]

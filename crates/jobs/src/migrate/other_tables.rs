@@ -1,5 +1,13 @@
-//! Migrates a log that shares its redb file with a state machine: splits the other tables off into
-//! a file of their own, or joins them with the log again.
+//! Migrates a log that shares its redb file with *other tables*, usually those of a state machine.
+//!
+//! | operation | source | result |
+//! |---|---|---|
+//! | keep | one redb file | one redb file with the log and the other tables |
+//! | split | one redb file | a FastLog, and a redb file with the other tables |
+//! | join | a log, and a redb file with the other tables | one redb file with both |
+//!
+//! Each operation reads the other tables, and then calls `convert` with a view of the log alone and
+//! a [`Sharing`]. The steps of `convert` ask the `Sharing` for whatever concerns the other tables.
 
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
@@ -7,13 +15,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::event::{EntryCount, Meter, Observer, Phase};
+use crate::migrate::comparison::{Verified, set_aside};
+use crate::migrate::publish::SplitFile;
 use crate::migrate::unread::refuse_doubts;
-use crate::migrate::{Error, LossName, Options, Outcome, Plan, Source, TargetMaker, Task, run_job};
-use crate::store::embedded::{Instructions, WayBack};
+use crate::migrate::{Error, Options, Outcome, Plan, Source, TargetMaker, Task, convert, rollback};
+use crate::store::embedded::Instructions;
 use crate::store::redb::other_tables::{
     Join, Keep, Progress, Split, StateFile, log_only, other_keys,
 };
-use crate::store::target::{Sealed, Target};
+use crate::store::target::Target;
 use crate::store::{Format, LogSink, Store, StoreError};
 use crate::vfs::{Clock, Fs, parent_of};
 
@@ -36,14 +46,15 @@ pub(super) enum SecondFile<'p> {
 impl<'p> OtherTables<'p> {
     pub(super) fn open(
         self,
-        on: (&dyn Fs, &dyn Clock),
+        fs: &dyn Fs,
+        clock: &dyn Clock,
         observer: &mut dyn Observer,
     ) -> Result<SecondFile<'p>, Error> {
         Ok(match self {
             OtherTables::To(target) => SecondFile::To(target),
             OtherTables::From(path, lock_timeout) => {
                 let open = |progress: &mut Progress<'_>| {
-                    StateFile::open(on, (path, lock_timeout), progress)
+                    StateFile::open((fs, clock), (path, lock_timeout), progress)
                 };
                 SecondFile::From(path, Arc::new(watched(Phase::Verifying, observer, open)?))
             }
@@ -70,101 +81,108 @@ pub fn run_with_other_tables(
     clock: &dyn Clock,
     observer: &mut dyn Observer,
 ) -> Result<Outcome, Error> {
-    let server = options.product.map(Into::into);
-    let other_tables = other_tables.open((target.fs().as_ref(), clock), observer)?;
-    let rollback = &Instructions { file: other_tables.state_file(), ..options.instructions() };
-    let task = Task {
-        source,
-        options,
-        server,
-        maker,
-        clock,
-        rollback,
-        destined: None,
-        loss_in_node: None,
-        rollback_gaps: None,
-    };
-    split_or_join(task, target, other_tables, observer)
+    let second_file = other_tables.open(target.fs().as_ref(), clock, observer)?;
+    let rollback = Instructions { file: second_file.state_file(), ..options.instructions() };
+    Task::new(source, options, &rollback, maker, clock).run(target, Some(second_file), observer)
 }
 
-/// Migrates without a second file. From one redb file to the next, the other tables go along, unless the
-/// operator has chosen to lose them.
+/// Copies a redb file with its other tables, if it has any.
 pub(super) fn keep(
     task: Task<'_>,
     target: Target,
     observer: &mut dyn Observer,
 ) -> Result<Outcome, Error> {
     let Task { source, options, .. } = task;
-    refuse_doubts(source, options)?;
-    let is_wanted = (source.store.format(), options.to) == (Format::Redb, Format::Redb)
-        && options.group.is_none()
-        && !options.allow_loss.contains(&LossName::OtherTables);
-    let read = |progress: &mut Progress<'_>| {
+    let other_tables = watched(Phase::Verifying, observer, |progress| {
         Keep::read(target.fs(), (source.store, &options.sink), progress)
-    };
-    let Some(keep) =
-        is_wanted.then(|| watched(Phase::Verifying, observer, read)).transpose()?.flatten()
-    else {
-        return run_job(task, target, source.path, &Sharing::Nothing, observer);
-    };
+    })?;
+    let Some(keep) = other_tables else { return convert(task, target, None, observer) };
     let log = keep.log(source.store)?;
     let task = Task { source: Source { store: &log, ..source }, ..task };
-    run_job(task, target, source.path, &Sharing::Keep(keep), observer)
+    convert(task, target, Some(&Sharing::Keep(keep)), observer)
 }
 
+/// Migrates with a second file, which receives or supplies the other tables.
 pub(super) fn split_or_join(
     task: Task<'_>,
     target: Target,
-    other_tables: SecondFile<'_>,
+    second_file: SecondFile<'_>,
     observer: &mut dyn Observer,
 ) -> Result<Outcome, Error> {
-    let Task { source, options, .. } = task;
-    let to = if matches!(other_tables, SecondFile::To(_)) { Format::FastLog } else { Format::Redb };
-    if options.to != to || options.group.is_some() {
+    let to = match second_file {
+        SecondFile::To(_) => Format::FastLog,
+        SecondFile::From(..) => Format::Redb,
+    };
+    if task.options.to != to || task.options.group.is_some() {
         let what = format!(
             "other tables can be transferred only if all groups are converted and the target \
              format is {to}"
         );
         return Err(refused(target.path(), &what, "convert all groups, and choose that format"));
     }
-    refuse_doubts(source, options)?;
-    let fs = target.fs().clone();
-    let way_back = task.way_back();
-    way_back.as_ref().map(WayBack::refuse_old_log).transpose()?;
-    let source = way_back.as_ref().map_or(source, |store| Source { store, ..source });
-    let mut options = options.clone();
-    let (log, sharing, owner) = match other_tables {
-        SecondFile::To(file) => {
-            file.refuse_overlap(source.path)?;
-            refuse_same_place(&file, &target)?;
-            let read = |progress: &mut Progress<'_>| Split::read(&fs, source.store, progress);
-            let split = watched(Phase::Verifying, observer, read)?;
-            let file = file.with_permissions_of(source.path)?;
-            let keys = (split.shared_rows()?, names_of_other_keys(source.store)?);
-            (log_only(source.store)?, Sharing::Split { split, file, keys }, source.path)
-        }
-        SecondFile::From(path, file) => {
-            let join = watched(Phase::Verifying, observer, |progress| {
-                Join::of(&fs, file, (source.store, &options.sink), progress)
-            })?;
-            target.refuse_overlap(path)?;
-            join.adapt(&mut options.sink);
-            (join.log(source.store)?, Sharing::Join { join, path: path.to_owned() }, path)
-        }
-    };
-    let source = Source { store: &log, ..source };
-    run_job(Task { source, options: &options, ..task }, target, owner, &sharing, observer)
+    refuse_doubts(task.source, task.options)?;
+    match second_file {
+        SecondFile::To(file) => split(task, target, file, observer),
+        SecondFile::From(path, file) => join(task, target, path, file, observer),
+    }
+}
+
+/// Writes the log into `target`, and the other tables into `file`.
+fn split(
+    task: Task<'_>,
+    target: Target,
+    file: Target,
+    observer: &mut dyn Observer,
+) -> Result<Outcome, Error> {
+    let source = task.source;
+    file.refuse_overlap(source.path)?;
+    refuse_same_place(&file, &target)?;
+    let fs = Arc::clone(target.fs());
+    let split =
+        watched(Phase::Verifying, observer, |progress| Split::read(&fs, source.store, progress))?;
+    let file = file.with_permissions_of(source.path)?;
+    let key_count = split.shared_rows()?;
+    let key_names = names_of_other_keys(source.store)?;
+    let log = log_only(source.store)?;
+    let task = Task { source: Source { store: &log, ..source }, ..task };
+    convert(task, target, Some(&Sharing::Split { split, file, key_count, key_names }), observer)
+}
+
+/// Writes the log, and the other tables of the `file` at `path`, into `target`.
+fn join(
+    task: Task<'_>,
+    target: Target,
+    path: &Path,
+    file: Arc<StateFile>,
+    observer: &mut dyn Observer,
+) -> Result<Outcome, Error> {
+    let as_redb = rollback::view(task.source, task.options, task.rollback);
+    if let Some(view) = &as_redb {
+        view.refuse_old_log()?;
+    }
+    let source = task.source.through(as_redb.as_ref());
+    let fs = Arc::clone(target.fs());
+    let mut options = task.options.clone();
+    let join = watched(Phase::Verifying, observer, |progress| {
+        Join::of(&fs, file, (source.store, &options.sink), progress)
+    })?;
+    target.refuse_overlap(path)?;
+    join.adapt(&mut options.sink);
+    let log = join.log(source.store)?;
+    let task = Task { source: Source { store: &log, ..source }, options: &options, ..task };
+    convert(task, target, Some(&Sharing::Join { join, path: path.to_owned() }), observer)
 }
 
 /// What a migration does with other tables.
 pub(super) enum Sharing {
-    Nothing,
     Keep(Keep),
-    /// `keys` are the number of rows that leave the tables of the log, and the names of some.
     Split {
         split: Split,
         file: Target,
-        keys: (u64, Vec<String>),
+        /// How many keys of the state machine move from the tables of the log to `file`.
+        key_count: u64,
+        /// The names of the first of those keys.
+        key_names: Vec<String>,
     },
     Join {
         join: Join,
@@ -174,14 +192,13 @@ pub(super) enum Sharing {
 
 impl Sharing {
     /// The file that is read besides the source.
-    pub(super) fn second_source(&self) -> Option<&Path> {
+    pub(super) fn joined_file(&self) -> Option<&Path> {
         if let Sharing::Join { path, .. } = self { Some(path) } else { None }
     }
 
     /// Adds a note, and the space that the other tables need on the file system of `target`.
     pub(super) fn add_to_plan(&self, plan: &mut Plan, target: &Target) {
         let (note, bytes) = match self {
-            Sharing::Nothing => return,
             Sharing::Keep(keep) if keep.left_out().is_empty() => (
                 format!("other tables are copied too: {}", list(&keep.tables())),
                 keep.space_needed_bytes(),
@@ -195,18 +212,20 @@ impl Sharing {
                 );
                 (note, 0)
             }
-            Sharing::Split { split, file, keys: (count, names) } => {
-                let (mut contents, path) =
-                    (describe(&split.tables(), *count), file.path().display());
-                contents.extend((!names.is_empty()).then(|| format!(" ({})", names.join(", "))));
+            Sharing::Split { split, file, key_count, key_names } => {
+                let path = file.path().display();
+                let mut contents = describe(&split.tables(), *key_count);
+                if !key_names.is_empty() {
+                    contents += &format!(" ({})", key_names.join(", "));
+                }
                 let is_beside = device_of(file) == device_of(target);
                 let bytes = if is_beside { split.space_needed_bytes() } else { 0 };
                 (format!("other tables to {path}: {contents}"), bytes)
             }
             Sharing::Join { join, path } => {
                 // The first note of a redb target says which releases open its file format.
-                if let Some(note) =
-                    plan.notes.first_mut().filter(|_| join.is_of_redb_2_in_format_3())
+                if let Some(note) = plan.notes.first_mut()
+                    && join.is_of_redb_2_in_format_3()
                 {
                     "file format 3 as redb 2.6 writes it".clone_into(note);
                 }
@@ -224,7 +243,8 @@ impl Sharing {
     /// Refuses a file for the other tables whose file system is too full.
     pub(super) fn check_space(&self, outcome: Outcome) -> Result<Outcome, Error> {
         let Sharing::Split { split, file, .. } = self else { return Ok(outcome) };
-        let (path, needed_bytes) = (file.path().to_owned(), split.space_needed_bytes());
+        let path = file.path().to_owned();
+        let needed_bytes = split.space_needed_bytes();
         match file.fs().free_bytes(parent_of(&path)).ok().flatten() {
             Some(free_bytes) if free_bytes < needed_bytes => {
                 Err(Error::Space { path, outcome: Box::new(outcome), needed_bytes, free_bytes })
@@ -238,19 +258,19 @@ impl Sharing {
         match self {
             Sharing::Split { .. } => true,
             Sharing::Keep(keep) => keep.keeps_savepoints(),
-            Sharing::Nothing | Sharing::Join { .. } => false,
+            Sharing::Join { .. } => false,
         }
     }
 
-    /// Whether [`Sharing::create`] copies other tables into the target.
+    /// Whether [`Sharing::create_target`] copies other tables into the target.
     pub(super) fn begins_with_other_tables(&self) -> bool {
         matches!(self, Sharing::Keep(_) | Sharing::Join { .. })
     }
 
     /// Creates the target for the log.
-    pub(super) fn create(
+    pub(super) fn create_target(
         &self,
-        (options, maker): (&Options, &dyn TargetMaker),
+        task: Task<'_>,
         target: Target,
         observer: &mut dyn Observer,
     ) -> Result<Box<dyn LogSink>, Error> {
@@ -261,75 +281,45 @@ impl Sharing {
             Sharing::Keep(keep) => {
                 watched(Phase::Copying, observer, |progress| keep.sink(target, progress))
             }
-            _ => Ok(maker.create(options, target)?),
+            Sharing::Split { .. } => Ok(task.maker.create(task.options, target)?),
         }
     }
 
-    /// Writes the other tables if they get a file of their own, and compares them. `log` has been
-    /// compared already.
+    /// Compares the other tables, once the log has been compared. A split first writes their file.
     pub(super) fn complete(
         &self,
-        log: Sealed,
+        verified: Verified,
         observer: &mut dyn Observer,
-    ) -> Result<Written, Error> {
-        let mismatch = |difference, sealed: Sealed| {
-            Err(Error::Mismatch { difference, set_aside: sealed.set_aside()? })
-        };
-        let unless = |difference, log| match difference {
-            None => Ok(Written { log, other_tables: None }),
-            Some(difference) => mismatch(difference, log),
-        };
-        match self {
-            Sharing::Nothing => unless(None, log),
-            Sharing::Keep(keep) => unless(
-                watched(Phase::Comparing, observer, |progress| keep.difference(&log, progress))?,
-                log,
-            ),
-            Sharing::Split { split, file, .. } => {
-                let sealed = watched(Phase::Copying, observer, |progress| {
-                    split.write(file.clone(), progress)
-                })?;
-                match watched(Phase::Comparing, observer, |progress| {
-                    split.difference(&sealed, progress)
-                })? {
-                    None => {
-                        Ok(Written { log, other_tables: Some((sealed, file.path().to_owned())) })
-                    }
-                    Some(difference) => mismatch(difference, sealed),
-                }
+    ) -> Result<Verified, Error> {
+        let log = &verified.log;
+        let difference = match self {
+            Sharing::Keep(keep) => {
+                watched(Phase::Comparing, observer, |progress| keep.difference(log, progress))?
             }
-            Sharing::Join { join, .. } => unless(
-                watched(Phase::Comparing, observer, |progress| join.difference(&log, progress))?,
-                log,
-            ),
+            Sharing::Join { join, .. } => {
+                watched(Phase::Comparing, observer, |progress| join.difference(log, progress))?
+            }
+            Sharing::Split { split, file, .. } => {
+                let split_file = write_and_compare(split, file, observer)?;
+                return Ok(Verified { split_file: Some(split_file), ..verified });
+            }
+        };
+        match difference {
+            None => Ok(verified),
+            Some(difference) => Err(set_aside(verified.log, difference)),
         }
     }
 }
 
-/// The compared targets of a migration, under their temporary names.
-pub(super) struct Written {
-    log: Sealed,
-    /// The file with the other tables, and its final path.
-    other_tables: Option<(Sealed, PathBuf)>,
-}
-
-impl Written {
-    /// Gives the targets their names. The log comes last, so it never exists without its state
-    /// machine.
-    pub(super) fn publish(self, target: &Target) -> Result<(), StoreError> {
-        let Some((file, path)) = self.other_tables else { return self.log.publish().map(drop) };
-        let fs: &dyn Fs = target.fs().as_ref();
-        let identity = |path: &Path| fs.symlink_metadata(path).ok().map(|found| found.identity);
-        let (own_file, own_log) = (identity(&file.partial()), identity(&self.log.partial()));
-        let published = file.publish().and_then(|_| self.log.publish()).map(drop);
-        // A failure may come before or after a rename, and another file may have taken a name.
-        let has_name = |path: &Path, own| identity(path).is_some_and(|found| Some(found) == own);
-        if published.is_err() && !has_name(target.path(), own_log) && has_name(&path, own_file) {
-            // The first error is the one to report. The sync is not needed for safety, because a power
-            // cut between the two renames leaves this file without the log too.
-            let _result = fs.remove(&path).and_then(|()| fs.sync_dir(parent_of(&path)));
-        }
-        published
+fn write_and_compare(
+    split: &Split,
+    file: &Target,
+    observer: &mut dyn Observer,
+) -> Result<SplitFile, Error> {
+    let sealed = watched(Phase::Copying, observer, |progress| split.write(file.clone(), progress))?;
+    match watched(Phase::Comparing, observer, |progress| split.difference(&sealed, progress))? {
+        None => Ok(SplitFile { sealed, path: file.path().to_owned() }),
+        Some(difference) => Err(set_aside(sealed, difference)),
     }
 }
 
@@ -349,8 +339,12 @@ fn watched<T>(
 }
 
 fn refused(path: &Path, what: &str, way_out: &str) -> Error {
-    let (path, what, way_out) = (path.to_owned(), what.to_owned(), way_out.to_owned());
-    StoreError::Refused { path, what, way_out }.into()
+    StoreError::Refused {
+        path: path.to_owned(),
+        what: what.to_owned(),
+        way_out: way_out.to_owned(),
+    }
+    .into()
 }
 
 /// Refuses two targets if one is at or below the final or the temporary path of the other.
@@ -361,7 +355,8 @@ fn refuse_same_place(file: &Target, log: &Target) -> Result<(), Error> {
             parent.zip(path.file_name()).map_or(path.clone(), |(parent, name)| parent.join(name))
         })
     };
-    let (of_file, of_log) = (places(file), places(log));
+    let of_file = places(file);
+    let of_log = places(log);
     let overlaps =
         |one: &PathBuf| of_log.iter().any(|other| one.starts_with(other) || other.starts_with(one));
     if of_file.iter().any(overlaps) {
@@ -387,7 +382,9 @@ fn names_of_other_keys(store: &dyn Store) -> Result<Vec<String>, StoreError> {
 
 fn shortened(mut names: impl Iterator<Item = String>) -> Vec<String> {
     let mut shown: Vec<String> = names.by_ref().take(NAMES_MAX).collect();
-    shown.extend(names.next().map(|_| "...".to_owned()));
+    if names.next().is_some() {
+        shown.push("...".to_owned());
+    }
     shown
 }
 

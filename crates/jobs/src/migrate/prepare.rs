@@ -1,5 +1,5 @@
-//! Plans a migration: reads the source and works out what will be written and what will be lost.
-//! It offers the entries that it reads to an [`EarlyCopy`].
+//! The first step of a migration: reads the source, and works out what will be written and what will
+//! be lost. The plan offers the entries that it reads to an [`EarlyCopy`].
 
 use std::collections::BTreeMap;
 
@@ -7,6 +7,7 @@ use crate::event::{EntryCount, Meter, Observer, Phase};
 use crate::migrate::append_times::AppendTimeCounts;
 use crate::migrate::early_copy::EarlyCopy;
 use crate::migrate::group::Group;
+use crate::migrate::loss::ExplainedLoss;
 use crate::migrate::other_tables::Sharing;
 use crate::migrate::{
     ACCEPTABLE, Error, Loss, LossKind, Migration, Options, Outcome, Plan, Source, Task,
@@ -15,7 +16,9 @@ use crate::migrate::{
 use crate::model::{Code, Findings, GroupId, IndexRange, LogState, Rule, Severity};
 use crate::node::{EntryVisitor, Reader};
 use crate::rules::Surroundings;
-use crate::store::embedded::{RollbackGap, adopt_empty_tables, fold_records, record_departure};
+use crate::store::embedded::{
+    NodeRecord, RollbackGap, adopt_empty_tables, fold_records, record_departure,
+};
 use crate::store::open::note_in_target;
 use crate::store::redb::SAVEPOINTS;
 use crate::store::target::Target;
@@ -25,13 +28,13 @@ use crate::store::{
 };
 use crate::vfs::parent_of;
 
-/// The groups of a migration, and its plan.
-pub(super) struct Prepared {
+/// A migration that may begin.
+pub(super) struct Planned<'t> {
     pub(super) groups: Vec<Group>,
     /// The plan, and the findings in the source.
     pub(super) outcome: Outcome,
-    /// Why the state machine would be lost, if the operator has not accepted that.
-    objection: Option<String>,
+    /// What was written while the plan was made.
+    pub(super) early_copy: EarlyCopy<'t>,
 }
 
 /// Plans the migration of `source`.
@@ -39,12 +42,13 @@ pub(super) struct Prepared {
 /// # Errors
 /// `Findings`, `Unfit`, `TimeForm`, `Refused` and `Space` mean that the migration must not begin.
 /// They contain the plan. Other errors mean that the source cannot be read.
-pub(super) fn prepare<'t>(
-    task @ Task { options, maker, .. }: Task<'t>,
-    sharing: &Sharing,
+pub(super) fn plan<'t>(
+    task: Task<'t>,
+    sharing: Option<&Sharing>,
     target: &'t Target,
     observer: &mut dyn Observer,
-) -> Result<(Prepared, EarlyCopy<'t>), Error> {
+) -> Result<Planned<'t>, Error> {
+    let Task { options, maker, .. } = task;
     let profile = maker.profile(options, target.path())?;
     let mut planner = Planner::new(task, sharing, target, profile)?;
     if planner.groups.len() > 1 && !profile.holds.many_groups {
@@ -57,12 +61,123 @@ pub(super) fn prepare<'t>(
         let written = (&group.written_as, &group.written_state());
         maker.refuse_group(options, target.path(), written)?;
     }
+
     let mut early_copy = EarlyCopy::new(task, target, planner.room_for_early_copy(sharing, target));
     let mut observer = early_copy.progress(observer);
     planner.read(sharing, &mut early_copy, &mut observer)?;
-    sharing.add_to_plan(&mut planner.plan, target);
+    if let Some(sharing) = sharing {
+        sharing.add_to_plan(&mut planner.plan, target);
+    }
+
     let server = planner.server;
-    Ok((planner.finish().check(options, server, target)?, early_copy))
+    let Draft { groups, mut outcome, .. } = planner.finish().check(options, server, target)?;
+    if let Some(sharing) = sharing {
+        outcome = sharing.check_space(outcome)?;
+    }
+    Ok(Planned { groups, outcome, early_copy })
+}
+
+/// The losses that [`Group`] does not count: those of the whole store, and those with a reason.
+#[derive(Default)]
+struct StoreLosses {
+    counts: BTreeMap<LossKind, u64>,
+    /// The reason for the first explained loss that the operator has not accepted.
+    objection: Option<String>,
+}
+
+impl StoreLosses {
+    fn add(&mut self, loss: ExplainedLoss, options: &Options) {
+        *self.counts.entry(loss.kind).or_default() += loss.count;
+        if self.objection.is_none() && !options.allow_loss.contains(&loss.kind.into()) {
+            self.objection = Some(loss.reason);
+        }
+    }
+}
+
+/// Turns the state of each group in the source into the state for the target, in the order of the
+/// groups.
+struct StateRewriter<'s> {
+    task: Task<'s>,
+    target: &'s Target,
+    node_record: Option<NodeRecord>,
+    /// How many tables of the source are not part of the log, and are left behind.
+    other_tables: u64,
+}
+
+impl StateRewriter<'_> {
+    /// Adds to `state` what a FastLog must record about its origin, so that it can be rolled back.
+    fn state_for_target(
+        &mut self,
+        id: &GroupId,
+        mut state: LogState,
+        is_first_group: bool,
+    ) -> Result<LogState, StoreError> {
+        let Task { source, options, .. } = self.task;
+        let from = source.store.format();
+        // A copy of a FastLog stays as its program has written it.
+        if options.to == Format::FastLog && from != Format::FastLog {
+            let may_adopt_tables = from == Format::Redb && *id == GroupId::Unnamed;
+            let fs = self.target.fs().as_ref();
+            // Empty tables that the state records are not lost.
+            if may_adopt_tables && adopt_empty_tables(fs, source.store, &mut state)? {
+                self.other_tables = 0;
+            }
+            record_departure(&mut state, source.store, id)?;
+            fold_records(&mut state, source.store, id);
+            // The gaps are the same for all groups, so only the first group records them.
+            if is_first_group && let Some(gaps) = self.task.rollback_gaps {
+                RollbackGap::record_all(gaps, &mut state);
+            }
+        }
+        state_machine::record_whereabouts(&mut state, from, self.other_tables > 0, options);
+        if let Some(record) = &self.node_record {
+            record.write_at_departure(&mut state);
+        }
+        Ok(state)
+    }
+}
+
+/// What the application loses if the group is written to redb with this `state`.
+fn losses_of_group(
+    task: Task<'_>,
+    sharing: Option<&Sharing>,
+    id: &GroupId,
+    state: &LogState,
+) -> Vec<ExplainedLoss> {
+    let of_state_machine = state_machine::loss(task.source.store, sharing, id, state, task.options);
+    of_state_machine.into_iter().chain(unread::lost_in_rollback(state)).collect()
+}
+
+/// The groups that are copied: the chosen group, or else all groups.
+fn chosen_groups(task: Task<'_>) -> Result<Vec<GroupId>, Error> {
+    let present = task.source.store.groups()?;
+    match &task.options.group {
+        None => Ok(present),
+        Some(group) if present.contains(group) => Ok(vec![group.clone()]),
+        Some(group) => Err(Error::NoSuchGroup { group: group.clone(), present }),
+    }
+}
+
+/// A plan that has no groups and no losses yet.
+fn empty_plan(task: Task<'_>, target: &Target, space: SpaceEstimator) -> Plan {
+    let Task { source, options, maker, .. } = task;
+    let source_bytes = source.store.files().iter().map(|file| file.size_bytes).sum();
+    let mut notes = maker.notes(options);
+    if let Some(note) = source.snapshots.and_then(unmigrated_snapshots_note) {
+        notes.push(note);
+    }
+    Plan {
+        from: source.store.format().as_str().to_owned(),
+        to: options.to.as_str().to_owned(),
+        target: target.path().to_string_lossy().into_owned(),
+        groups: Vec::new(),
+        losses: Vec::new(),
+        accepted: Vec::new(),
+        notes,
+        // A first estimate from the size of the source. `Planner::read` replaces it.
+        space_needed_bytes: space.file_bytes(source_bytes),
+        space_free_bytes: target.fs().free_bytes(parent_of(target.path())).ok().flatten(),
+    }
 }
 
 /// Collects the parts of a plan while the source is read.
@@ -72,9 +187,7 @@ struct Planner<'p> {
     /// The program that must be able to read the append times as they are.
     server: Option<Owner>,
     groups: Vec<Group>,
-    /// Losses that concern the whole store, not one group.
-    losses: BTreeMap<LossKind, u64>,
-    objection: Option<String>,
+    losses: StoreLosses,
     findings: Findings,
     plan: Plan,
     space: SpaceEstimator,
@@ -83,66 +196,36 @@ struct Planner<'p> {
 impl<'p> Planner<'p> {
     /// Starts the plan from the state of each group. Reads no entries.
     fn new(
-        task @ Task { source, options, maker, .. }: Task<'p>,
-        sharing: &Sharing,
+        task: Task<'p>,
+        sharing: Option<&Sharing>,
         target: &Target,
         profile: &'static Profile,
     ) -> Result<Planner<'p>, Error> {
+        let Task { source, options, maker, .. } = task;
         let store = source.store;
-        let present = store.groups()?;
-        let chosen = match &options.group {
-            None => present,
-            Some(group) if present.contains(group) => vec![group.clone()],
-            Some(group) => return Err(Error::NoSuchGroup { group: group.clone(), present }),
-        };
+        let chosen = chosen_groups(task)?;
         let space = maker.room(options);
-        let mut other_tables = store.other_contents().len() as u64;
-        let mut losses: BTreeMap<LossKind, u64> = BTreeMap::new();
-        let (mut groups, mut objection) = (Vec::new(), None);
-        let mut lose = |(name, count, reason): (LossKind, u64, String)| {
-            *losses.entry(name).or_default() += count;
-            if objection.is_none() && !options.allow_loss.contains(&name.into()) {
-                objection = Some(reason);
-            }
-        };
-        unread::lost_vote((store, sharing), options).into_iter().for_each(&mut lose);
-        if let Some((kind, reason)) = task.loss_in_node {
-            lose((*kind, 1, reason.clone()));
+        let other_tables = store.other_contents().len() as u64;
+
+        let mut losses = StoreLosses::default();
+        if let Some(loss) = unread::lost_vote(store, sharing, options) {
+            losses.add(loss, options);
         }
-        let record = task.node_record(sharing, target);
+        if let Some(loss) = task.loss_in_node {
+            losses.add(loss.clone(), options);
+        }
+
+        let node_record = task.node_record(sharing, target);
+        let mut rewriter = StateRewriter { task, target, node_record, other_tables };
+        let mut groups = Vec::new();
         for id in chosen {
             let state = match store.state(&id) {
-                Ok(mut state) => {
-                    // A copy of a FastLog stays as its program has written it.
-                    if options.to == Format::FastLog && store.format() != Format::FastLog {
-                        if store.format() == Format::Redb
-                            && id == GroupId::Unnamed
-                            && adopt_empty_tables(target.fs().as_ref(), store, &mut state)?
-                        {
-                            other_tables = 0;
-                        }
-                        record_departure(&mut state, store, &id)?;
-                        fold_records(&mut state, store, &id);
-                        if let Some(gaps) = task.rollback_gaps.filter(|_| groups.is_empty()) {
-                            RollbackGap::record_all(gaps, &mut state);
-                        }
+                Ok(stored) => {
+                    let state = rewriter.state_for_target(&id, stored, groups.is_empty())?;
+                    for loss in losses_of_group(task, sharing, &id, &state) {
+                        losses.add(loss, options);
                     }
-                    state_machine::record_whereabouts(
-                        &mut state,
-                        (store.format(), other_tables > 0),
-                        options,
-                    );
-                    if let Some(record) = &record {
-                        record.write_at_departure(&mut state);
-                    }
-                    if let Some((name, reason)) =
-                        state_machine::loss((store, sharing), (&id, &state), options)
-                    {
-                        lose((name, 1, reason));
-                    }
-                    unread::lost_on_way_back(&state).for_each(&mut lose);
-                    let note = note_in_target(options.to, &options.sink, &state);
-                    LogState { note, ..state }
+                    LogState { note: note_in_target(options.to, &options.sink, &state), ..state }
                 }
                 // The damage is reported later, when `read` reads the log.
                 Err(StoreError::Fault(_)) => LogState::default(),
@@ -150,38 +233,35 @@ impl<'p> Planner<'p> {
             };
             groups.push(Group::new(id, state, store.profile(), (profile, space), options));
         }
-        if other_tables > 0 {
-            *losses.entry(LossKind::OTHER_TABLES).or_default() += other_tables;
+        if rewriter.other_tables > 0 {
+            *losses.counts.entry(LossKind::OTHER_TABLES).or_default() += rewriter.other_tables;
         }
-        let source_bytes = store.files().iter().map(|file| file.size_bytes).sum();
-        let plan = Plan {
-            from: store.format().as_str().to_owned(),
-            to: options.to.as_str().to_owned(),
-            target: target.path().to_string_lossy().into_owned(),
-            groups: Vec::new(),
-            losses: Vec::new(),
-            accepted: Vec::new(),
-            notes: maker
-                .notes(options)
-                .into_iter()
-                .chain(source.snapshots.and_then(unmigrated_snapshots_note))
-                .collect(),
-            // A first estimate from the size of the source. `read` replaces it.
-            space_needed_bytes: space.file_bytes(source_bytes),
-            space_free_bytes: target.fs().free_bytes(parent_of(target.path())).ok().flatten(),
-        };
-        let findings = Findings::default();
-        let server = task.server.filter(|_| options.time_form.is_none());
-        Ok(Planner { source, options, server, groups, losses, objection, findings, plan, space })
+
+        let plan = empty_plan(task, target, space);
+        // If the append times are converted, their present form does not matter to the server.
+        let server = if options.time_form.is_none() { task.server } else { None };
+        Ok(Planner {
+            source,
+            options,
+            server,
+            groups,
+            losses,
+            findings: Findings::default(),
+            plan,
+            space,
+        })
     }
 
     /// How many bytes of entries may be written before the plan is complete. `None` if nothing may.
-    fn room_for_early_copy(&self, sharing: &Sharing, target: &Target) -> Option<u64> {
+    fn room_for_early_copy(&self, sharing: Option<&Sharing>, target: &Target) -> Option<u64> {
         let store = self.source.store;
         let errors =
             store.opening_faults().iter().filter(|fault| fault.severity == Severity::Error);
         let is_refused = self.expects_refusal(errors.map(|fault| fault.code));
-        if self.options.dry_run || is_refused || sharing.begins_with_other_tables() {
+        if self.options.dry_run
+            || is_refused
+            || sharing.is_some_and(Sharing::begins_with_other_tables)
+        {
             return None;
         }
         // If the source turns out to be damaged, an interrupted run may have left the best copy.
@@ -194,21 +274,21 @@ impl<'p> Planner<'p> {
             self.groups.iter().map(Group::target_bytes).fold(source_bytes, u64::saturating_add);
         let needed_bytes = self.space.at_most_bytes(index_count(&self.groups).0, contents_bytes);
         let has_room = self.plan.space_free_bytes.is_none_or(|free| free >= needed_bytes);
-        has_room.then_some(source_bytes)
+        if has_room { Some(source_bytes) } else { None }
     }
 
     /// Whether the plan so far, or one of these `errors`, stands against the migration.
     fn expects_refusal(&self, mut errors: impl Iterator<Item = Code>) -> bool {
-        self.objection.is_some()
+        self.losses.objection.is_some()
             || errors.any(|code| is_refused(code, self.options))
-            || self.losses.keys().any(|loss| !is_accepted_loss(*loss, self.options))
+            || self.losses.counts.keys().any(|loss| !is_accepted_loss(*loss, self.options))
             || self.groups.iter().any(|group| stands_against(group, self.options))
     }
 
     /// Reads the source, checks it as `verify` does, and counts what would be lost.
     fn read(
         &mut self,
-        sharing: &Sharing,
+        sharing: Option<&Sharing>,
         early_copy: &mut EarlyCopy<'_>,
         observer: &mut dyn Observer,
     ) -> Result<(), Error> {
@@ -221,10 +301,12 @@ impl<'p> Planner<'p> {
             early_copy.is_active && !self.groups.iter().any(Group::needs_each_entry);
         let offer: &mut BatchListener<'_> =
             &mut |id: &GroupId, batch: &mut EntryBatch| early_copy.offer(&self.groups, id, batch);
-        let listener = copies_in_check.then_some(offer);
+        let listener = if copies_in_check { Some(offer) } else { None };
         let mut reader = Reader::for_copy(source, self.options.group.as_ref(), listener, observer)?;
         let counts = &reader.check_stats.counts;
-        if let Some(count) = counts.get(SAVEPOINTS).filter(|_| !sharing.keeps_savepoints()) {
+        if let Some(count) = counts.get(SAVEPOINTS)
+            && !sharing.is_some_and(Sharing::keeps_savepoints)
+        {
             self.plan.notes.push(format!(
                 "redb's persistent savepoints are not copied; the source has {count}"
             ));
@@ -234,8 +316,11 @@ impl<'p> Planner<'p> {
             (ENCRYPTED_PAYLOADS, LossKind::PAYLOADS),
         ];
         for (key, name) in counted_losses {
-            let count = counts.get(key).filter(|count| **count > 0);
-            self.losses.extend(count.map(|count| (name, *count)));
+            if let Some(&count) = counts.get(key)
+                && count > 0
+            {
+                self.losses.counts.insert(name, count);
+            }
         }
         if self.expects_refusal(reader.damage.findings.codes_in_error()) {
             early_copy.abandon();
@@ -246,12 +331,19 @@ impl<'p> Planner<'p> {
             self.read_group(position, &mut reader, early_copy, &mut meter, observer)?;
         }
         meter.finish(observer)?;
-        let unread = store.unread();
-        if unread.absent_vote.is_some()
-            && unread.places_of_vote.is_empty()
-            && reader.damage.findings.errors() == 0
-        {
-            // The operator has answered this warning by accepting the loss.
+        self.take_findings(reader);
+        let groups_bytes = self.groups.iter().map(Group::target_bytes);
+        self.plan.space_needed_bytes = self.space.target_bytes(groups_bytes);
+        Ok(())
+    }
+
+    /// Keeps the findings that matter for a copy.
+    fn take_findings(&mut self, reader: Reader<'_>) {
+        let unread = self.source.store.unread();
+        let has_no_vote = unread.absent_vote.is_some() && unread.places_of_vote.is_empty();
+        if has_no_vote && reader.damage.findings.errors() == 0 {
+            // Such a log is copied only if the operator accepts the loss of the term, which answers
+            // the warning about the missing term.
             self.findings.extend(reader.damage.findings.iter().cloned().map(|finding| {
                 if finding.code == Rule::MISSING_TERM {
                     finding.as_severity(Severity::Info)
@@ -271,11 +363,9 @@ impl<'p> Planner<'p> {
             .into_iter()
             .filter(|fault| fault.code == Rule::BROKEN_SNAPSHOT);
         self.findings.extend(damaged_snapshots);
-        let groups_bytes = self.groups.iter().map(Group::target_bytes);
-        self.plan.space_needed_bytes = self.space.target_bytes(groups_bytes);
-        Ok(())
     }
 
+    /// Counts the entries and losses of one group, and checks its entries against the rules of Raft.
     fn read_group(
         &mut self,
         position: usize,
@@ -333,8 +423,9 @@ impl<'p> Planner<'p> {
     }
 
     /// Assembles the plan.
-    fn finish(self) -> Prepared {
-        let Planner { options, groups, mut losses, objection, findings, mut plan, .. } = self;
+    fn finish(self) -> Draft {
+        let Planner { options, groups, losses, findings, mut plan, .. } = self;
+        let StoreLosses { counts: mut losses, objection } = losses;
         for (name, count) in groups.iter().flat_map(|group| &group.losses) {
             *losses.entry(*name).or_default() += count;
         }
@@ -351,7 +442,7 @@ impl<'p> Planner<'p> {
         plan.groups = groups.iter().map(Group::plan).collect();
         plan.notes.extend(append_time_counts(&groups).notes());
         let migration = Migration { plan, copied: None, compared: None };
-        Prepared { groups, outcome: Outcome { migration, findings }, objection }
+        Draft { groups, outcome: Outcome { migration, findings }, objection }
     }
 }
 
@@ -387,15 +478,23 @@ fn is_refused(code: Code, options: &Options) -> bool {
     Rule::from(code).corrupts_log() || lacks_group || is_unaccepted
 }
 
-impl Prepared {
+/// A complete plan, which may still be refused.
+struct Draft {
+    groups: Vec<Group>,
+    outcome: Outcome,
+    /// See [`StoreLosses::objection`].
+    objection: Option<String>,
+}
+
+impl Draft {
     /// Returns an error if the migration must not begin, otherwise `self`.
     fn check(
         self,
         options: &Options,
         server: Option<Owner>,
         target: &Target,
-    ) -> Result<Prepared, Error> {
-        let Prepared { groups, outcome, objection } = self;
+    ) -> Result<Draft, Error> {
+        let Draft { groups, outcome, objection } = self;
         let outcome = Box::new(outcome);
         if outcome.findings.codes_in_error().any(|code| is_refused(code, options)) {
             return Err(Error::Findings { outcome });
@@ -424,6 +523,6 @@ impl Prepared {
             let path = target.path().to_owned();
             return Err(Error::Space { path, outcome, needed_bytes, free_bytes });
         }
-        Ok(Prepared { groups, outcome: *outcome, objection: None })
+        Ok(Draft { groups, outcome: *outcome, objection: None })
     }
 }

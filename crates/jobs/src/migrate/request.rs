@@ -1,4 +1,4 @@
-//! What a caller asks of a migration, and everything that is chosen for them from the source.
+//! What a caller asks of a migration, and the functions that run such a request.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -6,25 +6,23 @@ use std::time::Duration;
 
 use crate::event::Observer;
 use crate::migrate::decoded::{Decoded, has_unusable_rows};
-use crate::migrate::node_files::Rollback;
-use crate::migrate::other_tables::{SecondFile, split_or_join};
+use crate::migrate::loss::ExplainedLoss;
+use crate::migrate::resolve::{Resolved, resolve, resolve_options};
+use crate::migrate::rollback::{self, NodeRollback};
 use crate::migrate::{
-    Destined, Error, LossKind, LossName, Options, OtherTables, Outcome, RealTargets, Source, Task,
-    Unconfirmed, layout_file,
+    Destined, Error, LossName, Options, OtherTables, Outcome, RealTargets, Source, Task,
+    Unconfirmed, outcome_of,
 };
 use crate::model::remedy::{Wording, facts_only};
 use crate::model::{Code, Durability, Finding, Findings, GroupId, Rule, Severity, TimeForm};
 use crate::node::advise;
-use crate::store::embedded::{
-    Departure, Instructions, NamedKey, RollbackGap, USE_IMPORT_FROM, WayBack, is_interpreted,
-};
-use crate::store::redb::described::{LogLayout, SCHEMA_NAME};
-use crate::store::redb::origin;
-use crate::store::servers::{UNKNOWN_PROGRAM, owner_of_commands};
+use crate::store::embedded::{NamedKey, RollbackGap};
+use crate::store::redb::described::LogLayout;
+use crate::store::servers::UNKNOWN_PROGRAM;
 use crate::store::target::Target;
 use crate::store::{
-    Format, Input, OpenOptions, OpenStore, Owner, Recognised, RedbFormat, RedbSchema, SinkOptions,
-    Store, StoreError, unwatched,
+    Format, Input, OpenOptions, OpenStore, Recognised, RedbFormat, RedbSchema, SinkOptions,
+    StoreError, unwatched,
 };
 use crate::vfs::{Clock, Fs};
 
@@ -166,7 +164,9 @@ impl Request {
         let Listed { mut outcome, unconfirmed, rollback_gaps, vote_warning } =
             self.run_listing(opened, target, other_tables, targets, observer)?;
         let notes = &mut outcome.migration.plan.notes;
-        notes.extend(vote_warning.map(str::to_owned));
+        if let Some(warning) = vote_warning {
+            notes.push(warning.to_owned());
+        }
         notes.extend(rollback_gaps.iter().flatten().map(ToString::to_string));
         notes.extend(unconfirmed.iter().map(|place| format!("unconfirmed: {place}")));
         Ok(outcome)
@@ -195,159 +195,66 @@ impl Request {
             .into());
         }
         let fs = targets.fs.as_ref();
-        let Some(rollback) = Rollback::of(fs, self, opened, &target)? else {
-            return self.run_with(opened, target, other_tables, None, targets, observer);
-        };
-        let mut loss = rollback.loss(other_tables.as_ref());
-        if let Some(base) = rollback.base_to_merge().filter(|_| other_tables.is_none()) {
-            let from_base = Some(OtherTables::From(base, Duration::ZERO));
-            let merged = self.run_with(opened, target.clone(), from_base, None, targets, observer);
-            match merged.as_ref().err().and_then(|error| rollback.loss_after(error)) {
-                Some(unmerged) => loss = Some(unmerged),
-                None => return merged,
+        let node = NodeRollback::of(fs, self, opened, &target)?;
+        let mut loss = node.as_ref().and_then(|node| node.loss(other_tables.as_ref()));
+
+        // A rollback first tries to take the other tables from the store that the application has
+        // imported. If that store cannot be merged, the second attempt reports its tables as lost.
+        if let Some(node) = &node
+            && let Some(imported) = node.imported_store_to_merge()
+            && other_tables.is_none()
+        {
+            let from_imported = Some(OtherTables::From(imported, Duration::ZERO));
+            let merged =
+                self.attempt(opened, target.clone(), from_imported, None, targets, observer);
+            loss = merged.as_ref().err().and_then(|error| node.loss_after(error));
+            if loss.is_none() {
+                return merged;
             }
         }
-        self.run_with(opened, target, other_tables, loss.as_ref(), targets, observer)
+        self.attempt(opened, target, other_tables, loss.as_ref(), targets, observer)
     }
 
-    fn run_with(
+    /// Resolves the request, runs the resulting task, and adds advice and notes to its outcome.
+    fn attempt(
         &self,
         opened: Input<'_>,
         target: Target,
         other_tables: Option<OtherTables<'_>>,
-        loss_in_node: Option<&(LossKind, String)>,
+        loss_in_node: Option<&ExplainedLoss>,
         targets: &RealTargets<'_>,
         observer: &mut dyn Observer,
     ) -> Result<Listed, Error> {
-        let source = Source {
-            store: opened.store,
-            path: &opened.description.store,
-            snapshots: opened.snapshots,
-        };
-        let (on, clock) = ((targets.fs.as_ref(), targets.clock), targets.clock);
-        let other_tables = other_tables.map(|it| it.open(on, observer)).transpose()?;
-        let file = other_tables.as_ref().and_then(SecondFile::state_file);
-        let rollback = &Instructions { file, ..self.instructions(source)? };
-        let (options, server) = (self.options_with(opened, rollback)?, server_of(opened));
-        let rollback_gaps = self.gaps_of_rollback(targets.fs.as_ref(), source)?;
+        let Resolved {
+            second_file,
+            rollback,
+            options,
+            server,
+            rollback_gaps,
+            unconfirmed,
+            lacks_term,
+        } = resolve(self, opened, other_tables, targets, observer)?;
         let task = Task {
-            source,
+            source: Source::of(opened),
             options: &options,
             server,
             maker: targets,
-            clock,
-            rollback,
+            clock: targets.clock,
+            rollback: &rollback,
             destined: self.destined.as_ref(),
             loss_in_node,
             rollback_gaps: rollback_gaps.as_deref(),
         };
-        let node = opened.app_files(targets.fs.as_ref());
-        let unconfirmed = task.unconfirmed(targets.fs.as_ref(), node.as_ref())?;
-        let lacks_term = self.to != source.store.format() && self.lacks_term(source.store)?;
-        let mut migrated = match other_tables {
-            None => task.run(target, observer),
-            Some(file) => split_or_join(task, target, file, observer),
-        };
+        let mut migrated = task.run(target, second_file, observer);
+
         if let Some(outcome) = outcome_of(&mut migrated) {
             advise(opened, &mut outcome.findings);
         }
         let mut outcome = migrated?;
         outcome.migration.plan.notes.extend(self.notes(opened));
-        // A log that is read as bytes has no finding, only the accepted loss.
-        let loses_term =
-            outcome.migration.plan.losses.iter().any(|loss| loss.name == LossName::Term);
-        let has_finding = outcome.findings.with_code(Rule::MISSING_TERM) > 0;
-        let is_warned = lacks_term && (has_finding || loses_term);
-        Ok(Listed {
-            outcome,
-            unconfirmed,
-            rollback_gaps,
-            vote_warning: is_warned.then_some(NO_VOTE),
-        })
-    }
-
-    /// Whether a chosen group has entries, but no current term. The plan reports an unreadable state.
-    fn lacks_term(&self, store: &dyn Store) -> Result<bool, StoreError> {
-        for group in store.groups()? {
-            if self.group.as_ref().is_some_and(|chosen| *chosen != group) {
-                continue;
-            }
-            match store.state(&group) {
-                Ok(state) if state.bounds.is_some() && state.hard.term.is_none() => {
-                    return Ok(true);
-                }
-                Err(error @ StoreError::Io(_)) => return Err(error),
-                Ok(_) | Err(_) => {}
-            }
-        }
-        Ok(false)
-    }
-
-    /// What the request and the program say about a rollback of `source`.
-    fn instructions(
-        &self,
-        Source { store, path, .. }: Source<'_>,
-    ) -> Result<Instructions, StoreError> {
-        let refused = |what: String, way_out: &str| {
-            let (path, way_out) = (path.to_owned(), way_out.to_owned());
-            Err(StoreError::Refused { path, what, way_out })
-        };
-        let (mut layout, schema) = (LogLayout::given_in(&self.redb), self.target_schema(false));
-        let is_rollback = (store.format(), self.to) == (Format::FastLog, Format::Redb);
-        if layout.is_some() && self.to == Format::Redb && store.format() != Format::Redb {
-            if !is_rollback {
-                let what =
-                    format!("a log in {} has no rows that a layout could describe", store.format());
-                return refused(what, "omit --redb-layout");
-            }
-            if let Some(schema) = &schema {
-                let what = format!("both a layout and the schema {schema} describe the target");
-                return refused(what, "omit --to-redb-schema or --redb-layout");
-            }
-        }
-        let names_tables = layout.is_some() || schema.is_some();
-        let group = self.group.clone().or(store.groups()?.into_iter().next());
-        let state =
-            group.filter(|_| is_rollback && !names_tables).and_then(|it| store.state(&it).ok());
-        if let Some(text) = state.as_ref().and_then(layout_file::text_in) {
-            match layout_file::parse(text) {
-                Ok(own) => layout = Some(own),
-                Err(why) => {
-                    let what =
-                        format!("the layout that the application has recorded is invalid: {why}");
-                    return refused(what, "specify a correct layout with --redb-layout");
-                }
-            }
-        }
-        let (keys, accepts_documented_keys) = (self.redb_keys.clone(), schema.is_some());
-        Ok(Instructions { layout, keys, accepts_documented_keys, ..Instructions::default() })
-    }
-
-    /// What the rollback of a log that leaves redb will need. All groups share their keys.
-    /// Refuses a log that would leave without its members.
-    fn gaps_of_rollback(
-        &self,
-        fs: &dyn Fs,
-        source: Source<'_>,
-    ) -> Result<Option<Vec<RollbackGap>>, StoreError> {
-        let store = source.store;
-        let group = self.group.clone().or(store.groups()?.into_iter().next());
-        let leaves_redb = (store.format(), self.to) == (Format::Redb, Format::FastLog);
-        let Some(group) = group.filter(|_| leaves_redb) else { return Ok(None) };
-        let read = store.state(&group).and_then(|state| {
-            is_interpreted(&state).then(|| Departure::read(fs, store, &group, state)).transpose()
-        });
-        let departure = match read {
-            Ok(Some(departure)) => departure,
-            Err(error @ StoreError::Io(_)) => return Err(error),
-            // The plan reports damage.
-            Ok(None) | Err(_) => return Ok(None),
-        };
-        if let Some(what) = departure.stranded_members() {
-            let way_out = USE_IMPORT_FROM.to_owned();
-            return Err(StoreError::Refused { path: source.path.to_owned(), what, way_out });
-        }
-        Ok(Some(departure.gaps()))
+        let vote_warning =
+            if lacks_term && reports_missing_term(&outcome) { Some(NO_VOTE) } else { None };
+        Ok(Listed { outcome, unconfirmed, rollback_gaps, vote_warning })
     }
 
     /// Whether the migration is refused because the target needs decoded entries, and the source has
@@ -355,11 +262,9 @@ impl Request {
     #[doc(hidden)]
     pub fn has_undecodable_entries(&self, opened: Input<'_>) -> bool {
         let Ok(options) = self.options_for(opened) else { return false };
-        let source =
-            Source { store: opened.store, path: &opened.description.store, snapshots: None };
+        let source = Source::of(opened);
         let decoded = Decoded::for_target(source, &options);
-        let source = decoded.as_ref().map_or(source, |store| Source { store, ..source });
-        has_unusable_rows(source, &options).unwrap_or(false)
+        has_unusable_rows(source.through(decoded.as_ref()), &options).unwrap_or(false)
     }
 
     /// Why the server of this data directory would not open the target, if it would not.
@@ -373,16 +278,16 @@ impl Request {
     pub fn is_replacement(&self, source: &Recognised, findings: &Findings) -> bool {
         let changes_times = self.time_form.is_some() && source.data_dir.is_some();
         let removes_fault =
-            || findings.iter().any(|it| source.format.is_cured_by_copy(it.code.into()));
-        let is_unreadable = source.server().and_then(|it| it.reads(self.to)) == Some(false);
+            || findings.iter().any(|finding| source.format.is_cured_by_copy(finding.code.into()));
+        let is_unreadable = source.server().and_then(|server| server.reads(self.to)) == Some(false);
         self.to == source.format && !is_unreadable && (changes_times || removes_fault())
     }
 
     /// Whether `findings` has a warning or an error that was not accepted.
     pub fn has_warning(&self, findings: &Findings) -> bool {
-        findings
-            .iter()
-            .any(|it| it.severity > Severity::Info && !self.accept.contains(&it.code.into()))
+        findings.iter().any(|finding| {
+            finding.severity > Severity::Info && !self.accept.contains(&finding.code.into())
+        })
     }
 
     /// The request with every choice made for this source.
@@ -391,26 +296,11 @@ impl Request {
     /// If the source cannot be read, or a FastLog does not say which tables its program uses.
     #[doc(hidden)]
     pub fn options_for(&self, opened: Input<'_>) -> Result<Options, StoreError> {
-        let source =
-            Source { store: opened.store, path: &opened.description.store, snapshots: None };
-        self.options_with(opened, &self.instructions(source)?)
+        let rollback = rollback::instructions(self, Source::of(opened))?;
+        resolve_options(self, opened, &rollback)
     }
 
-    fn options_with(
-        &self,
-        opened: Input<'_>,
-        rollback: &Instructions,
-    ) -> Result<Options, StoreError> {
-        // raft-wal always stores append times in the old form, but some servers cannot read that form
-        // from boltdb.
-        let reads_new_only =
-            server_of(opened).is_some_and(|one| one.reads_times(TimeForm::Old) == Some(false));
-        let needs_new_form =
-            opened.store.format() == Format::RaftWal && self.to == Format::BoltDb && reads_new_only;
-        let time_form = self.time_form.or(needs_new_form.then_some(TimeForm::New));
-        Ok(Options { time_form, ..self.as_given(self.sink_options(opened, rollback)?) })
-    }
-
+    /// The options that the request states itself, with no choice made from a source.
     pub(super) fn as_given(&self, sink: SinkOptions) -> Options {
         Options {
             to: self.to,
@@ -424,72 +314,38 @@ impl Request {
         }
     }
 
-    /// By default a redb target inherits the schema, tables, file format and file names of its source.
-    fn sink_options(
-        &self,
-        opened: Input<'_>,
-        rollback: &Instructions,
-    ) -> Result<SinkOptions, StoreError> {
-        let (store, group) = (opened.store, self.group.as_ref());
-        let is_from_redb = store.format() == Format::Redb;
-        let mut schema = self.target_schema(is_from_redb);
-        let outline = Instructions { is_outline: true, ..rollback.clone() };
-        let origin = match (store.format(), self.to) {
-            (Format::FastLog, Format::Redb) => {
-                let (redb_schema, redb) = (schema.clone(), self.redb.clone());
-                let given = SinkOptions { redb_schema, redb, ..SinkOptions::default() };
-                let way_back = WayBack::new(store, &given).following(outline);
-                way_back.refuse_unknown_tables(group)?;
-                schema = schema.filter(|_| !way_back.is_in_bytes());
-                origin(&way_back, group)?
-            }
-            (_, Format::Redb) => origin(store, group)?,
-            _ => None,
-        };
-        let schema = schema.or(origin.as_ref().map(|origin| origin.schema.clone()));
-        // Inherit the source's tables, file format and file names only if the schema stays the same.
-        let origin = origin.filter(|origin| Some(&origin.schema) == schema.as_ref());
-        Ok(SinkOptions {
-            redb_format: self.redb_format.or(origin.as_ref().and_then(|origin| origin.format)),
-            redb_schema: schema,
-            redb_files: origin.as_ref().and_then(|origin| origin.files.clone()),
-            redb: match origin {
-                Some(origin) if origin.schema == SCHEMA_NAME => origin.tables,
-                Some(_) if is_from_redb && self.redb != RedbSchema::default() => self.redb.clone(),
-                Some(origin) => origin.tables,
-                None => RedbSchema::default(),
-            },
-            durability: self.durability,
-            page_bytes: opened.store.page_bytes(),
-            segment_bytes: opened.store.segment_bytes(),
-        })
-    }
-
+    /// The schema that the request names for a redb target. The schema in `self.redb` describes the
+    /// target only if there is no redb source for it to describe, and if it is not a layout.
     pub(super) fn target_schema(&self, is_from_redb: bool) -> Option<String> {
-        self.to_redb_schema.clone().or(self
-            .redb
-            .schema
-            .clone()
-            .filter(|_| !is_from_redb && !LogLayout::is_in(&self.redb)))
+        if self.to_redb_schema.is_some() {
+            return self.to_redb_schema.clone();
+        }
+        if is_from_redb || LogLayout::is_in(&self.redb) {
+            return None;
+        }
+        self.redb.schema.clone()
     }
 
+    /// The notes about the node that a successful migration adds to its plan.
     fn notes(&self, opened: Input<'_>) -> Vec<String> {
         // Errors outside this log count too, because the server may use another log in the same
         // data directory.
         let Recognised { findings, store, .. } = opened.description;
-        let is_elsewhere = |it: &&Finding| it.is_error() && it.file() != Some(store.as_path());
+        let is_elsewhere =
+            |finding: &&Finding| finding.is_error() && finding.file() != Some(store.as_path());
         let mut elsewhere: Findings = findings.iter().filter(is_elsewhere).cloned().collect();
         advise(opened, &mut elsewhere);
         let elsewhere = elsewhere.worded(self.wording);
         let notes = self.note_about_format(opened).into_iter().chain(opened.store.encoding_doubt());
-        notes.chain(elsewhere.iter().map(|it| it.facts.to_string())).collect()
+        notes.chain(elsewhere.iter().map(|finding| finding.facts.to_string())).collect()
     }
 
     /// A note that the server that wrote this log cannot read the target.
     fn note_about_format(&self, opened: Input<'_>) -> Option<String> {
         let by_format = UNKNOWN_PROGRAM.store(opened.store.format()).and(Some(UNKNOWN_PROGRAM));
         let server = opened.description.server().or(by_format)?;
-        let (name, to) = (server.name, self.to);
+        let name = server.name;
+        let to = self.to;
         let note = match server.reads(to) {
             Some(false) => format!("{name} cannot read {to}"),
             None if to == Format::FastLog && server == UNKNOWN_PROGRAM => {
@@ -504,23 +360,9 @@ impl Request {
     }
 }
 
-/// The program that owns the source, by its directory or else by its commands.
-pub(crate) fn server_of(opened: Input<'_>) -> Option<Owner> {
-    let by_directory = opened.description.server().filter(|server| *server != UNKNOWN_PROGRAM);
-    by_directory.or_else(|| owner_of_commands(opened.store, &GroupId::Unnamed))
-}
-
-/// The plan and the findings, which a refusal has too.
-pub(super) fn outcome_of(migrated: &mut Result<Outcome, Error>) -> Option<&mut Outcome> {
-    match migrated {
-        Ok(outcome) => Some(outcome),
-        Err(
-            Error::Findings { outcome }
-            | Error::Unfit { outcome, .. }
-            | Error::Refused { outcome, .. }
-            | Error::TimeForm { outcome, .. }
-            | Error::Space { outcome, .. },
-        ) => Some(outcome),
-        Err(_) => None,
-    }
+/// Whether a finding or a loss says that the term is missing. A log that is read as bytes has no
+/// such finding, only the accepted loss.
+fn reports_missing_term(outcome: &Outcome) -> bool {
+    let loses_term = outcome.migration.plan.losses.iter().any(|loss| loss.name == LossName::Term);
+    loses_term || outcome.findings.with_code(Rule::MISSING_TERM) > 0
 }

@@ -1,6 +1,7 @@
 //! Keeps a log from returning to a redb file without the state machine that it shared the file with.
 //! A program would start on such a file, and skip entries whose effects are gone.
 
+use crate::migrate::loss::ExplainedLoss;
 use crate::migrate::other_tables::Sharing;
 use crate::migrate::{LossKind, Options};
 use crate::model::{GroupId, LogState};
@@ -13,7 +14,8 @@ use crate::store::{Format, Store};
 /// Records in the state of a group that moves to FastLog whether it leaves other tables behind.
 pub(super) fn record_whereabouts(
     state: &mut LogState,
-    (from, has_other_tables): (Format, bool),
+    from: Format,
+    has_other_tables: bool,
     options: &Options,
 ) {
     if options.to != Format::FastLog || from == Format::FastLog || whereabouts(state).is_some() {
@@ -28,12 +30,14 @@ pub(super) fn record_whereabouts(
 
 /// The loss if the group is written to redb with this `state`, and its reason in one line.
 pub(super) fn loss(
-    (source, sharing): (&dyn Store, &Sharing),
-    (group, state): (&GroupId, &LogState),
+    source: &dyn Store,
+    sharing: Option<&Sharing>,
+    group: &GroupId,
+    state: &LogState,
     options: &Options,
-) -> Option<(LossKind, String)> {
+) -> Option<ExplainedLoss> {
     let (name, reason) = match sharing {
-        Sharing::Join { join, path } => {
+        Some(Sharing::Join { join, path }) => {
             let (name, reason) = loss_in_join(join, group, state)?;
             (name, format!("{} {reason}", path.display()))
         }
@@ -42,7 +46,11 @@ pub(super) fn loss(
         }
         _ => return None,
     };
-    Some((name, group.name().map_or(reason.clone(), |group| format!("group {group:?}: {reason}"))))
+    let reason = match group.name() {
+        Some(group) => format!("group {group:?}: {reason}"),
+        None => reason,
+    };
+    Some(ExplainedLoss::once(name, reason))
 }
 
 fn why_missing(state: &LogState) -> Option<String> {
@@ -83,7 +91,10 @@ fn loss_in_join(join: &Join, group: &GroupId, state: &LogState) -> Option<(LossK
             Some(Whereabouts::SplitOff) => !join.cannot_know_applied(state),
             _ => true,
         };
-        let claim = applied(state).filter(|_| needs_confirming)?;
+        if !needs_confirming {
+            return None;
+        }
+        let claim = applied(state)?;
         let reason = format!(
             "may not be this node's state machine: it records no applied entry, but in the log {}",
             describe(&claim)
@@ -98,7 +109,10 @@ fn loss_in_join(join: &Join, group: &GroupId, state: &LogState) -> Option<(LossK
     {
         reached = reached.max(snapshot.index);
     }
-    (reached < purged).then(|| (LossKind::STALE_STATE_MACHINE, in_file.behind(purged)))
+    if reached >= purged {
+        return None;
+    }
+    Some((LossKind::STALE_STATE_MACHINE, in_file.behind(purged)))
 }
 
 fn describe(Applied { key, index, .. }: &Applied) -> String {

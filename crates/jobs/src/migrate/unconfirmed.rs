@@ -7,10 +7,10 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::migrate::Task;
+use crate::migrate::{Options, Source, rollback};
 use crate::model::{GroupId, IndexRange, LogIndex, LogState};
 use crate::store::codec::ValueCodec;
-use crate::store::embedded::{GroupLayout, RedbPlace};
+use crate::store::embedded::{GroupLayout, Instructions, RedbPlace};
 use crate::store::open::app_files::AppFiles;
 use crate::store::redb::RedbStore;
 use crate::store::{LogSource, RedbSchema, StoreError};
@@ -41,76 +41,83 @@ impl Unconfirmed {
     }
 }
 
-impl Task<'_> {
-    /// What a rollback writes without an example. Refuses one that contradicts the imported store.
-    pub(super) fn unconfirmed(
-        &self,
-        fs: &dyn Fs,
-        node: Option<&AppFiles>,
-    ) -> Result<Vec<Unconfirmed>, StoreError> {
-        let Some(way_back) = self.way_back() else { return Ok(Vec::new()) };
-        let (mut written, mut seen, mut imported) = (BTreeSet::new(), BTreeSet::new(), None);
-        let with_role = |place: &RedbPlace| (Unconfirmed::at(place), place.role.clone());
-        for group in self.options.group.clone().map_or(way_back.groups()?, |only| vec![only]) {
-            // The plan reports a state that cannot be read or written.
-            let (Ok(own), Ok(new)) = (self.source.store.state(&group), way_back.state(&group))
-            else {
-                continue;
-            };
-            if GroupLayout::of(&own).is_some_and(|it| it.codec() == ValueCodec::RaftLog) {
-                continue;
-            }
-            let places = RedbPlace::all_of(&new);
-            let mut examples = RedbPlace::seen(&own, &places);
-            if examples.is_empty()
-                && let Some(store) = imported.get_or_insert_with(|| imported_store(fs, node?))
-                && let Ok(old) = store.state(&group)
-            {
-                examples = RedbPlace::all_of(&old);
-                let rows = self.other_encoding(store, &group, &old, &own);
-                if let Some(what) = rows.or_else(|| contradiction(&places, &examples)) {
-                    return Err(StoreError::Refused {
-                        path: self.source.path.to_owned(),
-                        what: format!(
-                            "the application could not read the result: its imported store {what}"
-                        ),
-                        way_out: "let the application write its own store, with `export_to`"
-                            .to_owned(),
-                    });
-                }
-            }
-            written.extend(places.iter().map(with_role));
-            seen.extend(examples.iter().map(with_role));
+/// What a rollback writes without an example. Refuses one that contradicts the imported store.
+pub(super) fn unconfirmed(
+    fs: &dyn Fs,
+    source: Source<'_>,
+    options: &Options,
+    instructions: &Instructions,
+    node: Option<&AppFiles>,
+) -> Result<Vec<Unconfirmed>, StoreError> {
+    let Some(as_redb) = rollback::view(source, options, instructions) else {
+        return Ok(Vec::new());
+    };
+    let mut written = BTreeSet::new();
+    let mut seen = BTreeSet::new();
+    // The imported store is opened only for a group whose FastLog records no examples.
+    let mut imported = None;
+    let with_role = |place: &RedbPlace| (Unconfirmed::at(place), place.role.clone());
+    for group in options.group.clone().map_or(as_redb.groups()?, |only| vec![only]) {
+        // The plan reports a state that cannot be read or written.
+        let (Ok(own), Ok(new)) = (source.store.state(&group), as_redb.state(&group)) else {
+            continue;
+        };
+        if GroupLayout::of(&own).is_some_and(|layout| layout.codec() == ValueCodec::RaftLog) {
+            continue;
         }
-        let mut unconfirmed = Vec::from_iter(written.difference(&seen).map(|(it, _)| it.clone()));
-        unconfirmed.dedup();
-        Ok(unconfirmed)
+        let places = RedbPlace::all_of(&new);
+        let mut examples = RedbPlace::seen(&own, &places);
+        if examples.is_empty()
+            && let Some(store) = imported.get_or_insert_with(|| imported_store(fs, node?))
+            && let Ok(old) = store.state(&group)
+        {
+            examples = RedbPlace::all_of(&old);
+            let rows = other_encoding(source, store, &group, &old, &own);
+            if let Some(what) = rows.or_else(|| contradiction(&places, &examples)) {
+                return Err(StoreError::Refused {
+                    path: source.path.to_owned(),
+                    what: format!(
+                        "the application could not read the result: its imported store {what}"
+                    ),
+                    way_out: "let the application write its own store, with `export_to`".to_owned(),
+                });
+            }
+        }
+        written.extend(places.iter().map(with_role));
+        seen.extend(examples.iter().map(with_role));
     }
+    let mut unconfirmed = Vec::from_iter(written.difference(&seen).map(|(place, _)| place.clone()));
+    unconfirmed.dedup();
+    Ok(unconfirmed)
+}
 
-    /// Compares the last row of the `imported` store with the encoding of the FastLog.
-    fn other_encoding(
-        &self,
-        imported: &RedbStore,
-        group: &GroupId,
-        old: &LogState,
-        own: &LogState,
-    ) -> Option<String> {
-        let row_in = |store: &dyn LogSource, state, index: LogIndex| {
-            let entry = store.entries(group, IndexRange::single(index)).ok()?.next()?.ok()?.entry;
-            let row = GroupLayout::of(state).and_then(|layout| layout.row(&entry, None));
-            Some((entry.term, row.as_deref().unwrap_or(entry.payload_bytes()).to_vec()))
-        };
-        let (layout, last) = (GroupLayout::of(own)?, old.bounds?.last());
-        let (term, row) = row_in(imported, old, last)?;
-        let differs = if layout.codec() == ValueCodec::Raw || layout.is_opaque() == Some(true) {
-            // The members of a hash map have no fixed order, so only the length has to be the same.
-            let (own_term, own_row) = row_in(self.source.store, own, last)?;
-            own_term == term && own_row.len() != row.len()
-        } else {
-            layout.codec().term_if_index_matches(&row, last).is_none()
-        };
-        differs.then(|| format!("has entry {last} in another encoding than the FastLog"))
+/// Compares the last row of the `imported` store with the encoding of the FastLog.
+fn other_encoding(
+    source: Source<'_>,
+    imported: &RedbStore,
+    group: &GroupId,
+    old: &LogState,
+    own: &LogState,
+) -> Option<String> {
+    let row_in = |store: &dyn LogSource, state, index: LogIndex| {
+        let entry = store.entries(group, IndexRange::single(index)).ok()?.next()?.ok()?.entry;
+        let row = GroupLayout::of(state).and_then(|layout| layout.row(&entry, None));
+        Some((entry.term, row.as_deref().unwrap_or(entry.payload_bytes()).to_vec()))
+    };
+    let layout = GroupLayout::of(own)?;
+    let last = old.bounds?.last();
+    let (term, row) = row_in(imported, old, last)?;
+    let differs = if layout.codec() == ValueCodec::Raw || layout.is_opaque() == Some(true) {
+        // The members of a hash map have no fixed order, so only the length has to be the same.
+        let (own_term, own_row) = row_in(source.store, own, last)?;
+        own_term == term && own_row.len() != row.len()
+    } else {
+        layout.codec().term_if_index_matches(&row, last).is_none()
+    };
+    if !differs {
+        return None;
     }
+    Some(format!("has entry {last} in another encoding than the FastLog"))
 }
 
 /// The redb file that the application's own code has imported, if raftlog can read it.
@@ -126,14 +133,16 @@ fn imported_store(fs: &dyn Fs, node: &AppFiles) -> Option<RedbStore> {
 fn contradiction(written: &[RedbPlace], examples: &[RedbPlace]) -> Option<String> {
     examples.iter().find_map(|example| {
         let place = Unconfirmed::at(example);
-        let Some(same) = written.iter().find(|it| Unconfirmed::at(it) == place) else {
+        let Some(same) = written.iter().find(|new| Unconfirmed::at(new) == place) else {
             let moved = written
                 .iter()
-                .find(|it| it.role == example.role && it.role != RedbPlace::RECORDS)?;
+                .find(|new| new.role == example.role && new.role != RedbPlace::RECORDS)?;
             return Some(format!("has the {place}, not the {}", Unconfirmed::at(moved)));
         };
         let (old, new) = example.form.as_ref().zip(same.form.as_ref())?;
-        (old != new)
-            .then(|| format!("has the {place} ({old}), which would be written differently ({new})"))
+        if old == new {
+            return None;
+        }
+        Some(format!("has the {place} ({old}), which would be written differently ({new})"))
     })
 }

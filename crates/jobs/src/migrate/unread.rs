@@ -1,6 +1,7 @@
 //! Keeps a migration from building on what raftlog has not understood in a redb file.
 
 use crate::migrate::decoded::refuse_rows;
+use crate::migrate::loss::ExplainedLoss;
 use crate::migrate::other_tables::Sharing;
 use crate::migrate::{Error, LossKind, Options, Source};
 use crate::model::LogState;
@@ -22,9 +23,10 @@ pub(super) fn refuse_doubts(source: Source<'_>, options: &Options) -> Result<(),
         unread.guesses.retain(|guess| unread.absent_vote.as_ref() != Some(guess));
     }
     let doubts: Vec<&str> = unread.doubts().map(String::as_str).collect();
-    let lead = match unread.misfits.is_empty() {
-        true => "the detected layout cannot be confirmed from the file's contents",
-        false => "the layout does not match the file",
+    let lead = if unread.misfits.is_empty() {
+        "the detected layout cannot be confirmed from the file's contents"
+    } else {
+        "the layout does not match the file"
     };
     if doubts.is_empty() {
         refuse_rows(source, options)
@@ -33,44 +35,45 @@ pub(super) fn refuse_doubts(source: Source<'_>, options: &Options) -> Result<(),
     }
 }
 
-/// The loss, its count and its reason, if the target would lack a term or a vote that the source may have.
+/// The loss if the target would lack a term or a vote that the source may have.
 pub(super) fn lost_vote(
-    (source, sharing): (&dyn Store, &Sharing),
+    source: &dyn Store,
+    sharing: Option<&Sharing>,
     options: &Options,
-) -> Option<(LossKind, u64, String)> {
+) -> Option<ExplainedLoss> {
     let mut unread = source.unread();
     unread.places_of_vote.append(&mut unread.misfits_of_vote);
     let is_same_program = options.to == Format::Redb
         && options.sink.redb_schema.as_deref() == Some(source.profile().schema);
     let keeps_all_rows = is_same_program
         && source.other_contents().is_empty()
-        && !matches!(sharing, Sharing::Join { .. });
-    if unread.places_of_vote.is_empty() && !keeps_all_rows {
-        return unread.absent_vote.map(|reason| (LossKind::TERM, 1, reason));
+        && !matches!(sharing, Some(Sharing::Join { .. }));
+    if keeps_all_rows {
+        return None;
     }
-    (!unread.places_of_vote.is_empty() && !keeps_all_rows).then(|| {
-        let reason = format!(
-            "raftlog has not read the term or the vote, and a node without them can vote twice; they \
-             may be in: {}",
-            unread.places_words()
-        );
-        (LossKind::TERM, unread.places_of_vote.len() as u64, reason)
-    })
+    if unread.places_of_vote.is_empty() {
+        return unread.absent_vote.map(|reason| ExplainedLoss::once(LossKind::TERM, reason));
+    }
+    let reason = format!(
+        "raftlog has not read the term or the vote, and a node without them can vote twice; they \
+         may be in: {}",
+        unread.places_words()
+    );
+    Some(ExplainedLoss { kind: LossKind::TERM, count: unread.places_of_vote.len() as u64, reason })
 }
 
-/// What the tables of a layout cannot hold of a group on its way back.
-pub(super) fn lost_on_way_back(state: &LogState) -> impl Iterator<Item = (LossKind, u64, String)> {
+/// What the tables of a layout cannot hold of a group that is rolled back.
+pub(super) fn lost_in_rollback(state: &LogState) -> impl Iterator<Item = ExplainedLoss> {
     obstacles(state).into_iter().map(|obstacle| match obstacle {
         Obstacle::HomelessKeys(count, first) => {
             let reason = format!(
                 "the application has set stable keys whose names do not have the form TABLE/KEY with \
                  a table of its layout, such as \"{first}\""
             );
-            (LossKind::STABLE_KEYS, count, reason)
+            ExplainedLoss { kind: LossKind::STABLE_KEYS, count, reason }
         }
-        Obstacle::OldCommit(why) => (
+        Obstacle::OldCommit(why) => ExplainedLoss::once(
             LossKind::COMMIT_INDEX,
-            1,
             format!(
                 "the application would not find the current commit \
                 index: {why}"
@@ -80,8 +83,8 @@ pub(super) fn lost_on_way_back(state: &LogState) -> impl Iterator<Item = (LossKi
             let reason = "entries were purged, but no record of the layout has `purged` or \
                 `snapshot`. Without a record of the purge, the program may refuse to start, or \
                 treat its log as damaged";
-            (LossKind::SNAPSHOT_MARKER, 1, reason.to_owned())
+            ExplainedLoss::once(LossKind::SNAPSHOT_MARKER, reason.to_owned())
         }
-        Obstacle::OldSnapshot(reason) => (LossKind::STALE_STATE_MACHINE, 1, reason),
+        Obstacle::OldSnapshot(reason) => ExplainedLoss::once(LossKind::STALE_STATE_MACHINE, reason),
     })
 }

@@ -1,0 +1,140 @@
+//! The rules for a *rollback*: the conversion of an application's FastLog back to the redb file that
+//! the old application reads.
+//!
+//! - [`gaps`] runs when the log leaves redb, and finds out what a later rollback will need.
+//! - [`instructions`] decides which tables and keys the rollback writes.
+//! - [`view`] presents the FastLog in those tables, so that the usual steps can copy it.
+//! - [`NodeRollback`] decides where the other tables come from.
+//!
+//! `unconfirmed.rs` compares the result with what the application is known to have written, and
+//! `state_machine.rs` checks that the state machine fits the log.
+
+mod node;
+
+use crate::migrate::{Options, Request, Source, layout_file};
+use crate::model::GroupId;
+use crate::store::embedded::{
+    Departure, Instructions, RollbackGap, USE_IMPORT_FROM, WayBack, is_interpreted,
+};
+use crate::store::redb::described::LogLayout;
+use crate::store::{Format, StoreError};
+use crate::vfs::Fs;
+
+pub(super) use node::NodeRollback;
+
+fn is_rollback(source: Source<'_>, to: Format) -> bool {
+    source.store.format() == Format::FastLog && to == Format::Redb
+}
+
+/// The FastLog as its application would hold it in redb. `None` unless this is a rollback.
+pub(super) fn view<'s>(
+    source: Source<'s>,
+    options: &'s Options,
+    instructions: &Instructions,
+) -> Option<WayBack<'s>> {
+    if !is_rollback(source, options.to) {
+        return None;
+    }
+    Some(WayBack::new(source.store, &options.sink).following(instructions.clone()))
+}
+
+/// What the request and the application say about the tables of a rollback. A layout or a schema in
+/// the request takes precedence over the layout that the application has recorded in its log.
+pub(super) fn instructions(
+    request: &Request,
+    source: Source<'_>,
+) -> Result<Instructions, StoreError> {
+    let mut layout = LogLayout::given_in(&request.redb);
+    let is_from_redb = false;
+    let schema = request.target_schema(is_from_redb);
+    let layout_describes_target =
+        layout.is_some() && request.to == Format::Redb && source.store.format() != Format::Redb;
+    if layout_describes_target {
+        refuse_unusable_layout(source, schema.as_deref())?;
+    }
+    let names_tables = layout.is_some() || schema.is_some();
+    if let Some(group) = first_group(request, source)?
+        && is_rollback(source, request.to)
+        && !names_tables
+    {
+        layout = recorded_layout(source, &group)?;
+    }
+    Ok(Instructions {
+        layout,
+        keys: request.redb_keys.clone(),
+        accepts_documented_keys: schema.is_some(),
+        ..Instructions::default()
+    })
+}
+
+/// A layout can describe the target only in a rollback, and only if no `schema` describes it too.
+fn refuse_unusable_layout(source: Source<'_>, schema: Option<&str>) -> Result<(), StoreError> {
+    let format = source.store.format();
+    if format != Format::FastLog {
+        let what = format!("a log in {format} has no rows that a layout could describe");
+        return Err(refusal(source, what, "omit --redb-layout"));
+    }
+    if let Some(schema) = schema {
+        let what = format!("both a layout and the schema {schema} describe the target");
+        return Err(refusal(source, what, "omit --to-redb-schema or --redb-layout"));
+    }
+    Ok(())
+}
+
+/// The layout that the application has stored in the state of `group`.
+fn recorded_layout(source: Source<'_>, group: &GroupId) -> Result<Option<LogLayout>, StoreError> {
+    // The plan reports an unreadable state.
+    let Ok(state) = source.store.state(group) else { return Ok(None) };
+    let Some(text) = layout_file::text_in(&state) else { return Ok(None) };
+    let layout = layout_file::parse(text).map_err(|why| {
+        let what = format!("the layout that the application has recorded is invalid: {why}");
+        refusal(source, what, "specify a correct layout with --redb-layout")
+    })?;
+    Ok(Some(layout))
+}
+
+/// What a later rollback will need. `None` unless an application's log goes from redb to FastLog.
+/// Refuses a log that would leave redb without its members.
+pub(super) fn gaps(
+    fs: &dyn Fs,
+    request: &Request,
+    source: Source<'_>,
+) -> Result<Option<Vec<RollbackGap>>, StoreError> {
+    let Some(group) = first_group(request, source)? else { return Ok(None) };
+    let leaves_redb = source.store.format() == Format::Redb && request.to == Format::FastLog;
+    if !leaves_redb {
+        return Ok(None);
+    }
+    let departure = match read_departure(fs, source, &group) {
+        Ok(Some(departure)) => departure,
+        Err(error @ StoreError::Io(_)) => return Err(error),
+        // The plan reports damage.
+        Ok(None) | Err(_) => return Ok(None),
+    };
+    if let Some(what) = departure.stranded_members() {
+        return Err(refusal(source, what, USE_IMPORT_FROM));
+    }
+    Ok(Some(departure.gaps()))
+}
+
+fn read_departure<'d>(
+    fs: &'d dyn Fs,
+    source: Source<'d>,
+    group: &'d GroupId,
+) -> Result<Option<Departure<'d>>, StoreError> {
+    let state = source.store.state(group)?;
+    if !is_interpreted(&state) {
+        return Ok(None);
+    }
+    Departure::read(fs, source.store, group, state).map(Some)
+}
+
+/// The first group that is copied. It stands for all groups, because they share their keys.
+fn first_group(request: &Request, source: Source<'_>) -> Result<Option<GroupId>, StoreError> {
+    let groups = source.store.groups()?;
+    Ok(request.group.clone().or(groups.into_iter().next()))
+}
+
+fn refusal(source: Source<'_>, what: String, way_out: &str) -> StoreError {
+    StoreError::Refused { path: source.path.to_owned(), what, way_out: way_out.to_owned() }
+}
