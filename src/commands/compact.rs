@@ -7,8 +7,10 @@ use std::path::PathBuf;
 use clap::{ArgGroup, Args};
 
 use crate::change::{Change, Installation};
+use crate::commands::migrate::copying::{Destination, copy};
 use crate::commands::migrate::installing::{forget_copy, steps_to_replace};
-use crate::commands::migrate::{Destination, Migrate, Original, copy};
+use crate::commands::migrate::job::Job;
+use crate::commands::migrate::original::Original;
 use crate::compact::{self, Saving, Unfit};
 use crate::inspect::segments_of;
 use crate::migrate::LossName;
@@ -61,8 +63,8 @@ pub fn run(session: &Session, arguments: &Compact) -> Result<Exit> {
     let session = &session.with_fs(crate::store::with_strict_reads(&session.fs));
     session.run("compact", |answer| {
         compact(session, arguments, answer).map_err(|mut failure| {
-            let mut losses = answer.result.iter().flat_map(|it| &it.migration.plan.losses);
-            if failure.kind == Kind::Loss && losses.any(|it| it.name == LossName::OtherTables) {
+            let mut losses = answer.result.iter().flat_map(|result| &result.migration.plan.losses);
+            if failure.kind == Kind::Loss && losses.any(|loss| loss.name == LossName::OtherTables) {
                 failure.hints = vec![Step::say(USE_REDB)];
             }
             failure
@@ -80,7 +82,11 @@ fn compact(session: &Session, arguments: &Compact, answer: &mut Answer<Migrated>
     } else {
         session.clone()
     };
-    let node = arguments.in_place.then(|| session.in_place("compact", path, dry_run, answer));
+    let node = if arguments.in_place {
+        Some(session.in_place("compact", path, dry_run, answer))
+    } else {
+        None
+    };
     if matches!(node, Some(Ok(None))) {
         return Ok(());
     }
@@ -95,12 +101,19 @@ fn compact(session: &Session, arguments: &Compact, answer: &mut Answer<Migrated>
     }
     refuse_unfit(opened)?;
     let size_bytes: u64 = opened.store.files().iter().map(|file| file.size_bytes).sum();
-    let migrate = as_migrate(arguments, opened.store.format());
+    let job = Job::compaction(
+        session,
+        path,
+        arguments.out.as_deref(),
+        opened.store.format(),
+        &arguments.consent,
+        arguments.target_args,
+    );
     if let Some(node) = node.transpose()?.flatten() {
-        return replace_in_place(node, &original, size_bytes, &migrate, answer);
+        return replace_in_place(node, &original, size_bytes, &job, answer);
     }
     let Some(out) = &arguments.out else { return Ok(()) };
-    copy(&migrate, &original, Destination::of(out), answer)?;
+    copy(&job, &original, Destination::of(out), answer)?;
     if report_size(size_bytes, answer) == Some(true) && !original.is_backup {
         answer.next.steps(steps_to_replace(session, opened, out)?);
     }
@@ -115,34 +128,6 @@ fn report_size(size_bytes: u64, answer: &mut Answer<Migrated>) -> Option<bool> {
     let effect = if bytes < size_bytes { "" } else { ": no space is saved" };
     answer.text.push_str(&format!("size  {before} before, {now} now{effect}\n"));
     Some(bytes < size_bytes)
-}
-
-/// The equivalent `migrate` arguments. `compact` is a migration to the same format.
-fn as_migrate(arguments: &Compact, format: Format) -> Migrate {
-    Migrate {
-        strict: false,
-        other_tables_to: None,
-        other_tables_from: None,
-        source: Some(arguments.source.clone()),
-        target: arguments.out.clone(),
-        in_place: arguments.in_place,
-        group_of: Vec::new(),
-        from: None,
-        to: Some(format),
-        group: Default::default(),
-        consent: arguments.consent.clone(),
-        durability: None,
-        redb_key: Vec::new(),
-        to_redb_schema: None,
-        redb_format: None,
-        time_form: None,
-        target_args: arguments.target_args,
-        reading: Default::default(),
-        live: arguments.live,
-        store: Default::default(),
-        is_compaction: true,
-        destined: None,
-    }
 }
 
 /// Refuses a log that would not get smaller, or that the new file could not replace.
@@ -162,10 +147,10 @@ fn refuse_unfit(opened: &OpenStore) -> Result<()> {
             let mut failure = Failure::new(Kind::Unsupported, format!("{format}: {why}"));
             let segments = segments_of(opened.into());
             failure.seen.extend(segments.iter().flat_map(segment_lines));
-            let surplus = segments.filter(|it| !it.surplus.is_empty());
+            let surplus = segments.filter(|segments| !segments.surplus.is_empty());
             let shrink = opened.description.server().map_or(&[][..], |server| server.space.shrink);
             failure
-                .hints(surplus.map(|it| Step::say((it.retention.remedy)(&it))))
+                .hints(surplus.map(|segments| Step::say((segments.retention.remedy)(&segments))))
                 .hints(shrink.iter().map(|(say, command)| space::step_of_server(say, *command)))
                 .hints(opened.store.space_findings().iter().map(|note| Step::say(note.to_string())))
                 .command(location::command("inspect", &opened.description.path, ""))
@@ -201,17 +186,21 @@ fn segment_lines(segments: &Segments) -> Vec<String> {
         )
     };
     let Segments { retention, waiting, surplus, .. } = segments;
-    let waiting =
-        (!waiting.is_empty()).then(|| format!("no snapshot covers {} yet", sized(waiting)));
-    let surplus = (!surplus.is_empty()).then(|| format!("{} can be freed", sized(surplus)));
-    [retention.rule.to_owned()].into_iter().chain(waiting).chain(surplus).collect()
+    let mut lines = vec![retention.rule.to_owned()];
+    if !waiting.is_empty() {
+        lines.push(format!("no snapshot covers {} yet", sized(waiting)));
+    }
+    if !surplus.is_empty() {
+        lines.push(format!("{} can be freed", sized(surplus)));
+    }
+    lines
 }
 
 fn replace_in_place(
     mut node: InPlace<'_>,
     original: &Original<'_>,
     size_bytes: u64,
-    migrate: &Migrate,
+    job: &Job,
     answer: &mut Answer<Migrated>,
 ) -> Result<()> {
     let Original { session, opened, .. } = original;
@@ -223,8 +212,10 @@ fn replace_in_place(
         return Err(name_taken(session, opened, &old));
     }
     let log = node.scratch()?;
-    copy(migrate, original, Destination { place: &store, ..Destination::of(&log) }, answer)?;
-    if let Some(planned) = answer.result.as_mut().filter(|_| migrate.target_args.dry_run) {
+    copy(job, original, Destination { place: &store, ..Destination::of(&log) }, answer)?;
+    if let Some(planned) = answer.result.as_mut()
+        && job.request.dry_run
+    {
         planned.migration.plan.notes.push(format!("the old file is kept as {}", old.display()));
         answer.text = migration::plan_text(&planned.migration.plan, &answer.findings, session.out);
     }

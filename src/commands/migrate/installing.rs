@@ -3,7 +3,10 @@
 use std::path::Path;
 
 use crate::change::{Changed, Installation, Node};
-use crate::commands::migrate::{Destination, Migrate, Original, copy, open, other_tables, request};
+use crate::commands::migrate::copying::{Destination, copy};
+use crate::commands::migrate::job::Job;
+use crate::commands::migrate::original::Original;
+use crate::commands::migrate::other_tables;
 use crate::in_place::{Conversion, conditions};
 use crate::migrate::{Occupant, occupant};
 use crate::model::change::Losses;
@@ -21,16 +24,16 @@ use crate::vfs::parent_of;
 /// `migrate --in-place`.
 pub(super) fn in_place(
     session: &Session,
-    arguments: &Migrate,
+    job: &Job,
     path: &Path,
     answer: &mut Answer<Migrated>,
 ) -> Result<()> {
-    let dry_run = arguments.target_args.dry_run;
-    let mut conversion = Conversion::to(arguments.format());
-    conversion.request = request(session, arguments);
-    conversion.target.clone_from(&arguments.target);
-    conversion.other_tables_to.clone_from(&arguments.other_tables_to);
-    conversion.other_tables_from.clone_from(&arguments.other_tables_from);
+    let dry_run = job.request.dry_run;
+    let mut conversion = Conversion::to(job.request.to);
+    conversion.request = job.request.clone();
+    conversion.target.clone_from(&job.target);
+    conversion.other_tables_to.clone_from(&job.other_tables_to);
+    conversion.other_tables_from.clone_from(&job.other_tables_from);
     let prepare = |node| conversion.prepare(node);
     let Some(mut node) = session.in_place_with("migrate", path, &prepare, dry_run, answer)? else {
         return Ok(());
@@ -38,13 +41,13 @@ pub(super) fn in_place(
     if node.report_repetition(answer)? {
         return Ok(());
     }
-    let original = open(session, arguments, path, answer)?;
+    let original = Original::open_for(session, job, path, answer)?;
     if conversion.is_done(original.session.fs.as_ref(), &original.opened) {
         node.report(Changed::unneeded(), None, answer);
         return Ok(());
     }
-    if let Some(file) = &arguments.other_tables_to {
-        other_tables::new_file(session, arguments, file)?;
+    if let Some(file) = &job.other_tables_to {
+        other_tables::new_file(session, job, file)?;
     }
     let planned = node
         .at_gate(Losses::NONE, |gate, lease, _| conversion.plan(&gate, lease, &original.opened))?;
@@ -53,17 +56,9 @@ pub(super) fn in_place(
         other_tables: planned.other_tables.as_deref(),
         place: &planned.destined.log,
     };
-    let copied = copy(arguments, &original, destination, answer)?;
-    if arguments.strict && answer.exit == Exit::Warnings {
-        answer.text = findings::text(&answer.findings, session.out);
-        answer.result = None;
-        answer.next = Next::default();
-        let message = format!("{}: the log has warnings; nothing was changed", words::path(path));
-        let again =
-            Step::both("to convert it nevertheless", session.context(path).without("--strict"));
-        let verify =
-            Step::both("to see what to do about them", session.context(path).on_path("verify"));
-        return Err(Failure::new(Kind::Damaged, message).hints([verify, again]));
+    let copied = copy(job, &original, destination, answer)?;
+    if job.is_strict && answer.exit == Exit::Warnings {
+        return Err(refuse_warnings(session, path, answer));
     }
     if let Some(file) = &planned.left_in_place {
         answer.next.steps([Step::say(format!(
@@ -74,13 +69,25 @@ pub(super) fn in_place(
     let change =
         conversion.change(planned, node.lease.node(), &original.opened.description, &copied);
     let change = change.map_err(|error| node.failure(error))?;
-    let allowed = change.losses.and(arguments.consent.loss.allowed_beside_copy());
-    // With these flags, the source lacks what the gate must see.
-    if !arguments.reading.alone && arguments.from.is_none() {
+    let allowed = change.losses.and(job.allowed_beside_copy);
+    // The gate can reuse the opened source, unless `--alone` or `--from` has hidden some of its files.
+    if !job.open_options.alone && job.open_options.format.is_none() {
         conversion.pass_on(original.opened, &mut node.lease);
     }
     let carried_out = node.carry_out(&change, allowed, answer);
     carried_out.inspect_err(|_| forget_copy(answer))
+}
+
+/// The failure of `--strict`. The findings replace the report of the copy, which is not installed.
+fn refuse_warnings(session: &Session, path: &Path, answer: &mut Answer<Migrated>) -> Box<Failure> {
+    answer.text = findings::text(&answer.findings, session.out);
+    answer.result = None;
+    answer.next = Next::default();
+    let message = format!("{}: the log has warnings; nothing was changed", words::path(path));
+    let again = Step::both("to convert it nevertheless", session.context(path).without("--strict"));
+    let verify =
+        Step::both("to see what to do about them", session.context(path).on_path("verify"));
+    Failure::new(Kind::Damaged, message).hints([verify, again])
 }
 
 /// Replaces the hints for a refused `target`, if another name would give a log that nothing opens.
@@ -119,7 +126,7 @@ pub fn forget_copy(answer: &mut Answer<Migrated>) {
 /// looks for its log, or if the log is a stale copy.
 pub fn steps_to_replace(session: &Session, opened: &OpenStore, new: &Path) -> Result<Vec<Step>> {
     let own = &opened.description;
-    let place = own.server_place.as_ref().map(|it| resolved(session.fs.as_ref(), it));
+    let place = own.server_place.as_ref().map(|place| resolved(session.fs.as_ref(), place));
     if own.is_old_copy() || place == Some(resolved(session.fs.as_ref(), new)) {
         return Ok(Vec::new());
     }
@@ -130,9 +137,9 @@ pub fn steps_to_replace(session: &Session, opened: &OpenStore, new: &Path) -> Re
 
 /// The step that moves a misplaced log to the path at which its server expects it.
 pub fn step_to_move_back(own: &Recognised) -> Option<Step> {
+    own.move_back.as_ref()?;
     let say = "if the log was only moved, move it back to where the server expects it";
-    let command = || location::command("repair", &own.path, " --in-place");
-    own.move_back.is_some().then(|| Step::both(say, command()))
+    Some(Step::both(say, location::command("repair", &own.path, " --in-place")))
 }
 
 /// The steps that switch a server to `new`. Empty unless `new` is a second log in the server's data
@@ -168,7 +175,7 @@ fn step_to_apply(
     installation: &Installation,
 ) -> Result<Step> {
     // With the copy in it, the directory may no longer show which log is the node's.
-    let finds_log = |node: Node| node.description().is_some_and(|it| it.store == own.store);
+    let finds_log = |node: Node| node.description().is_some_and(|found| found.store == own.store);
     let node = if session.node(&own.path).is_ok_and(finds_log) { &own.path } else { &own.store };
     Ok(Step { say: Some(say), ..session.step_to_apply(node, installation)? })
 }
@@ -184,12 +191,15 @@ pub(super) fn step_after_rollback(
     let old_log = files.old_log.as_ref()?;
     if !is_same_place(fs, old_log, new) {
         let is_beside = is_same_place(fs, parent_of(old_log), parent_of(new));
+        if !files.was_opened || !is_beside {
+            return None;
+        }
         let say = format!(
             "the old application opens {}, not this copy: to roll the node back, use --in-place \
              without a target",
             words::path(old_log)
         );
-        return (files.was_opened && is_beside).then(|| Step::say(say));
+        return Some(Step::say(say));
     }
     let unused = [files.fastlog.as_path()].into_iter().chain(files.own_split_state());
     let unused = Vec::from_iter(unused.map(words::path)).join(" and ");

@@ -2,42 +2,42 @@
 
 use std::path::Path;
 
-use crate::commands::migrate::{Migrate, Original};
+use crate::commands::migrate::job::Job;
+use crate::commands::migrate::original::Original;
 use crate::migrate::{
     Error, LossName, OtherTables, OtherTablesHint, Plan, other_tables_hint, refuse_leftover_state,
 };
 use crate::store::target::Target;
-use crate::ui::errors;
-use crate::ui::report::words;
-
 use crate::store::{Format, StoreError};
+use crate::ui::errors;
 use crate::ui::failure::{Context, Result};
 use crate::ui::quote::{new_path, quoted_path};
+use crate::ui::report::words;
 use crate::ui::session::Session;
 use crate::ui::step::Step;
 
 /// The file for the other tables, if the operator named one. `target` is where a new one is written.
 pub(super) fn chosen<'a>(
     session: &Session,
-    arguments: &'a Migrate,
+    job: &'a Job,
     target: Option<&Path>,
 ) -> Result<Option<OtherTables<'a>>> {
     if let Some(path) = target {
-        return Ok(Some(OtherTables::To(new_file(session, arguments, path)?)));
+        return Ok(Some(OtherTables::To(new_file(session, job, path)?)));
     }
     let timeout = session.open_options().lock_timeout;
-    Ok(arguments.other_tables_from.as_deref().map(|path| OtherTables::From(path, timeout)))
+    Ok(job.other_tables_from.as_deref().map(|path| OtherTables::From(path, timeout)))
 }
 
 /// The target of `--other-tables-to`.
-pub(super) fn new_file(session: &Session, arguments: &Migrate, path: &Path) -> Result<Target> {
+pub(super) fn new_file(session: &Session, job: &Job, path: &Path) -> Result<Target> {
     refuse_leftover_state(session.fs.as_ref(), path)
         .map_err(|error| errors::for_store(error, &session.context(path)))?;
-    session.target(path, arguments.target_args.yes)
+    session.target(path, job.replaces_partial)
 }
 
 /// The file of `--other-tables-from`, if `error` is about it and not about the source.
-pub(super) fn path_of_error<'a>(error: &Error, arguments: &'a Migrate) -> Option<&'a Path> {
+pub(super) fn path_of_error<'a>(error: &Error, job: &'a Job) -> Option<&'a Path> {
     let path: &Path = match error {
         Error::Store(StoreError::Fault(fault)) => &fault.place.as_ref()?.file,
         Error::Store(
@@ -47,21 +47,21 @@ pub(super) fn path_of_error<'a>(error: &Error, arguments: &'a Migrate) -> Option
         ) => path,
         _ => return None,
     };
-    arguments.other_tables_from.as_deref().filter(|file| *file == path)
+    job.other_tables_from.as_deref().filter(|file| *file == path)
 }
 
 /// The hints that avoid a loss of this plan. They come before the hint that accepts it.
 pub(super) fn hints(
     context: &Context,
     Original { opened, is_backup, .. }: &Original<'_>,
-    arguments: &Migrate,
+    job: &Job,
     plan: &Plan,
 ) -> Vec<Step> {
     let is_refused = |name| plan.losses.iter().any(|loss| loss.name == name && !loss.accepted);
     let hint = other_tables_hint(context.fs.as_ref(), opened.into());
-    let needs_split = is_refused(LossName::OtherTables) && arguments.format() == Format::FastLog;
+    let needs_split = is_refused(LossName::OtherTables) && job.request.to == Format::FastLog;
     let split_to = |file: String| context.rerun_with(&format!("--other-tables-to {file}"));
-    if arguments.group.chosen().is_some() {
+    if job.request.group.is_some() {
         Vec::new()
     } else if needs_split && let Some(OtherTablesHint::Leftover(file)) = &hint {
         let say = format!(
@@ -71,11 +71,12 @@ pub(super) fn hints(
         );
         vec![Step::both(say, split_to(quoted_path(file)))]
     } else if needs_split && let Some(OtherTablesHint::Free(file)) = &hint {
-        let name = file.file_name().filter(|_| *is_backup).map(Path::new);
+        // Nothing can be written into a backup, so its file goes to the current directory.
+        let name = if *is_backup { file.file_name().map(Path::new) } else { None };
         vec![Step::run(split_to(new_path(name.unwrap_or(file), "")))]
     } else if !is_refused(LossName::StateMachine) && !is_refused(LossName::StaleStateMachine) {
         Vec::new()
-    } else if arguments.other_tables_from.is_some() {
+    } else if job.other_tables_from.is_some() {
         vec![Step::say(
             "set --other-tables-from to the redb file that this node's state machine used last",
         )]
@@ -92,13 +93,12 @@ pub(super) fn hints(
 /// The `chown` command for everything that was written, if raftlog could not set the owner.
 pub(super) fn chown_hint(
     session: &Session,
-    arguments: &Migrate,
+    job: &Job,
     source: &Path,
     target: &Path,
 ) -> Option<String> {
-    let command =
-        session.chown_hint(arguments.other_tables_from.as_deref().unwrap_or(source), target)?;
-    Some(match &arguments.other_tables_to {
+    let command = session.chown_hint(job.other_tables_from.as_deref().unwrap_or(source), target)?;
+    Some(match &job.other_tables_to {
         Some(file) => format!("{command} {}", quoted_path(file)),
         None => command,
     })

@@ -14,6 +14,7 @@ const NAMES_MAX: usize = 8;
 /// Enough to tell a term and a vote from the data of a state machine.
 const KEYS_MAX: usize = 5;
 
+/// Adds the names and first keys of the tables to the loss `other-tables`.
 pub(super) fn add_lost(plan: &mut Plan, fs: &dyn Fs, source: &OpenStore) {
     for loss in plan.losses.iter_mut().filter(|loss| loss.name == LossName::OtherTables) {
         let tables = source.store.other_contents().into_iter();
@@ -28,20 +29,26 @@ pub(super) fn add_lost(plan: &mut Plan, fs: &dyn Fs, source: &OpenStore) {
             let colon = if keys.is_empty() { "" } else { ": " };
             format!("{name} ({}{colon}{})", words::count(rows, "row", "rows"), keys.join(", "))
         });
-        loss.meaning.extend(listed(tables.collect()).map(|names| format!(": {names}")));
+        if let Some(names) = listed(tables.collect()) {
+            loss.meaning += &format!(": {names}");
+        }
     }
 }
 
-/// The schema of a known program says which tables it has, and needs no such note.
+/// Adds a note with the tables of a redb target. The schema of a known program says which tables it
+/// has, and needs no such note.
 pub(super) fn add_written(
     plan: &mut Plan,
     fs: &dyn Fs,
-    (to, sink): (Format, &SinkOptions),
+    to: Format,
+    sink: &SinkOptions,
     target: &Path,
 ) {
-    if to == Format::Redb && !schemas::of_target(sink).known {
-        let names = listed(tables_of_file(fs, target));
-        plan.notes.extend(names.map(|names| format!("wrote the tables {names}")));
+    if to != Format::Redb || schemas::of_target(sink).known {
+        return;
+    }
+    if let Some(names) = listed(tables_of_file(fs, target)) {
+        plan.notes.push(format!("wrote the tables {names}"));
     }
 }
 

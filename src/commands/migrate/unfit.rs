@@ -21,18 +21,14 @@ const TARGET_FLAGS: [&str; 7] = [
 
 /// Drops the list of losses, since accepting them changes nothing. If the log begins at index 0, which
 /// only some formats have, the first hint becomes the command for one of them.
-pub(super) fn lead_to_mend(
-    failure: &mut Failure,
-    context: &Context,
-    answer: &mut Answer<Migrated>,
-) {
+pub(super) fn suggest_fix(failure: &mut Failure, context: &Context, answer: &mut Answer<Migrated>) {
     if !answer.is_plan {
         answer.text.clear();
     }
-    let begins_at_zero = |it: &Migrated| {
+    let begins_at_zero = |result: &Migrated| {
         let is_zero = |group: &GroupPlan| group.first_index == Some(LogIndex(0));
-        matches!(&it.migration.plan.groups[..], [group] if is_zero(group))
-            && it.migration.plan.to != Format::FastLog.as_str()
+        matches!(&result.migration.plan.groups[..], [group] if is_zero(group))
+            && result.migration.plan.to != Format::FastLog.as_str()
     };
     // `compact` has no `--to`.
     if !answer.result.as_ref().is_some_and(begins_at_zero) || !context.has_flag("--to") {

@@ -10,11 +10,13 @@ use crate::ui::failure::{Context, Failure, Kind};
 use crate::ui::layout_file;
 use crate::ui::step::Step;
 
-/// Replaces the hints of a refusal that a layout would end. Any other hint would lose the vote.
+/// If a layout file would resolve the failure, leads the operator to one. The usual hints are then
+/// replaced, because following them would lose the vote.
 pub(super) fn add_hints(
     failure: &mut Failure,
     context: &Context,
-    (opened, request): (&OpenStore, &Request),
+    opened: &OpenStore,
+    request: &Request,
 ) {
     let unread = opened.store.unread();
     let steps = |to_do| layout_file::steps(context, &request.redb, to_do);
@@ -73,12 +75,14 @@ fn hints_for_undecodable(context: &Context, opened: &OpenStore, request: &Reques
 /// before the hint that accepts the loss.
 pub(super) fn rollback_hints(
     context: &Context,
-    (opened, request): (&OpenStore, &Request),
+    opened: &OpenStore,
+    request: &Request,
     plan: &Plan,
 ) -> Vec<Step> {
     let places = [(LossName::SnapshotMarker, "`purged`"), (LossName::CommitIndex, "`commit`")];
     let is_refused = |name| plan.losses.iter().any(|loss| loss.name == name && !loss.accepted);
-    let fields: Vec<_> = places.iter().filter(|it| is_refused(it.0)).map(|it| it.1).collect();
+    let fields: Vec<_> =
+        places.iter().filter(|(loss, _)| is_refused(*loss)).map(|(_, field)| *field).collect();
     if fields.is_empty() || request.to != Format::Redb || !has_layout(opened, request) {
         return Vec::new();
     }

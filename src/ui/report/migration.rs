@@ -67,8 +67,8 @@ pub(crate) fn plan_details(plan: &Plan, paint: Paint) -> String {
             }
         }
     }
-    let (target, needed) =
-        (words::escaped_except_backslashes(&plan.target), words::size(plan.space_needed_bytes));
+    let target = words::escaped_except_backslashes(&plan.target);
+    let needed = words::size(plan.space_needed_bytes);
     let free = plan.space_free_bytes.map(|free| format!("{} free", words::size(free)));
     let free = free.unwrap_or("free space unknown".to_owned());
     line("writes", &format!("{target}, at most {needed}; {free}"));
@@ -89,7 +89,8 @@ pub fn losses_text(plan: &Plan, paint: Paint) -> String {
     }
     let mut text = format!("{}\n", paint.strong("loses"));
     for loss in &plan.losses {
-        let (name, count) = (loss.name.as_str(), words::grouped(loss.count));
+        let name = loss.name.as_str();
+        let count = words::grouped(loss.count);
         let meaning = words::escaped_except_backslashes(&loss.meaning);
         let accepted =
             if loss.accepted { "accepted".to_owned() } else { paint.warning("not accepted") };
