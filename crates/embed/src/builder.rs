@@ -1,4 +1,4 @@
-//! [`Builder`]: how a log is opened.
+//! [`Builder`] collects an application's [`Settings`]. `Settings::open` lists the steps of a start.
 
 use std::marker::PhantomData;
 use std::path::PathBuf;
@@ -20,11 +20,12 @@ use raftlog_store_core::formats::redb::other_tables::{Whereabouts, set_whereabou
 use raftlog_vfs::os::{OsClock, OsFs};
 use raftlog_vfs::{Clock, Fs, Vfs};
 
-/// Enough for the entries that followers and the state machine are about to read.
+/// The default cache, which is large enough for the entries that followers and the state machine
+/// are about to read.
 const RECENT_ENTRIES: Memory = Memory::Lazy { budget_bytes: 64 << 20, prefetch_bytes: 256 << 10 };
 
-/// `path` without a trailing `/` or `/.`. With one, the system follows a link there, and cannot open
-/// the placeholder that takes the name of a directory.
+/// Removes a trailing `/` or `/.` from `path`. With such an ending, the operating system follows a
+/// link at the path, and cannot open a placeholder file that has replaced a directory.
 pub(crate) fn normalised(path: impl Into<PathBuf>) -> PathBuf {
     path.into().components().collect()
 }
@@ -37,31 +38,39 @@ pub struct Builder<A> {
     adapter: PhantomData<fn() -> A>,
 }
 
+/// What the application and its adapter have said about the log.
 #[derive(Clone)]
 pub(crate) struct Settings {
     pub(crate) program: Program,
+    /// See [`Adapter::types`]. Only openraft has them.
     pub(crate) types: Option<Types>,
     /// See [`Adapter::voter_sets`].
     pub(crate) voter_sets: fn(&[u8]) -> Option<usize>,
+    /// The directory of the FastLog.
     pub(crate) path: PathBuf,
     pub(crate) fs: Arc<dyn Fs>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) options: Options,
     pub(crate) size_limit: Option<u64>,
+    /// Where the application kept its log before it moved to FastLog.
     pub(crate) old_log: Option<PathBuf>,
+    /// The store of the state machine; see [`Builder::other_tables_to`].
     pub(crate) other_tables: Option<PathBuf>,
+    /// The redb tables that an import reads and a rollback writes.
     pub(crate) tables: RedbTables,
     /// The text of the program's layout file.
     pub(crate) redb_layout: Option<String>,
+    /// The keys that the program has named, in the order of its calls.
     pub(crate) keys: Vec<Declared>,
+    /// See [`Builder::sync_commit_index`].
     pub(crate) syncs_commits: bool,
     /// Whether a new log may be created beside the logs of other stores.
     pub(crate) has_neighbours: bool,
-    /// What lies beside the log, and is none.
+    /// The paths beside the log that are not this node's log; see [`Builder::beside`].
     pub(crate) no_logs: Vec<PathBuf>,
-    /// Whether the program's own code reads the old store.
+    /// Whether the program's own code reads the old store, as with `import_from`.
     pub(crate) has_own_store: bool,
-    /// While named groups are copied from the program's own store: their number.
+    /// The number of groups, while they are being copied from the program's own store.
     pub(crate) imported_groups: Option<usize>,
 }
 
@@ -75,7 +84,8 @@ impl<A: Adapter> Builder<A> {
             path: normalised(path),
             fs: Arc::new(OsFs),
             clock: Arc::new(OsClock),
-            // A commit index goes through the page cache, which would first have to read what has bypassed it.
+            // A commit index is written through the page cache. If entries bypassed the cache, the
+            // kernel would have to read their page from the disk before each such write.
             options: Options {
                 memory: RECENT_ENTRIES,
                 past_cache: Some(PastCache::Never),
@@ -117,8 +127,8 @@ impl<A: Adapter> Builder<A> {
         self
     }
 
-    /// Names the published store, such as `zlayer`, to whose tables a group goes back if it was born
-    /// on FastLog. `raftlog formats` lists these schemas.
+    /// Names the published store, such as `zlayer`, whose tables a rollback writes for a group that
+    /// was created on FastLog. `raftlog formats` lists these schemas.
     pub fn redb_schema(mut self, name: &str) -> Builder<A> {
         self.settings.tables.schema = Some(name.to_owned());
         self
@@ -144,16 +154,16 @@ impl<A: Adapter> Builder<A> {
         self
     }
 
-    /// Says that the program is on redb 2, which needs file format 2 on the way back.
+    /// Says that the program is on redb 2, so that a rollback writes file format 2.
     pub fn redb_2(mut self) -> Builder<A> {
         self.settings.tables.format = Some(RedbFormat::V2);
         self
     }
 
     /// Gives the program's name for a key, such as `vote` or `last_purged`. Every node needs this for
-    /// each of its keys, because a rollback writes under no name that nothing has shown: a new node
-    /// shows none, and a log that was never purged in redb does not show the key of the purge mark.
-    /// The name must say which record it is; for any other, see [`Builder::redb_key_of`].
+    /// each of its keys, because a rollback never guesses a name. A new node has no redb log that
+    /// could show the names, and a redb log that was never purged lacks the key of the last purged
+    /// entry. The name must identify its record; for any other name, see [`Builder::redb_key_of`].
     pub fn redb_key(self, name: &str) -> Builder<A> {
         self.with_key(record_in(name), name, false)
     }
@@ -179,7 +189,8 @@ impl<A: Adapter> Builder<A> {
     }
 
     /// Allows a new log in a directory that holds the Raft log of another store or its placeholder,
-    /// such as another shard's. Without this, a wrong name for the old log cannot give a node an empty one.
+    /// such as another shard's. By default this is refused, so that a wrong path for the old log
+    /// cannot start a node with an empty log.
     pub fn beside_other_logs(mut self) -> Builder<A> {
         self.settings.has_neighbours = true;
         self
@@ -224,7 +235,8 @@ impl<A: Adapter> Builder<A> {
 
     /// Replaces the disk and the clock, for example with simulated ones.
     pub fn on(mut self, fs: Arc<dyn Fs>, clock: Arc<dyn Clock>) -> Builder<A> {
-        (self.settings.fs, self.settings.clock) = (fs, clock);
+        self.settings.fs = fs;
+        self.settings.clock = clock;
         self
     }
 
@@ -246,7 +258,8 @@ impl<A: Adapter> Builder<A> {
 }
 
 impl Settings {
-    /// The schema name and the note of a new group.
+    /// The state of a new group, which has only a schema name and a note. Fails if the settings
+    /// cannot work.
     pub(crate) fn new_group(&self) -> Result<LogState, Error> {
         if let Some(Declared { name, .. }) = self.keys.iter().find(|key| key.record.is_none()) {
             return Err(Error::Settings(format!(
@@ -258,37 +271,49 @@ impl Settings {
         let schema = Some(self.program.schema_name(schema, codec));
         let mut new_group = LogState { schema, note, ..LogState::default() };
         if self.other_tables.is_some() {
-            // A node that joins later needs its state machine on the way back as much as the others.
+            // A rollback must merge the state machine's tables into the log's file, even on a node
+            // that joined later and so never had an import.
             set_whereabouts(&mut new_group, Whereabouts::SplitOff);
         }
         Ok(new_group)
     }
 
+    /// Starts a node: imports its old log, opens the FastLog, checks that the node's files belong
+    /// together, and leaves a placeholder at the path of the old log.
     fn open(self) -> Result<Arc<Log>, Error> {
         // Wrong settings are refused before an import begins.
         self.new_group()?;
-        let old_log = self.old_log.clone();
-        old_log.as_deref().map(|old| import::take_over(&self, old)).transpose()?;
+        if let Some(old_log) = &self.old_log {
+            import::take_over(&self, old_log)?;
+        }
         neighbours::refuse_new_log(&self)?;
         Files(&self.fs).create_parent(&self.path)?;
-        let log = self.open_as_it_is()?;
-        let files = node_record::read(&log.settings, log.engine());
-        log.keep_record(node_record::for_start(&log.settings, log.engine(), &files)?);
+        let log = self.open_engine()?;
+
+        let settings = &log.settings;
+        let files = node_record::read(settings, log.engine());
+        log.keep_record(node_record::for_start(settings, log.engine(), &files)?);
         log.detect_copy();
+
         // The placeholder must follow a FastLog that was moved, even if the program no longer imports.
-        let old_log = old_log.or_else(|| node_record::outdated_placeholder(&log.settings, &files));
-        old_log.as_deref().map(|old| import::occupy(&log.settings, old)).transpose()?;
+        let old_log = settings
+            .old_log
+            .clone()
+            .or_else(|| node_record::outdated_placeholder(settings, &files));
+        if let Some(old_log) = &old_log {
+            import::ensure_placeholder(settings, old_log)?;
+        }
         Ok(log)
     }
 
     /// Opens the log for an import or an export, which reads the entries in order and needs no cache.
     pub(crate) fn open_for_copy(mut self) -> Result<Arc<Log>, Error> {
         self.options.memory = Memory::Index;
-        self.open_as_it_is()
+        self.open_engine()
     }
 
-    /// Opens or creates the log, whatever lies beside it.
-    fn open_as_it_is(self) -> Result<Arc<Log>, Error> {
+    /// Opens or creates the FastLog, without any check of the files beside it.
+    fn open_engine(self) -> Result<Arc<Log>, Error> {
         let new_group = self.new_group()?;
         let options = Options { strategy: Some(Strategy::MemFirst), ..self.options };
         let vfs: Arc<dyn Vfs> = Arc::<dyn Fs>::clone(&self.fs);
@@ -296,12 +321,14 @@ impl Settings {
             Some(bytes) => options.with_size_limit(bytes),
             None => options.into(),
         };
+        // Opening the log may change the file times that show whether it is a copy.
         let had_copied_times = has_copied_times(self.fs.as_ref(), &self.path);
         let engine = options.open_or_create(vfs, Arc::clone(&self.clock), &self.path)?;
         let stamp = AnchorStamp::of(self.fs.as_ref(), &self.path);
         let anchor = stamp.map(|stamp| Anchor { stamp, had_copied_times });
         open_group::note_crash(&engine)?;
-        // A node that a full disk has stopped may not get as far as its next compaction.
+        // Free space now, because a node that a full disk has stopped may not get as far as its
+        // next compaction. A failure does not stop the start, and `purge_error` reports it.
         let _shows_in_purge_error = engine.purge_if_full();
         engine.purge_in_background()?;
         Ok(Arc::new(Log::new(engine, new_group, self, anchor)))

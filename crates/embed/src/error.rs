@@ -1,7 +1,7 @@
 //! The errors of the adapters.
 
 use std::fmt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use raftlog_fastlog::Refusal;
 use raftlog_model::IoError;
@@ -54,6 +54,11 @@ pub enum Error {
 }
 
 impl Error {
+    /// An [`Error::Import`] about the file at `path`.
+    pub(crate) fn refused(path: &Path, what: impl Into<String>) -> Error {
+        Error::Import { path: path.to_owned(), what: what.into() }
+    }
+
     /// Whether the log's disk is full. Compactions and the removal of groups still work.
     pub fn is_full(&self) -> bool {
         matches!(self, Error::Log(error) if error.is_full())

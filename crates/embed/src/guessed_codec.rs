@@ -1,5 +1,8 @@
-//! A conversion guesses the codec from the rows, and several codecs may fit a short log. The first
-//! program that reads the whole log therefore decides.
+//! Corrects the codec that a conversion has guessed.
+//!
+//! `raftlog migrate` guesses the codec of a redb log from its rows, and several codecs may fit a short
+//! log. The first program that opens the group therefore replaces the guess with its own codec,
+//! provided that it can read every record and every entry.
 
 use crate::builder::Settings;
 use crate::{Error, Types};
@@ -8,8 +11,8 @@ use raftlog_fastlog::format::GroupNo;
 use raftlog_model::{LogState, StableValue};
 use raftlog_store_core::formats::embedded::{GroupLayout, Record, with_lookup};
 
-/// The `state` of a group in the program's codec. `None` if the recorded codec needs no correction, or
-/// if the program does not read every entry and record.
+/// Returns the group's `state` in the program's codec. `None` if the recorded codec needs no
+/// correction, or if the program does not read every entry and record.
 pub(crate) fn corrected(
     settings: &Settings,
     engine: &FastLog,
@@ -17,9 +20,8 @@ pub(crate) fn corrected(
     state: &LogState,
 ) -> Result<Option<LogState>, Error> {
     let program = &settings.program;
-    let (Some(types), Some(guess)) = (settings.types, GroupLayout::guessed(state)) else {
-        return Ok(None);
-    };
+    let Some(types) = settings.types else { return Ok(None) };
+    let Some(guess) = GroupLayout::guessed(state) else { return Ok(None) };
     if program.may_read(guess.codec()) {
         return Ok(None);
     }
@@ -28,7 +30,8 @@ pub(crate) fn corrected(
     let read = |index| engine.read(number, index);
     for record in program.records() {
         let key = guess.key(&state, record);
-        // Only the codec that has taken a record apart gives the original bytes again.
+        // The conversion has split the record into fields with the guessed codec, so only that
+        // codec can rebuild the original bytes.
         let bytes = with_lookup(read, |lookup| guess.record(&state, record, lookup))?
             .map_err(Error::Codec)?;
         let Some(bytes) = bytes else { continue };
@@ -40,17 +43,23 @@ pub(crate) fn corrected(
     }
     let state = guess.for_program(&state, program.name, program.codec);
     let layout = program.layout(&settings.path, &state)?;
-    for placed in state.bounds.into_iter().flat_map(|range| engine.entries(number, range)) {
+    let Some(bounds) = state.bounds else { return Ok(Some(state)) };
+    for placed in engine.entries(number, bounds) {
         let entry = placed?.entry;
-        let id = program.check_entry(&settings.path, &layout, &entry).ok();
-        if id != Some(entry.id()) || program.row(&layout, &entry) != program.row(&guess, &entry) {
+        let decoded_id = program.check_entry(&settings.path, &layout, &entry).ok();
+        if decoded_id != Some(entry.id()) {
+            return Ok(None);
+        }
+        // The change of the codec must not change the bytes that the program gets.
+        if program.row(&layout, &entry) != program.row(&guess, &entry) {
             return Ok(None);
         }
     }
     Ok(Some(state))
 }
 
-/// Whether the program decodes a record, and encodes its value to the same bytes.
+/// Whether the program decodes a record, with or without an `Option` around it, and encodes its value
+/// to the same bytes.
 fn reads_record(types: &Types, record: Record, bytes: &[u8]) -> bool {
     let bare = (types.read)(record, bytes, false);
     if matches!(bare, Ok(Some(value)) if value.bytes == bytes) {

@@ -1,13 +1,18 @@
-//! Which key holds each record of a group. The program's word counts, then what its log shows, and
-//! only then the documented name.
+//! Decides under which key each record of a group is stored, and whether its value is in an `Option`.
+//!
+//! A rollback must write the vote and the other records exactly where the old program reads them.
+//! There are three sources for the name of a key, in this order of precedence:
+//!
+//! 1. The program gives it, with `redb_key` or through the published store of `redb_schema`.
+//! 2. The group already has it, in its note or as the key of a stored value.
+//! 3. The documented name is used, and is noted as *assumed*.
 
 use std::path::Path;
 
 use crate::builder::Settings;
 use crate::{Error, Value};
-use raftlog_model::{IndexRange, LogIndex, LogState};
+use raftlog_model::LogState;
 use raftlog_store_core::formats::embedded::{GroupLayout, KeyNote, Record};
-use raftlog_store_core::formats::redb::other_tables::other_keys;
 
 /// A key that the program has named.
 #[derive(Clone)]
@@ -18,7 +23,8 @@ pub(crate) struct Declared {
     pub(crate) is_option: bool,
 }
 
-/// The one record whose word is in `name`.
+/// The record that a key called `name` holds: `name` is either a known name, or contains exactly one
+/// of the words that identify a record.
 pub(crate) fn record_in(name: &str) -> Option<Record> {
     let words = [
         ("vote", Record::Vote),
@@ -29,8 +35,11 @@ pub(crate) fn record_in(name: &str) -> Option<Record> {
     ];
     let letters = name.to_lowercase().replace(|letter: char| !letter.is_alphanumeric(), "");
     let mut found = words.into_iter().filter(|(word, _)| letters.contains(word));
-    let only = found.next().filter(|_| found.next().is_none());
-    Record::named(name).or(only.map(|(_, record)| record))
+    let by_word = match (found.next(), found.next()) {
+        (Some((_, record)), None) => Some(record),
+        _ => None,
+    };
+    Record::named(name).or(by_word)
 }
 
 /// The key of one record.
@@ -41,12 +50,13 @@ pub(crate) struct Key {
 }
 
 impl Settings {
+    /// The key that the program has named for `record`. The last call of the builder wins.
     fn declared(&self, record: Record) -> Option<&Declared> {
         self.keys.iter().rfind(|key| key.record == Some(record))
     }
 
-    /// Finds the key of `record`, and writes it into the note of `state`. A value under a name that
-    /// was only assumed moves to the program's own.
+    /// Finds the key of `record`, and writes it into the note of `state`. A value that is stored
+    /// under an assumed name moves to the key that the program gives.
     pub(crate) fn find_key(
         &self,
         path: &Path,
@@ -54,179 +64,149 @@ impl Settings {
         record: Record,
     ) -> Result<Key, Error> {
         let layout = self.program.layout(path, state)?;
-        let (noted, current) = (layout.key_note(record), layout.key(state, record));
-        let documented = GroupLayout::documented_name(record, self.program.is_raft_rs());
-        let project = self.tables.schema.as_deref();
-        let project = project.and_then(|schema| GroupLayout::key_of_project(schema, record));
-        let given = match self.declared(record) {
-            Some(key) => Some((layout.find_key(state, &key.name), key.is_option)),
-            None => project.and_then(|key| Some((key.name?.into_bytes(), key.option))),
-        };
-        let has_value = state.stable.contains_key(&current);
+        let noted = layout.key_note(record);
+        let given = self.given_key(&layout, state, record);
+        let has_value = state.stable.contains_key(&layout.key(state, record));
         // Earlier releases did not record whether a name was the program's own.
-        let is_certain = noted.map_or(has_value, |key| !key.assumed);
+        let is_certain = given.is_some() || noted.map_or(has_value, |key| !key.assumed);
         let may_move = !has_value || noted.is_none_or(|key| key.assumed);
-        let known_option =
-            noted.map(|key| key.option).or(given.as_ref().map(|(_, option)| *option));
-        let mut key = Key { name: current, is_option: known_option.unwrap_or_default() };
-        if let Some((name, _)) = given.as_ref().filter(|(name, _)| state.stable.contains_key(name))
-        {
-            key.name.clone_from(name);
-        } else if !has_value && noted.is_none() {
-            key.name = layout.key_named(documented);
+
+        let mut key = self.stored_key(path, &layout, state, record, given.as_ref())?;
+        if may_move && let Some(given) = given {
+            key = self.move_value(state, record, key, given, noted.is_some());
         }
-        match (state.stable.get(&key.name), self.types) {
-            (Some(_), _)
-                if key.name == layout.key(state, record)
-                    && layout.whole_record(state, record).is_none() =>
-            {
-                key.is_option = layout.wraps(state, record).unwrap_or(key.is_option);
-            }
-            (Some(value), Some(_)) => {
-                key.is_option =
-                    self.is_option(path, (record, &value.bytes), known_option, state)?;
-            }
-            _ => {}
-        }
-        if let Some((name, is_option)) = given.clone().filter(|_| may_move) {
-            self.move_value(state, record, &mut key, Key { name, is_option }, noted.is_some());
-        }
+
         let mut note = KeyNote::new(&key.name, key.is_option);
-        note.assumed = !is_certain && given.is_none();
+        note.assumed = !is_certain;
         state.note = GroupLayout::note_with_key(&state.note, record, note);
         Ok(key)
     }
 
-    /// Gives a record the key `wanted`. Its form changes only if it has no value, or if that form was
-    /// assumed.
+    /// The key that the program has declared for `record`, or else the key of its published store.
+    fn given_key(&self, layout: &GroupLayout, state: &LogState, record: Record) -> Option<Key> {
+        if let Some(declared) = self.declared(record) {
+            let name = layout.find_key(state, &declared.name);
+            return Some(Key { name, is_option: declared.is_option });
+        }
+        let published = GroupLayout::key_of_project(self.tables.schema.as_deref()?, record)?;
+        Some(Key { name: published.name?.into_bytes(), is_option: published.option })
+    }
+
+    /// The key under which the group has `record` now, or would have it if it had a value.
+    fn stored_key(
+        &self,
+        path: &Path,
+        layout: &GroupLayout,
+        state: &LogState,
+        record: Record,
+        given: Option<&Key>,
+    ) -> Result<Key, Error> {
+        let noted = layout.key_note(record);
+        let name_in_layout = layout.key(state, record);
+        let is_new = noted.is_none() && !state.stable.contains_key(&name_in_layout);
+        let name = match given {
+            Some(given) if state.stable.contains_key(&given.name) => given.name.clone(),
+            _ if is_new => {
+                layout.key_named(GroupLayout::documented_name(record, self.program.is_raft_rs()))
+            }
+            _ => name_in_layout.clone(),
+        };
+
+        let known_option = noted.map(|key| key.option).or(given.map(|key| key.is_option));
+        let expects_option = known_option.unwrap_or(false);
+        let Some(value) = state.stable.get(&name) else {
+            return Ok(Key { name, is_option: expects_option });
+        };
+        // The layout knows the form of a record that was split into the fields of `state`.
+        let is_split = name == name_in_layout && layout.whole_record(state, record).is_none();
+        let is_option = if is_split {
+            layout.wraps(state, record).unwrap_or(expects_option)
+        } else {
+            self.is_option(path, state, record, &value.bytes, known_option)?
+        };
+        Ok(Key { name, is_option })
+    }
+
+    /// Moves the value of `record` from the key `from` to the key `to`, and returns its new key.
+    ///
+    /// A stored value keeps its form, with one exception: if its bare form was only assumed, and the
+    /// program expects an `Option`, the value is wrapped in one.
     fn move_value(
         &self,
         state: &mut LogState,
         record: Record,
-        key: &mut Key,
-        wanted: Key,
-        is_assumed: bool,
-    ) {
-        let Some(mut value) = state.stable.remove(&key.name) else { return *key = wanted };
-        let wrapped = self.types.filter(|_| is_assumed && wanted.is_option && !key.is_option);
-        if let Some(Ok(bytes)) = wrapped.map(|types| (types.wrap)(record, &value.bytes)) {
-            (value.bytes, key.is_option) = (bytes.into(), true);
+        from: Key,
+        to: Key,
+        is_form_assumed: bool,
+    ) -> Key {
+        let Some(mut value) = state.stable.remove(&from.name) else { return to };
+        let mut is_option = from.is_option;
+        let needs_wrapping = is_form_assumed && to.is_option && !from.is_option;
+        if needs_wrapping
+            && let Some(types) = self.types
+            && let Ok(wrapped) = (types.wrap)(record, &value.bytes)
+        {
+            value.bytes = wrapped.into();
+            is_option = true;
         }
-        key.name = wanted.name;
-        state.stable.insert(key.name.clone(), value);
+        state.stable.insert(to.name.clone(), value);
+        Key { name: to.name, is_option }
     }
 
-    /// Whether a stored record is in an `Option`. In postcard and bincode, some bytes are a value in
-    /// both forms.
+    /// Whether the stored `bytes` of `record` are an `Option`. `known` is what the group's note or
+    /// the program says. In postcard and bincode, some bytes decode in both forms.
     fn is_option(
         &self,
         path: &Path,
-        (record, bytes): (Record, &[u8]),
-        known: Option<bool>,
         state: &LogState,
+        record: Record,
+        bytes: &[u8],
+        known: Option<bool>,
     ) -> Result<bool, Error> {
-        let read =
-            |is_option| self.types.and_then(|types| (types.read)(record, bytes, is_option).ok());
-        let (bare, wrapped) = match (read(false).flatten(), read(true)) {
-            (None, None) => return Ok(known.unwrap_or_default()),
+        let expects_option = known.unwrap_or(false);
+        let Some(types) = self.types else { return Ok(expects_option) };
+        let as_bare = (types.read)(record, bytes, false).ok().flatten();
+        let as_option = (types.read)(record, bytes, true).ok();
+        let (bare, wrapped) = match (as_bare, as_option) {
+            (None, None) => return Ok(expects_option),
             (None, Some(_)) => return Ok(true),
             (Some(_), None) => return Ok(false),
-            (Some(bare), Some(wrapped)) if wrapped.as_ref() == Some(&bare) => {
-                return Ok(known.unwrap_or_default());
-            }
             (Some(bare), Some(wrapped)) => (bare, wrapped),
         };
-        let fits = |value: &Value| match record {
-            Record::Vote => state.hard.term == Some(value.id.term),
-            Record::Purged => state.compacted == Some(value.id),
-            _ => state.hard.commit == Some(value.id.index),
-        };
-        let by_fields = (fits(&bare), wrapped.as_ref().is_some_and(fits));
-        let by_fields = (by_fields.0 != by_fields.1).then_some(by_fields.1);
-        // A codec that ignores trailing bytes reads nearly every `Option` as a bare value too.
-        let by_length = (bare.bytes != bytes).then_some(true);
-        by_length.or(known).or(by_fields).ok_or_else(|| Error::Import {
-            path: path.to_owned(),
-            what: format!(
-                "expected an unambiguous record, but the {} decodes both with and without an \
-                 `Option`. Specify its key with `redb_key` or `redb_optional_key`",
-                word(record)
-            ),
-        })
-    }
-
-    /// Whether `bytes` are a value of the program's type for `record`.
-    fn decodes_as(&self, record: Record, bytes: &[u8]) -> bool {
-        match self.types {
-            Some(types) => [false, true]
-                .into_iter()
-                .any(|is_option| matches!((types.read)(record, bytes, is_option), Ok(Some(_)))),
-            None => {
-                let has_term =
-                    |hard: raftlog_model::HardState| hard.term.is_some_and(|term| term.0 > 0);
-                record == Record::Vote && (self.program.vote)(bytes).is_ok_and(has_term)
-            }
+        // In a codec such as JSON, both forms of a value have the same bytes.
+        if wrapped.as_ref() == Some(&bare) {
+            return Ok(expects_option);
         }
-    }
-
-    /// Says which record of a group that comes from redb may be under a key that nobody has named.
-    /// `has` tells which records were found. `has_run` says that an adapter has opened the group before.
-    pub(crate) fn lost_record(
-        &self,
-        state: &LogState,
-        has: impl Fn(Record) -> bool,
-        has_run: bool,
-    ) -> Option<String> {
-        let others = other_keys(state);
-        for record in self.program.records().into_iter().filter(|record| !has(*record)) {
-            let holds_it = |key: &&&[u8]| {
-                let is_named = record_in(&String::from_utf8_lossy(key)) == Some(record);
-                let decodes = state
-                    .stable
-                    .get(**key)
-                    .is_some_and(|value| self.decodes_as(record, &value.bytes));
-                match record {
-                    Record::Vote => decodes || (is_named && self.declared(record).is_none()),
-                    // The last applied entry is a log id too.
-                    Record::Committed | Record::Purged => is_named && decodes,
-                    _ => is_named && self.declared(record).is_none(),
-                }
-            };
-            if let Some(key) = others.iter().find(holds_it) {
-                let (word, key) = (word(record), key.escape_ascii());
-                return Some(format!(
-                    "expected the {word} under a key that raftlog knows, but the key \"{key}\" may hold \
-                     it. If it does, add `.redb_key_of(Record::{record:?}, \"{key}\")`; if not, use \
-                     `import_from`"
-                ));
-            }
+        // A codec that ignores trailing bytes reads nearly every `Option` as a bare value too, but
+        // that value then encodes to other bytes.
+        if bare.bytes != bytes {
+            return Ok(true);
         }
-        // The program has then written these entries, and may have been killed before its first vote.
-        if has_run {
-            return None;
+        if let Some(is_option) = known {
+            return Ok(is_option);
         }
-        let first = state.bounds.map(IndexRange::first).filter(|first| *first > LogIndex(1));
-        // Only the first entry of a new cluster is written before a vote.
-        let missing = if !has(Record::Vote)
-            && state.bounds.is_some_and(|bounds| bounds.last() > LogIndex(1))
-        {
-            "expected a vote in addition to the entries, found none".to_owned()
-        } else {
-            let first = first.filter(|_| !has(Record::Purged) && !self.program.is_raft_rs())?;
-            format!(
-                "expected the last purged entry, since the log begins at {first}, but found none"
-            )
-        };
-        Some(format!("{missing}. {NAME_IT}"))
+        let bare_agrees = agrees_with_fields(state, record, &bare);
+        let option_agrees = wrapped.is_some_and(|value| agrees_with_fields(state, record, &value));
+        if bare_agrees != option_agrees {
+            return Ok(option_agrees);
+        }
+        let what = format!(
+            "expected an unambiguous record, but the {} decodes both with and without an \
+             `Option`. Specify its key with `redb_key` or `redb_optional_key`",
+            word(record)
+        );
+        Err(Error::refused(path, what))
     }
 
     /// Notes the key in which a store of raft-rs records a compaction. Only a rollback writes it.
     pub(crate) fn note_compaction_key(&self, state: &mut LogState) {
-        if let Some(key) = self.declared(Record::Purged).filter(|_| self.program.is_raft_rs()) {
-            let in_table = GroupLayout::of(state).map(|layout| layout.find_key(state, &key.name));
-            let key = KeyNote::new(in_table.as_deref().unwrap_or(key.name.as_bytes()), false);
-            state.note = GroupLayout::note_with_key(&state.note, Record::Purged, key);
+        if !self.program.is_raft_rs() {
+            return;
         }
+        let Some(declared) = self.declared(Record::Purged) else { return };
+        let in_table = GroupLayout::of(state).map(|layout| layout.find_key(state, &declared.name));
+        let key = KeyNote::new(in_table.as_deref().unwrap_or(declared.name.as_bytes()), false);
+        state.note = GroupLayout::note_with_key(&state.note, Record::Purged, key);
     }
 
     pub(crate) fn has_declared(&self, record: Record) -> bool {
@@ -234,11 +214,16 @@ impl Settings {
     }
 }
 
-/// What to do about a record that was not found.
-pub(crate) const NAME_IT: &str = "Specify its table with `redb_tables` and its key with \
-    `redb_key_of`, or let the application's own store read the log, with `import_from`. A layout \
-    applies only if the tool converts the file first";
+/// Whether a decoded `value` of `record` equals the field of `state` that repeats it.
+fn agrees_with_fields(state: &LogState, record: Record, value: &Value) -> bool {
+    match record {
+        Record::Vote => state.hard.term == Some(value.id.term),
+        Record::Purged => state.compacted == Some(value.id),
+        _ => state.hard.commit == Some(value.id.index),
+    }
+}
 
+/// What messages call `record`.
 pub(crate) fn word(record: Record) -> &'static str {
     match record {
         Record::Vote => "vote",

@@ -15,6 +15,7 @@ mod groups;
 mod guessed_codec;
 mod import;
 mod keys;
+mod lost_records;
 mod neighbours;
 mod node_record;
 mod open_group;

@@ -1,4 +1,8 @@
-//! Keeps a node from starting on a new log beside its real one.
+//! Refuses to create a new log if the node's real log may be somewhere else.
+//!
+//! A wrong path or a disk that is not mounted would otherwise give the node an empty log, with which
+//! it could vote twice in one term. The directories of the new and the old log are therefore searched
+//! for an exported FastLog, a placeholder, and a store that may hold a log.
 
 use std::path::{Path, PathBuf};
 
@@ -29,81 +33,101 @@ pub(crate) const REDB: &[u8] = b"redb";
 /// No file of redb or SQLite is smaller.
 const DATABASE_BYTES_MIN: u64 = 512;
 
-/// Refuses to create the log if the node's log may be somewhere else.
+/// Refuses to create the log if the node's log may be somewhere else. An existing log always passes.
 pub(crate) fn refuse_new_log(settings: &Settings) -> Result<(), Error> {
-    let (files, new) = (Files(&settings.fs), settings.path.as_path());
+    let files = Files(&settings.fs);
+    let new = settings.path.as_path();
     if files.holds_store(new)? {
         return Ok(());
     }
-    let refused = |what: String| Err(Error::Import { path: new.to_owned(), what });
     if files.exists(&with_suffix(new, EXPORTED))? {
-        return refused(
-            "expected a log, but it was exported to another store. Open that store, or import it \
-             again: with an empty log the node could vote twice"
-                .to_owned(),
-        );
+        let what = "expected a log, but it was exported to another store. Open that store, or import it \
+             again: with an empty log the node could vote twice";
+        return Err(Error::refused(new, what));
     }
     let mut dirs = vec![parent_of(new)];
-    dirs.extend(settings.old_log.as_deref().map(parent_of));
+    if let Some(old_log) = &settings.old_log {
+        dirs.push(parent_of(old_log));
+    }
     dirs.dedup();
     for dir in dirs {
-        // A missing directory is created later, and the engine reports one that is closed.
-        let mut paths = settings.fs.list(dir).unwrap_or_default();
-        paths.retain(|path| !is_accounted_for(settings, path));
-        for Placeholder { path, fastlog: named, .. } in
-            paths.iter().filter_map(|path| Placeholder::at(settings.fs.as_ref(), path))
-        {
-            let path = path.display();
-            if is_same_place(settings.fs.as_ref(), &named, new) {
-                return refused(format!(
-                    "expected the log that has moved here from {path}, found nothing. Mount its disk or \
-                     restore a backup: with an empty log the node could vote twice"
-                ));
-            }
-            if !settings.has_neighbours {
-                return refused(format!(
-                    "expected no other Raft log next to a new log, but {path} has moved to {}. If \
-                     that is this node's log, open it: with an empty log the node could vote \
-                     twice. If it is not, add `beside_other_logs`",
-                    named.display()
-                ));
-            }
+        // A missing directory is created later, and the engine reports an inaccessible directory.
+        let mut neighbours = settings.fs.list(dir).unwrap_or_default();
+        neighbours.retain(|path| !is_accounted_for(settings, path));
+        for path in &neighbours {
+            refuse_placeholder(settings, path)?;
         }
         if settings.has_neighbours {
             continue;
         }
-        // The old store may be this very directory, if the wrong name lies inside it.
-        let itself = || {
-            (settings.has_own_store && has_known_names(settings, dir) && !is_no_log(settings, dir))
-                .then_some(dir)
-        };
-        let found = paths
-            .iter()
-            .map(PathBuf::as_path)
-            .find(|path| !is_no_log(settings, path) && may_hold_log(settings, path));
-        if let Some(found) = found.or_else(itself) {
-            return refused(format!(
+        if let Some(found) = find_other_log(settings, dir, &neighbours) {
+            let what = format!(
                 "expected no other Raft log next to a new log, found {}. If that is this node's \
                  log, pass it to `import_redb` or `import_from`: with an empty log the node could \
                  vote twice. If it is not, pass it to `beside`, or add `beside_other_logs`",
                 found.display()
-            ));
+            );
+            return Err(Error::refused(new, what));
         }
     }
     Ok(())
 }
 
-/// Whether `path` is the store of the state machine, or one that an import has retired.
+/// Refuses a placeholder at `path`. If it leads to the new log, that log has existed and is lost. If
+/// it leads elsewhere, it is accepted only with `beside_other_logs`.
+fn refuse_placeholder(settings: &Settings, path: &Path) -> Result<(), Error> {
+    let fs = settings.fs.as_ref();
+    let Some(placeholder) = Placeholder::at(fs, path) else { return Ok(()) };
+    let old_log = placeholder.path.display();
+    if is_same_place(fs, &placeholder.fastlog, &settings.path) {
+        let what = format!(
+            "expected the log that has moved here from {old_log}, found nothing. Mount its disk or \
+             restore a backup: with an empty log the node could vote twice"
+        );
+        return Err(Error::refused(&settings.path, what));
+    }
+    if settings.has_neighbours {
+        return Ok(());
+    }
+    let what = format!(
+        "expected no other Raft log next to a new log, but {old_log} has moved to {}. If \
+         that is this node's log, open it: with an empty log the node could vote \
+         twice. If it is not, add `beside_other_logs`",
+        placeholder.fastlog.display()
+    );
+    Err(Error::refused(&settings.path, what))
+}
+
+/// The first of the `neighbours` in `dir` that may hold a Raft log, or else `dir` itself if it may.
+fn find_other_log<'p>(
+    settings: &Settings,
+    dir: &'p Path,
+    neighbours: &'p [PathBuf],
+) -> Option<&'p Path> {
+    for path in neighbours {
+        if !is_exempt(settings, path) && may_hold_log(settings, path) {
+            return Some(path);
+        }
+    }
+    // The old store may be this very directory, if the wrong path lies inside it.
+    if settings.has_own_store && is_database_dir(settings, dir) && !is_exempt(settings, dir) {
+        return Some(dir);
+    }
+    None
+}
+
+/// Whether `path` is the store of the state machine, or a store that an import has retired.
 fn is_accounted_for(settings: &Settings, path: &Path) -> bool {
     let name = path.file_name();
     settings.other_tables.as_deref().is_some_and(|own| own.file_name() == name)
         || name.is_some_and(|name| name.to_string_lossy().contains(IMPORTED))
 }
 
-/// Whether the program has said so, with any spelling of the path.
-fn is_no_log(settings: &Settings, path: &Path) -> bool {
-    let real = |path| settings.fs.canonicalize(path).ok();
-    settings.no_logs.iter().filter_map(|named| real(named)).any(|named| Some(named) == real(path))
+/// Whether the program has passed `path`, in any spelling, to `Builder::beside`.
+fn is_exempt(settings: &Settings, path: &Path) -> bool {
+    let canonical = |path| settings.fs.canonicalize(path).ok();
+    let mut exempt = settings.no_logs.iter().filter_map(|named| canonical(named));
+    exempt.any(|named| Some(named) == canonical(path))
 }
 
 fn size_of_file(settings: &Settings, path: &Path) -> Option<u64> {
@@ -111,12 +135,13 @@ fn size_of_file(settings: &Settings, path: &Path) -> Option<u64> {
     found.filter(|found| found.kind == FileKind::File).map(|found| found.size_bytes)
 }
 
-fn has_known_names(settings: &Settings, dir: &Path) -> bool {
+/// Whether `dir` has all the files by which one of the [`DATABASES`] is recognised.
+fn is_database_dir(settings: &Settings, dir: &Path) -> bool {
     let has = |name: &&str| settings.fs.metadata(&dir.join(name)).is_ok();
     DATABASES.iter().any(|names| names.iter().all(has))
 }
 
-/// Whether `path` is a database in one file, or a part of a log in many.
+/// Whether `path` is a single-file database, or one of the files of a segmented log.
 fn is_database_file(settings: &Settings, path: &Path) -> bool {
     let Some(size) = size_of_file(settings, path) else { return false };
     let has_magic = |magic| Files(&settings.fs).begins_with(path, magic);
@@ -124,16 +149,17 @@ fn is_database_file(settings: &Settings, path: &Path) -> bool {
         || (size >= DATABASE_BYTES_MIN && [REDB, SQLITE_MAGIC].into_iter().any(has_magic))
 }
 
+/// Whether the file or directory at `path` may hold a Raft log. An unreadable redb file may.
 fn may_hold_log(settings: &Settings, path: &Path) -> bool {
     let fs = settings.fs.as_ref();
     if settings.has_own_store {
         // Only the program can look inside, so any database counts.
         let inside = || fs.list(path).unwrap_or_default();
         return is_database_file(settings, path)
-            || has_known_names(settings, path)
+            || is_database_dir(settings, path)
             || inside()
                 .iter()
-                .any(|file| !is_no_log(settings, file) && is_database_file(settings, file));
+                .any(|file| !is_exempt(settings, file) && is_database_file(settings, file));
     }
     size_of_file(settings, path).is_some()
         && Files(&settings.fs).begins_with(path, REDB)

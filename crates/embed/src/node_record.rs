@@ -1,25 +1,26 @@
-//! Compares what a FastLog records of its node with what the application declares, and completes the
-//! record. Only the application knows which files it opens.
+//! Maintains the *node record*: the paths of a node's other files, which every group of its FastLog
+//! stores. The raftlog tool needs them for a backup or a rollback, and only the application knows
+//! which files it opens.
+//!
+//! At each start, `refusals` compares the stored record with what the application declares, and
+//! [`for_start`] then builds the new record.
+
+mod refusals;
 
 use std::path::{Path, PathBuf};
 
 use crate::Error;
 use crate::builder::Settings;
-use crate::import::files::Files;
-use crate::import::warn;
 use raftlog_fastlog::format::GroupNo;
 use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{Batch, FastLog};
-use raftlog_model::{GroupId, IndexRange, LogState};
-use raftlog_store_core::api::{LogSource, RedbSchema};
-use raftlog_store_core::app_files::{
-    AppFiles, continues_state, has_moved_on, has_other_data, kind_of_store, purged_up_to,
-};
-use raftlog_store_core::formats::embedded::{NodeRecord, StoreKind, last_index};
-use raftlog_store_core::formats::redb::RedbStore;
-use raftlog_store_core::io::paths::{absolute, is_same_place};
+use raftlog_model::{GroupId, LogState};
+use raftlog_store_core::app_files::{AppFiles, has_other_data, kind_of_store};
+use raftlog_store_core::formats::embedded::NodeRecord;
 use raftlog_store_core::target::placeholder::Placeholder;
 use raftlog_vfs::parent_of;
+
+pub(crate) use refusals::{refuse_linked_copy, refuse_other_state};
 
 /// The groups of `engine` with their states, sorted.
 pub(crate) fn groups_of(engine: &FastLog) -> impl Iterator<Item = (GroupId, GroupNo, LogState)> {
@@ -33,7 +34,8 @@ pub(crate) fn read(settings: &Settings, engine: &FastLog) -> AppFiles {
     AppFiles::read(settings.fs.as_ref(), &first, &settings.path, node)
 }
 
-/// The record for the import of the store at `old`, which `has_state` if the state machine gets any of it.
+/// The record for the import of the store at `old`. `has_state` says that the state machine continues
+/// with that store, or with some of its tables.
 pub(crate) fn for_import(settings: &Settings, old: &Path, has_state: bool) -> NodeRecord {
     let fs = settings.fs.as_ref();
     let state = settings.other_tables.as_deref();
@@ -55,19 +57,15 @@ pub(crate) fn for_start(
     engine: &FastLog,
     files: &AppFiles,
 ) -> Result<NodeRecord, Error> {
-    let fs = settings.fs.as_ref();
-    refuse_linked_copy(settings, files)?;
-    if let Some(old_log) = &settings.old_log {
-        files.refuse_other_node(fs, old_log)?;
-    }
-    refuse_outdated_log(settings, engine, files)?;
-    refuse_other_state(settings, engine, files)?;
-    refuse_lost_state(settings, engine, files)?;
+    refusals::check_start(settings, engine, files)?;
 
+    let fs = settings.fs.as_ref();
+    // A path that was only inferred is kept only if a store exists there.
     let known_state =
         files.state.as_ref().filter(|state| state.is_certain || state.existing(fs).is_some());
-    let state =
-        settings.other_tables.as_deref().or(known_state.and_then(|state| state.path.as_deref()));
+    let known_path = known_state.and_then(|state| state.path.as_deref());
+    // The paths that the application declares replace the recorded paths.
+    let state = settings.other_tables.as_deref().or(known_path);
     let old_log = settings.old_log.as_deref().or(files.old_log.as_deref());
     let mut record = NodeRecord::new(fs, &settings.path, old_log, state);
     let found_kind = state.and_then(|path| kind_of_store(fs, path));
@@ -84,6 +82,8 @@ pub(crate) fn for_start(
         record.is_converted = earlier.is_converted;
         record.needs_base = earlier.needs_base;
     }
+    // If no state machine continues with the old store, its other tables and keys exist only in the
+    // store that the import has kept, and a rollback needs that store.
     if settings.has_own_store && !record.needs_base && state.is_none() {
         record.needs_base =
             files.base.as_ref().and_then(|base| has_other_data(fs, base)) == Some(true);
@@ -95,20 +95,11 @@ pub(crate) fn for_start(
 pub(crate) fn outdated_placeholder(settings: &Settings, files: &AppFiles) -> Option<PathBuf> {
     let fs = settings.fs.as_ref();
     let placeholder = Placeholder::at(fs, files.old_log.as_ref()?)?;
-    files.was_moved_from(fs, &placeholder).then_some(placeholder.path)
+    if files.was_moved_from(fs, &placeholder) { Some(placeholder.path) } else { None }
 }
 
-/// Refuses the copy of a node that still links to the FastLog of the original. The application does not
-/// say which directory is its node, so each one above the log may be.
-pub(crate) fn refuse_linked_copy(settings: &Settings, files: &AppFiles) -> Result<(), Error> {
-    let fs = settings.fs.as_ref();
-    for node in absolute(fs, &settings.path).ancestors().skip(1) {
-        files.refuse_linked_copy(fs, node)?;
-    }
-    Ok(())
-}
-
-/// Puts the record into every group, because a reader looks only at the first, and any may be removed.
+/// Writes the record into every group, because a reader looks only at the first group, and any group
+/// may be removed.
 /// While the log `is_being_imported`, it also records where each group ends.
 pub(crate) fn write(
     engine: &FastLog,
@@ -129,146 +120,9 @@ pub(crate) fn write(
             last_write = Some(engine.submit(batch)?);
         }
     }
-    // The log keeps its order, so the record is durable before any later entry.
+    // No sync is needed: the log keeps its order, so the record is durable before any later entry.
     if let Some(write) = last_write {
         write.wait_for(Ack::Written)?;
     }
     Ok(())
-}
-
-/// Refuses a FastLog whose redb log has gone on without it. An import compares the two itself.
-fn refuse_outdated_log(
-    settings: &Settings,
-    engine: &FastLog,
-    files: &AppFiles,
-) -> Result<(), Error> {
-    let fs = settings.fs.as_ref();
-    let Some(old_log) = &files.old_log else { return Ok(()) };
-    // A conversion into another directory may be a trial, which is meant to fall behind.
-    let is_beside = is_same_place(fs, parent_of(old_log), parent_of(&settings.path));
-    if !is_beside || files.placeholder.is_some() {
-        return Ok(());
-    }
-    let Ok(old) = RedbStore::open(fs, old_log, &RedbSchema::default(), None) else { return Ok(()) };
-    for (id, number, state) in groups_of(engine) {
-        let Ok(old_state) = old.state(&id) else { continue };
-        let was_used = has_moved_on(&old_state, &state);
-        let Some(end) = last_index(&old_state).filter(|_| was_used != Some(false)) else {
-            continue;
-        };
-        let old_entry = old
-            .entries(&id, IndexRange::single(end))
-            .ok()
-            .and_then(|mut entries| entries.next()?.ok());
-        let has_its_end = match (old_entry, engine.read(number, end)?) {
-            (Some(old), Some(own)) => {
-                old.entry.term == own.term && old.entry.payload_bytes() == own.payload_bytes()
-            }
-            _ => last_index(&state) == Some(end),
-        };
-        // A node of an earlier release may have run beside an abandoned log for long.
-        let has_diverged =
-            !has_its_end && files.record.as_ref().is_some_and(|record| record.is_converted);
-        if Some(end) > last_index(&state) || has_diverged {
-            let what = format!(
-                "expected the node's current log, but {} has entries that it lacks. If the node used that log \
-                 last, move this FastLog out of the directory and convert again; if not, move that \
-                 log out",
-                old_log.display()
-            );
-            return Err(Error::Import { path: settings.path.clone(), what });
-        }
-    }
-    Ok(())
-}
-
-/// Refuses a declared store while the recorded one exists at another path, and may be more recent.
-pub(crate) fn refuse_other_state(
-    settings: &Settings,
-    engine: &FastLog,
-    files: &AppFiles,
-) -> Result<(), Error> {
-    let Some((declared, state)) = settings.other_tables.as_ref().zip(files.state.as_ref()) else {
-        return Ok(());
-    };
-    let is_declared = |path: &Path| is_same_place(settings.fs.as_ref(), path, declared);
-    // Without a placeholder of its own, the FastLog alone may have been copied to another disk.
-    if let Some(original) = &files.original
-        && files.placeholder.is_some()
-        && state.is_of_original
-        && state.path.as_deref().is_some_and(is_declared)
-    {
-        let what = format!(
-            "expected this node's own state machine, but it belongs to the log {}, of which this \
-             node is a copy. For a trial, copy this store too. If the node has moved for good, \
-             rename the old directory",
-            original.display()
-        );
-        return Err(Error::Import { path: declared.clone(), what });
-    }
-    // The application may have run on another store for long, without saying so.
-    let was_declared = files.record.as_ref().is_some_and(|record| record.is_state_declared);
-    if files.was_opened && !was_declared {
-        return Ok(());
-    }
-    // An exact copy of a store in use may be that of a trial, which must not take over the log.
-    let fs = settings.fs.as_ref();
-    let in_use =
-        state.existing(fs).filter(|own| was_declared && !state.is_of_original && !is_declared(own));
-    let Some(own) = in_use.or_else(|| state.contradicts(fs, declared)) else { return Ok(()) };
-    // Elsewhere, or beside other logs, a store that fits this log may still be another log's.
-    let is_of_node =
-        !settings.has_neighbours && is_same_place(fs, parent_of(own), parent_of(declared));
-    let groups = Vec::from_iter(groups_of(engine).map(|(id, _, state)| (id, state)));
-    if was_declared && is_of_node && continues_state(fs, declared, own, &groups) {
-        return Ok(());
-    }
-    let own = own.display();
-    let what = format!(
-        "expected the state machine of {}, but that log records that its state machine is in {own}. \
-         If the store at this path is current, move {own} out of the directory. If {own} is \
-         current, rename it to this path, or pass it to `other_tables_to`. A trial needs its own \
-         copy of the log too",
-        settings.path.display()
-    );
-    Err(Error::Import { path: declared.clone(), what })
-}
-
-/// Refuses a start without the state machine's store. The program would create an empty one, and an
-/// export would take that for the node's data. Even a complete log lacks keys such as a cluster id, so
-/// the operator must ask for a rebuild, with an empty store.
-fn refuse_lost_state(settings: &Settings, engine: &FastLog, files: &AppFiles) -> Result<(), Error> {
-    let Some((declared, state)) = settings.other_tables.as_ref().zip(files.state.as_ref()) else {
-        return Ok(());
-    };
-    let disk = Files(&settings.fs);
-    let is_purged = groups_of(engine).any(|(.., group)| purged_up_to(&group).is_some());
-    if disk.holds_store(declared)? || !state.is_needed(is_purged) {
-        return Ok(());
-    }
-    let is_redb = state.kind == Some(StoreKind::Redb);
-    // Another kind of store may have been empty all along.
-    let has_lost_contents = is_purged && is_redb;
-    if disk.exists(declared)? && !has_lost_contents {
-        if is_redb {
-            let what = "the store of the state machine is empty, so it is rebuilt from the log, \
-                without any keys that do not come from the log";
-            warn(declared, what);
-        }
-        return Ok(());
-    }
-    let what = if is_purged {
-        "the store of the state machine is missing or has no bytes, and the log is purged. Put it \
-         back, or let the node rejoin under a new id. If the application can load a snapshot, an \
-         older copy of the store is enough"
-            .to_owned()
-    } else {
-        let or_directory = if is_redb { "" } else { ", or an empty directory if the store is one" };
-        format!(
-            "the store of the state machine is missing. Put it back. To let the application rebuild \
-             it from the log instead, create an empty file at this path with `touch`{or_directory}. \
-             That loses any keys that do not come from the log"
-        )
-    };
-    Err(Error::Import { path: declared.clone(), what })
 }

@@ -1,4 +1,7 @@
 //! What an adapter tells this crate about its Raft library and the program's types.
+//!
+//! The *program* is the application that embeds the log. A *row* is an entry in the program's own
+//! encoding, and a *record* is a value that it stores beside the entries, such as the vote.
 
 use std::borrow::Cow;
 use std::path::Path;
@@ -44,7 +47,7 @@ type Decode<T> = fn(&[u8]) -> Result<T, String>;
 pub struct Program {
     /// The name of its codec.
     pub name: &'static str,
-    /// That codec, if it is one for openraft that raftlog reads.
+    /// The encoding of that codec, if the program uses openraft and raftlog knows the encoding.
     pub encoding: Option<Encoding>,
     /// How raftlog reads the entries; [`ValueCodec::Raw`] if it cannot.
     pub codec: ValueCodec,
@@ -65,7 +68,7 @@ pub struct Value {
     pub bytes: Vec<u8>,
 }
 
-/// Decodes a record, which is in an `Option` if the flag is set. The value is `None` if that is empty.
+/// Decodes a record. The flag says that the record is stored as an `Option`, which may be `None`.
 type Read = fn(Record, &[u8], bool) -> Result<Option<Value>, String>;
 
 /// What only the program's own types can do with its records.
@@ -87,9 +90,10 @@ pub struct Types {
 impl Program {
     /// The records that the program's Raft library has.
     pub(crate) fn records(&self) -> [Record; 3] {
-        match self.is_raft_rs() {
-            true => [Record::Vote, Record::Members, Record::Snapshot],
-            false => [Record::Vote, Record::Committed, Record::Purged],
+        if self.is_raft_rs() {
+            [Record::Vote, Record::Members, Record::Snapshot]
+        } else {
+            [Record::Vote, Record::Committed, Record::Purged]
         }
     }
 
@@ -97,11 +101,13 @@ impl Program {
         matches!(self.codec, ValueCodec::Protobuf(_))
     }
 
-    /// The schema name that a group of this program gets in place of `schema`.
+    /// The schema name for a group in `codec`. This is `schema`, unless raftlog cannot read the codec:
+    /// the name then identifies the program's codec.
     pub(crate) fn schema_name(&self, schema: String, codec: ValueCodec) -> String {
         if codec == ValueCodec::Raw { GroupLayout::own_schema(self.name) } else { schema }
     }
 
+    /// The error for a log that this program cannot read. `found` describes the log.
     pub(crate) fn other_codec(&self, path: &Path, found: String) -> Error {
         Error::OtherCodec { path: path.to_owned(), expected: self.name.to_owned(), found }
     }
@@ -116,38 +122,43 @@ impl Program {
         }
     }
 
-    /// The layout of a group, unless the group records another codec.
+    /// The layout of a group. Fails if the group records a codec other than the program's.
     pub(crate) fn layout(&self, path: &Path, state: &LogState) -> Result<GroupLayout, Error> {
         let Some(schema) = &state.schema else { return Ok(GroupLayout::in_codec(self.codec)) };
-        let noted = GroupLayout::program_codec(state);
-        let name = GroupLayout::own_codec(state).or(noted.as_deref());
-        let found = match (name, GroupLayout::of(state)) {
-            (Some(name), _) if name != self.name => format!("a log in {name}"),
-            (_, Some(layout)) if name.is_some() || self.may_read(layout.codec()) => {
-                return Ok(layout);
-            }
-            (_, Some(layout)) => format!("a log in {}", layout.codec().as_str()),
-            (_, None) if schema == SCHEMA_NAME => {
+        let noted_name = GroupLayout::program_codec(state);
+        let codec_name = GroupLayout::own_codec(state).or(noted_name.as_deref());
+        if let Some(name) = codec_name
+            && name != self.name
+        {
+            return Err(self.other_codec(path, format!("a log in {name}")));
+        }
+        let names_this_codec = codec_name.is_some();
+        let found = match GroupLayout::of(state) {
+            Some(layout) if names_this_codec || self.may_read(layout.codec()) => return Ok(layout),
+            Some(layout) => format!("a log in {}", layout.codec().as_str()),
+            None if schema == SCHEMA_NAME => {
                 "a log whose vote or last purged entry is only part of a record, in a codec that \
                  raftlog cannot write. Convert it back to redb, and let the application's own \
                  store read it, with `import_from`"
                     .to_owned()
             }
-            (_, None) => format!("a log with the schema {}", schema.escape_debug()),
+            None => format!("a log with the schema {}", schema.escape_debug()),
         };
         Err(self.other_codec(path, found))
     }
 
-    /// An entry as the program encoded it. A row is only built if the log holds none, because a
-    /// program without an adapter stored its bare command.
+    /// An entry as the program encoded it. `None` if the row cannot be built.
     pub(crate) fn row<'e>(&self, layout: &GroupLayout, entry: &'e Entry) -> Option<Cow<'e, [u8]>> {
-        if layout.codec() != ValueCodec::Raw && !entry.extra.note.is_empty() {
+        let is_raw = layout.codec() == ValueCodec::Raw;
+        let is_stored_in_parts = !is_raw && !entry.extra.note.is_empty();
+        if is_stored_in_parts {
             return layout.joined(entry).map(Cow::Owned);
         }
-        match layout.codec() == ValueCodec::Raw || self.is_whole_row(entry) {
-            true => Some(Cow::Borrowed(entry.payload_bytes())),
-            false => layout.row(entry, None),
+        if is_raw || self.is_whole_row(entry) {
+            return Some(Cow::Borrowed(entry.payload_bytes()));
         }
+        // A program without an adapter stored only its command, so a row is built around it.
+        layout.row(entry, None)
     }
 
     /// Whether the payload alone is the program's encoding of this entry.

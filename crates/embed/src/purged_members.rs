@@ -1,4 +1,5 @@
-//! Finds the membership that a purge removes from a log of openraft, so that the tool still knows the voters.
+//! Finds the membership that a purge removes from a log of openraft. The group stores it, so that
+//! the raftlog tool still knows the voters when no membership entry is left.
 
 use std::collections::BTreeSet;
 
@@ -9,16 +10,38 @@ use raftlog_store_core::formats::embedded::PurgedMembership;
 /// Where a group may have membership entries. A purge reads no other entries.
 #[derive(Default)]
 pub(crate) struct MembershipPlaces {
-    /// The last entry at the open. Any entry up to it may be one.
+    /// The last index when the group was opened. Any entry up to it may be a membership entry.
     pub(crate) inherited: Option<LogIndex>,
-    /// Those that were appended since. Some may have been replaced.
+    /// The indexes of the membership entries that were appended since. A truncation may have replaced
+    /// some of them.
     pub(crate) appended: BTreeSet<LogIndex>,
+}
+
+impl MembershipPlaces {
+    /// The ranges up to `last` that may have membership entries, in ascending order. The log begins
+    /// at `first`.
+    fn ranges(&self, first: LogIndex, last: LogIndex) -> Vec<IndexRange> {
+        let mut ranges = Vec::new();
+        if let Some(end) = self.inherited
+            && let Some(inherited) = IndexRange::new(first, end.min(last))
+        {
+            ranges.push(inherited);
+        }
+        for &index in self.appended.range(..=last) {
+            if Some(index) > self.inherited {
+                ranges.push(IndexRange::single(index));
+            }
+        }
+        ranges
+    }
 }
 
 #[doc(hidden)]
 impl Group {
-    /// The membership at the entry `last`, which the log has. `in_json` returns the membership of an encoded
-    /// entry, if it has one. This reads the disk. A failure must not stop the purge, and leaves the result unknown.
+    /// The membership that is in effect at the entry `last`, which must be in the log. `in_json`
+    /// returns the membership of an encoded entry, if it has one.
+    ///
+    /// This reads the disk. A failure must not stop the purge, so it gives `None`, for unknown.
     pub fn membership_at(
         &self,
         last: LogIndex,
@@ -26,15 +49,7 @@ impl Group {
     ) -> Option<PurgedMembership> {
         let state = self.state();
         let first = state.bounds?.first();
-        let mut ranges = Vec::new();
-        {
-            let places = self.membership_places();
-            ranges.extend(places.inherited.and_then(|end| IndexRange::new(first, end.min(last))));
-            let appended = places.appended.range(..=last).copied();
-            ranges.extend(
-                appended.filter(|index| Some(*index) > places.inherited).map(IndexRange::single),
-            );
-        }
+        let ranges = self.membership_places().ranges(first, last);
         let mut newest = PurgedMembership::of(&state);
         for placed in
             ranges.into_iter().flat_map(|range| self.engine().entries(self.number(), range))

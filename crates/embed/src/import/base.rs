@@ -1,4 +1,5 @@
-//! Chooses what an export starts from, so that the application gets its other tables and keys back.
+//! Chooses the *base* of an export: the store that is copied and then brought up to date with the log.
+//! The application gets its other tables and keys back from the base, because the FastLog may lack them.
 
 use std::path::{Path, PathBuf};
 
@@ -6,7 +7,7 @@ use crate::builder::Settings;
 use crate::groups::Log;
 use crate::import::files::{Files, IMPORTED, OldLog};
 use crate::import::own_store::{check_places, has_imported_groups, state_machine_of};
-use crate::import::{occupy, warn};
+use crate::import::{ensure_placeholder, warn};
 use crate::{Error, node_record};
 use raftlog_store_core::formats::redb::other_tables::{Seed, Whereabouts, whereabouts};
 use raftlog_store_core::io::shell::with_suffix;
@@ -33,28 +34,34 @@ pub(super) enum Base {
 }
 
 impl Base {
-    /// For the export of `log` to the store at `old`.
+    /// Chooses the base for the export of `log` to `old`, and makes sure that a placeholder is at `old`.
     pub(super) fn find(log: &Log, old: &Path) -> Result<Base, Error> {
         let settings = &log.settings;
-        let files = Files(&settings.fs);
         check_places(settings, old)?;
         let shared = shared_store(log, old)?;
-        occupy(settings, old)?;
+        ensure_placeholder(settings, old)?;
         if let Some(path) = shared {
             return Ok(Base::Shared(path));
         }
+        Base::without_shared_store(log, old)
+    }
+
+    /// Prefers the imported store, and fails if that store is needed but cannot be used.
+    fn without_shared_store(log: &Log, old: &Path) -> Result<Base, Error> {
+        let settings = &log.settings;
+        let files = Files(&settings.fs);
         let node = node_record::read(settings, log.engine());
         let path = node.base.clone().unwrap_or_else(|| with_suffix(old, IMPORTED));
         // With an empty file, the operator accepts that only the log is exported.
         if files.exists(&path)? && files.old_log(&path)? == OldLog::Missing {
             return Ok(Base::Missing(path));
         }
-        let is_there = node.base.is_some() && files.old_log(&path)? == OldLog::Present;
-        if is_there && has_imported_groups(log) {
+        let has_imported_store = node.base.is_some() && files.old_log(&path)? == OldLog::Present;
+        if has_imported_store && has_imported_groups(log) {
             return Ok(Base::Imported(path));
         }
         if node.needs_base() {
-            let obstacle = if is_there {
+            let obstacle = if has_imported_store {
                 "but it may also have a group that was removed since. Roll back with the raftlog tool"
             } else {
                 "but it is missing. Put it back, and export again"
@@ -66,17 +73,21 @@ impl Base {
             return Err(Error::Import { path, what });
         }
         let groups = || node_record::groups_of(log.engine()).map(|(id, _, state)| (id, state));
-        let left_tables =
+        let has_left_tables =
             groups().any(|(_, state)| whereabouts(&state) == Some(Whereabouts::LeftBehind));
-        Ok(match Seed::of(groups()) {
-            Some(seed) => Base::Keys(seed),
-            None if is_there => Base::OtherGroups(path),
-            None if node.base.is_some() => Base::Missing(path),
-            None if node.record.is_some_and(|record| record.is_converted) && !left_tables => {
-                Base::Unneeded
-            }
-            None => Base::New,
-        })
+        let is_converted = node.record.is_some_and(|record| record.is_converted);
+        let base = if let Some(seed) = Seed::of(groups()) {
+            Base::Keys(seed)
+        } else if has_imported_store {
+            Base::OtherGroups(path)
+        } else if node.base.is_some() {
+            Base::Missing(path)
+        } else if is_converted && !has_left_tables {
+            Base::Unneeded
+        } else {
+            Base::New
+        };
+        Ok(base)
     }
 
     /// Says what the store at `old` may lack after an export of `log` from this base.
@@ -89,7 +100,7 @@ impl Base {
                 path.display()
             ),
             Base::New => "there is no imported store, as on a node that joined on FastLog".into(),
-            Base::Imported(path) if !is_numbered(&log.settings, old) => {
+            Base::Imported(path) if !placeholder_names_store(&log.settings, old) => {
                 let what = format!(
                     "keys and tables other than the Raft log are taken from {}. The placeholder does \
                      not name that store, so check that the node used it last",
@@ -112,7 +123,7 @@ impl Base {
     }
 }
 
-/// The store of the state machine, if that belongs into the store at `old` too.
+/// The store of the state machine, if the old application keeps its log in that store too.
 fn shared_store(log: &Log, old: &Path) -> Result<Option<PathBuf>, Error> {
     let settings = &log.settings;
     let node = node_record::read(settings, log.engine());
@@ -135,12 +146,12 @@ fn shared_store(log: &Log, old: &Path) -> Result<Option<PathBuf>, Error> {
 }
 
 /// Whether the placeholder at `old` says which store was imported.
-pub(super) fn is_numbered(settings: &Settings, old: &Path) -> bool {
+pub(super) fn placeholder_names_store(settings: &Settings, old: &Path) -> bool {
     Placeholder::at(settings.fs.as_ref(), old).is_some_and(|found| found.import_number.is_some())
 }
 
-/// What to do if the store at `old` cannot start from this `seed`.
-pub(super) fn without_keys(seed: &Seed, old: &Path) -> String {
+/// The advice for a program whose store cannot open the redb file that was written from `seed`.
+pub(super) fn advice_for_keys(seed: &Seed, old: &Path) -> String {
     format!(
         "The export starts from a redb file with the keys {}. To keep them, roll back with the raftlog \
          tool; to export only the log and lose them, create the empty file {}",

@@ -1,7 +1,8 @@
-//! Guards the old store from its close until the placeholder has its place.
+//! Guards the old store from its close until the placeholder has replaced it.
 //!
 //! The store cannot stay open for that time: it may flush when it is closed, or write by path. But once
-//! it is closed, a supervisor may start the old program, which would vote in a log that is about to go.
+//! it is closed, a supervisor may start the old program, which would vote in a log that is about to be
+//! replaced. The store's files are therefore locked, and compared with a listing around the swap.
 
 use std::cmp::Reverse;
 use std::path::{Path, PathBuf};
@@ -14,11 +15,13 @@ use raftlog_store_core::io::lock::lock_shared;
 use raftlog_store_core::io::shell::with_suffix;
 use raftlog_vfs::{Clock, FileKind, Held, Metadata, Writers};
 
-/// A store may have thousands of files, and a process only so many descriptors.
+/// How many files are locked. A store may have thousands of files, but a process has a limited
+/// number of descriptors.
 const LOCKED_MAX: usize = 64;
-/// The search for the writers of a file reads the descriptors of every process.
+/// For how many files the writers are searched. Each search reads the descriptors of every process.
 const SEARCHED_MAX: usize = 4;
-/// A thread of the store, or a child process that is just starting, may hold a lock a little longer.
+/// How long to wait for a lock. A thread of the store, or a child process that is just starting, may
+/// still hold it shortly after the close.
 const PATIENCE: Duration = Duration::from_secs(2);
 
 /// The files of a store, with their paths inside it. A store that is a file has the empty path.
@@ -62,11 +65,15 @@ impl<'s> ClosedStore<'s> {
         clock: &dyn Clock,
         old: &'s Path,
     ) -> Result<ClosedStore<'s>, Error> {
-        let (listing, mut locks) = (list(files, old)?, Vec::new());
+        let listing = list(files, old)?;
+        let mut locks = Vec::new();
         for path in busiest(old, &listing).take(LOCKED_MAX) {
-            locks.extend(lock_shared(files.0.as_ref(), clock, &path, PATIENCE)?);
+            if let Some(lock) = lock_shared(files.0.as_ref(), clock, &path, PATIENCE)? {
+                locks.push(lock);
+            }
         }
-        // SQLite keeps recent writes there until it is closed, and a rename would leave them behind.
+        // SQLite keeps recent writes in its `-wal` file until it is closed, and a rename of the database
+        // would leave them behind.
         let journal = with_suffix(old, "-wal");
         if files.begins_with(old, SQLITE_MAGIC) && files.holds_data(&journal)? {
             let what = "expected a closed SQLite database, found its write-ahead log. Make sure \
@@ -84,7 +91,8 @@ impl<'s> ClosedStore<'s> {
     /// Whether the store, which is now at `store`, differs from `listing`, or another process writes it.
     pub(super) fn was_used(&self, store: &Path, listing: &Listing) -> Result<bool, Error> {
         let is_open = |path: PathBuf| matches!(self.files.0.writers(&path), Ok(Writers::Seen(_)));
-        // In this order, a writer that ends in between is noticed too.
+        // Writers are searched first, so that the listing shows the changes of a writer that exits
+        // between the two checks.
         Ok(busiest(store, listing).take(SEARCHED_MAX).any(is_open)
             || list(self.files, store)? != *listing)
     }

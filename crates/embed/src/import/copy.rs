@@ -4,17 +4,17 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use crate::builder::Settings;
-use crate::import::redb_log::{open_checked, refuse_damage, unstopped};
+use crate::import::old_group::{OldGroup, cannot_import};
+use crate::import::redb_log::{never_cancel, open_checked, refuse_damage};
 use crate::import::{Progress, Work, warn};
-use crate::keys::NAME_IT;
-use crate::records::Records;
-use crate::{Error, Types, node_record};
-use raftlog_model::{GroupId, HardState, IndexRange, LogState, Severity, SnapshotNote};
-use raftlog_store_core::api::{HeadPiece, LogSource, Store, StoreError};
+use crate::lost_records::NAME_IT;
+use crate::{Error, keys, node_record};
+use raftlog_model::{GroupId, IndexRange, LogIndex, LogState, Severity};
+use raftlog_store_core::api::{LogSource, Store, StoreError};
 use raftlog_store_core::codec::ValueCodec;
 use raftlog_store_core::formats::embedded::{
-    Departure, GroupLayout, Record, RestartVote, RollbackGap, RollbackRoute, USE_IMPORT_FROM,
-    fold_records, read_purge_record, record_departure,
+    Departure, GroupLayout, Record, RestartVote, RollbackGap, RollbackRoute, fold_records,
+    record_departure,
 };
 use raftlog_store_core::formats::fastlog::{FastLogSink, FastLogStore};
 use raftlog_store_core::formats::redb::other_tables::{self, LogView, Split};
@@ -35,145 +35,18 @@ pub(super) struct Source<'s> {
     rollback_gaps: Vec<RollbackGap>,
 }
 
-/// One group of the old log.
-struct OldGroup {
-    /// The state, with the fields that the program's types give, and a note of its keys.
-    state: LogState,
-    layout: GroupLayout,
-    /// The entries to copy. A crash during a purge may have left purged ones before them.
-    range: IndexRange,
-}
-
-impl OldGroup {
-    fn read(settings: &Settings, path: &Path, mut state: LogState) -> Result<OldGroup, Error> {
-        let program = &settings.program;
-        if settings.types.is_some() {
-            // These are what raftlog's codec made of the records.
-            (state.hard, state.compacted, state.committed_term) = Default::default();
-        }
-        for record in program.records() {
-            settings.find_key(path, &mut state, record)?;
-        }
-        settings.note_compaction_key(&mut state);
-        let layout = program.layout(path, &state)?;
-        match settings.types {
-            Some(types) => read_records(&types, &layout, &mut state),
-            None => read_hard_state(settings, &layout, &mut state),
-        }
-        .map_err(|(record, why)| program.other_record(path, record, &why))?;
-        let has = |record| match record {
-            Record::Vote => state.hard.term.is_some(),
-            Record::Purged => state.compacted.is_some(),
-            _ => layout.whole_record(&state, record).is_some(),
-        };
-        if let Some(what) = settings.lost_record(&state, has, false) {
-            return Err(Error::Import { path: path.to_owned(), what });
-        }
-        if let Some(obstacle) = layout.obstacle_to_raft_rs(&state).filter(|_| program.is_raft_rs())
-        {
-            return Err(cannot_import(path, &obstacle));
-        }
-        let first = state.compacted.and_then(|purged| purged.index.next()).unwrap_or_default();
-        let range = IndexRange::new(first, IndexRange::ALL.last()).unwrap_or(IndexRange::ALL);
-        Ok(OldGroup { state, layout, range })
-    }
-
-    /// Leaves out the entries from before an installed snapshot, and refuses any other hole.
-    fn skip_holes(&mut self, path: &Path, store: &dyn Store, id: &GroupId) -> Result<(), Error> {
-        let covered = self.state.snapshot_id().map(|snapshot| snapshot.index);
-        let mut previous = None;
-        for piece in store.head_runs(id, IndexRange::ALL)? {
-            let run = match piece? {
-                HeadPiece::Run(run) => run.range,
-                HeadPiece::One(located) => IndexRange::single(located.head.index),
-            };
-            let before = run.first().previous();
-            if previous.is_some() && previous != before && run.first() > self.range.first() {
-                if covered < before {
-                    return Err(cannot_import(
-                        path,
-                        &format!("entries are missing before {}", run.first()),
-                    ));
-                }
-                self.range = IndexRange::new(run.first(), self.range.last()).unwrap_or(self.range);
-                self.state.compacted = None;
-            }
-            previous = Some(run.last());
-        }
-        Ok(())
-    }
-}
-
-fn last_index(state: &LogState) -> u64 {
-    state.bounds.map_or(0, |bounds| bounds.last().0)
-}
-
-fn cannot_import(path: &Path, obstacle: &str) -> Error {
-    let what = format!("{obstacle}. The file is unchanged; {USE_IMPORT_FROM}");
-    Error::Import { path: path.to_owned(), what }
-}
-
-/// Sets the fields of `state` from openraft's records.
-fn read_records(
-    types: &Types,
-    layout: &GroupLayout,
-    state: &mut LogState,
-) -> Result<(), (Record, String)> {
-    let read = |record| {
-        let is_option = layout.key_note(record).is_some_and(|key| key.option);
-        let Some(bytes) = layout.whole_record(state, record) else { return Ok(None) };
-        let value = (types.read)(record, bytes, is_option).map_err(|why| (record, why))?;
-        Ok(value.map(|value| (Records::hard_state(layout, bytes, &value), value.id)))
-    };
-    let (vote, purged) = (read(Record::Vote)?, read(Record::Purged)?);
-    // Some programs keep a plain number there.
-    let number = || layout.codec().number(layout.whole_record(state, Record::Committed)?);
-    let commit = read(Record::Committed).ok().flatten().map(|(_, id)| id.index);
-    let commit = commit.or_else(|| number().map(raftlog_model::LogIndex));
-    state.hard = HardState { commit, ..vote.map(|(hard, _)| hard).unwrap_or_default() };
-    state.compacted = purged.map(|(_, id)| id);
-    Ok(())
-}
-
-/// Sets the fields of `state` from the records of raft-rs, whatever their keys are called.
-fn read_hard_state(
-    settings: &Settings,
-    layout: &GroupLayout,
-    state: &mut LogState,
-) -> Result<(), (Record, String)> {
-    let program = &settings.program;
-    if let Some(bytes) = layout.whole_record(state, Record::Vote) {
-        state.hard = (program.vote)(bytes).map_err(|why| (Record::Vote, why))?;
-    }
-    if let Some(bytes) = layout.whole_record(state, Record::Purged) {
-        state.compacted = if program.is_raft_rs() {
-            read_purge_record(bytes, state)
-        } else {
-            (program.purged)(bytes).map_err(|why| (Record::Purged, why))?
-        };
-    }
-    let snapshot = layout
-        .whole_record(state, Record::Snapshot)
-        .and_then(|bytes| program.codec.snapshot(bytes));
-    if let Some((id, members)) = snapshot {
-        state.snapshot =
-            Some(SnapshotNote { index: id.index, term: id.term, id: None, note: members.into() });
-    }
-    Ok(())
-}
-
 impl<'s> Source<'s> {
     /// Opens the old log, and refuses it if it is damaged or if its vote may have been missed.
     pub(super) fn open(settings: &'s Settings, path: &'s Path) -> Result<Source<'s>, Error> {
         if !settings.fs.symlink_metadata(path).is_ok_and(|found| found.kind == FileKind::File) {
             let what = "expected a redb file, found a link or a directory. Specify the file \
                 itself, or use `import_from`";
-            return Err(Error::Import { path: path.to_owned(), what: what.to_owned() });
+            return Err(Error::refused(path, what));
         }
-        let (store, mut groups) = (open_checked(settings, path)?, BTreeMap::new());
+        let store = open_checked(settings, path)?;
+        let mut groups = BTreeMap::new();
         for id in store.groups()? {
-            let mut group = OldGroup::read(settings, path, store.state(&id)?)?;
-            group.skip_holes(path, store.as_ref(), &id)?;
+            let group = OldGroup::read(settings, path, store.as_ref(), &id)?;
             groups.insert(id, group);
         }
         let mut source = Source { settings, path, store, groups, rollback_gaps: Vec::new() };
@@ -193,109 +66,149 @@ impl<'s> Source<'s> {
         Ok(source)
     }
 
-    /// A log without any vote is only believed if the file has no other place for one.
+    /// Refuses a log without any vote, if the file has other rows or keys that could hold the vote.
     fn refuse_hidden_vote(&self) -> Result<(), Error> {
         let has_vote = self.groups.values().any(|group| group.state.hard.term.is_some());
         let has_rows = self.store.other_contents().iter().any(|(_, rows)| *rows > 0);
         let has_keys =
             self.groups.values().any(|group| !other_tables::other_keys(&group.state).is_empty());
-        if has_vote || !(has_rows || (has_keys && !self.settings.has_declared(Record::Vote))) {
+        // If the program has named the key of its vote, no other key can hold it.
+        let may_be_in_key = has_keys && !self.settings.has_declared(Record::Vote);
+        let may_be_hidden = has_rows || may_be_in_key;
+        if has_vote || !may_be_hidden {
             return Ok(());
         }
-        let others = self.others()?.join(", ");
-        Err(self
-            .refused(format!("expected a vote, found none, but it may be in {others}. {NAME_IT}")))
+        let others = self.names_of_other_data().join(", ");
+        let what = format!("expected a vote, found none, but it may be in {others}. {NAME_IT}");
+        Err(Error::refused(self.path, what))
     }
 
     /// The old log, with the program's keys in the note of each group.
     pub(super) fn with_keys(&self) -> Result<LogView<'_>, Error> {
-        let own =
+        let state_with_keys =
             |id: &GroupId, state| self.groups.get(id).map_or(state, |group| group.state.clone());
-        Ok(LogView::new(self.store.as_ref(), own)?)
+        Ok(LogView::new(self.store.as_ref(), state_with_keys)?)
     }
 
-    /// The names of the tables and keys that are not the log's.
-    pub(super) fn others(&self) -> Result<Vec<String>, Error> {
+    /// The names of the tables and keys that are not the log's, for a message.
+    pub(super) fn names_of_other_data(&self) -> Vec<String> {
         let tables = self.store.other_contents().into_iter();
         let mut names: Vec<_> = tables.map(|(name, _)| format!("the table {name:?}")).collect();
-        let keys =
-            self.groups.values().take(1).flat_map(|group| other_tables::other_keys(&group.state));
-        names.extend(keys.map(|key| format!("the key \"{}\"", key.escape_ascii())));
-        Ok(names)
+        if let Some(first_group) = self.groups.values().next() {
+            for key in other_tables::other_keys(&first_group.state) {
+                names.push(format!("the key \"{}\"", key.escape_ascii()));
+            }
+        }
+        names
     }
 
-    fn refused(&self, what: String) -> Error {
-        Error::Import { path: self.path.to_owned(), what }
-    }
-
-    /// Whether raftlog's codec reads a record of the group otherwise than the program does.
-    fn misreads(&self, id: &GroupId) -> bool {
-        let (Some(group), Ok(read)) = (self.groups.get(id), self.store.state(id)) else {
-            return false;
-        };
+    /// Whether raftlog's codec and the program's types decode a record of the group differently.
+    fn codec_misreads_records(&self, id: &GroupId, group: &OldGroup) -> bool {
+        let Ok(by_codec) = self.store.state(id) else { return false };
         let numbers = |state: &LogState| (state.hard.term, state.hard.commit, state.compacted);
-        group.layout.codec().is_of_openraft() && numbers(&read) != numbers(&group.state)
+        group.layout.codec().is_of_openraft() && numbers(&by_codec) != numbers(&group.state)
     }
 
-    /// Copies the log, and publishes the copy if it equals the log.
+    /// Copies the log to `target`, and publishes the copy if it equals the log. `is_split` says that
+    /// the other tables and keys get a file of their own.
     pub(super) fn copy_log(&self, target: Target, is_split: bool) -> Result<(), Error> {
-        let (program, store) = (&self.settings.program, self.store.as_ref());
         let mut sink = Box::new(FastLogSink::create(target, None)?);
         let record = node_record::for_import(self.settings, self.path, is_split);
         let mut progress = Progress::new(&self.settings.clock, self.path);
-        for (id, OldGroup { state, layout, range }) in &self.groups {
+        for (id, group) in &self.groups {
             progress.begin(Work::Copy, id);
-            let mut state = state.clone();
-            if layout.codec() == ValueCodec::Raw {
-                // The records of raft-rs are known even if some rows are not.
-                let codec = if program.is_raft_rs() { program.codec } else { ValueCodec::Raw };
-                state.schema = Some(program.schema_name(codec.as_str().to_owned(), codec));
-            }
-            let new_layout = program.layout(self.path, &state)?;
-            if self.settings.types.is_none() {
-                fold_records(&mut state, store, id);
-            }
-            record_departure(&mut state, store, id)?;
-            if self.groups.keys().next() == Some(id) {
-                RollbackGap::record_all(&self.rollback_gaps, &mut state);
-            }
-            if is_split {
-                state = other_tables::after_split(state, store);
-            }
-            if self.misreads(id) {
-                state.note = GroupLayout::note_with_opaque(&state.note, true);
-            }
+            let state = self.with_schema_of_copy(group);
+            let new_layout = self.settings.program.layout(self.path, &state)?;
+            let mut state = self.state_of_copy(id, group, state, is_split)?;
             record.write_at_departure(&mut state);
             sink.begin_group(id, &state)?;
-            let (mut batch, mut bytes) = (Vec::new(), 0);
-            for located in store.entries(id, *range)? {
-                let located = located?;
-                refuse_damage(self.path, &located.faults)?;
-                let (entry_id, entry) =
-                    (program.check_entry(self.path, layout, &located.entry)?, located.entry);
-                bytes += entry.payload_bytes().len();
-                // The reader knows no terms in a codec that it cannot read.
-                let row = program.row(layout, &entry).filter(|_| entry.id() != entry_id);
-                batch.push(
-                    row.map(|row| new_layout.entry(entry_id, row.into_owned())).unwrap_or(entry),
-                );
-                if bytes >= BATCH_BYTES || batch.len() >= BATCH_ENTRIES {
-                    sink.append(&std::mem::take(&mut batch))?;
-                    bytes = 0;
-                    progress.reach(entry_id.index.0, last_index(&state));
-                }
-            }
-            sink.append(&batch)?;
+            self.copy_entries(id, group, &new_layout, &mut sink, &mut progress)?;
         }
         let sealed = sink.seal()?;
         if let Some(difference) = self.difference(&sealed.partial())? {
             let copy = sealed.set_aside()?;
-            return Err(self.refused(format!(
+            let what = format!(
                 "its copy {} differs in {difference}. The log is unchanged",
                 copy.display()
-            )));
+            );
+            return Err(Error::refused(self.path, what));
         }
-        Ok(sealed.publish().map(drop)?)
+        sealed.publish()?;
+        Ok(())
+    }
+
+    /// The state of `group`. If its rows were read as plain bytes, its schema names the program's codec.
+    fn with_schema_of_copy(&self, group: &OldGroup) -> LogState {
+        let program = &self.settings.program;
+        let mut state = group.state.clone();
+        if group.layout.codec() == ValueCodec::Raw {
+            // The records of raft-rs are known even if some rows are not.
+            let codec = if program.is_raft_rs() { program.codec } else { ValueCodec::Raw };
+            state.schema = Some(program.schema_name(codec.as_str().to_owned(), codec));
+        }
+        state
+    }
+
+    /// Turns the `state` of `group` into the form that FastLog stores, with the notes for a rollback.
+    fn state_of_copy(
+        &self,
+        id: &GroupId,
+        group: &OldGroup,
+        mut state: LogState,
+        is_split: bool,
+    ) -> Result<LogState, Error> {
+        let store = self.store.as_ref();
+        if self.settings.types.is_none() {
+            fold_records(&mut state, store, id);
+        }
+        record_departure(&mut state, store, id)?;
+        let is_first_group = self.groups.keys().next() == Some(id);
+        if is_first_group {
+            RollbackGap::record_all(&self.rollback_gaps, &mut state);
+        }
+        if is_split {
+            state = other_tables::after_split(state, store);
+        }
+        if self.codec_misreads_records(id, group) {
+            state.note = GroupLayout::note_with_opaque(&state.note, true);
+        }
+        Ok(state)
+    }
+
+    /// Appends the entries of `group` to `sink`. The program's types must decode every entry.
+    fn copy_entries(
+        &self,
+        id: &GroupId,
+        group: &OldGroup,
+        new_layout: &GroupLayout,
+        sink: &mut FastLogSink,
+        progress: &mut Progress,
+    ) -> Result<(), Error> {
+        let program = &self.settings.program;
+        let mut batch = Vec::new();
+        let mut batch_bytes = 0;
+        for located in self.store.entries(id, group.range)? {
+            let located = located?;
+            refuse_damage(self.path, &located.faults)?;
+            let mut entry = located.entry;
+            let entry_id = program.check_entry(self.path, &group.layout, &entry)?;
+            batch_bytes += entry.payload_bytes().len();
+            // The reader knows no terms in a codec that it cannot read, so such an entry is rebuilt
+            // with the id that the program has decoded.
+            if entry.id() != entry_id
+                && let Some(row) = program.row(&group.layout, &entry)
+            {
+                entry = new_layout.entry(entry_id, row.into_owned());
+            }
+            batch.push(entry);
+            if batch_bytes >= BATCH_BYTES || batch.len() >= BATCH_ENTRIES {
+                sink.append(&std::mem::take(&mut batch))?;
+                batch_bytes = 0;
+                progress.reach(entry_id.index.0, group.last_index());
+            }
+        }
+        sink.append(&batch)?;
+        Ok(())
     }
 
     /// Says what a later rollback will need, unless the application's layout supplies it.
@@ -316,24 +229,25 @@ impl<'s> Source<'s> {
         }
     }
 
+    /// Copies the tables and keys that are not the log's into a new redb file.
     pub(super) fn copy_other_tables(&self, target: Target) -> Result<(), Error> {
-        Ok(other_tables::split(&self.with_keys()?, target, &mut unstopped)?.publish().map(drop)?)
+        other_tables::split(&self.with_keys()?, target, &mut never_cancel)?.publish()?;
+        Ok(())
     }
 
     /// Whether the redb file at `path` holds exactly the other tables.
     pub(super) fn is_split_into(&self, path: &Path) -> Result<bool, Error> {
-        let split = Split::read(&self.settings.fs, &self.with_keys()?, &mut unstopped)?;
-        Ok(split.difference_at(path, &mut unstopped)?.is_none())
+        let split = Split::read(&self.settings.fs, &self.with_keys()?, &mut never_cancel)?;
+        Ok(split.difference_at(path, &mut never_cancel)?.is_none())
     }
 
-    /// The first thing in which the FastLog at `path` differs from the log. Entries and records are
-    /// compared in the bytes that the program reads.
+    /// Describes the first difference between the log and the FastLog at `path`. Entries and records
+    /// are compared in the bytes that the program reads.
     pub(super) fn difference(&self, path: &Path) -> Result<Option<String>, Error> {
-        let (copy, program) =
-            (FastLogStore::open(&self.settings.fs, path)?, &self.settings.program);
-        if let Some(fault) =
-            copy.opening_faults().iter().find(|fault| fault.severity == Severity::Error)
-        {
+        let program = &self.settings.program;
+        let copy = FastLogStore::open(&self.settings.fs, path)?;
+        let damage = copy.opening_faults().iter().find(|fault| fault.severity == Severity::Error);
+        if let Some(fault) = damage {
             return Err(StoreError::from(fault.clone()).into());
         }
         if copy.groups()? != self.store.groups()? {
@@ -343,45 +257,83 @@ impl<'s> Source<'s> {
         for (id, old) in &self.groups {
             progress.begin(Work::Compare, id);
             let mut state = copy.state(id)?;
-            // The copy was not opened yet, so only the old log has shown the program's keys.
+            // No adapter has opened the copy yet, so only the old log knows the program's keys.
             for record in program.records() {
                 let key = old.layout.key_note(record).cloned().unwrap_or_default();
                 state.note = GroupLayout::note_with_key(&state.note, record, key);
             }
-            let layout =
-                GroupLayout::guessed(&state).map_or_else(|| program.layout(path, &state), Ok)?;
-            let lookup =
-                |index| Some(copy.entries(id, IndexRange::single(index)).ok()?.next()?.ok()?.entry);
-            for record in program.records() {
-                let whole = old.layout.whole_record(&old.state, record);
-                let found = layout.record(&state, record, &lookup).map_err(Error::Codec)?;
-                // After a crash, the way back writes this form of the vote.
-                let is_unelected = record == Record::Vote
-                    && RestartVote::of(&state).is_some_and(|one| {
-                        one.belongs_to(found.as_deref()) && Some(&*one.vote) == whole
-                    });
-                // A rollback writes no commit index for a program that stores none.
-                let is_unused = record == Record::Committed && whole.is_none();
-                if !is_unelected && !is_unused && found.as_deref() != whole {
-                    return Ok(Some(format!("the {}", crate::keys::word(record))));
-                }
+            let layout = match GroupLayout::guessed(&state) {
+                Some(guessed) => guessed,
+                None => program.layout(path, &state)?,
+            };
+            let copied = CopiedGroup { store: &copy, id, state, layout };
+            if let Some(record) = self.differing_record(old, &copied)? {
+                return Ok(Some(format!("the {}", keys::word(record))));
             }
-            let mut copied = copy.entries(id, IndexRange::ALL)?;
-            for entry in self.store.entries(id, old.range)? {
-                let (entry, found) = (entry?.entry, copied.next().transpose()?);
-                let found =
-                    found.map(|found| found.entry).filter(|found| found.index == entry.index);
-                if found.is_none_or(|found| {
-                    program.row(&layout, &found) != program.row(&old.layout, &entry)
-                }) {
-                    return Ok(Some(format!("entry {}", entry.index)));
-                }
-                progress.reach(entry.index.0, last_index(&old.state));
-            }
-            if let Some(extra) = copied.next().transpose()? {
-                return Ok(Some(format!("entry {}", extra.entry.index)));
+            if let Some(index) = self.differing_entry(old, &copied, &mut progress)? {
+                return Ok(Some(format!("entry {index}")));
             }
         }
         Ok(None)
     }
+
+    /// The first record that differs between a group and its copy.
+    fn differing_record(
+        &self,
+        old: &OldGroup,
+        copy: &CopiedGroup<'_>,
+    ) -> Result<Option<Record>, Error> {
+        let lookup = |index| {
+            let mut entries = copy.store.entries(copy.id, IndexRange::single(index)).ok()?;
+            Some(entries.next()?.ok()?.entry)
+        };
+        for record in self.settings.program.records() {
+            let expected = old.layout.whole_record(&old.state, record);
+            let found = copy.layout.record(&copy.state, record, &lookup).map_err(Error::Codec)?;
+            // After a crash, a rollback writes the restart vote in place of the stored vote.
+            let is_restart_vote = record == Record::Vote
+                && RestartVote::of(&copy.state).is_some_and(|restart| {
+                    restart.belongs_to(found.as_deref()) && Some(&*restart.vote) == expected
+                });
+            // A rollback writes no commit index for a program that stores none.
+            let is_unused = record == Record::Committed && expected.is_none();
+            if !is_restart_vote && !is_unused && found.as_deref() != expected {
+                return Ok(Some(record));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The index of the first entry that differs between a group and its copy, or that only one has.
+    fn differing_entry(
+        &self,
+        old: &OldGroup,
+        copy: &CopiedGroup<'_>,
+        progress: &mut Progress,
+    ) -> Result<Option<LogIndex>, Error> {
+        let program = &self.settings.program;
+        let mut copied_entries = copy.store.entries(copy.id, IndexRange::ALL)?;
+        for located in self.store.entries(copy.id, old.range)? {
+            let expected = located?.entry;
+            let Some(found) = copied_entries.next().transpose()? else {
+                return Ok(Some(expected.index));
+            };
+            let is_equal = found.entry.index == expected.index
+                && program.row(&copy.layout, &found.entry) == program.row(&old.layout, &expected);
+            if !is_equal {
+                return Ok(Some(expected.index));
+            }
+            progress.reach(expected.index.0, old.last_index());
+        }
+        let extra = copied_entries.next().transpose()?;
+        Ok(extra.map(|extra| extra.entry.index))
+    }
+}
+
+/// One group of the FastLog that is compared with the old log.
+struct CopiedGroup<'c> {
+    store: &'c FastLogStore,
+    id: &'c GroupId,
+    state: LogState,
+    layout: GroupLayout,
 }

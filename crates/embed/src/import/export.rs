@@ -1,7 +1,8 @@
 //! Moves a log from FastLog to the program's own store. At no moment can the old program start on a
 //! log that is not complete:
 //!
-//! 1. A copy of the imported store catches up and is compared. The placeholder still has its place.
+//! 1. The [`Base`] is copied to `NAME.exporting`. The adapter brings that copy up to date with the
+//!    FastLog, and compares the two. The placeholder is still at the path of the old log.
 //! 2. The copy and the placeholder swap their names in one step. If the state machine uses the imported
 //!    store, the copy first replaces that store, so that there are never two state machines.
 //! 3. The FastLog is renamed. If the power fails first, the next export or import compares the two.
@@ -12,7 +13,7 @@ use std::sync::Arc;
 
 use crate::builder::{Settings, normalised};
 use crate::groups::Log;
-use crate::import::base::{Base, is_numbered, without_keys};
+use crate::import::base::{Base, advice_for_keys, placeholder_names_store};
 use crate::import::closed::{ClosedStore, Listing};
 use crate::import::files::{EXPORTED, Files, OldLog, failed};
 use crate::import::own_store::{Work, state_machine_of, stores};
@@ -27,12 +28,13 @@ use raftlog_vfs::parent_of;
 
 /// Ends the name of a store that is being written.
 const EXPORTING: &str = ".exporting";
-/// These end the names of files beside a closed store that have none of its data.
+/// The endings of files that a closed store may leave beside itself, and that hold none of its data.
 const WITHOUT_DATA: [&str; 4] = ["lock", ".pid", "-shm", "-journal"];
 
 /// An export that has begun. All its functions wait for the disk.
 pub struct Export<A> {
     settings: Settings,
+    /// The path of the old log, where the exported store ends up.
     old: PathBuf,
     /// Where the program's store is opened.
     store: PathBuf,
@@ -41,7 +43,7 @@ pub struct Export<A> {
     base: Option<Base>,
     /// The files of that base when they were copied.
     copied: Listing,
-    /// Its lock keeps the new program and other exports out.
+    /// The FastLog, if there is one. Its lock keeps the new program and other exports out.
     log: Option<Arc<Log>>,
     adapter: PhantomData<fn() -> A>,
 }
@@ -56,26 +58,16 @@ impl<A> Drop for Export<A> {
 }
 
 impl<A: Adapter> Export<A> {
-    /// Looks at both places, and opens the FastLog if there is one.
+    /// Opens the FastLog if there is one, and decides what has to be done.
     pub fn begin(builder: Builder<A>, old: PathBuf) -> Result<Export<A>, Error> {
         let old = normalised(old);
         let settings = Settings { old_log: Some(old.clone()), ..builder.settings };
-        let (files, new) = (Files(&settings.fs), settings.path.as_path());
+        let files = Files(&settings.fs);
         if files.old_log(&old)? != OldLog::Present {
             // This finishes an import that a power cut has interrupted, and notices a log that is lost.
             take_over(&settings, &old)?;
         }
-        let mut log = None;
-        if files.holds_store(new)? {
-            require_renamable(&settings)?;
-            let opened = settings.clone().open_for_copy()?;
-            let node = node_record::read(&settings, opened.engine());
-            node_record::refuse_linked_copy(&settings, &node)?;
-            if files.exists(&old)? {
-                node.refuse_other_node(files.0.as_ref(), &old)?;
-            }
-            log = Some(opened);
-        }
+        let log = open_fastlog(&settings, &old)?;
         let (work, base) = match &log {
             None => (Work::Nothing, None),
             Some(_) if files.old_log(&old)? == OldLog::Present => (Work::Compare, None),
@@ -108,20 +100,24 @@ impl<A: Adapter> Export<A> {
 
     /// Gets the store ready to be opened for this step.
     pub fn prepare(&mut self, step: Work) -> Result<(), Error> {
-        match (step, self.work) {
-            (Work::Copy, _) => self.copy_base(),
-            (_, Work::Copy) => self.hold(&self.store).map(drop),
-            _ => Ok(()),
+        if step == Work::Copy {
+            return self.copy_base();
         }
+        if self.work == Work::Copy {
+            // The copy was just closed, and cannot be opened again until its locks are released.
+            self.hold(&self.store)?;
+        }
+        Ok(())
     }
 
     /// Handles a store that the program could not open in this `step`. If this succeeds, the copy is gone,
     /// and the program creates a new store: after `import_redb`, it may export to any other kind of store.
     pub fn after_failed_open(&mut self, step: Work, why: String) -> Result<(), Error> {
         let files = Files(&self.settings.fs);
-        if let (Work::Copy, Some(Base::Imported(base))) = (step, &self.base)
+        if step == Work::Copy
+            && let Some(Base::Imported(base)) = &self.base
             && files.begins_with(base, REDB)
-            && !is_numbered(&self.settings, &self.old)
+            && !placeholder_names_store(&self.settings, &self.old)
         {
             self.base = Some(Base::Unreadable { imported: base.clone(), why });
             return discard_copy(files, &self.old);
@@ -133,25 +129,25 @@ impl<A: Adapter> Export<A> {
         Error::OwnStore { path: self.store.clone(), action: "open the store", why }
     }
 
-    /// Adds to an error of the program's store that a new store may accept what this copy refuses.
+    /// Adds advice to an error of the program's store: the base may have caused the error, and an export
+    /// without the base may succeed.
     pub fn with_way_out(&self, mut error: Error) -> Error {
-        if let Error::OwnStore { why, .. } = &mut error
-            && let Some(Base::Imported(imported) | Base::Unreadable { imported, .. }) = &self.base
-        {
-            *why += &format!(
-                ". The export starts from a copy of {}; to export only the log, move that store out \
-                 of the directory",
-                imported.display()
-            );
-        }
-        if let Error::OwnStore { why, .. } = &mut error
-            && let Some(Base::Keys(seed)) = &self.base
-        {
-            *why += &format!(". {}", without_keys(seed, &self.old));
+        let Error::OwnStore { why, .. } = &mut error else { return error };
+        match &self.base {
+            Some(Base::Imported(imported) | Base::Unreadable { imported, .. }) => {
+                *why += &format!(
+                    ". The export starts from a copy of {}; to export only the log, move that store out \
+                     of the directory",
+                    imported.display()
+                );
+            }
+            Some(Base::Keys(seed)) => *why += &format!(". {}", advice_for_keys(seed, &self.old)),
+            _ => {}
         }
         error
     }
 
+    /// Creates `NAME.exporting` from the base. Without a base to copy, the program creates a new store.
     fn copy_base(&mut self) -> Result<(), Error> {
         let files = Files(&self.settings.fs);
         discard_copy(files, &self.old)?;
@@ -170,9 +166,11 @@ impl<A: Adapter> Export<A> {
         Ok(())
     }
 
-    /// The old application would start on such a store, and skip entries whose effects are gone.
+    /// Refuses a store of the state machine that is too old for the log. The old application would start
+    /// on it, and skip entries whose effects are gone.
     fn refuse_outdated_state(&self) -> Result<(), Error> {
-        let Some((state, log)) = self.shared_store().zip(self.log.as_ref()) else { return Ok(()) };
+        let Some(state) = self.shared_store() else { return Ok(()) };
+        let Some(log) = &self.log else { return Ok(()) };
         let groups = node_record::groups_of(log.engine()).map(|(id, _, state)| (id, state));
         let fs = self.settings.fs.as_ref();
         let Some(why) = why_outdated(fs, state, &Vec::from_iter(groups)) else { return Ok(()) };
@@ -241,14 +239,16 @@ impl<A: Adapter> Export<A> {
             self.refuse_incomplete_store()?;
         }
         if let Some(base) = self.base.take() {
-            // After a power cut, the next export would no longer know what to say.
+            // Warn first, because after a power cut the next export would not know the base.
             base.warn_of_gaps(&self.old, &log);
             self.publish(&base)?;
         }
-        let (files, new) = (Files(&self.settings.fs), self.settings.path.as_path());
+        let files = Files(&self.settings.fs);
+        let new = self.settings.path.as_path();
         // A killed export may not have synced its last swap.
         files.sync_parent(&self.old)?;
         discard_copy(files, &self.old)?;
+        // The swap with a shared store has left the placeholder at the path of the state machine.
         if let Some(state) = state_machine_of(&self.settings, &self.old)
             && files.old_log(&state)? == OldLog::Placeholder
         {
@@ -261,7 +261,8 @@ impl<A: Adapter> Export<A> {
     /// Refuses a store that has passed the comparison, but would lack data under its final name.
     fn refuse_incomplete_store(&self) -> Result<(), Error> {
         let files = Files(&self.settings.fs);
-        // The program does use redb, so a fault such as a full disk has kept it from opening the copy.
+        // If the program has created a redb file, it can read the imported redb file too. Only a fault
+        // such as a full disk has kept it from opening the copy, so the base must not be dropped.
         if let Some(Base::Unreadable { why, .. }) = &self.base
             && files.begins_with(&self.store, REDB)
         {
@@ -282,10 +283,14 @@ impl<A: Adapter> Export<A> {
         Ok(())
     }
 
+    /// Step 2: syncs the exported store, and puts it in the place of the placeholder.
     fn publish(&self, base: &Base) -> Result<(), Error> {
-        let (fs, files) = (self.settings.fs.as_ref(), Files(&self.settings.fs));
+        let fs = self.settings.fs.as_ref();
+        let files = Files(&self.settings.fs);
         let _closed = self.hold(&self.store)?;
-        if !matches!(base, Base::Imported(_) | Base::Shared(_)) {
+        // A copy has the owner of its base, and a new store gets the owner of the FastLog.
+        let is_copy_of_base = matches!(base, Base::Imported(_) | Base::Shared(_));
+        if !is_copy_of_base {
             Ownership::for_copy(fs, &self.settings.path, &self.store)?.apply(fs, &self.store)?;
         }
         files.sync_tree(&self.store)?;
@@ -299,11 +304,13 @@ impl<A: Adapter> Export<A> {
 
     /// Puts the copy in the place of `state`, unless the state machine has written there since.
     fn replace_shared_store(&self, state: &Path) -> Result<(), Error> {
-        let (files, closed) = (Files(&self.settings.fs), self.hold(state)?);
+        let files = Files(&self.settings.fs);
+        let closed = self.hold(state)?;
         if !closed.was_used(state, &self.copied)? {
             if !files.exchange(&self.store, state)? {
                 return files.rename(&self.store, state);
             }
+            // The state machine's store is now at `self.store`. A write just before the swap undoes it.
             if !closed.was_used(&self.store, &self.copied)? {
                 return Ok(());
             }
@@ -314,6 +321,22 @@ impl<A: Adapter> Export<A> {
             still the FastLog. Close the state machine, and export again";
         Err(Error::Import { path: state.to_owned(), what: what.to_owned() })
     }
+}
+
+/// Opens the FastLog, if there is one. Refuses a FastLog that belongs to another node than `old`.
+fn open_fastlog(settings: &Settings, old: &Path) -> Result<Option<Arc<Log>>, Error> {
+    let files = Files(&settings.fs);
+    if !files.holds_store(&settings.path)? {
+        return Ok(None);
+    }
+    require_renamable(settings)?;
+    let log = settings.clone().open_for_copy()?;
+    let node = node_record::read(settings, log.engine());
+    node_record::refuse_linked_copy(settings, &node)?;
+    if files.exists(old)? {
+        node.refuse_other_node(settings.fs.as_ref(), old)?;
+    }
+    Ok(Some(log))
 }
 
 /// The last step of an export renames the FastLog, and must not fail once the store is in place.
@@ -333,14 +356,18 @@ fn require_renamable(settings: &Settings) -> Result<(), Error> {
 /// `NAME.exporting`, and the files that the store has named after it.
 fn files_of_copy(files: Files<'_>, old: &Path) -> Result<Vec<PathBuf>, Error> {
     let name = |path: &Path| path.file_name().unwrap_or_default().as_encoded_bytes().to_vec();
-    let (dir, copy) = (parent_of(old), name(&with_suffix(old, EXPORTING)));
+    let dir = parent_of(old);
+    let copy = name(&with_suffix(old, EXPORTING));
     let mut paths = files.0.list(dir).map_err(failed("list", dir))?;
     paths.retain(|path| name(path).starts_with(&copy));
     Ok(paths)
 }
 
-/// Removes all these files, because SQLite would apply the journal of an interrupted export to the next
-/// copy.
+/// Removes the copy and the files that are named after it. SQLite would otherwise apply the journal of
+/// an interrupted export to the next copy.
 fn discard_copy(files: Files<'_>, old: &Path) -> Result<(), Error> {
-    files_of_copy(files, old)?.iter().try_for_each(|it| files.discard(it))
+    for path in files_of_copy(files, old)? {
+        files.discard(&path)?;
+    }
+    Ok(())
 }

@@ -1,20 +1,17 @@
-//! The names that an import creates, swaps and removes. Each step is durable when it returns.
+//! The file operations of an import and an export. Every rename and removal is durable when it returns.
 
 use std::io::{self, ErrorKind};
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
 use crate::Error;
-use crate::import::warn;
 use raftlog_fastlog::format::ANCHOR_FILE;
 use raftlog_model::IoError;
 use raftlog_store_core::api::StoreError;
-use raftlog_store_core::io::files::has_bytes_at;
-use raftlog_store_core::io::paths::{absolute, in_resolved_dir, resolved};
 use raftlog_store_core::io::shell::with_suffix;
-use raftlog_store_core::target::placeholder::{self, Placeholder};
+use raftlog_store_core::target::placeholder;
 use raftlog_store_core::target::privacy::{allowed_mode, guards_above};
-use raftlog_store_core::target::{Ownership, Target, imported, remove_tree};
+use raftlog_store_core::target::{Target, imported, remove_tree};
 use raftlog_vfs::{
     FileKind, Fs, Held, LockError, LockMode, OpenMode, VfsFile, create_dirs, has_file_system_name,
     parent_of,
@@ -33,10 +30,13 @@ const COPIED_AT_ONCE_BYTES: usize = 1 << 20;
 pub(crate) enum OldLog {
     /// Nothing, or an empty file, in which redb would create a new database.
     Missing,
+    /// The placeholder that an import has left.
     Placeholder,
+    /// Any other file or directory that is not empty.
     Present,
 }
 
+/// A file system whose operations return this crate's errors, with the action and the path.
 #[derive(Clone, Copy)]
 pub(crate) struct Files<'f>(pub(crate) &'f Arc<dyn Fs>);
 
@@ -48,22 +48,26 @@ pub(crate) struct ImportLock {
 }
 
 impl ImportLock {
-    /// Only for a finished import: whoever locks a new file with this name then finds nothing to do.
+    /// Removes the lock file. This is safe only after the import has finished: another process may
+    /// then lock a new file with the same name, but it finds nothing to do.
     pub(crate) fn release(self) -> Result<(), Error> {
         Files(&self.fs).discard(&self.path)
     }
 }
 
+/// Returns a function for `map_err` that adds the `action` and the `path` to an I/O error.
 pub(super) fn failed(action: &'static str, path: &Path) -> impl Fn(io::Error) -> Error {
     move |error| IoError::new(action, path, error).into()
 }
 
+/// Whether a link with this target certainly leads to a place in or below its own directory.
 fn stays_inside(link_target: &Path) -> bool {
     link_target.components().all(|part| matches!(part, Component::Normal(_) | Component::CurDir))
 }
 
-fn copy_bytes(from: &dyn VfsFile, to: &dyn VfsFile) -> io::Result<()> {
-    let (mut bytes, mut at) = (vec![0; COPIED_AT_ONCE_BYTES], 0);
+pub(super) fn copy_bytes(from: &dyn VfsFile, to: &dyn VfsFile) -> io::Result<()> {
+    let mut bytes = vec![0; COPIED_AT_ONCE_BYTES];
+    let mut at = 0;
     loop {
         let len = from.read_at(at, &mut bytes)?;
         if len == 0 {
@@ -95,8 +99,8 @@ impl Files<'_> {
         }
     }
 
-    /// Whether `path` has anything but what a new volume has. Otherwise the engine, or the database of a
-    /// state machine, would create an empty store there.
+    /// Like [`Files::holds_data`], but ignores what a new volume has, such as `lost+found`. If this is
+    /// `false`, the engine or the database of a state machine would create an empty store at `path`.
     pub(crate) fn holds_store(self, path: &Path) -> Result<bool, Error> {
         if !self.holds_data(path)? {
             return Ok(false);
@@ -131,6 +135,7 @@ impl Files<'_> {
         read.is_ok() && head == magic
     }
 
+    /// Tells a store at `path` from a placeholder and from nothing.
     pub(crate) fn old_log(self, path: &Path) -> Result<OldLog, Error> {
         if !self.holds_data(path)? {
             return Ok(OldLog::Missing);
@@ -145,38 +150,18 @@ impl Files<'_> {
         Ok(placeholder::moved_to(&head).map_or(OldLog::Present, |_| OldLog::Placeholder))
     }
 
-    /// Refuses a placeholder at `old` that names an existing log other than `new`. One that is gone may
-    /// have been moved to `new`.
-    pub(crate) fn refuse_other_log(self, old: &Path, new: &Path) -> Result<(), Error> {
-        let fs = self.0.as_ref();
-        let Some(found) = Placeholder::at(fs, old) else { return Ok(()) };
-        let is_gone = fs.metadata(&found.fastlog).is_err();
-        // A mount point remains when its log is moved.
-        if found.leads_to(fs, new) || is_gone || !self.holds_store(&found.fastlog)? {
-            return Ok(());
-        }
-        let what = format!(
-            "expected that this log has moved to {}, but it has moved to {}. Open that log: with \
-             an older copy the node could vote twice. If the log was copied after the node last \
-             ran, and has moved for good, rename the old one",
-            new.display(),
-            found.fastlog.display()
-        );
-        Err(Error::Import { path: old.to_owned(), what })
-    }
-
     pub(crate) fn create_parent(self, path: &Path) -> Result<(), Error> {
         create_dirs(self.0.as_vfs(), parent_of(path)).map_err(failed("create", parent_of(path)))
     }
 
+    /// Takes the lock for an import into the FastLog `new`. Fails if another process holds it.
     pub(crate) fn lock(self, new: &Path) -> Result<ImportLock, Error> {
         self.create_parent(new)?;
         let path = with_suffix(new, ".import-lock");
-        match self.0.open(&path, OpenMode::CreateNew) {
-            Err(error) if error.kind() != ErrorKind::AlreadyExists => {
-                return Err(failed("create", &path)(error));
-            }
-            _ => {}
+        if let Err(error) = self.0.open(&path, OpenMode::CreateNew)
+            && error.kind() != ErrorKind::AlreadyExists
+        {
+            return Err(failed("create", &path)(error));
         }
         match self.0.lock(&path, LockMode::Exclusive) {
             Ok(held) => Ok(ImportLock { fs: Arc::clone(self.0), path, _held: held }),
@@ -216,8 +201,8 @@ impl Files<'_> {
         self.sync_parent(path)
     }
 
-    /// Swaps two names in one step. Returns `false` if the file system cannot, and `path` is a file, for
-    /// which there are other ways.
+    /// Swaps two names atomically. If the file system cannot do that, the result is `false` for a file
+    /// at `path`, which the caller can replace in another way, and an error for a directory.
     pub(crate) fn exchange(self, path: &Path, other: &Path) -> Result<bool, Error> {
         match self.0.exchange(path, other) {
             Err(error) if error.kind() == ErrorKind::Unsupported && !self.is_dir(path) => Ok(false),
@@ -235,7 +220,8 @@ impl Files<'_> {
 
     /// `path` with `suffix`, and with a number if an earlier move has kept a log under that name.
     pub(crate) fn name_to_keep(self, path: &Path, suffix: &str) -> Result<PathBuf, Error> {
-        let (mut next, mut number) = (with_suffix(path, suffix), 1);
+        let mut next = with_suffix(path, suffix);
+        let mut number = 1;
         while self.old_log(&next)? == OldLog::Present {
             number += 1;
             next = with_suffix(path, &format!("{suffix}.{number}"));
@@ -271,7 +257,7 @@ impl Files<'_> {
         self.copy_permissions(from, to)
     }
 
-    fn copy_permissions(self, from: &Path, to: &Path) -> Result<(), Error> {
+    pub(super) fn copy_permissions(self, from: &Path, to: &Path) -> Result<(), Error> {
         let found = self.0.metadata(from).map_err(failed("access", from))?;
         let fs = self.0.as_ref();
         let allowed = allowed_mode(&guards_above(fs, from), &guards_above(fs, to), found.owner);
@@ -286,8 +272,8 @@ impl Files<'_> {
         Ok(target.with_permissions_of(old)?)
     }
 
-    /// Gives the copy for `path` its name, if one is waiting.
-    pub(crate) fn finish(self, path: &Path) -> Result<(), Error> {
+    /// Renames `PATH.importing` to `path`, if that copy exists.
+    pub(crate) fn publish_copy(self, path: &Path) -> Result<(), Error> {
         let copy = with_suffix(path, IMPORTING);
         if !self.exists(&copy)? {
             return Ok(());
@@ -308,7 +294,7 @@ impl Files<'_> {
     }
 
     /// Creates or replaces the file `path` in one step.
-    fn replace(
+    pub(super) fn replace(
         self,
         path: &Path,
         write: impl FnOnce(&dyn VfsFile) -> io::Result<()>,
@@ -319,87 +305,5 @@ impl Files<'_> {
             self.0.open(&partial, OpenMode::CreateNew).map_err(failed("create", &partial))?;
         write(file.as_ref()).and_then(|()| file.sync()).map_err(failed("write", &partial))?;
         self.rename(&partial, path)
-    }
-
-    /// Writes at `path` the placeholder that says that the log `old` is now `new`.
-    pub(crate) fn write_placeholder(
-        self,
-        path: &Path,
-        old: &Path,
-        new: &Path,
-        import_number: Option<u64>,
-    ) -> Result<(), Error> {
-        let bytes = placeholder::bytes_for(self.0.as_ref(), old, new, import_number);
-        self.replace(path, |file| file.write_at(0, &bytes))
-    }
-
-    /// Writes the placeholder at `old` again, if it or its FastLog `new` has moved.
-    pub(crate) fn update_placeholder(self, old: &Path, new: &Path) -> Result<(), Error> {
-        let fs = self.0.as_ref();
-        let Some(found) = Placeholder::at(fs, old) else { return Ok(()) };
-        let bytes = placeholder::bytes_for(fs, old, new, found.import_number);
-        if fs.read_link(old).is_ok() || has_bytes_at(fs, old, 0, &bytes)? {
-            return Ok(());
-        }
-        let ownership = Ownership::of(fs, old)?;
-        self.replace(old, |file| file.write_at(0, &bytes))?;
-        Ok(ownership.apply(fs, old)?)
-    }
-
-    /// Names an old log that lies behind a link in the directory of the FastLog `new`. If that directory is a
-    /// copy, the original loses its log.
-    fn warn_of_link(self, old: &Path, new: &Path, kept: &Path) {
-        let fs = self.0.as_ref();
-        let node = parent_of(new);
-        let real = in_resolved_dir(fs, old);
-        let is_in_node = absolute(fs, old).starts_with(absolute(fs, node));
-        if is_in_node && !real.starts_with(resolved(fs, node)) {
-            let what = format!(
-                "this log lies behind a symbolic link, and is replaced by a placeholder. If {} is \
-                 a trial copy, roll it back before you delete it. The old log is kept as {}",
-                node.display(),
-                in_resolved_dir(fs, kept).display()
-            );
-            warn(&real, &what);
-        }
-    }
-
-    /// Keeps the old log under another name, or at `state`, and puts the placeholder in its place. There
-    /// is no moment without a file at `old`. `check` gets the place of the old log before and after that
-    /// step; if it fails, the old log stays.
-    pub(crate) fn retire(
-        self,
-        old: &Path,
-        new: &Path,
-        state: Option<&Path>,
-        is_own_store: bool,
-        check: &dyn Fn(&Path) -> Result<(), Error>,
-    ) -> Result<(), Error> {
-        let kept =
-            state.map_or_else(|| self.name_to_keep(old, IMPORTED), |kept| Ok(kept.to_owned()))?;
-        self.warn_of_link(old, new, &kept);
-        self.discard_empty_dir(&kept)?;
-        let number = if is_own_store { imported::number(old, &kept) } else { None };
-        // The next start must read the placeholder, even if root has run the import.
-        let ownership = Ownership::of(self.0.as_ref(), old)?;
-        self.write_placeholder(&kept, old, new, number)?;
-        ownership.apply(self.0.as_ref(), &kept)?;
-        check(old).or_else(|used| self.discard(&kept).and(Err(used)))?;
-        if self.exchange(old, &kept)? {
-            return check(&kept).or_else(|used| {
-                self.exchange(old, &kept)?;
-                self.discard(&kept).and(Err(used))
-            });
-        }
-        self.discard(&kept)?;
-        // The old program may go on after a power cut, so a copy for the state machine waits for its name
-        // as that of the log does.
-        let copy = if state.is_some() { with_suffix(&kept, IMPORTING) } else { kept };
-        let source = self.0.open(old, OpenMode::Read).map_err(failed("open", old))?;
-        self.replace(&copy, |file| copy_bytes(source.as_ref(), file))?;
-        self.copy_permissions(old, &copy)?;
-        check(old).or_else(|used| self.discard(&copy).and(Err(used)))?;
-        self.write_placeholder(old, old, new, number)?;
-        Ok(ownership.apply(self.0.as_ref(), old)?)
     }
 }

@@ -1,5 +1,8 @@
-//! The files of an import that the program's own store reads. The adapter copies and compares, because
-//! only it knows the traits of its Raft library.
+//! The file handling of `import_from`, in which the program's own store reads the old log. The adapter
+//! copies and compares, because only it knows the traits of its Raft library.
+//!
+//! The adapter calls [`Import::begin`], then [`Import::copies`] for each of the [`Work::steps`], and
+//! then [`Import::finish`].
 
 use std::marker::PhantomData;
 use std::path::{Path, PathBuf};
@@ -9,8 +12,8 @@ use crate::builder::{Settings, normalised};
 use crate::groups::Log;
 use crate::import::closed::ClosedStore;
 use crate::import::files::{Files, IMPORTING, ImportLock, OldLog};
-use crate::import::redb_log::unstopped;
-use crate::import::{Progress, two_logs};
+use crate::import::redb_log::never_cancel;
+use crate::import::{Progress, destinations, two_logs};
 use crate::{Adapter, Builder, Error, node_record};
 use raftlog_model::{GroupId, LogState};
 use raftlog_store_core::api::RedbSchema;
@@ -57,30 +60,25 @@ pub struct Import<A> {
 
 /// Refuses places between which a store cannot be swapped with a placeholder in one step.
 pub(super) fn check_places(settings: &Settings, old: &Path) -> Result<(), Error> {
-    let (fs, files) = (&settings.fs, Files(&settings.fs));
-    let refused = |path: &Path, what: &str| {
-        Err(Error::Import { path: path.to_owned(), what: what.to_owned() })
-    };
+    let fs = &settings.fs;
+    let files = Files(fs);
     if old.file_name().is_none() {
-        return refused(old, "expected a path that ends in the name of the store");
+        return Err(Error::refused(old, "expected a path that ends in the name of the store"));
     }
     let is_link = fs.symlink_metadata(old).is_ok_and(|found| found.kind == FileKind::Link);
     if is_link || (files.exists(old)? && fs.is_mount_point(old).unwrap_or_default()) {
-        return refused(
-            old,
-            "expected a file or a directory that can be renamed, found a link or a mount point. \
-             Move the store into a subdirectory, and specify that subdirectory",
-        );
+        let what = "expected a file or a directory that can be renamed, found a link or a mount point. \
+             Move the store into a subdirectory, and specify that subdirectory";
+        return Err(Error::refused(old, what));
     }
+    let Some(state) = &settings.other_tables else { return Ok(()) };
     let dir = |path: &Path| fs.canonicalize(parent_of(path)).ok();
-    match settings.other_tables.as_deref() {
-        Some(kept) if dir(kept) != dir(old) || kept.file_name() == old.file_name() => refused(
-            kept,
-            "expected a different name in the same directory as the old store, which will be \
-             renamed to this path",
-        ),
-        _ => Ok(()),
+    if dir(state) != dir(old) || state.file_name() == old.file_name() {
+        let what = "expected a different name in the same directory as the old store, which will be \
+             renamed to this path";
+        return Err(Error::refused(state, what));
     }
+    Ok(())
 }
 
 /// The place of the store that the state machine uses, spelled as a neighbour of `old`.
@@ -88,7 +86,8 @@ pub(super) fn state_machine_of(settings: &Settings, old: &Path) -> Option<PathBu
     settings.other_tables.as_deref().and_then(Path::file_name).map(|name| old.with_file_name(name))
 }
 
-/// Marks a group that is being imported, so that an export can tell whether any was removed since.
+/// Notes the number of imported groups in a group that is being imported, so that an export can tell
+/// whether a group was removed since.
 pub(crate) fn note_imported_groups(settings: &Settings, state: &mut LogState) {
     if let Some(count) = settings.imported_groups {
         GroupLayout::set_imported_groups(state, count);
@@ -99,7 +98,8 @@ pub(crate) fn note_imported_groups(settings: &Settings, state: &mut LogState) {
 pub(super) fn has_imported_groups(log: &Log) -> bool {
     let engine = log.engine();
     let states = engine.groups().into_iter().filter_map(|(_, number)| engine.state(number));
-    let counts = Vec::from_iter(states.filter_map(|it| GroupLayout::imported_groups(&it)));
+    let counts = Vec::from_iter(states.filter_map(|state| GroupLayout::imported_groups(&state)));
+    // Each imported group notes how many were imported, so that many groups must still have the note.
     engine.group(&GroupId::Unnamed).is_some() || counts.first() == Some(&counts.len())
 }
 
@@ -133,63 +133,87 @@ fn refuse_state_left_behind(settings: &Settings, old: &Path) -> Result<(), Error
 fn is_split_into(settings: &Settings, old: &Path, state: &Path) -> bool {
     let difference = || {
         let log = RedbStore::open(settings.fs.as_ref(), old, &RedbSchema::default(), None)?;
-        Split::read(&settings.fs, &log, &mut unstopped)?.difference_at(state, &mut unstopped)
+        Split::read(&settings.fs, &log, &mut never_cancel)?.difference_at(state, &mut never_cancel)
     };
     matches!(difference(), Ok(None))
 }
 
-/// The stores of the groups `ids`, which must be all that the log has, unless they are to be created.
+/// Opens a store for each of the groups `ids`, and creates missing groups if `creates` is set. `None`
+/// if the log then lacks one of these groups, or has another group.
 pub(super) fn stores<A: Adapter>(
     log: &Arc<Log>,
     ids: &[GroupId],
     creates: bool,
 ) -> Result<Option<Vec<A>>, Error> {
-    let open = |id: &GroupId| match log.engine().group(id) {
-        Some(number) => log.checked(id, number).map(|group| Some(A::from(group))),
-        None if creates => log.create(id).map(|group| Some(A::from(group))),
-        None => Ok(None),
-    };
-    let stores: Option<Vec<A>> = ids.iter().map(open).collect::<Result<_, _>>()?;
-    Ok(stores.filter(|stores| stores.len() == log.engine().groups().len()))
+    let mut stores = Vec::new();
+    for id in ids {
+        let group = match log.engine().group(id) {
+            Some(number) => log.checked(id, number)?,
+            None if creates => log.create(id)?,
+            None => return Ok(None),
+        };
+        stores.push(A::from(group));
+    }
+    if stores.len() != log.engine().groups().len() {
+        return Ok(None);
+    }
+    Ok(Some(stores))
+}
+
+/// Takes the import lock if there is a store at `old`, after checking that it can be imported.
+fn lock_for_import(settings: &Settings, old: &Path) -> Result<Option<ImportLock>, Error> {
+    let files = Files(&settings.fs);
+    let new = settings.path.as_path();
+    if files.old_log(old)? != OldLog::Present {
+        return Ok(None);
+    }
+    check_places(settings, old)?;
+    if !files.holds_store(new)? {
+        files.require_free(new, old)?;
+    }
+    Ok(Some(files.lock(new)?))
+}
+
+/// The path to which the old store will be renamed for the state machine, if any. It must be free.
+fn destination_of_old_store(settings: &Settings, old: &Path) -> Result<Option<PathBuf>, Error> {
+    let files = Files(&settings.fs);
+    let has_fastlog = files.holds_store(&settings.path)?;
+    let Some(state) = state_machine_of(settings, old) else { return Ok(None) };
+    // A conversion side by side has already given the state machine its own file.
+    if has_fastlog && is_split_into(settings, old, &state) {
+        return Ok(None);
+    }
+    if files.old_log(&state)? == OldLog::Present {
+        let what = format!(
+            "expected nothing at this path, because {} will be renamed to it. Open the log \
+             before the state machine, and move this path out of the directory",
+            old.display()
+        );
+        return Err(Error::refused(&state, what));
+    }
+    Ok(Some(state))
 }
 
 impl<A: Adapter> Import<A> {
-    /// Looks at both places. If there is work, no other process can import until this value is dropped.
+    /// Decides from the old store and the FastLog what has to be done. If there is work, no other
+    /// process can import until this value is dropped.
     pub fn begin(builder: Builder<A>, old: PathBuf) -> Result<Import<A>, Error> {
         let old = normalised(old);
         let settings =
             Settings { old_log: Some(old.clone()), has_own_store: true, ..builder.settings };
+        // Wrong settings are refused before an import begins.
         settings.new_group()?;
-        let (files, new) = (Files(&settings.fs), settings.path.as_path());
-        let (mut work, mut lock) = (Work::Nothing, None);
-        if files.old_log(&old)? == OldLog::Present {
-            check_places(&settings, &old)?;
-            if !files.holds_store(new)? {
-                files.require_free(new, &old)?;
-            }
-            lock = Some(files.lock(new)?);
-        }
-        let mut state = state_machine_of(&settings, &old);
-        // Another process may have imported the log meanwhile.
+        let files = Files(&settings.fs);
+        let lock = lock_for_import(&settings, &old)?;
+        let mut work = Work::Nothing;
+        let mut state = None;
+        // Another process may have imported the log before this process got the lock.
         if lock.is_some() && files.old_log(&old)? == OldLog::Present {
-            // A conversion side by side has already given the state machine its own file.
-            if files.holds_store(new)? {
-                state.take_if(|state| is_split_into(&settings, &old, state));
-            }
-            if let Some(kept) = state.clone()
-                && files.old_log(&kept)? == OldLog::Present
-            {
-                let what = format!(
-                    "expected nothing at this path, because {} will be renamed to it. Open the log \
-                     before the state machine, and move this path out of the directory",
-                    old.display()
-                );
-                return Err(Error::Import { path: kept, what });
-            }
-            for path in settings.other_tables.as_deref().into_iter().chain([new]) {
+            state = destination_of_old_store(&settings, &old)?;
+            for path in destinations(&settings) {
                 files.discard(&with_suffix(path, IMPORTING))?;
             }
-            work = if files.holds_store(new)? { Work::Compare } else { Work::Copy };
+            work = if files.holds_store(&settings.path)? { Work::Compare } else { Work::Copy };
         }
         refuse_state_left_behind(&settings, &old)?;
         Ok(Import { settings, old, work, state, lock: Mutex::new(lock), adapter: PhantomData })
@@ -239,7 +263,8 @@ impl<A: Adapter> Import<A> {
     /// Puts the placeholder in the place of the old store. Both logs must be closed, and equal. Returns
     /// the builder, whose log then opens as any imported one.
     pub fn finish(&self) -> Result<Builder<A>, Error> {
-        let (files, new) = (Files(&self.settings.fs), self.settings.path.as_path());
+        let files = Files(&self.settings.fs);
+        let new = self.settings.path.as_path();
         if self.work != Work::Nothing {
             // The program's store has just given up its own lock.
             let closed = ClosedStore::hold(files, self.settings.clock.as_ref(), &self.old)?;
@@ -263,7 +288,9 @@ impl<A: Adapter> Import<A> {
             )?;
         }
         let lock = self.lock.lock().unwrap_or_else(PoisonError::into_inner).take();
-        lock.map(ImportLock::release).transpose()?;
+        if let Some(lock) = lock {
+            lock.release()?;
+        }
         let mut builder = Builder::new(new);
         builder.settings = self.settings.clone();
         Ok(builder)

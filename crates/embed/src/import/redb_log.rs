@@ -11,10 +11,12 @@ use raftlog_store_core::codec::ValueCodec;
 use raftlog_store_core::formats::embedded::GroupLayout;
 use raftlog_store_core::formats::redb::{open_file, origin};
 
-pub(super) fn unstopped(_: u64) -> ControlFlow<()> {
+/// A progress callback that lets the work run to its end.
+pub(super) fn never_cancel(_: u64) -> ControlFlow<()> {
     ControlFlow::Continue(())
 }
 
+/// Refuses the log at `path` if one of the `faults` is an error.
 pub(super) fn refuse_damage<'f>(
     path: &Path,
     faults: impl IntoIterator<Item = &'f Fault>,
@@ -25,70 +27,100 @@ pub(super) fn refuse_damage<'f>(
     let what = format!(
         "expected an intact log, found: {fault}. Verify and repair it with the raftlog tool"
     );
-    Err(Error::Import { path: path.to_owned(), what })
+    Err(Error::refused(path, what))
 }
 
-/// Opens the log, locked and checked. The tables are those that the program names, or else those that
-/// their contents show. Where raftlog does not read the rows in the program's codec, it takes them as
-/// bytes: the program's types decide in any case.
+/// Opens the log, locks it, and checks all of it. The first of these attempts that succeeds is used:
+///
+/// 1. The tables and the codec that raftlog detects, if they agree with the program's settings.
+/// 2. The tables that the program names, then the detected tables, then any tables. Each is tried in
+///    the program's codec, and then as plain bytes, since the program's types decode the rows anyway.
+///
+/// A detected log that disagrees with the settings is tried after the first tables of step 2.
 pub(super) fn open_checked(settings: &Settings, path: &Path) -> Result<Box<dyn Store>, Error> {
-    let (program, tables) = (&settings.program, &settings.tables);
-    let open_with = |redb: RedbSchema| {
-        let store = open_file(settings.fs.as_ref(), settings.clock.as_ref(), path, &redb)?;
-        Ok::<Box<dyn Store>, StoreError>(Box::new(store))
-    };
-    let check = |store: Box<dyn Store>| {
-        for group in store.groups()? {
-            program.layout(path, &store.state(&group)?)?;
-        }
-        let checked = store.check(Level::Full, &mut unstopped)?;
-        refuse_damage(path, store.opening_faults().iter().chain(&checked.faults))?;
-        for group in store.groups()? {
-            store
-                .heads(&group, IndexRange::ALL)?
-                .try_for_each(|head| refuse_damage(path, &head?.faults))?;
-        }
-        Ok::<_, Error>(store)
-    };
-    let has_groups = tables.logs.as_ref().is_some_and(|logs| logs.contains("{}"));
-    let named = RedbSchema {
-        schema: tables.schema.clone(),
-        logs_table: tables.logs.clone().filter(|_| !has_groups),
-        group_pattern: tables.logs.clone().filter(|_| has_groups),
-        conf_table: tables.records.clone(),
-        ..RedbSchema::default()
-    };
-    let is_named = named != RedbSchema::default();
-    let mut found = match open_with(RedbSchema::default()) {
+    let program = &settings.program;
+    let named_tables = named_tables(settings);
+    let mut detected = match open(settings, path, &RedbSchema::default()) {
+        Ok(store) => Some(store),
         Err(error @ (StoreError::Locked { .. } | StoreError::Io(_))) => return Err(error.into()),
-        found => found.ok(),
+        Err(_) => None,
     };
-    let shown =
-        found.as_ref().and_then(|store| origin(store.as_ref(), None).ok()?).map(|one| one.tables);
-    // What the contents show may include more tables with records than a program can name.
-    let agreeing = found.take_if(|store| !is_named || agrees(settings, store.as_ref()));
-    if let Some(Ok(store)) = agreeing.map(check) {
+    let detected_origin = detected.as_ref().and_then(|store| origin(store.as_ref(), None).ok()?);
+    let detected_tables = detected_origin.map(|origin| origin.tables);
+
+    // Detection comes first, because it may find more tables with records than a program can name.
+    let agreeing =
+        detected.take_if(|store| named_tables.is_none() || agrees(settings, store.as_ref()));
+    if let Some(store) = agreeing
+        && let Ok(store) = check(settings, path, store)
+    {
         return Ok(store);
     }
+
     let mut first_error = None;
-    for tables in
-        [is_named.then_some(named), shown, Some(RedbSchema::default())].into_iter().flatten()
-    {
+    let candidates = [named_tables, detected_tables, Some(RedbSchema::default())];
+    for tables in candidates.into_iter().flatten() {
         for codec in [program.codec, ValueCodec::Raw] {
-            let opened = open_with(RedbSchema { codec: Some(codec), ..tables.clone() });
-            match opened.map_err(Error::from).and_then(check) {
+            let schema = RedbSchema { codec: Some(codec), ..tables.clone() };
+            let opened = open(settings, path, &schema).map_err(Error::from);
+            let error = match opened.and_then(|store| check(settings, path, store)) {
                 Ok(store) => return Ok(store),
-                // Bytes cannot be in another codec, so this error is about tables or damage.
-                Err(error) if codec == ValueCodec::Raw => _ = first_error.get_or_insert(error),
-                Err(_) => {}
+                Err(error) => error,
+            };
+            // Plain bytes cannot be in the wrong codec, so this error is about tables or damage.
+            if codec == ValueCodec::Raw && first_error.is_none() {
+                first_error = Some(error);
             }
         }
-        // An imported log remembers its own tables, if those that the program names do not exist.
-        if let Some(Ok(store)) = found.take().map(check) {
+        // The tables that the program names may not exist. An imported log remembers its own tables.
+        if let Some(store) = detected.take()
+            && let Ok(store) = check(settings, path, store)
+        {
             return Ok(store);
         }
     }
     Err(first_error.unwrap_or_else(|| program.other_codec(path, "no log".to_owned())))
+}
+
+/// The schema or the tables that the program names, if it names any.
+fn named_tables(settings: &Settings) -> Option<RedbSchema> {
+    let tables = &settings.tables;
+    let mut named = RedbSchema {
+        schema: tables.schema.clone(),
+        conf_table: tables.records.clone(),
+        ..RedbSchema::default()
+    };
+    let has_table_per_group = tables.logs.as_ref().is_some_and(|logs| logs.contains("{}"));
+    if has_table_per_group {
+        named.group_pattern = tables.logs.clone();
+    } else {
+        named.logs_table = tables.logs.clone();
+    }
+    if named == RedbSchema::default() { None } else { Some(named) }
+}
+
+fn open(
+    settings: &Settings,
+    path: &Path,
+    schema: &RedbSchema,
+) -> Result<Box<dyn Store>, StoreError> {
+    let store = open_file(settings.fs.as_ref(), settings.clock.as_ref(), path, schema)?;
+    Ok(Box::new(store))
+}
+
+/// Returns `store`, unless it is in another codec, or has a damaged page or entry.
+fn check(settings: &Settings, path: &Path, store: Box<dyn Store>) -> Result<Box<dyn Store>, Error> {
+    for group in store.groups()? {
+        settings.program.layout(path, &store.state(&group)?)?;
+    }
+    let checked = store.check(Level::Full, &mut never_cancel)?;
+    refuse_damage(path, store.opening_faults().iter().chain(&checked.faults))?;
+    for group in store.groups()? {
+        for head in store.heads(&group, IndexRange::ALL)? {
+            refuse_damage(path, &head?.faults)?;
+        }
+    }
+    Ok(store)
 }
 
 /// Whether `store` has the tables that the program names, in the codec that its types have.
