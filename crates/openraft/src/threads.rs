@@ -8,14 +8,16 @@ use std::task::{Context, Poll, Waker};
 use std::thread;
 use std::time::Duration;
 
-/// Further work waits for one of these threads.
+/// The largest number of threads. Further work waits in the queue.
 const THREADS_MAX: usize = 500;
 /// A thread ends after it has had nothing to do for so long.
 const IDLE_MAX: Duration = Duration::from_millis(500);
 
 struct Pool {
     queue: VecDeque<Box<dyn FnOnce() + Send>>,
+    /// All running threads, including the idle threads.
     threads: usize,
+    /// The threads that are waiting for work.
     idle: usize,
 }
 
@@ -42,11 +44,14 @@ pub(crate) fn unblock<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'stat
             slot.result = Some(result);
             slot.waker.take()
         };
-        waker.into_iter().for_each(Waker::wake);
+        if let Some(waker) = waker {
+            waker.wake();
+        }
     }));
     task
 }
 
+/// Queues `work`, and wakes an idle thread for it or starts a new thread.
 fn run(work: Box<dyn FnOnce() + Send>) {
     let mut pool = lock(&POOL);
     pool.queue.push_back(work);
@@ -54,7 +59,9 @@ fn run(work: Box<dyn FnOnce() + Send>) {
         QUEUED.notify_one();
     } else if pool.threads < THREADS_MAX {
         let is_started = thread::Builder::new().name("raftlog-io".to_owned()).spawn(serve).is_ok();
-        pool.threads += usize::from(is_started);
+        if is_started {
+            pool.threads += 1;
+        }
     }
     // If the system allows no thread at all, blocking is better than never answering.
     if pool.threads == 0
@@ -65,6 +72,7 @@ fn run(work: Box<dyn FnOnce() + Send>) {
     }
 }
 
+/// The loop of a thread: runs queued work until none arrives for [`IDLE_MAX`].
 fn serve() {
     let mut pool = lock(&POOL);
     loop {

@@ -1,4 +1,7 @@
-//! What the shared code may ask of the program's types and its codec.
+//! Describes the program's types and codec to `raftlog-embed`, which is not generic over them.
+//!
+//! Each release of openraft implements [`Types`]. [`types`] and [`program`] turn that implementation
+//! and a [`Codec`] into functions on encoded bytes.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -23,6 +26,7 @@ pub(crate) trait Types: 'static {
     fn voter_sets(entry: &Self::Entry) -> Option<usize>;
     /// The membership of the entry in JSON, if it changes the members.
     fn members_in_json(entry: &Self::Entry) -> Option<serde_json::Result<String>>;
+    /// The index and the term of a log id.
     fn plain(id: &Self::LogId) -> LogId;
     fn term_of(vote: &Self::Vote) -> Term;
     /// The vote as it was before a majority granted it. `None` if no node resumes as the leader with it.
@@ -61,6 +65,7 @@ pub(crate) fn check_readable<K: Codec, V: DeserializeOwned>(
     Err(format!("{} could not read it back: {why}{hint}", K::NAME))
 }
 
+/// Encodes a vote.
 pub(crate) fn vote_value<T: Types, K: Codec>(vote: &T::Vote) -> Result<Value, String> {
     Ok(Value {
         id: LogId { index: LogIndex(0), term: T::term_of(vote) },
@@ -68,31 +73,46 @@ pub(crate) fn vote_value<T: Types, K: Codec>(vote: &T::Vote) -> Result<Value, St
     })
 }
 
+/// The membership of an encoded entry in JSON, if the entry changes the members.
 pub(crate) fn members_in_json<T: Types, K: Codec>(row: &[u8]) -> Result<Option<String>, String> {
     T::members_in_json(&decode::<K, _>(row)?).transpose().map_err(|why| why.to_string())
 }
 
+/// Encodes a log id.
 pub(crate) fn id_value<T: Types, K: Codec>(id: &T::LogId) -> Result<Value, String> {
     Ok(Value { id: T::plain(id), bytes: encode::<K>(id)? })
 }
 
+/// Decodes a value that is stored either bare, or as an `Option`.
+fn decode_in_form<K: Codec, V: DeserializeOwned>(
+    bytes: &[u8],
+    is_option: bool,
+) -> Result<Option<V>, String> {
+    if is_option { decode::<K, Option<V>>(bytes) } else { decode::<K, V>(bytes).map(Some) }
+}
+
+/// Decodes a record. Every record other than the vote is a log id.
 fn read<T: Types, K: Codec>(
     record: Record,
     bytes: &[u8],
     is_option: bool,
 ) -> Result<Option<Value>, String> {
-    fn in_form<K: Codec, V: DeserializeOwned>(
-        bytes: &[u8],
-        is_option: bool,
-    ) -> Result<Option<V>, String> {
-        if is_option { decode::<K, _>(bytes) } else { decode::<K, _>(bytes).map(Some) }
+    if record == Record::Vote {
+        let vote = decode_in_form::<K, T::Vote>(bytes, is_option)?;
+        return vote.as_ref().map(vote_value::<T, K>).transpose();
     }
-    match record {
-        Record::Vote => {
-            in_form::<K, _>(bytes, is_option)?.as_ref().map(vote_value::<T, K>).transpose()
-        }
-        _ => in_form::<K, _>(bytes, is_option)?.as_ref().map(id_value::<T, K>).transpose(),
-    }
+    let id = decode_in_form::<K, T::LogId>(bytes, is_option)?;
+    id.as_ref().map(id_value::<T, K>).transpose()
+}
+
+/// The log id of a record whose form is unknown. The bare form is tried first.
+fn id_in_either_form<T: Types, K: Codec>(
+    record: Record,
+    bytes: &[u8],
+) -> Result<Option<LogId>, String> {
+    let value =
+        read::<T, K>(record, bytes, false).or_else(|_| read::<T, K>(record, bytes, true))?;
+    Ok(value.map(|value| value.id))
 }
 
 pub(crate) fn types<T: Types, K: Codec>() -> raftlog_embed::Types {
@@ -109,49 +129,51 @@ pub(crate) fn types<T: Types, K: Codec>() -> raftlog_embed::Types {
 }
 
 pub(crate) fn program<T: Types, K: Codec>() -> Program {
-    fn either<T: Types, K: Codec>(record: Record, bytes: &[u8]) -> Result<Option<LogId>, String> {
-        let value =
-            read::<T, K>(record, bytes, false).or_else(|_| read::<T, K>(record, bytes, true));
-        Ok(value?.map(|value| value.id))
-    }
     Program {
         name: K::NAME,
         encoding: K::ENCODING,
         codec: codec_of_tool::<T, K>().unwrap_or(ValueCodec::Raw),
         entry: |row| Ok(T::plain(&T::log_id_of(&decode::<K, _>(row)?))),
         vote: |bytes| {
-            let term = either::<T, K>(Record::Vote, bytes)?.map(|id| id.term);
+            let term = id_in_either_form::<T, K>(Record::Vote, bytes)?.map(|id| id.term);
             Ok(HardState { term, ..HardState::default() })
         },
-        purged: |bytes| either::<T, K>(Record::Purged, bytes),
+        purged: |bytes| id_in_either_form::<T, K>(Record::Purged, bytes),
     }
 }
 
-/// The codec in which the tool can show a new log. Nothing that the program reads depends on it.
+/// The codec in which the raftlog tool can show a new log. It is found by letting the program decode
+/// a sample entry of each of the tool's codecs. Nothing that the program reads depends on the result.
 fn codec_of_tool<T: Types, K: Codec>() -> Option<ValueCodec> {
+    let encoding = K::ENCODING?;
     // These numbers have different bytes in every codec.
-    let (id, encoding) = (LogId { index: LogIndex(70_000), term: Term(300) }, K::ENCODING?);
-    let fits = |row: &[u8]| {
-        K::decode::<T::Entry>(row).is_ok_and(|entry| {
-            T::plain(&T::log_id_of(&entry)) == id
-                && K::encode(&entry).is_ok_and(|again| again == row)
-        })
-    };
-    // Without types in the bytes, the tool would show other node ids than the program has.
-    let shows_nodes = |codec: ValueCodec| {
-        let nodes = [
-            (Candidate::Id(1000), ":1000}"),
-            (Candidate::Bytes(SharedBytes::from(&b"node"[..])), ":\"node\"}"),
-        ];
-        nodes.iter().any(|(node, in_json)| {
-            let vote = sample_vote(codec, node).and_then(|bytes| K::decode::<T::Vote>(&bytes).ok());
-            let json = vote.and_then(|vote| serde_json::to_string(&vote).ok());
-            json.is_some_and(|json| json.contains(in_json))
-        })
-    };
-    let has_types = matches!(encoding, Encoding::Json | Encoding::Msgpack);
-    let mut samples = sample_rows(encoding, id).into_iter();
-    samples
-        .find(|(codec, row)| fits(row) && (has_types || shows_nodes(*codec)))
-        .map(|(codec, _)| codec)
+    let id = LogId { index: LogIndex(70_000), term: Term(300) };
+    // In an encoding that does not store types, the tool could show other node ids than the program has.
+    let is_self_describing = matches!(encoding, Encoding::Json | Encoding::Msgpack);
+    for (codec, row) in sample_rows(encoding, id) {
+        if reads_sample::<T, K>(&row, id) && (is_self_describing || reads_node_ids::<T, K>(codec)) {
+            return Some(codec);
+        }
+    }
+    None
+}
+
+/// Whether the program decodes `row` as the entry `id`, and encodes that entry to the same bytes.
+fn reads_sample<T: Types, K: Codec>(row: &[u8], id: LogId) -> bool {
+    let Ok(entry) = K::decode::<T::Entry>(row) else { return false };
+    T::plain(&T::log_id_of(&entry)) == id && K::encode(&entry).is_ok_and(|again| again == row)
+}
+
+/// Whether the program finds the right node in a vote that `codec` has encoded, for a numeric or a
+/// textual node id. The program's vote is opaque here, so it is examined as JSON.
+fn reads_node_ids<T: Types, K: Codec>(codec: ValueCodec) -> bool {
+    let samples = [
+        (Candidate::Id(1000), ":1000}"),
+        (Candidate::Bytes(SharedBytes::from(&b"node"[..])), ":\"node\"}"),
+    ];
+    samples.iter().any(|(node, node_in_json)| {
+        let Some(bytes) = sample_vote(codec, node) else { return false };
+        let Ok(vote) = K::decode::<T::Vote>(&bytes) else { return false };
+        serde_json::to_string(&vote).is_ok_and(|json| json.contains(node_in_json))
+    })
 }

@@ -24,6 +24,7 @@ use raftlog_fastlog::Ticket;
 use raftlog_fastlog::policy::Ack;
 use raftlog_model::{GroupId, LogId, LogIndex, Term};
 
+/// This release of openraft with the program's type configuration `C`, for the shared code.
 struct Release<C>(PhantomData<C>);
 
 /// The term in a leader id. A program may define its own leader ids, and the one in a log id has no
@@ -33,15 +34,17 @@ fn term_in(leader: &impl Serialize) -> Term {
     struct Leader {
         term: u64,
     }
-    // As text, JSON holds numbers of any width.
+    // JSON text is used because, unlike `serde_json::Value`, it holds numbers of any width.
     let json = serde_json::to_vec(leader).unwrap_or_default();
     let in_field = serde_json::from_slice(&json).map(|Leader { term }| term);
     Term(in_field.or_else(|_| serde_json::from_slice(&json)).unwrap_or_default())
 }
 
 /// Whether this release lets a node resume as the leader. From 0.10.2 on it holds an election, and a
-/// follower needs its granted vote to keep the leader's lease. That release also removed
-/// `RaftVote::to_owned_vote`, which is how it is told here.
+/// follower needs its granted vote to keep the leader's lease.
+///
+/// That release also removed `RaftVote::to_owned_vote`, which identifies it at compile time. If the
+/// method exists, the call below returns a vote. Otherwise it resolves to `Removed`, and returns `()`.
 fn resumes_as_leader<C: RaftTypeConfig>(vote: &VoteOf<C>) -> bool {
     #[allow(dead_code, reason = "only used where openraft lacks the method")]
     trait Removed {
@@ -52,7 +55,8 @@ fn resumes_as_leader<C: RaftTypeConfig>(vote: &VoteOf<C>) -> bool {
 }
 
 /// The callback of an append. The engine calls it from its own thread, unless the feature
-/// `single-threaded` of openraft forbids that. The compiler then takes [`OnThisThread`] instead.
+/// `single-threaded` of openraft forbids that. The callback is then not `Send`, so the inherent
+/// method `send` does not apply, and the same call resolves to [`OnThisThread::send`].
 struct Confirmation<F>(F);
 
 trait Callback {
@@ -120,7 +124,10 @@ impl<C: RaftTypeConfig> Types for Release<C> {
 
     fn unelected(vote: &VoteOf<C>) -> Option<VoteOf<C>> {
         let may_resume = vote.is_committed() && resumes_as_leader::<C>(vote);
-        may_resume.then(|| VoteOf::<C>::from_leader_id(vote.leader_id().clone(), false))
+        if !may_resume {
+            return None;
+        }
+        Some(VoteOf::<C>::from_leader_id(vote.leader_id().clone(), false))
     }
 
     fn in_next_term(vote: &VoteOf<C>) -> Option<VoteOf<C>> {

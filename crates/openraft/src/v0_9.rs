@@ -21,6 +21,7 @@ use raftlog_model::{GroupId, LogIndex, Term};
 
 pub use crate::adaptor::Adaptor;
 
+/// This release of openraft with the program's type configuration `C`, for the shared code.
 struct Release<C>(PhantomData<C>);
 
 impl<C: RaftTypeConfig> Types for Release<C> {
@@ -51,7 +52,10 @@ impl<C: RaftTypeConfig> Types for Release<C> {
     }
 
     fn unelected(vote: &Self::Vote) -> Option<Self::Vote> {
-        vote.committed.then(|| Vote { committed: false, ..vote.clone() })
+        if !vote.committed {
+            return None;
+        }
+        Some(Vote { committed: false, ..vote.clone() })
     }
 
     fn in_next_term(vote: &Self::Vote) -> Option<Self::Vote> {
@@ -80,8 +84,9 @@ impl<C: RaftTypeConfig, K: Codec> RaftLogStorage<C> for LogStore<C, K> {
     type LogReader = Self;
 
     async fn get_log_state(&mut self) -> Outcome<C, LogState<C>> {
-        let ends = self.0.ends().await.map_err(|error| StorageIOError::read_logs(&error))?;
-        Ok(LogState { last_purged_log_id: ends.0, last_log_id: ends.1 })
+        let (last_purged_log_id, last_log_id) =
+            self.0.ends().await.map_err(|error| StorageIOError::read_logs(&error))?;
+        Ok(LogState { last_purged_log_id, last_log_id })
     }
 
     async fn get_log_reader(&mut self) -> Self {

@@ -26,6 +26,7 @@ pub use raftlog_store_core::formats::embedded::Record;
 pub use switch::{Switch, WritableStorage};
 pub use write::Persisting;
 
+/// See [`LogStore::with_snapshots`].
 type MakeSnapshot = dyn Fn(u64, u64) -> raft::Result<Snapshot> + Send + Sync;
 
 /// The log of one Raft group. Clones share the group; one of them may write at a time.
@@ -112,8 +113,8 @@ fn decode<M: Message + Default>(bytes: &[u8]) -> Result<M, String> {
     Ok(message)
 }
 
-/// Decodes a HardState or the metadata of a snapshot, which have three fields. Protobuf reads many
-/// other bytes as unknown fields, so these are refused.
+/// Decodes a HardState or the metadata of a snapshot, which have three fields. A message with any
+/// other field is refused, because protobuf would accept many unrelated bytes as unknown fields.
 fn decode_known<M: Message + Default>(bytes: &[u8]) -> Result<M, String> {
     match fields(bytes).map_while(Result::ok).find(|(number, _)| *number > 3) {
         Some((number, _)) => Err(format!("it has the unknown field {number}")),

@@ -1,4 +1,4 @@
-//! Implements the trait through which raft-rs reads.
+//! Implements `Storage`, the trait through which raft-rs reads the log.
 
 use protobuf::Message;
 use raft::eraftpb::{ConfState, Entry, HardState, Snapshot, SnapshotMetadata};
@@ -13,18 +13,21 @@ fn failed(error: impl Into<Error>) -> raft::Error {
 }
 
 impl LogStore {
-    /// The error for a read from `low` on that has failed. Another thread may have compacted the log
-    /// meanwhile. Anything else must not pass for that, or a leader would hide damage behind a snapshot.
+    /// The error for a failed read that began at `low`. It is `Compacted` only if another thread has
+    /// compacted the log meanwhile. For any other failure, `Compacted` would make a leader send a
+    /// snapshot, and so hide the damage.
     fn unreadable(&self, low: u64, error: raftlog_fastlog::Error) -> raft::Error {
         if low <= self.base().0 { StorageError::Compacted.into() } else { failed(error) }
     }
 
+    /// Decodes `bytes`. An error calls them `what`.
     fn decoded<M: Message + Default>(&self, what: &str, bytes: &[u8]) -> Result<M, Error> {
         decode(bytes)
             .map_err(|why| self.group.codec_error(&format!("{what} does not decode: {why}")))
     }
 
-    fn message<M: Message + Default>(
+    /// Decodes `record`, if the group has it.
+    fn decoded_record<M: Message + Default>(
         &self,
         what: &str,
         record: Record,
@@ -33,7 +36,9 @@ impl LogStore {
     }
 
     pub(crate) fn hard_state(&self) -> Result<HardState, Error> {
-        let (stored, mut hard) = (self.group.known_state()?.hard, HardState::default());
+        let stored = self.group.known_state()?.hard;
+        let mut hard = HardState::default();
+        // A vote from another term no longer counts, and raft-rs uses 0 for no vote.
         let vote = stored.vote.filter(|vote| vote.term.is_none() || vote.term == stored.term);
         hard.vote = match vote.and_then(|vote| vote.candidate) {
             None => 0,
@@ -44,24 +49,28 @@ impl LogStore {
                     .codec_error("the vote is for a node whose id is not a number"));
             }
         };
-        (hard.term, hard.commit) =
-            (stored.term.unwrap_or_default().0, stored.commit.unwrap_or_default().0);
+        hard.term = stored.term.unwrap_or_default().0;
+        hard.commit = stored.commit.unwrap_or_default().0;
         Ok(hard)
     }
 
-    /// The index before the first entry that raft-rs may read, and its term. A log from redb may begin
-    /// without such a mark. If a snapshot covers its first entry, that serves as one. Otherwise the
-    /// entry may still have to be applied, and the term before it is unknown, as in `MemStorage`.
+    /// The index before the first entry that raft-rs may read, and its term. This is usually the last
+    /// compacted entry, but a log from redb may not record that entry.
     pub(crate) fn base(&self) -> (u64, Option<Term>) {
         let state = self.group.state();
-        let mark = state.compacted.or(state.snapshot_id()).unwrap_or(log_id(0, 0));
+        let covered = state.compacted.or(state.snapshot_id()).unwrap_or(log_id(0, 0));
         match state.bounds.map(IndexRange::first) {
+            // The log is complete.
             Some(LogIndex(1)) => (0, Some(Term(0))),
-            Some(first) if first <= mark.index => {
+            // A snapshot covers the first entry, so that entry can serve as the base.
+            Some(first) if first <= covered.index => {
                 (first.0, self.group.engine().term(self.group.number(), first))
             }
-            Some(first) if mark.index.next() != Some(first) => (first.0 - 1, None),
-            _ => (mark.index.0, Some(mark.term)),
+            // The first entry may still have to be applied, so it must stay readable. The term before
+            // it is unknown, as in `MemStorage`.
+            Some(first) if covered.index.next() != Some(first) => (first.0 - 1, None),
+            // The log is empty, or begins right after the compacted entries.
+            _ => (covered.index.0, Some(covered.term)),
         }
     }
 
@@ -80,7 +89,7 @@ impl LogStore {
 impl Storage for LogStore {
     fn initial_state(&self) -> raft::Result<RaftState> {
         let members: ConfState =
-            match self.message("the ConfState", Record::Members).map_err(failed)? {
+            match self.decoded_record("the ConfState", Record::Members).map_err(failed)? {
                 Some(members) => members,
                 None => self.stored_snapshot().map_err(failed)?.take_metadata().take_conf_state(),
             };
@@ -104,7 +113,8 @@ impl Storage for LogStore {
         let stored = range
             .into_iter()
             .flat_map(|range| self.group.engine().entries(self.group.number(), range));
-        let (limit, mut size) = (max_size.into().unwrap_or(u64::MAX), 0);
+        let limit = max_size.into().unwrap_or(u64::MAX);
+        let mut size = 0;
         let mut entries: Vec<Entry> = Vec::new();
         for placed in stored {
             let entry = placed.map_err(|error| self.unreadable(low, error))?.entry;
@@ -116,6 +126,7 @@ impl Storage for LogStore {
             }
             entries.push(self.decoded("an entry", &row).map_err(failed)?);
         }
+        // A compaction may have removed the first entries since the check above.
         if low < high && entries.first().is_none_or(|first| first.index != low) {
             return Err(self.unreadable(low, raftlog_fastlog::Error::Gone { index: LogIndex(low) }));
         }
@@ -144,24 +155,34 @@ impl Storage for LogStore {
     fn snapshot(&self, request_index: u64, to: u64) -> raft::Result<Snapshot> {
         let lowest = request_index.max(self.base().0).max(1);
         if let Some(make) = &self.make_snapshot {
-            let made = Some(make(lowest, to)?).filter(|made| made.get_metadata().index >= lowest);
-            return made.ok_or(StorageError::SnapshotTemporarilyUnavailable.into());
+            let snapshot = make(lowest, to)?;
+            if snapshot.get_metadata().index < lowest {
+                return Err(StorageError::SnapshotTemporarilyUnavailable.into());
+            }
+            return Ok(snapshot);
         }
-        // Such a program kept the data elsewhere. A follower would install an empty state.
+        // A program that stored only the metadata kept the snapshot's data elsewhere. A follower would
+        // install an empty state from this record.
         let record = self.group.record(Record::Snapshot).map_err(failed)?;
-        if decode_known::<SnapshotMetadata>(&record.unwrap_or_default()).is_ok() {
+        let has_only_metadata =
+            decode_known::<SnapshotMetadata>(&record.unwrap_or_default()).is_ok();
+        if has_only_metadata {
             return Err(StorageError::SnapshotTemporarilyUnavailable.into());
         }
         let snapshot = self.stored_snapshot().map_err(failed)?;
         let metadata = snapshot.get_metadata();
-        let members = metadata.get_conf_state();
-        let lists =
-            [&members.voters, &members.learners, &members.voters_outgoing, &members.learners_next];
         // A node ignores a snapshot that does not list it, so it has to wait for a newer one.
-        let is_for_node = to == 0 || lists.iter().any(|list| list.contains(&to));
-        match metadata.index >= lowest && is_for_node {
-            true => Ok(snapshot),
-            false => Err(StorageError::SnapshotTemporarilyUnavailable.into()),
+        let is_for_node = to == 0 || is_member(metadata.get_conf_state(), to);
+        if metadata.index < lowest || !is_for_node {
+            return Err(StorageError::SnapshotTemporarilyUnavailable.into());
         }
+        Ok(snapshot)
     }
+}
+
+/// Whether `node` is a voter or a learner, in either half of a joint configuration.
+fn is_member(members: &ConfState, node: u64) -> bool {
+    let lists =
+        [&members.voters, &members.learners, &members.voters_outgoing, &members.learners_next];
+    lists.iter().any(|list| list.contains(&node))
 }
