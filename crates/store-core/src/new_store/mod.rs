@@ -66,7 +66,8 @@ pub struct Target {
     ownership: Option<Ownership>,
     /// Whether the target may take the place of a [`placeholder`].
     replace_placeholder: bool,
-    /// Whether the target is a directory that exists and stays, and is filled from inside.
+    /// Whether the target is an existing directory that cannot be replaced, such as a mount point. The
+    /// files are then written to [`INSIDE`] in that directory, and are moved up when they are published.
     is_filled: bool,
     /// Keeps other processes from writing the same target, until the last clone is dropped.
     _claim: Option<Arc<dyn Held>>,
@@ -113,14 +114,7 @@ impl Target {
         path: &Path,
         replace_partial: bool,
     ) -> Result<Target, StoreError> {
-        let is_kept =
-            |name: &PathBuf| is_file_system_folder(fs.as_ref(), name) || name.ends_with(INSIDE);
-        let names = fs.list(path).ok().filter(|names| names.iter().all(is_kept));
-        let is_filled = names.is_some_and(|names| {
-            !names.is_empty()
-                || fs.is_mount_point(path).unwrap_or_default()
-                || fs.check_writable(parent_of(path)).is_err()
-        });
+        let is_filled = must_be_filled(fs.as_ref(), path);
         Target { is_filled, ..Target::unchecked(fs, path, replace_partial) }.checked()
     }
 
@@ -142,9 +136,10 @@ impl Target {
         }
     }
 
+    /// Keeps other processes from writing the same target.
     fn claim(&self) -> Result<Option<Arc<dyn Held>>, StoreError> {
         let path = self.partial();
-        // An unfinished file that is locked is no leftover either.
+        // An unfinished file that is locked is still in use, and must not be removed as a leftover.
         if let Ok(LockState::Held(holder)) = self.fs.probe_lock(&path) {
             return Err(StoreError::Locked { path, holder });
         }
@@ -155,6 +150,7 @@ impl Target {
         }
     }
 
+    /// Claims the target, and refuses it unless it can be created without overwriting anything.
     fn checked(self) -> Result<Target, StoreError> {
         let target = Target { _claim: self.claim()?, ..self };
         let parent = target.work_dir();
@@ -282,8 +278,9 @@ impl Target {
         }
     }
 
-    /// Refuses to replace the placeholder of a FastLog that is not `source`. A missing FastLog may have
-    /// been moved there, if `source` is a directory.
+    /// Refuses to replace a placeholder that points to a FastLog other than `source`. If that FastLog
+    /// no longer exists and `source` is a directory, the FastLog may have been moved to `source`, so
+    /// the placeholder is accepted.
     ///
     /// # Errors
     /// `Refused`; `Io` when the paths cannot be resolved.
@@ -384,12 +381,14 @@ impl Target {
         removed.map_err(io_error("replace", &self.path))
     }
 
-    /// Moves everything out of the temporary directory, which goes last: while it is there, the
-    /// target is unfinished.
+    /// Moves all files from the temporary directory up into the target. The temporary directory is
+    /// removed last, because its presence marks the target as unfinished.
     fn fill(&self) -> Result<(), StoreError> {
-        let (Target { fs, path, .. }, partial) = (self, self.partial());
+        let Target { fs, path, .. } = self;
+        let partial = self.partial();
         let found = fs.metadata(&partial).map_err(io_error("access", &partial))?;
         let mut names = fs.list(&partial).map_err(io_error("list", &partial))?;
+        // A folder such as `lost+found` is not moved if the target already has its own.
         names.retain(|name| {
             let place = path.join(name.file_name().unwrap_or_default());
             !has_file_system_name(name) || fs.metadata(&place).is_err()
@@ -409,6 +408,19 @@ impl Target {
         self.fs.rename_new(&self.partial(), to).map_err(io_error("rename to", to))?;
         self.fs.sync_dir(parent).map_err(io_error("sync", parent))
     }
+}
+
+/// Whether `path` is a directory without any data that a rename cannot replace: it contains folders
+/// such as `lost+found` or a leftover [`INSIDE`], it is a mount point, or its parent is not writable.
+fn must_be_filled(fs: &dyn Fs, path: &Path) -> bool {
+    let Ok(names) = fs.list(path) else { return false };
+    let is_data = |name: &PathBuf| !is_file_system_folder(fs, name) && !name.ends_with(INSIDE);
+    if names.iter().any(is_data) {
+        return false;
+    }
+    !names.is_empty()
+        || fs.is_mount_point(path).unwrap_or_default()
+        || fs.check_writable(parent_of(path)).is_err()
 }
 
 /// A target that is being written under its temporary name. Dropping it before it is sealed removes
@@ -477,10 +489,11 @@ impl PartialTarget {
     /// directory entries.
     #[doc(hidden)]
     pub fn seal(mut self, files: u64, bytes: u64) -> Result<Sealed, StoreError> {
-        let own_directory = self.is_directory.then_some(self.path.as_path());
-        for dir in own_directory.into_iter().chain([parent_of(&self.path)]) {
-            self.target.fs.sync_dir(dir).map_err(io_error("sync", dir))?;
+        let sync_dir = |dir: &Path| self.target.fs.sync_dir(dir).map_err(io_error("sync", dir));
+        if self.is_directory {
+            sync_dir(&self.path)?;
         }
+        sync_dir(parent_of(&self.path))?;
         self.keep();
         Ok(self.target.clone().sealed(files, bytes))
     }
@@ -523,7 +536,8 @@ impl Sealed {
         if self.target.is_filled {
             self.target.fill()?;
         } else if self.target.replaces_placeholder()? {
-            let (Target { fs, path, .. }, parent) = (&self.target, parent_of(&self.target.path));
+            let Target { fs, path, .. } = &self.target;
+            let parent = parent_of(path);
             fs.rename(&self.partial(), path).map_err(io_error("rename to", path))?;
             fs.sync_dir(parent).map_err(io_error("sync", parent))?;
         } else {
@@ -578,7 +592,8 @@ pub fn remove_tree(fs: &dyn Fs, path: &Path) -> Result<(), StoreError> {
     }
     let names = fs.walk(path, REMOVED_FILES_MAX).map_err(io_error("list", path))?;
     for (name, metadata) in names.iter().rev() {
-        // A backup of an earlier release may have unpacked such a folder, which `walk` does not enter.
+        // A backup of an earlier release may have unpacked a folder such as `lost+found`, which `walk`
+        // does not enter.
         if has_file_system_name(name)
             && metadata.identity.0 == found.identity.0
             && fs.list(name).is_ok()

@@ -112,7 +112,7 @@ impl OpenStore {
         clock: &dyn Clock,
     ) -> Result<OpenStore, StoreError> {
         let is_hidden =
-            self.store.opening_findings().iter().any(|it| it.code == Rule::OLDER_COMMIT);
+            self.store.opening_findings().iter().any(|finding| finding.code == Rule::OLDER_COMMIT);
         if self.description.format != Format::BoltDb || !is_hidden {
             return Ok(self);
         }
@@ -154,7 +154,7 @@ impl DamagedStore {
     }
 }
 
-/// Opens stores, all in one way.
+/// The settings with which one or more stores are opened.
 #[doc(hidden)]
 #[derive(Clone, Copy)]
 pub struct Opener<'o> {
@@ -181,7 +181,7 @@ impl Opener<'_> {
         self.open_for(Level::Quick, path, found, watch)
     }
 
-    /// The same for a caller that goes on with a check at this `level`.
+    /// Like [`Opener::open_found`], for a caller that will then check the store at this `level`.
     pub fn open_for(
         self,
         level: Level,
@@ -207,7 +207,7 @@ impl Opener<'_> {
     ) -> Result<DamagedStore, OpenError> {
         // A log that has lost its beginning is known only by its place in a data directory.
         let found = recognise(self.fs, path, self.options).or_else(|error| {
-            let log = error.finding().and_then(|it| it.file());
+            let log = error.finding().and_then(|finding| finding.file());
             match log.and_then(|log| format_of_remains(self.fs, log)) {
                 None => Err(error),
                 format => recognise(self.fs, path, &OpenOptions { format, ..self.options.clone() }),
@@ -224,24 +224,29 @@ impl Opener<'_> {
         opened.map_err(|error| OpenError::from(error).about(self.fs.as_ref(), path, Some(found)))
     }
 
+    /// Opens the store with its driver, and then completes its description from the files around it.
     fn read(
         self,
         level: Level,
         mut description: Recognised,
         watch: &mut OpeningWatch<'_>,
     ) -> Result<OpenStore, OpenError> {
-        let (Opener { fs, clock, options, .. }, format) = (self, description.format);
+        let Opener { fs, clock, options, .. } = self;
+        let format = description.format;
         if options.live && !format.can_be_followed() {
             return Err(not_followable(format, &description.store).into());
         }
         let options =
             &ConfirmedLayout::added_to(self.layout_of_node(&description)?.as_ref(), options);
         let opener = Opener { options, ..self };
-        let store =
-            opener.drive(&mut description, watch, |opening| match level == Level::Full {
-                true => driver_of(format).open_for_check(opening),
-                false => driver_of(format).open_or_find(opening),
-            })?;
+        let driver = driver_of(format);
+        let store = opener.drive(&mut description, watch, |opening| {
+            if level == Level::Full {
+                driver.open_for_check(opening)
+            } else {
+                driver.open_or_find(opening)
+            }
+        })?;
         let store = store.map_err(|finding| *finding)?;
         if format.facts().is_directory {
             add_linked_files(fs.as_ref(), store.as_ref(), &mut description);
@@ -251,14 +256,8 @@ impl Opener<'_> {
         }
         let first_group = store.groups().ok().and_then(|groups| store.state(groups.first()?).ok());
         description.classify(first_group.as_ref());
-        let mut snapshots = if options.alone { None } else { Snapshots::of(fs, &description)? };
-        if let Some(snapshots) = &mut snapshots {
-            // Some logs record which snapshots a node may start from. Ignore all others.
-            snapshots.retain_known(|id| store.starts_from(id));
-            if let Some(first) = first_index(store.as_ref(), snapshots)? {
-                snapshots.set_first_log_index(first);
-            }
-        }
+        let snapshots =
+            if options.alone { None } else { snapshots_for(fs, store.as_ref(), &description)? };
         let mut opened = OpenStore { store, description, snapshots };
         if !options.alone {
             opened.description.app_files =
@@ -273,7 +272,8 @@ impl Opener<'_> {
         Ok(opened)
     }
 
-    /// The layout that a change to a redb `log`, or the FastLog beside it, records.
+    /// The layout for reading a redb `log`, if the journal of a change or the FastLog beside the log
+    /// has recorded one.
     fn layout_of_node(self, log: &Recognised) -> Result<Option<ConfirmedLayout>, StoreError> {
         if log.format != Format::Redb || self.options.redb.schema.is_some() {
             return Ok(None);
@@ -283,7 +283,7 @@ impl Opener<'_> {
         if of_change.is_some() || self.options.alone || self.fs.list(&beside).is_err() {
             return Ok(of_change);
         }
-        // Without a readable FastLog, the redb log is still read, and asks for its layout.
+        // Without a readable FastLog, the redb log is still opened. If it needs a layout, the error says so.
         let fastlog = FastLogStore::open_watched(self.fs, &beside, true, &mut unwatched).ok();
         let layout = fastlog.and_then(|fastlog| ConfirmedLayout::of(&fastlog, None));
         Ok(layout.map(ConfirmedLayout::not_binding))
@@ -294,30 +294,40 @@ impl Opener<'_> {
         mut description: Recognised,
         watch: &mut OpeningWatch<'_>,
     ) -> Result<DamagedStore, StoreError> {
-        let (Opener { fs, clock, options, .. }, format) = (self, description.format);
-        let salvage =
-            self.drive(&mut description, watch, |opening| driver_of(format).salvage(opening))?;
-        // What the log says about its server can be known only if the log opens.
-        let has_state = description
-            .server()
-            .is_some_and(|it| it == UNKNOWN_PROGRAM || it.files.state_file.is_some());
-        let alone = OpenOptions { alone: true, ..options.clone() };
-        let opened = (has_state || description.server_place.is_some())
-            .then(|| OpenStore::open(fs, clock, &description.store, &alone, &mut unwatched).ok());
-        let store = opened.flatten().map(|opened| opened.store);
+        let fs = self.fs;
+        let driver = driver_of(description.format);
+        let salvage = self.drive(&mut description, watch, |opening| driver.salvage(opening))?;
+        let store = self.open_to_identify_server(&description);
         if description.server_place.is_some()
-            && !store.as_deref().is_some_and(|it| is_of_known_server(it))
+            && !store.as_deref().is_some_and(|store| is_of_known_server(store))
         {
             forget_usual_place(fs.as_ref(), &mut description);
         }
         let log = store.as_deref().map(|store| Commands::of(store));
-        log.into_iter().for_each(|log| description.refine(fs.as_ref(), log));
+        if let Some(log) = log {
+            description.refine(fs.as_ref(), log);
+        }
         description.check_files(fs.as_ref(), description.server(), log);
         let first_group = salvage.groups().first().map(|group| salvage.state(group));
         description.classify(first_group.as_ref());
         description.salvaged_state = first_group.map(Box::new);
         let snapshots = Snapshots::of(fs, &description)?;
         Ok(DamagedStore { salvage, description, snapshots })
+    }
+
+    /// Opens a damaged log normally, because only an open log can show which server wrote it. `None`
+    /// if the description does not depend on that answer, or if the log does not open.
+    fn open_to_identify_server(self, description: &Recognised) -> Option<Box<dyn Store>> {
+        let may_have_state_file = description
+            .server()
+            .is_some_and(|server| server == UNKNOWN_PROGRAM || server.files.state_file.is_some());
+        if !may_have_state_file && description.server_place.is_none() {
+            return None;
+        }
+        let alone = OpenOptions { alone: true, ..self.options.clone() };
+        let opened =
+            OpenStore::open(self.fs, self.clock, &description.store, &alone, &mut unwatched);
+        opened.ok().map(|opened| opened.store)
     }
 
     /// Lets a driver `open` the store, and adds what it learns to the description.
@@ -338,7 +348,7 @@ impl Opener<'_> {
         };
         let database =
             found.ownership.as_ref().and_then(|ownership| ownership.server.files.state_database);
-        let database = found.data_dir.as_ref().zip(database).filter(|_| !options.alone);
+        let database = if options.alone { None } else { found.data_dir.as_ref().zip(database) };
         let stable_file = found.stable_file();
         let mut opening = Opening {
             fs,
@@ -367,9 +377,11 @@ impl Opener<'_> {
 
 /// Adds what the opened log says about its server, and what keeps that server from starting.
 fn add_server(fs: &dyn Fs, store: &dyn Store, description: &mut Recognised) {
-    let (path, format, log) = (&description.store, description.format, Commands::of(store));
+    let path = &description.store;
+    let format = description.format;
+    let log = Commands::of(store);
     let is_named_in_log =
-        servers::all().any(|it| it.log.is_named_in_log && it.store(format).is_some());
+        servers::all().any(|server| server.log.is_named_in_log && server.store(format).is_some());
     if description.ownership.is_none() && is_named_in_log {
         description.ownership = Site { fs, root: path, store: path, format }.ownership();
     }
@@ -382,8 +394,8 @@ fn add_server(fs: &dyn Fs, store: &dyn Store, description: &mut Recognised) {
     }
 }
 
-/// Withdraws the finding that a log is not in `raft`, unless the files around that place are those
-/// of a known server. Any other program may keep its log where it likes.
+/// Withdraws the finding that a log is outside the usual folder `raft`, unless the files around that
+/// folder are those of a known server. Any other program may keep its log where it likes.
 fn forget_usual_place(fs: &dyn Fs, description: &mut Recognised) {
     let is_unknown = |place: &mut PathBuf| {
         // A renamed `raft` shows by its name where it belongs.
@@ -392,7 +404,8 @@ fn forget_usual_place(fs: &dyn Fs, description: &mut Recognised) {
     };
     let Some(place) = description.server_place.take_if(is_unknown) else { return };
     description.move_back = None;
-    for finding in description.findings.iter_mut().filter(|it| it.file() == Some(&place)) {
+    for finding in description.findings.iter_mut().filter(|finding| finding.file() == Some(&place))
+    {
         let found = format!(
             "{} look for their log here, but this log is at {}.\nraftlog cannot determine which \
              application wrote it, or where that application looks for its log",
@@ -411,6 +424,21 @@ fn add_linked_files(fs: &dyn Fs, store: &dyn Store, description: &mut Recognised
     let unlisted = store.files().iter().filter(|file| !listed.contains(&*file.path));
     let linked: Vec<_> = unlisted.filter(|file| is_link(&file.path)).cloned().collect();
     description.files.extend(linked);
+}
+
+/// The snapshots from which the node of `store` may start.
+fn snapshots_for(
+    fs: &Arc<dyn Fs>,
+    store: &dyn Store,
+    description: &Recognised,
+) -> Result<Option<Snapshots>, StoreError> {
+    let Some(mut snapshots) = Snapshots::of(fs, description)? else { return Ok(None) };
+    // Some logs record which snapshots a node may start from. Ignore all others.
+    snapshots.retain_known(|id| store.starts_from(id));
+    if let Some(first) = first_index(store, &snapshots)? {
+        snapshots.set_first_log_index(first);
+    }
+    Ok(Some(snapshots))
 }
 
 /// The first index of the log, which is needed for a comparison with the snapshots. `None` if there

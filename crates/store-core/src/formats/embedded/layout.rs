@@ -69,7 +69,7 @@ impl Record {
     }
 }
 
-/// Where the way back to redb puts a log that does not know its tables yet.
+/// The redb tables into which a rollback writes a log that has not recorded any tables yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct RedbTables {
@@ -90,6 +90,8 @@ pub struct GroupLayout {
     pub(super) tables: Layout,
     /// The program's keys, by the role of each.
     pub(super) keys: BTreeMap<String, KeyNote>,
+    /// Whether the program stores anything that the codec cannot read. `None` until an adapter has
+    /// opened the group.
     pub(super) opaque: Option<bool>,
 }
 
@@ -142,11 +144,13 @@ impl GroupLayout {
     pub fn empty_in(state: &LogState, codec: ValueCodec) -> Option<LogState> {
         let is_empty =
             state.bounds.is_none() && state.stable.is_empty() && state.hard.term.is_none();
-        let own = GroupLayout::of(state).filter(|own| is_empty && own.opaque.is_none())?;
-        if own.codec() == codec
-            || [own.codec(), codec].contains(&ValueCodec::Raw)
-            || RedbNote::read(&state.note).tables_unknown
-        {
+        let own = GroupLayout::of(state)?;
+        let was_opened = own.opaque.is_some();
+        if !is_empty || was_opened {
+            return None;
+        }
+        let is_either_raw = own.codec() == ValueCodec::Raw || codec == ValueCodec::Raw;
+        if own.codec() == codec || is_either_raw || RedbNote::read(&state.note).tables_unknown {
             return None;
         }
         Some(own.with_codec(state, codec))
@@ -154,7 +158,8 @@ impl GroupLayout {
 
     /// `state` with another codec, but the same tables and file format.
     fn with_codec(&self, state: &LogState, codec: ValueCodec) -> LogState {
-        let (schema, mut note) = (schemas::of_codec(codec), RedbNote::read(&state.note));
+        let schema = schemas::of_codec(codec);
+        let mut note = RedbNote::read(&state.note);
         let format = note.format(self.schema);
         note.layout = Some(self.tables.clone());
         let note = note.with_format(schema, format).write();
@@ -164,7 +169,8 @@ impl GroupLayout {
     /// The layout of a converted group of openraft that no program has opened yet.
     #[doc(hidden)]
     pub fn guessed(state: &LogState) -> Option<GroupLayout> {
-        GroupLayout::of(state).filter(|it| it.opaque.is_none() && it.codec().is_of_openraft())
+        GroupLayout::of(state)
+            .filter(|layout| layout.opaque.is_none() && layout.codec().is_of_openraft())
     }
 
     /// The `state` of a group with this guessed layout, for a program whose codec has this `name`.
@@ -174,7 +180,8 @@ impl GroupLayout {
         if codec.is_of_openraft() && !note.tables_unknown {
             return self.with_codec(state, codec);
         }
-        // The entries are stored in parts, which only the guessed codec joins.
+        // The conversion has split each row into the fields of an entry. Only the guessed codec can join
+        // them again, so the schema stays, and the program's codec is noted beside it.
         note.program_codec = Some(name.to_owned());
         LogState { note: note.write(), ..state.clone() }
     }
@@ -212,7 +219,8 @@ impl GroupLayout {
             None => schemas::of_codec(codec),
             Some((_, Some(schema))) if schema.codec == codec => schema,
             Some((name, Some(schema))) => {
-                let (found, expected) = (schema.codec.as_str(), codec.as_str());
+                let found = schema.codec.as_str();
+                let expected = codec.as_str();
                 return Err(format!("the schema {name} uses the encoding {found}, not {expected}"));
             }
             Some((name, None)) => return Err(format!("there is no schema {name:?}")),
@@ -229,24 +237,30 @@ impl GroupLayout {
             layout.logs.names = Names::of_pattern(logs);
         }
         if let Some(records) = &tables.records {
-            let (names, label) = (Names::of_pattern(records), "".into());
-            let (key, value) = (KeyForm::Text, ValueForm::Bytes);
-            layout.confs = vec![RecordTables { names, key, value, label }].into();
+            let table = RecordTables {
+                names: Names::of_pattern(records),
+                key: KeyForm::Text,
+                value: ValueForm::Bytes,
+                label: "".into(),
+            };
+            layout.confs = vec![table].into();
         }
         let mut note = RedbNote::new(schema, &layout, tables.format.unwrap_or(schema.redb_format));
         if tables.logs.is_none() && tables.records.is_none() && tables.schema.is_none() {
-            (note.layout, note.tables_unknown) = (None, true);
+            note.layout = None;
+            note.tables_unknown = true;
         }
         Ok((schema.name().to_owned(), note.write()))
     }
 
+    /// The record that `key` holds. If the group's note gives a key to a record, the usual spellings no
+    /// longer stand for that record.
     pub(super) fn record_of(&self, key: &[u8]) -> Option<Record> {
-        let is_named = |record: &Record| self.named_key(*record) == Some(key);
-        let usual = Record::of(key, &self.tables.confs);
-        Record::ALL
-            .into_iter()
-            .find(is_named)
-            .or(usual.filter(|one| self.named_key(*one).is_none()))
+        let has_this_key = |record: &Record| self.named_key(*record) == Some(key);
+        if let Some(record) = Record::ALL.into_iter().find(has_this_key) {
+            return Some(record);
+        }
+        Record::of(key, &self.tables.confs).filter(|record| self.named_key(*record).is_none())
     }
 
     /// The key that the group's note gives to a record.
@@ -294,10 +308,7 @@ impl GroupLayout {
     fn usual_name(&self, record: Record) -> &'static str {
         match record {
             Record::Purged if self.schema.name() == "aspen" => "last_purged_log_id",
-            _ => GroupLayout::documented_name(
-                record,
-                matches!(self.codec(), ValueCodec::Protobuf(_)),
-            ),
+            _ => GroupLayout::documented_name(record, self.is_protobuf()),
         }
     }
 

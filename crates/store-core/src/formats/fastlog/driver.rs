@@ -45,8 +45,11 @@ impl Driver for FastLogDriver {
     }
 
     fn recognise_file(&self, file: &FileStart<'_>) -> Result<Option<Content>, StoreError> {
-        let evidence = || "magic number of a FastLog file".to_owned();
-        Ok(is_part(file.head).then(|| Content::Part(Format::FastLog, evidence())))
+        if !is_part(file.head) {
+            return Ok(None);
+        }
+        let evidence = "magic number of a FastLog file".to_owned();
+        Ok(Some(Content::Part(Format::FastLog, evidence)))
     }
 
     fn recognise_directory(
@@ -59,11 +62,14 @@ impl Driver for FastLogDriver {
         evidence_in(fs, dir, names)
     }
 
-    /// By its name, because a spare segment has no header.
+    /// Recognises a file of a FastLog by its name, because a spare segment has no header.
     fn writing(&self, file: &FileStart<'_>) -> Option<Writing> {
         let name = file.path.file_name()?.to_str()?;
         let is_part = name == ANCHOR_FILE || SegmentNo::from_file_name(name).is_some();
-        is_part.then_some(Writing::InOrder(usize::try_from(FRAMES_OFFSET).ok()?))
+        if !is_part {
+            return None;
+        }
+        Some(Writing::InOrder(usize::try_from(FRAMES_OFFSET).ok()?))
     }
 
     fn delay(&self, file: &FileStart<'_>) -> Option<Duration> {
@@ -79,14 +85,13 @@ impl Driver for FastLogDriver {
         let live = opening.options.live;
         // This lock only serves to wait for any writer to close the store. `FastLogStore` then
         // takes a lock of its own, which keeps writers out.
-        let lock = match live {
-            true => None,
-            false => opening.lock_if_there(&opening.store.join(ANCHOR_FILE))?,
-        };
+        let lock =
+            if live { None } else { opening.lock_if_there(&opening.store.join(ANCHOR_FILE))? };
         let path = opening.store;
-        let store = match opening.with_archive {
-            true => FastLogStore::open_with_archive(opening.fs, path, live, opening.watch)?,
-            false => FastLogStore::open_watched(opening.fs, path, live, opening.watch)?,
+        let store = if opening.with_archive {
+            FastLogStore::open_with_archive(opening.fs, path, live, opening.watch)?
+        } else {
+            FastLogStore::open_watched(opening.fs, path, live, opening.watch)?
         };
         drop(lock);
         opening.evidence.extend(store.evidence());

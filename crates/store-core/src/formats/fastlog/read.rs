@@ -57,9 +57,12 @@ impl FastLogStore {
         live: bool,
         watch: &mut OpeningWatch<'_>,
     ) -> Result<FastLogStore, StoreError> {
-        FastLogStore::open_as(fs, dir, watch, |vfs, watch| match live {
-            true => LogView::open_live(vfs, dir, watch),
-            false => LogView::open_watched(vfs, dir, watch),
+        FastLogStore::open_as(fs, dir, watch, |vfs, watch| {
+            if live {
+                LogView::open_live(vfs, dir, watch)
+            } else {
+                LogView::open_watched(vfs, dir, watch)
+            }
         })
     }
 
@@ -110,7 +113,8 @@ impl FastLogStore {
             if anchor.clean { "closed" } else { "not closed" }
         );
         if self.is_of_adapter() {
-            // An adapter waits for what the engine itself waits for with disk first.
+            // An adapter uses the strategy mem-first, but does its own waiting. Its guarantee is
+            // therefore that of disk-first.
             let promise = Promise::of(level, Strategy::DiskFirst, flush, QUEUE_ENTRIES);
             return vec![version, format!("its adapter syncs every vote, and {promise}")];
         }
@@ -128,9 +132,10 @@ impl FastLogStore {
     /// Whether the adapter for a Raft library has opened this log.
     #[doc(hidden)]
     pub fn is_of_adapter(&self) -> bool {
-        let was_opened = |group| GroupLayout::of(&self.view.state(group)?)?.is_opaque();
+        // Only an adapter records whether the records of a group are opaque.
+        let is_opaque = |group| GroupLayout::of(&self.view.state(group)?)?.is_opaque();
         self.view.anchor().is_some_and(|anchor| anchor.settings.strategy == Strategy::MemFirst)
-            && self.view.groups().iter().any(|group| was_opened(group).is_some())
+            && self.view.groups().iter().any(|group| is_opaque(group).is_some())
     }
 
     /// Returns a function that converts read errors and attributes their faults to `group`.
@@ -144,7 +149,8 @@ impl FastLogStore {
         if !self.view.has_group(group) {
             return Err(self.no_such_group());
         }
-        let (dir, group) = (self.dir.clone(), group.clone());
+        let dir = self.dir.clone();
+        let group = group.clone();
         Ok(move |error| match store_error(&dir, error) {
             StoreError::Fault(fault) if fault.group.is_none() => fault.in_group(&group).into(),
             other => other,
@@ -256,18 +262,16 @@ impl Store for FastLogStore {
         let counts = self.view.counts();
         // The check is complete, so a request to stop has no effect.
         let _flow = progress(counts.frame_bytes);
+        let mut named_counts = vec![("segments", counts.segments)];
+        if counts.spares > 0 {
+            named_counts.push(("spare segments", counts.spares));
+        }
+        named_counts.push(("frames", counts.frames));
         Ok(Checked {
             faults: self.view.faults().to_vec(),
             checked_bytes: counts.frame_bytes,
             torn_bytes: self.view.torn().map_or(0, |torn| torn.place.len_bytes),
-            counts: [
-                ("segments", counts.segments),
-                ("spare segments", counts.spares),
-                ("frames", counts.frames),
-            ]
-            .into_iter()
-            .filter(|(what, count)| *count > 0 || *what != "spare segments")
-            .collect(),
+            counts: named_counts,
         })
     }
 

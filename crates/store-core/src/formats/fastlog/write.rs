@@ -29,14 +29,15 @@ impl FastLogSink {
         durability: Option<Durability>,
     ) -> Result<FastLogSink, StoreError> {
         let partial = PartialTarget::directory(target)?;
-        let (fs, path) = (partial.target().fs(), partial.path());
+        let fs = partial.target().fs();
+        let path = partial.path();
         // The modification time of the new directory serves as the current time, so the sink needs
         // no clock.
         let created = fs.metadata(path).map_err(io_error("access", path))?;
-        let ms = u64::try_from(created.modified_unix_ns / 1_000_000).unwrap_or_default();
+        let now_unix_ms = u64::try_from(created.modified_unix_ns / 1_000_000).unwrap_or_default();
         let options = Options { level: durability, ..Options::default() };
         let vfs: Arc<dyn Vfs> = Arc::<dyn Fs>::clone(fs);
-        let writer = BulkWriter::create(vfs, path, &options, Duration::from_millis(ms));
+        let writer = BulkWriter::create(vfs, path, &options, Duration::from_millis(now_unix_ms));
         let writer = writer.map_err(|error| store_error(partial.target().path(), error))?;
         Ok(FastLogSink { writer, group: None, partial })
     }

@@ -63,18 +63,15 @@ impl Driver for RedbDriver {
             // Programs on openraft store the applied state themselves, so the purge mark (the id of
             // the last purged entry) is enough for them to start. Other programs need a snapshot of
             // the purged entries, which is what `PurgeMark::Nothing` means.
-            purge_mark: match codec.is_of_openraft() {
-                true => PurgeMark::Enough,
-                false => PurgeMark::Nothing,
-            },
+            purge_mark: if codec.is_of_openraft() { PurgeMark::Enough } else { PurgeMark::Nothing },
             log_has_initial_members: !codec.is_of_raft_rs(),
         })
     }
 
     /// At startup, openraft reads the purge mark (the id of the last purged entry). So the mark is
     /// required, unless the log has no stable keys at all. In that case the program keeps its
-    /// stable keys and its purge mark in another store. A mark that raftlog cannot read is out of its
-    /// view in the same way.
+    /// stable keys and its purge mark in another store. A mark that raftlog cannot read is treated
+    /// like a mark in another store.
     fn purge_mark(&self, usual: PurgeMark, state: &LogState) -> PurgeMark {
         match usual {
             PurgeMark::Enough if unread::may_have_purge_mark(state) => PurgeMark::Elsewhere,
@@ -96,20 +93,22 @@ impl Driver for RedbDriver {
     }
 
     fn open(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Store>, StoreError> {
-        let (fs, given) = (opening.fs.as_ref(), &opening.options.redb);
-        let open = |given: &RedbSchema| -> Result<Box<dyn Store>, StoreError> {
-            let files = opening.files.iter().map(|file| (file.clone(), None)).collect();
-            Ok(match is_directory(opening) {
-                true => Box::new(RedbDirectory::open(fs, opening.store, files, given)?),
-                false => Box::new(RedbStore::open(fs, opening.store, given, None)?),
-            })
+        let fs = opening.fs.as_ref();
+        let given = &opening.options.redb;
+        // A trial without locks shows whether the log should be read without the layout in `given`.
+        let open_unlocked = |given: &RedbSchema| -> Result<Box<dyn Store>, StoreError> {
+            if is_directory(opening) {
+                let files = opening.files.iter().map(|file| (file.clone(), None)).collect();
+                return Ok(Box::new(RedbDirectory::open(fs, opening.store, files, given)?));
+            }
+            Ok(Box::new(RedbStore::open(fs, opening.store, given, None)?))
         };
-        let plain = if ConfirmedLayout::is_in(given) {
-            without_recorded_layout(given, open)?
+        let without_layout = if ConfirmedLayout::is_in(given) {
+            without_recorded_layout(given, open_unlocked)?
         } else {
-            without_optional_layout(given, open)
+            without_optional_layout(given, open_unlocked)
         };
-        let given = plain.as_ref().unwrap_or(given);
+        let given = without_layout.as_ref().unwrap_or(given);
         if is_directory(opening) {
             let files = locked_files(opening)?;
             let mut store = RedbDirectory::open(fs, opening.store, files, given)?;
@@ -129,15 +128,17 @@ impl Driver for RedbDriver {
     }
 
     fn salvage(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Salvage>, StoreError> {
-        let (fs, given) = (opening.fs.as_ref(), &opening.options.redb);
+        let fs = opening.fs.as_ref();
+        let given = &opening.options.redb;
         if is_directory(opening) {
             let files = locked_files(opening)?;
             let beside = take_unrelated_files(opening)?;
             return Ok(Box::new(RedbDirectorySalvage::open(fs, files, given, beside)?));
         }
         let lock = lock(opening, opening.store)?;
-        let beside = is_only_group(opening).then(|| take_unrelated_files(opening)).transpose()?;
-        open_salvage(opening.fs.as_ref(), opening.store, (&opening.options.redb, lock), beside)
+        let beside =
+            if is_only_group(opening) { Some(take_unrelated_files(opening)?) } else { None };
+        open_salvage(fs, opening.store, (given, lock), beside)
     }
 
     fn target_notes(&self, options: &SinkOptions) -> Vec<String> {
@@ -150,7 +151,9 @@ impl Driver for RedbDriver {
             _ => "file format 3: needs redb 3.0 or newer; redb 2 panics on it",
         };
         let mut notes = vec![format.to_owned()];
-        if schemas::all().any(|it| !it.known && it.name() == schema.name()) {
+        let is_only_an_encoding =
+            schemas::all().any(|other| !other.known && other.name() == schema.name());
+        if is_only_an_encoding {
             let entries = match schema.codec {
                 crate::codec::ValueCodec::RaftLog => "are hashicorp/raft's Log in msgpack",
                 // Such a schema takes only logs that were read in it.
@@ -176,7 +179,9 @@ impl Driver for RedbDriver {
         target: &Path,
         group: (&GroupId, &LogState),
     ) -> Result<(), StoreError> {
-        let (schema, note) = (schemas::of_target(options), RedbNote::read(&group.1.note));
+        let schema = schemas::of_target(options);
+        let (_, state) = group;
+        let note = RedbNote::read(&state.note);
         if options.redb_format.is_some_and(|format| note.in_format(schema, format).is_none()) {
             return Err(StoreError::Refused {
                 path: target.to_owned(),
@@ -195,7 +200,8 @@ impl Driver for RedbDriver {
         target: Target,
         options: &SinkOptions,
     ) -> Result<Box<dyn LogSink>, StoreError> {
-        let (schema, format) = (schemas::of_target(options), options.redb_format);
+        let schema = schemas::of_target(options);
+        let format = options.redb_format;
         match &options.redb_files {
             Some(names) => {
                 let files = (names.clone(), format);
@@ -206,8 +212,8 @@ impl Driver for RedbDriver {
     }
 }
 
-/// Locks and opens the log in the file `path`, in a named encoding and without a look at anything
-/// beside it.
+/// Locks and opens the log in the file `path`, which must be in a named encoding. No other file is
+/// read.
 ///
 /// # Errors
 /// As [`Driver::open`].

@@ -40,18 +40,21 @@ impl Iterator for LogPages<'_> {
     type Item = Result<LogPage, StoreError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        let (key, number) = (self.log.key, self.log.group_number);
+        let key = self.log.key;
+        let number = self.log.group_number;
         loop {
             let damaged = match self.walk.step()? {
                 Ok(Visit::Branch(_)) => continue,
                 Ok(Visit::Leaf(leaf)) => {
-                    let is_past = key.group(leaf.key(0)) > number;
-                    return (!is_past).then_some(Ok(LogPage::Leaf(leaf)));
+                    let is_of_later_group = key.group(leaf.key(0)) > number;
+                    return if is_of_later_group { None } else { Some(Ok(LogPage::Leaf(leaf))) };
                 }
                 Ok(Visit::Damaged(damaged)) => damaged,
                 Err(error) => return Some(Err(error)),
             };
-            let (lower, upper) = (&damaged.bounds.lower, &damaged.bounds.upper);
+            // The keys around a damaged page show whether it can hold rows of this group.
+            let lower = &damaged.bounds.lower;
+            let upper = &damaged.bounds.upper;
             let group = |bound: &Option<Vec<u8>>| bound.as_ref().map(|bound| key.group(bound));
             if group(lower).is_some_and(|group| group > number) {
                 return None;
@@ -70,7 +73,7 @@ impl Iterator for LogPages<'_> {
 
 /// Reads the log entries within an index range.
 pub struct EntryWalk<'p> {
-    /// A copy of the file's path, so that walks in two threads do not count the same references.
+    /// A copy of the file's path, so that walks in two threads do not contend for one reference count.
     file: Arc<Path>,
     /// `None` if the group has no table.
     log: Option<LogPages<'p>>,
@@ -118,14 +121,18 @@ impl<'p> EntryWalk<'p> {
             if let Some((leaf, next)) = &mut self.leaf
                 && *next < leaf.row_count()
             {
-                let (row, log) = (*next, &log_pages.log);
+                let row = *next;
                 *next += 1;
+                let log = &log_pages.log;
                 let key = leaf.key(row);
-                let (group, index) = (log.key.group(key), log.key.index(key));
+                let group = log.key.group(key);
+                let index = log.key.index(key);
                 let is_own = group == log.group_number;
-                if group > log.group_number || is_own && index > Some(self.range.last()) {
+                let is_after_range = is_own && index > Some(self.range.last());
+                let has_reached_range = is_own && index >= Some(self.range.first());
+                if group > log.group_number || is_after_range {
                     self.is_done = true;
-                } else if index.is_none() || is_own && index >= Some(self.range.first()) {
+                } else if index.is_none() || has_reached_range {
                     // For a key without an index, `Row::entry` returns a fault.
                     return Some(Ok(read(Row {
                         file: &self.file,
@@ -168,12 +175,13 @@ impl Iterator for EntryWalk<'_> {
 /// Passes the entries of a leaf to `checked`. Returns `false` at the first row that has a fault.
 pub fn check_leaf(
     pages: &Pages,
-    (group, log): (&GroupId, &GroupLog),
+    group: &GroupId,
+    log: &GroupLog,
     leaf: &Leaf,
     checked: &mut CheckedEntries<'_>,
 ) -> bool {
     for row in 0..leaf.row_count() {
-        let row = Row::at(pages, (group, log), leaf, row);
+        let row = Row::at(pages, group, log, leaf, row);
         if let Some((stored, entry)) = row.usual_ranges() {
             checked.push_ranges(row.page(), stored, entry);
         } else if !checked.push_if_sound(row.entry()) {
@@ -200,7 +208,8 @@ impl<'r> Row<'r> {
     #[inline]
     fn at(
         pages: &'r Pages,
-        (group, log): (&'r GroupId, &'r GroupLog),
+        group: &'r GroupId,
+        log: &'r GroupLog,
         leaf: &'r Leaf,
         row: usize,
     ) -> Row<'r> {
@@ -215,7 +224,8 @@ impl<'r> Row<'r> {
         }
     }
 
-    /// The range of the value in the page, and its entry. `None` if the row needs [`Row::entry`].
+    /// The fast path, which copies nothing: the ranges of the value and of the entry's fields in the
+    /// page. `None` if the row is unusual or damaged, and must be decoded by [`Row::entry`].
     #[inline(always)]
     fn usual_ranges(self) -> Option<(Range<usize>, EntryRanges)> {
         let Row { log, leaf, row, index, .. } = self;
@@ -282,9 +292,12 @@ impl<'p> HeadWalk<'p> {
     fn row_count_fault(&mut self) -> Option<Result<LocatedHead, StoreError>> {
         let (expected, place) = self.recorded.take()?;
         let found = self.rows;
+        if found == expected {
+            return None;
+        }
         let kind = FaultKind::Count { what: "rows of a table", expected, found };
         let fault = Fault::new(Code::DAMAGED_DATABASE, kind).at(place).in_group(&self.walk.group);
-        (found != expected).then(|| Err(fault.into()))
+        Some(Err(fault.into()))
     }
 }
 
@@ -317,7 +330,8 @@ pub fn bounds(pages: &Pages, log: Option<&GroupLog>) -> Result<Option<IndexRange
         let first = indexes(log, leaf).next();
         let last_group =
             leaf.row_count().checked_sub(1).and_then(|row| log.key.group(leaf.key(row)));
-        (first.is_some() || last_group > log.group_number).then_some(first)
+        let is_search_over = first.is_some() || last_group > log.group_number;
+        if is_search_over { Some(first) } else { None }
     })?;
     let Some(first) = first.flatten() else { return Ok(None) };
     let last = from(LogIndex(u64::MAX)).backwards();

@@ -38,9 +38,8 @@ impl<'a> Collector<'a> {
             }
             Log::Named(assigned, _) => {
                 for (group, log) in assigned.logs().filter(|(_, log)| log.group_number.is_none()) {
-                    let read: LeafReader<'a> = Box::new(move |leaf, checked| {
-                        check_leaf(pages, (group, log), leaf, checked)
-                    });
+                    let read: LeafReader<'a> =
+                        Box::new(move |leaf, checked| check_leaf(pages, group, log, leaf, checked));
                     logs.insert(&*log.table.name, (group, read, Vec::new()));
                 }
             }

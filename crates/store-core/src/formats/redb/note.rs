@@ -65,10 +65,10 @@ pub struct RedbNote {
     /// The first and the last index when the log left a file with other keys or tables.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub left_with: Option<(u64, u64)>,
-    /// The term of the last entry and the current term at that time.
+    /// The term of the last entry and the current term when the log left redb.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub left_terms: Option<(u64, u64)>,
-    /// The index of its snapshot at that time.
+    /// The index of the snapshot when the log left redb.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub left_snapshot: Option<u64>,
     /// The roles of the records of raft-rs that the application has encoded itself.
@@ -80,10 +80,11 @@ pub struct RedbNote {
     /// What the conversion has predicted for the rollback. Only the first group has this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rollback_gaps: Option<Vec<RollbackGap>>,
-    /// The tables and records that the log had at that time.
+    /// The tables and records that the log had when it left redb.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub seen: Vec<RedbPlace>,
-    /// During a rollback: what the FastLog knows, because a reader of the redb file may not find it.
+    /// During a rollback: the purge mark, term and commit index of the FastLog. They are noted because
+    /// a reader of the redb file may not find them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub in_fastlog: Option<InFastLog>,
     /// During a rollback: what the program would miss.
@@ -92,7 +93,7 @@ pub struct RedbNote {
     /// Keys that the operator has declared to say nothing about the log.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unrelated: Vec<String>,
-    /// Where the numbers are, in a log whose encoding has no name.
+    /// The positions of index, term and vote, in a log whose encoding has no name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub described: Option<RecordedLayout>,
     /// How the program writes hashicorp/raft's entries, if not as Go does.
@@ -155,7 +156,8 @@ pub fn ends_of(state: &LogState, purged: Option<u64>) -> Option<(u64, u64)> {
     of_entries.or(purged.map(|last| (last.saturating_add(1), last)))
 }
 
-/// Whether a program that stores a commit index has done so when its log has this `last` index.
+/// Whether a log that ends at `last` is so long that its program must have stored a commit index by
+/// now, if the program stores one at all.
 pub fn shows_commit(last: Option<u64>) -> bool {
     /// A follower learns the commit index with the next append.
     const INDEX_MIN: u64 = 8;
@@ -173,7 +175,7 @@ impl RedbNote {
     /// The note for a log in `schema`.
     pub fn new(schema: &Schema, layout: &Layout, format: RedbFormat) -> RedbNote {
         let is_usual = schema.known && *layout == schema.layout;
-        let layout = (!is_usual).then(|| layout.clone());
+        let layout = if is_usual { None } else { Some(layout.clone()) };
         RedbNote { layout, ..RedbNote::default() }.with_format(schema, format)
     }
 
@@ -182,8 +184,12 @@ impl RedbNote {
     /// keys.
     pub fn after_writing(mut self, schema: &Schema, stable: &StableMap) -> RedbNote {
         // A redb file has no place for these facts.
-        (self.other_tables, self.other_tables_file, self.tables_unknown) = (None, None, false);
-        (self.split_tables, self.split_was_empty, self.run) = (Vec::new(), false, None);
+        self.other_tables = None;
+        self.other_tables_file = None;
+        self.tables_unknown = false;
+        self.split_tables.clear();
+        self.split_was_empty = false;
+        self.run = None;
         self.seen.clear();
         self.imported_groups = None;
         self.node = None;
@@ -198,7 +204,8 @@ impl RedbNote {
         let mut layout = self.layout.clone().unwrap_or_else(|| schema.layout_for_new_log());
         // The layout that a reader can already derive from this note or from the schema's name. It
         // is `None` if the note has no layout and the schema has no fixed tables.
-        let known = (schema.known || self.layout.is_some()).then(|| layout.clone());
+        let is_derivable = schema.known || self.layout.is_some();
+        let known = if is_derivable { Some(layout.clone()) } else { None };
         for records in layout.confs.to_mut() {
             let is_text = |key: &[u8]| std::str::from_utf8(key).is_ok();
             let mut rows = stable.keys().filter_map(|key| records.row_key(key));
@@ -206,13 +213,14 @@ impl RedbNote {
                 records.key = KeyForm::Bytes;
             }
         }
-        match Some(&layout) == known.as_ref() {
-            true => self,
-            false => RedbNote { layout: Some(layout), ..self },
+        if known.as_ref() != Some(&layout) {
+            self.layout = Some(layout);
         }
+        self
     }
 
-    /// Returns the note with what `other` says about keys and values, which holds in any tables.
+    /// Returns the note with the facts of `other` about keys and values. These facts do not depend on
+    /// the tables in which the log is stored.
     pub fn with_facts_of(self, other: RedbNote) -> RedbNote {
         RedbNote {
             keys: other.keys,
@@ -245,14 +253,16 @@ impl RedbNote {
     /// Returns the note with `format` as its file format. The format is recorded only if it differs
     /// from that of the schema.
     pub fn with_format(self, schema: &Schema, format: RedbFormat) -> RedbNote {
-        let redb_format = (format != schema.redb_format).then(|| format.number());
+        let redb_format = if format == schema.redb_format { None } else { Some(format.number()) };
         RedbNote { redb_format, ..self }
     }
 
     /// The note of the same log in a file of `format`. `None` if its rows would have other bytes there.
     pub fn in_format(&self, schema: &Schema, format: RedbFormat) -> Option<RedbNote> {
         let mut note = self.clone().with_format(schema, format);
-        if let Some(description) = note.described.take_if(|_| format != self.format(schema)) {
+        if format != self.format(schema)
+            && let Some(description) = note.described.take()
+        {
             note.described = Some(description.in_release(format == RedbFormat::V2)?);
         }
         Some(note)
@@ -267,7 +277,13 @@ impl RedbNote {
     /// Returns the note with a list of the tables in `layout` that a group lacks. `tables` are the
     /// tables that the group has.
     pub fn with_absent_tables(self, tables: &GroupTables, layout: &Layout) -> RedbNote {
-        let logs = Some(&layout.logs.names).filter(|_| tables.log.is_none());
+        if tables.log.is_none() && tables.record_tables.is_empty() {
+            return self.without_absent_tables();
+        }
+        let mut absent = Vec::new();
+        if tables.log.is_none() {
+            absent.push(layout.logs.names.pattern());
+        }
         let exists = |records: &RecordTables| {
             // Two kinds of tables need no note: those that all groups share, and single-row tables,
             // which are only created when their row is written.
@@ -275,12 +291,11 @@ impl RedbNote {
                 || records.key.contains_group()
                 || tables.record_tables.iter().any(|(own, _)| own.names == records.names)
         };
-        let record_tables =
-            layout.confs.iter().filter(|records| !exists(records)).map(|records| &records.names);
-        let absent = match tables.log.is_none() && tables.record_tables.is_empty() {
-            true => Vec::new(),
-            false => logs.into_iter().chain(record_tables).map(Names::pattern).collect(),
-        };
+        for records in layout.confs.iter() {
+            if !exists(records) {
+                absent.push(records.names.pattern());
+            }
+        }
         RedbNote { absent, ..self }
     }
 
@@ -307,9 +322,10 @@ impl RedbNote {
 
     /// The bytes of the note; empty if all fields have their defaults.
     pub fn write(&self) -> SharedBytes {
-        let bytes = match *self == RedbNote::default() {
-            true => Vec::new(),
-            false => serde_json::to_vec(self).unwrap_or_default(),
+        let bytes = if *self == RedbNote::default() {
+            Vec::new()
+        } else {
+            serde_json::to_vec(self).unwrap_or_default()
         };
         SharedBytes::from(bytes)
     }

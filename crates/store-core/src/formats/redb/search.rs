@@ -40,8 +40,9 @@ use raftlog_model::{Fault, GroupId, IndexRange, LogState};
 
 /// The log of a file.
 pub enum Log {
-    /// Its tables, and what their encoding does not read.
+    /// A log that a named codec reads: its tables, and the parts that the codec cannot decode.
     Named(Box<AssignedTables>, Unread),
+    /// A log whose rows are not decoded. A layout gives the positions of index, term and vote.
     Described(Box<DescribedLog>),
 }
 
@@ -100,10 +101,10 @@ impl Log {
     }
 }
 
-/// Finds the log among `tables`, as far as `given` leaves that open.
+/// Finds the log among `tables`, unless `given` already determines how to read it.
 ///
 /// # Errors
-/// Those of [`search_named`], and `Refused` for a layout that is not of this file.
+/// Those of [`search_named`], and `Refused` for a layout that does not fit this file.
 pub fn search(pages: &Pages, tables: &[Table], given: &RedbSchema) -> Result<Log, StoreError> {
     if let Some(reading) = Reading::in_schema(given) {
         return Log::described(pages, tables, reading);
@@ -130,8 +131,9 @@ pub fn search(pages: &Pages, tables: &[Table], given: &RedbSchema) -> Result<Log
     }
 }
 
-/// Like [`search`], for a file that is meant to be a log. There, a HardState of raft-rs proves that its
-/// own table is an empty log. Beside another log, such a file may only hold the records of that log.
+/// Like [`search`], for a single file that is expected to hold a log. In such a file, a HardState of
+/// raft-rs proves that the table which contains it is an empty log. The same does not hold for a file
+/// next to another log, because that file may contain only the records of the other log.
 pub fn search_alone(
     pages: &Pages,
     tables: &[Table],
@@ -152,19 +154,20 @@ pub fn search_alone(
 pub(super) fn several_logs(pages: &Pages, candidates: Vec<String>) -> StoreError {
     let what = "more than one table holds a Raft log; choose one with --redb-logs-table, or use \
                 --redb-group-pattern if each table is a group";
-    let (path, what) = (pages.path().to_path_buf(), what.to_owned());
-    StoreError::Ambiguous { path, what, candidates, by: Choice::Table }
+    let path = pages.path().to_path_buf();
+    StoreError::Ambiguous { path, what: what.to_owned(), candidates, by: Choice::Table }
 }
 
 /// The state of a group in a named encoding, without its note, and the faults of its records.
 pub fn state_of(
     pages: &Pages,
     assigned: &AssignedTables,
-    (group, tables): (&GroupId, &GroupTables),
+    group: &GroupId,
+    tables: &GroupTables,
 ) -> Result<(LogState, Vec<Fault>), StoreError> {
-    let (schema, buffer) = (assigned.schema, PageBuffer::default());
+    let schema = assigned.schema;
     let (stable, faults) =
-        stable::read(pages, &tables.record_tables, (group, schema.codec), buffer)?;
+        stable::read(pages, &tables.record_tables, (group, schema.codec), PageBuffer::default())?;
     let mut state = LogState {
         stable,
         bounds: bounds(pages, tables.log.as_ref())?,

@@ -13,7 +13,7 @@ use crate::formats::redb::unread::is_in_other_encoding;
 use crate::formats::redb::words::{Topic, boundary_of, record_named};
 use raftlog_model::{
     ByteOrder, Candidate, Code, Fault, FaultKind, GroupId, HardState, LogId, LogIndex, LogState,
-    Severity, SharedBytes, SnapshotNote, StableMap, StableValue, Term, Vote,
+    Place, Severity, SharedBytes, SnapshotNote, StableMap, StableValue, Term, Vote,
 };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -83,11 +83,12 @@ pub fn read(
     (group, codec): (&GroupId, ValueCodec),
     buffer: PageBuffer,
 ) -> Result<(StableMap, Vec<Fault>), StoreError> {
-    let (mut stable, mut faults) = (StableMap::new(), Vec::new());
+    let mut stable = StableMap::new();
+    let mut faults = Vec::new();
     for (records, table) in record_tables {
         let mut walk = table.walk(pages, CONF_PAGE_NAME).with_buffer(buffer.clone());
         // If several groups share the table, read only this group's pages.
-        let name = group.name().filter(|_| records.key.contains_group());
+        let name = if records.key.contains_group() { group.name() } else { None };
         let group_number: Option<u64> = name.and_then(|name| name.parse().ok());
         if let Some(number) = group_number {
             // If the number does not fit into a key, the table has no rows for this group.
@@ -108,27 +109,21 @@ pub fn read(
                 let Some(key) = key_in_group(records, table, leaf.key(row), group) else {
                     continue;
                 };
-                let (key, stored) = (records.stable_key(key), leaf.value(row));
+                let key = records.stable_key(key);
+                let stored = leaf.value(row);
                 // A value that does not fit its type is kept unchanged. It is a finding only if the
                 // meaning of the key is known.
                 let content = records.value.content(&stored).unwrap_or(0..stored.len());
                 let start = leaf.value_range(row).unwrap_or_default().start;
                 let place = pages.place_in(&leaf, &(start + content.start..start + content.end));
                 let value = stored.slice(content).unwrap_or_default();
-                let (fault, value) = match codec {
-                    ValueCodec::RaftLog => (
-                        integer_fault(&key, &value, ByteOrder::Big, place),
-                        stable_value(&key, value.detached(), ByteOrder::Big),
-                    ),
-                    _ => {
-                        let record = StateRecord::of(&key, std::slice::from_ref(records));
-                        let fault = fault_in_page(record, &value, codec).map(|it| it.at(place));
-                        (fault, StableValue { bytes: value.detached(), integer: None })
-                    }
-                };
-                faults.extend(fault.map(|fault| fault.in_group(group)));
+                let (value, fault) = decode_value(records, &key, &value, codec, place);
+                if let Some(fault) = fault {
+                    faults.push(fault.in_group(group));
+                }
                 stable.insert(key, value);
             }
+            // Keys are sorted by group, so the rows of this group end where a later group begins.
             let last_key = leaf.key(leaf.row_count().saturating_sub(1));
             let last_group = records.key.split_group(last_key, table.is_of_redb_2());
             if group_number.zip(last_group).is_some_and(|(own, (last, _))| last > own) {
@@ -137,6 +132,24 @@ pub fn read(
         }
     }
     Ok((stable, faults))
+}
+
+/// The stable value for the `bytes` of a row at `place`, and the fault if they do not decode as the
+/// `key` requires.
+fn decode_value(
+    records: &RecordTables,
+    key: &[u8],
+    bytes: &SharedBytes,
+    codec: ValueCodec,
+    place: Place,
+) -> (StableValue, Option<Fault>) {
+    if codec == ValueCodec::RaftLog {
+        let fault = integer_fault(key, bytes, ByteOrder::Big, place);
+        return (stable_value(key, bytes.detached(), ByteOrder::Big), fault);
+    }
+    let record = StateRecord::of(key, std::slice::from_ref(records));
+    let fault = fault_in_page(record, bytes, codec).map(|fault| fault.at(place));
+    (StableValue { bytes: bytes.detached(), integer: None }, fault)
 }
 
 /// Interprets the records of one table, and returns their faults too.
@@ -165,7 +178,7 @@ fn key_in_group<'k>(
     }
     let (row_group, rest) = records.key.split_group(key, table.is_of_redb_2())?;
     let is_in_group = group.name().is_none_or(|name| name.parse() == Ok(row_group));
-    is_in_group.then_some(rest)
+    if is_in_group { Some(rest) } else { None }
 }
 
 /// Returns the fault if the value of a stable key does not decode as the record that the key names.
@@ -178,10 +191,10 @@ pub fn record_fault(key: &[u8], value: &[u8], codec: ValueCodec) -> Option<Fault
 /// encoding is only a warning.
 fn fault_in_page(record: Option<StateRecord>, value: &[u8], codec: ValueCodec) -> Option<Fault> {
     let fault = fault_of(record, value, codec)?;
-    Some(match is_in_other_encoding(record?, value, codec) {
-        true => fault.as_severity(Severity::Warning),
-        false => fault,
-    })
+    if is_in_other_encoding(record?, value, codec) {
+        return Some(fault.as_severity(Severity::Warning));
+    }
+    Some(fault)
 }
 
 /// The fault (R125) for a record that does not decode, if the codec defines a format for records.
@@ -213,7 +226,7 @@ fn hard_state_in_json(stable: &StableMap) -> HardState {
         other => other.as_u64().map(Candidate::Id),
     });
     let vote = Vote { term: term(b"LastVoteTerm"), candidate };
-    let vote = (vote != Vote::default()).then_some(vote);
+    let vote = if vote == Vote::default() { None } else { Some(vote) };
     HardState { term: term(b"CurrentTerm"), vote, commit: None }
 }
 
@@ -238,14 +251,17 @@ pub fn interpret(state: &mut LogState, codec: ValueCodec, record_tables: &[Recor
     if codec == ValueCodec::JsonObject {
         state.hard = hard_state_in_json(&state.stable);
     }
-    let (mut commit, mut committed) = (None, None);
-    let (mut snapshot_index, mut snapshot_term) = (None, None);
+    let mut commit = None;
+    let mut committed = None;
+    let mut snapshot_index = None;
+    let mut snapshot_term = None;
     let is_protobuf = matches!(codec, ValueCodec::Protobuf(_));
+    // A Snapshot of raft-rs is also recognised by its value, under a key with any name.
     let snapshot_key =
         if is_protobuf { unusual_key(&state.stable, Record::Snapshot) } else { None };
     for (key, value) in &state.stable {
         let bytes = &value.bytes;
-        let by_value = (snapshot_key == Some(key)).then_some(StateRecord::Snapshot);
+        let by_value = if snapshot_key == Some(key) { Some(StateRecord::Snapshot) } else { None };
         match StateRecord::of(key, record_tables).or(by_value) {
             Some(StateRecord::HardState) => {
                 if let Some(hard) = codec.hard_state(bytes).flatten() {
@@ -280,7 +296,8 @@ pub fn interpret(state: &mut LogState, codec: ValueCodec, record_tables: &[Recor
     }
     // A snapshot through index 0 means that there is none yet.
     if let (Some(index @ 1..), Some(term)) = (snapshot_index, snapshot_term) {
-        let (index, term, note) = (LogIndex(index), Term(term), SharedBytes::default());
-        state.snapshot = Some(SnapshotNote { index, term, id: None, note });
+        let note = SharedBytes::default();
+        state.snapshot =
+            Some(SnapshotNote { index: LogIndex(index), term: Term(term), id: None, note });
     }
 }

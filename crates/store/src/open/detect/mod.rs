@@ -5,7 +5,7 @@
 //!
 //! `directory` finds the log in a directory. `expected` decides whether a log is missing, `missing`
 //! explains why, and `neighbours` reports other files and logs next to a store. `moved` follows a log from redb to
-//! FastLog. `destroyed` keeps a copy from passing for the log.
+//! FastLog. `destroyed` prevents a copy from being mistaken for the log.
 
 mod destroyed;
 mod directory;
@@ -116,7 +116,8 @@ fn find(fs: &Arc<dyn Fs>, path: &Path, options: &OpenOptions) -> Result<Found, O
     }
 }
 
-/// No finding about the files of a half-changed node would be right, and its remedy could do harm.
+/// Refuses a node with an interrupted change. Findings about its half-changed files would be wrong, and
+/// their remedies could do harm.
 fn refuse_unfinished(changes: Vec<Recorded>) -> Result<(), OpenError> {
     match changes.iter().find(|change| !change.status.is_finished()) {
         Some(change) => Err(procedures::unfinished_change(change).into()),
@@ -137,10 +138,10 @@ fn detect_file(
 ) -> Result<Found, OpenError> {
     let found = content(fs.as_ref(), path)?;
     if size_bytes == 0 {
-        return Err(match is_named_like_log(path) {
-            true => missing_log_fault(fs, path).into(),
-            false => not_found(path, &found.describe(), Vec::new()),
-        });
+        if is_named_like_log(path) {
+            return Err(missing_log_fault(fs, path).into());
+        }
+        return Err(not_found(path, &found.describe(), Vec::new()));
     }
     let fs = fs.as_ref();
     if let Content::Placeholder(fastlog) = &found {
@@ -226,7 +227,11 @@ fn describe(
     mut faults: Vec<Finding>,
     options: &OpenOptions,
 ) -> Result<Recognised, StoreError> {
-    faults.extend(moved::retired_fault(&candidate).filter(|_| !options.alone));
+    if !options.alone
+        && let Some(fault) = moved::retired_fault(&candidate)
+    {
+        faults.push(fault);
+    }
     let Candidate { path: store, format, evidence, files, unreadable } = candidate;
     if let Some(what) = unreadable {
         let way_out = "convert it on a machine with the same byte order first".to_owned();
@@ -237,20 +242,26 @@ fn describe(
     }
     let place = path_with_data_dir(fs, format, &store);
     let depth = store.strip_prefix(path).map_or(0, |below| below.iter().count());
-    let data_dir = match (store == path, options.alone) {
-        (true, true) => None,
-        (true, false) => Site::root_of(fs, format, &place, depth),
-        (false, _) => Site::root_of(fs, format, &place, depth).or_else(|| Some(path.to_owned())),
+    let data_dir = if store != path {
+        // The operator has named a directory above the store, which serves as the data directory by default.
+        Site::root_of(fs, format, &place, depth).or_else(|| Some(path.to_owned()))
+    } else if options.alone {
+        None
+    } else {
+        Site::root_of(fs, format, &place, depth)
     };
     let stable_file = stable_file(fs, format, &store)?;
     let stable_name = stable_file.as_deref().and_then(Path::file_name);
     let mut other_logs = Vec::new();
     if store == path && !options.alone {
         for (other, fault) in other_logs_beside(fs, format, &place, &options.redb)? {
+            // The file with the term and the vote belongs to this log, and is not another log.
             if stable_name.is_some() && fault.file().and_then(Path::file_name) == stable_name {
                 continue;
             }
-            other_logs.extend(other);
+            if let Some(other) = other {
+                other_logs.push(other);
+            }
             faults.push(fault);
         }
     }

@@ -35,9 +35,12 @@ pub fn search_named(
     given: &RedbSchema,
 ) -> Result<AssignedTables, StoreError> {
     let mut file = File::new(pages, tables);
-    let mut assigned = match (RedbSchema { file_pattern: None, ..given.clone() }) {
-        options if options == RedbSchema::default() => file.by_contents()?,
-        options => file.as_given(&options)?,
+    // The pattern for file names says nothing about the tables in a file.
+    let options = RedbSchema { file_pattern: None, ..given.clone() };
+    let mut assigned = if options == RedbSchema::default() {
+        file.by_contents()?
+    } else {
+        file.as_given(&options)?
     };
     let is_codec_guessed = given.codec.is_none() && given.schema.is_none();
     if is_codec_guessed {
@@ -47,8 +50,8 @@ pub fn search_named(
     if assigned.has_shared_tables() {
         split_groups(pages, &mut assigned, &PageBuffer::default())?;
     }
-    // Whoever names the encoding gets the entries in it, and such records as bytes with a warning.
-    // A program can decode them with its own types, and `migrate` has to read back what it wrote.
+    // If the caller names the encoding, records in another encoding are returned as bytes, with a
+    // warning. A program can decode them with its own types, and `migrate` must read back what it wrote.
     if is_codec_guessed {
         refuse_unknown_records(pages, &assigned)?;
     }
@@ -58,26 +61,41 @@ pub fn search_named(
 /// A table and the encoding of its entries.
 type Encoded<'t> = (&'t Table, ValueCodec);
 
+/// The encoding in which the rows of a table decode as entries.
+enum Decoded {
+    /// The table is a log.
+    Proven(ValueCodec),
+    /// The rows may decode only by chance.
+    Unproven(ValueCodec),
+}
+
 impl<'f> File<'f> {
-    /// The encoding in which the rows of `table` are entries, and whether that proves a log. A weak
-    /// encoding needs a record that fits the log, or else a name that only a Raft log has together
-    /// with an entry that a new leader writes first.
+    /// Finds the encoding in which the rows of `table` are entries.
+    ///
+    /// An encoding is *weak* if other data may decode in it by chance. A weak encoding proves a log only
+    /// with more evidence: either a record that fits the log, or a table name that only a Raft log has
+    /// together with an entry that a new leader writes first.
     fn examine(
         &mut self,
         table: &Table,
         buffer: &PageBuffer,
-    ) -> Result<Option<(ValueCodec, bool)>, StoreError> {
+    ) -> Result<Option<Decoded>, StoreError> {
+        let mut weak = Vec::new();
         // Only the first sample counts towards the read limit, because the others read the same pages.
-        let (mut weak, mut buffer) = (Vec::new(), buffer.clone());
+        let mut buffer = buffer.clone();
         for &codec in ValueCodec::IN_REDB {
             let Some(log) = as_log(table, codec) else { return Ok(None) };
             let sample = sample_rows(self.pages, &log, &std::mem::take(&mut buffer))?;
-            match sample.proves_log(codec) {
-                _ if sample.rows == 0 => return Ok(None),
-                true if !codec.may_match_by_chance() => return Ok(Some((codec, true))),
-                true => weak.push((codec, sample)),
-                false => {}
+            if sample.rows == 0 {
+                return Ok(None);
             }
+            if !sample.proves_log(codec) {
+                continue;
+            }
+            if !codec.may_match_by_chance() {
+                return Ok(Some(Decoded::Proven(codec)));
+            }
+            weak.push((codec, sample));
         }
         // The encoding that fits the most rows wins. A ConfChange has the same bytes in etcd and in
         // raft-rs, and only raft-rs is written in Rust.
@@ -86,59 +104,91 @@ impl<'f> File<'f> {
         });
         for (codec, sample) in &weak {
             if self.confirms((table, *codec), sample.term)? {
-                return Ok(Some((*codec, true)));
+                return Ok(Some(Decoded::Proven(*codec)));
             }
         }
         let words = Words::of(table.name.as_bytes());
-        let by_name =
-            weak.iter().filter(|_| words.says_raft() && words.says_log()).find(|(_, it)| {
-                it.leader_entries > 0 && (weak.len() == 1 || it.entries >= ENOUGH_ROWS)
-            });
-        Ok(by_name.or(weak.first()).map(|(codec, _)| (*codec, by_name.is_some())))
+        if words.says_raft() && words.says_log() {
+            for (codec, sample) in &weak {
+                let is_unambiguous = weak.len() == 1 || sample.entries >= ENOUGH_ROWS;
+                if sample.leader_entries > 0 && is_unambiguous {
+                    return Ok(Some(Decoded::Proven(*codec)));
+                }
+            }
+        }
+        Ok(weak.first().map(|(codec, _)| Decoded::Unproven(*codec)))
     }
 
     /// Finds the log whose tables belong to a known project, or whose rows are entries.
     fn by_contents(&mut self) -> Result<AssignedTables, StoreError> {
         let (evidence, project) = best_project(self.pages, self.tables)?.unzip();
-        let with_contents = project.as_ref().filter(|_| evidence >= Some(Evidence::Records));
-        let known = with_contents.into_iter().flat_map(AssignedTables::tables);
-        let known: BTreeSet<&str> = known.map(|table| &*table.name).collect();
-        let (mut logs, mut may_have_log, buffer) = (Vec::new(), false, PageBuffer::default());
-        for table in
-            self.tables.iter().filter(|it| !known.contains(&*it.name) && !is_one_record(it))
-        {
-            match self.examine(table, &buffer)? {
-                Some((codec, true)) => logs.push((table, codec)),
-                found => may_have_log |= found.is_some(),
-            }
-        }
+        // Whether rows support the project, and not only the names of its tables.
         let has_contents = evidence >= Some(Evidence::Records);
-        if logs.is_empty() && !may_have_log && !has_contents {
+        let mut project_tables = BTreeSet::new();
+        if has_contents && let Some(project) = &project {
+            project_tables.extend(project.tables().map(|table| &*table.name));
+        }
+        let (mut logs, has_unproven_log) = self.logs_outside(&project_tables)?;
+        if logs.is_empty() && !has_unproven_log && !has_contents {
             logs = self.empty_logs_of_raft_rs()?;
         }
         let Some(project) = project else { return self.by_pattern(&logs) };
-        let (codec, has_log) = (project.schema.codec, project.logs().next().is_some());
-        let mut empty_logs = self.tables.iter().filter(|table| {
-            let is_named = || Words::of(table.name.as_bytes()).names_entries();
-            !has_log && table.definition.rows == 0 && is_named() && as_log(table, codec).is_some()
-        });
-        // A node that has only voted, or has just installed a snapshot, has an empty log table. Its
-        // records then show the codec, but must not make it a project whose log table has another name.
-        if logs.is_empty() && has_contents {
-            logs.extend(empty_logs.by_ref().map(|table| (table, codec)));
-        }
-        // The log is not called empty while other rows may be entries in an unknown encoding.
-        let may_be_elsewhere = evidence < Some(Evidence::Entries) && may_have_log
-            || !has_log && project.others.iter().any(|table| table.definition.rows > 0)
-            || empty_logs.next().is_some();
-        match logs.is_empty() {
-            true if !may_be_elsewhere => confirm(self.pages, self.tables, project),
-            false if has_contents && has_log => {
-                let own = project.logs().map(|(_, log)| (&log.table, codec));
-                Err(self.several(&own.chain(logs.iter().copied()).collect::<Vec<_>>()))
+
+        let codec = project.schema.codec;
+        let project_has_log = project.logs().next().is_some();
+        let empty_logs = if project_has_log { Vec::new() } else { self.empty_log_tables(codec) };
+        if logs.is_empty() {
+            // A node that has only voted, or has just installed a snapshot, has an empty log table. Its
+            // records then show the codec, but must not make it a project whose log table has another name.
+            if has_contents && !empty_logs.is_empty() {
+                return self.by_pattern(&empty_logs);
             }
-            _ => self.by_pattern(&logs),
+            // The log is not called empty while other rows may be entries in an unknown encoding.
+            let has_rival = has_unproven_log && evidence < Some(Evidence::Entries);
+            let has_unexplained_rows =
+                !project_has_log && project.others.iter().any(|table| table.definition.rows > 0);
+            let may_be_elsewhere = has_rival || has_unexplained_rows || !empty_logs.is_empty();
+            if !may_be_elsewhere {
+                return confirm(self.pages, self.tables, project);
+            }
+        } else if has_contents && project_has_log {
+            let project_logs = project.logs().map(|(_, log)| (&log.table, codec));
+            let all_logs: Vec<_> = project_logs.chain(logs.iter().copied()).collect();
+            return Err(self.several(&all_logs));
         }
+        self.by_pattern(&logs)
+    }
+
+    /// Examines all tables except the `excluded` ones. Returns the proven logs, and whether there is
+    /// also an unproven log.
+    fn logs_outside(
+        &mut self,
+        excluded: &BTreeSet<&str>,
+    ) -> Result<(Vec<Encoded<'f>>, bool), StoreError> {
+        let mut logs = Vec::new();
+        let mut has_unproven_log = false;
+        let buffer = PageBuffer::default();
+        for table in self.tables {
+            if excluded.contains(&*table.name) || is_one_record(table) {
+                continue;
+            }
+            match self.examine(table, &buffer)? {
+                Some(Decoded::Proven(codec)) => logs.push((table, codec)),
+                Some(Decoded::Unproven(_)) => has_unproven_log = true,
+                None => {}
+            }
+        }
+        Ok((logs, has_unproven_log))
+    }
+
+    /// The empty tables that have the name and the types of a log in `codec`.
+    fn empty_log_tables(&self, codec: ValueCodec) -> Vec<Encoded<'f>> {
+        let is_empty_log = |table: &&Table| {
+            table.definition.rows == 0
+                && Words::of(table.name.as_bytes()).names_entries()
+                && as_log(table, codec).is_some()
+        };
+        self.tables.iter().filter(is_empty_log).map(|table| (table, codec)).collect()
     }
 
     /// The tables for entries, if they are all empty and the records are those of raft-rs.
@@ -167,13 +217,17 @@ impl<'f> File<'f> {
         };
         let (codec, mut names) = self.one_store(logs)?.ok_or_else(|| self.several(logs))?;
         let proven: BTreeSet<&str> = logs.iter().map(|(log, _)| &*log.name).collect();
-        let (known_groups, buffer) = (KnownGroups::of(self.tables), PageBuffer::default());
-        let (mut own, mut others, mut groups) = (Vec::new(), Vec::new(), Vec::new());
+        let known_groups = KnownGroups::of(self.tables);
+        let buffer = PageBuffer::default();
+        let mut own = Vec::new();
+        let mut others = Vec::new();
+        let mut groups = Vec::new();
         for table in self.tables {
-            let (group, is_proven) = (names.group(&table.name), proven.contains(&*table.name));
+            let group = names.group(&table.name);
+            let is_proven = proven.contains(&*table.name);
             // A table whose name fits the pattern, but whose rows are not entries, is not part of the log.
             let is_doubtful = group.is_some() && !is_proven && !known_groups.has(&names, table);
-            if let Some(log) = as_log(table, codec).filter(|_| is_doubtful) {
+            if is_doubtful && let Some(log) = as_log(table, codec) {
                 let sample = sample_rows(self.pages, &log, &buffer)?;
                 if sample.rows > 0 && sample.entries == 0 {
                     others.push(table.clone());
@@ -181,12 +235,19 @@ impl<'f> File<'f> {
                 }
             }
             // This includes the groups whose log table is empty or damaged.
-            groups.extend(group.filter(|_| is_proven || as_record_tables(table).is_none()));
+            if let Some(group) = group
+                && (is_proven || as_record_tables(table).is_none())
+            {
+                groups.push(group);
+            }
             own.push(table.clone());
         }
         let confs = self.record_tables(codec, (&names, &groups))?;
         // If the unnamed group has records, the layout needs the name of its log even if that is absent.
-        if confs.iter().any(|it| it.names.around.is_some() && it.names.bare.is_some()) {
+        if confs
+            .iter()
+            .any(|records| records.names.around.is_some() && records.names.bare.is_some())
+        {
             names.bare = names.bare.clone().or_else(|| unnamed_table(&names));
         }
         let logs = LogTables { names, key: first.key, value: first.value };
@@ -208,7 +269,8 @@ impl<'f> File<'f> {
         let named = given.schema.as_deref().and_then(schemas::named);
         // A schema that is not `known` only specifies an encoding, and no tables.
         let project = named.filter(|schema| schema.known);
-        let mut codec = given.codec.or(named.filter(|it| !it.known).map(|schema| schema.codec));
+        let mut codec =
+            given.codec.or(named.filter(|schema| !schema.known).map(|schema| schema.codec));
         let mut names =
             given.group_pattern.as_deref().or(given.logs_table.as_deref()).map(Names::of_pattern);
         match (&names, project, codec) {
@@ -230,16 +292,28 @@ impl<'f> File<'f> {
             layout.confs = self.records_of(schema.codec, &layout.logs.names)?.into();
         }
         let assigned = AssignedTables::new(schema, layout, self.tables);
-        // Rows without any entry point to a wrong option rather than to a damaged file.
-        let (mut has_rows, mut has_entry) = (false, schema.codec == ValueCodec::Raw);
-        let (mut logs, buffer) = (assigned.logs(), PageBuffer::default());
-        while !has_entry && let Some((_, log)) = logs.next() {
-            let sample = sample_rows(self.pages, log, &buffer)?;
-            (has_rows, has_entry) = (has_rows || sample.rows > 0, sample.entries > 0);
+        self.refuse_rows_without_entries(&assigned)?;
+        Ok(assigned)
+    }
+
+    /// Fails if the log tables have rows, but no sampled row is an entry. A wrong option is then more
+    /// likely than a damaged file.
+    fn refuse_rows_without_entries(&self, assigned: &AssignedTables) -> Result<(), StoreError> {
+        let schema = assigned.schema;
+        if schema.codec == ValueCodec::Raw {
+            return Ok(());
         }
-        drop(logs);
-        if has_entry || !has_rows {
-            return Ok(assigned);
+        let buffer = PageBuffer::default();
+        let mut has_rows = false;
+        for (_, log) in assigned.logs() {
+            let sample = sample_rows(self.pages, log, &buffer)?;
+            if sample.entries > 0 {
+                return Ok(());
+            }
+            has_rows |= sample.rows > 0;
+        }
+        if !has_rows {
+            return Ok(());
         }
         Err(self.not_found(format!(
             "no row of the table {} decodes in {} as an entry whose index matches its key",
@@ -258,8 +332,10 @@ impl<'f> File<'f> {
             // A node that has only voted may lack its log table. A mistyped name must not give an
             // empty log, so the contents have to lead to the same name.
             return match self.by_contents() {
-                Ok(it) if std::ptr::eq(it.schema, schema) && it.layout.logs == layout.logs => {
-                    Ok(it.layout)
+                Ok(found)
+                    if std::ptr::eq(found.schema, schema) && found.layout.logs == layout.logs =>
+                {
+                    Ok(found.layout)
                 }
                 Err(error @ StoreError::Io(_)) => Err(error),
                 _ => {
@@ -271,7 +347,8 @@ impl<'f> File<'f> {
             let expected = "a log with numbers or bytes as keys, and bytes or text as values";
             self.not_found(format!("expected {expected}, found {}", table.describe()))
         })?;
-        (layout.logs.key, layout.logs.value) = (log.key, log.value);
+        layout.logs.key = log.key;
+        layout.logs.value = log.value;
         Ok(layout)
     }
 
@@ -301,32 +378,20 @@ impl<'f> File<'f> {
         codec: ValueCodec,
         names: &Names,
     ) -> Result<Vec<RecordTables>, StoreError> {
-        let single = names.bare.as_deref().filter(|_| names.around.is_none());
-        for known in schemas::KNOWN.iter().filter(|known| known.codec == codec) {
-            let in_file = |records: &RecordTables| {
-                let names = match *names == known.layout.logs.names {
-                    true => records.names.clone(),
-                    false => only(&records.names.table(&known.layout.logs.names.group(single?)?)?),
-                };
-                let table = self.table_named(&names)?;
-                let (key, value) = (KeyForm::of(table)?, ValueForm::of(table)?);
-                key.is_like(records.key).then(|| RecordTables {
-                    names,
-                    key,
-                    value,
-                    ..records.clone()
-                })
-            };
-            let found: Vec<RecordTables> = known.layout.confs.iter().filter_map(in_file).collect();
+        for project in schemas::KNOWN.iter().filter(|project| project.codec == codec) {
+            let in_file = |records| self.records_like(records, &project.layout.logs.names, names);
+            let found: Vec<RecordTables> =
+                project.layout.confs.iter().filter_map(in_file).collect();
             if !found.is_empty() {
                 return Ok(found);
             }
         }
         // If the operator has named the table of one group, only its own records belong to the log.
-        let (all_names, group) = match self.table_named(names).filter(|_| single.is_some()) {
+        let only_log = if single_name(names).is_some() { self.table_named(names) } else { None };
+        let (all_names, group) = match only_log {
             Some(log) => {
                 let all = self.names_of_only_log(log, codec)?;
-                let group = all.group(&log.name).filter(|_| all.around.is_some());
+                let group = if all.around.is_some() { all.group(&log.name) } else { None };
                 (all, group)
             }
             None => (names.clone(), None),
@@ -346,11 +411,36 @@ impl<'f> File<'f> {
             .collect())
     }
 
+    /// The tables in this file that correspond to the `records` of a known project. The project calls its
+    /// logs `project_logs`, and `logs` are either the same names or the name of one group's table.
+    fn records_like(
+        &self,
+        records: &RecordTables,
+        project_logs: &Names,
+        logs: &Names,
+    ) -> Option<RecordTables> {
+        let names = if logs == project_logs {
+            records.names.clone()
+        } else {
+            let group = project_logs.group(single_name(logs)?)?;
+            only(&records.names.table(&group)?)
+        };
+        let table = self.table_named(&names)?;
+        let key = KeyForm::of(table)?;
+        let value = ValueForm::of(table)?;
+        if !key.is_like(records.key) {
+            return None;
+        }
+        Some(RecordTables { names, key, value, ..records.clone() })
+    }
+
     /// The encoding of the first table that has one of these names and contains an entry.
     fn codec_of(&mut self, names: &Names) -> Result<Option<ValueCodec>, StoreError> {
         let buffer = PageBuffer::default();
         for table in self.tables.iter().filter(|table| names.group(&table.name).is_some()) {
-            if let Some((codec, _)) = self.examine(table, &buffer)? {
+            if let Some(Decoded::Proven(codec) | Decoded::Unproven(codec)) =
+                self.examine(table, &buffer)?
+            {
                 return Ok(Some(codec));
             }
         }
@@ -360,14 +450,17 @@ impl<'f> File<'f> {
     /// The names of the tables in which most of the sampled rows are entries in `codec`. Every table
     /// fits the raw encoding, so there the names of the tables decide.
     fn names_in(&mut self, codec: ValueCodec) -> Result<Option<Names>, StoreError> {
-        let (mut logs, buffer) = (Vec::new(), PageBuffer::default());
+        let mut logs = Vec::new();
+        let buffer = PageBuffer::default();
         let may_be_log = |table: &&Table| {
             codec != ValueCodec::Raw || Words::of(table.name.as_bytes()).says_log()
         };
         for table in self.tables.iter().filter(may_be_log) {
             let Some(log) = as_log(table, codec) else { continue };
             let sample = sample_rows(self.pages, &log, &buffer)?;
-            logs.extend((sample.entries * 2 > sample.rows).then_some((table, codec)));
+            if sample.entries * 2 > sample.rows {
+                logs.push((table, codec));
+            }
         }
         match self.one_store(&logs)? {
             None if !logs.is_empty() => Err(self.several(&logs)),
@@ -379,6 +472,11 @@ impl<'f> File<'f> {
         let seen = self.tables.iter().map(Table::describe).collect();
         StoreError::NotFound { path: self.pages.path().to_path_buf(), reason, seen }
     }
+}
+
+/// The name of the table, if `names` is a single name and not a pattern.
+fn single_name(names: &Names) -> Option<&str> {
+    if names.around.is_none() { names.bare.as_deref() } else { None }
 }
 
 /// The name or pattern that was looked for, in quotes.

@@ -78,8 +78,8 @@ impl NamedCandidate {
         given: &RedbSchema,
     ) -> Result<NamedCandidate, StoreError> {
         let (mut states, mut is_refuted) = (Vec::new(), false);
-        for group in assigned.groups.iter().take(RANKED_GROUPS_MAX) {
-            let (state, faults) = state_of(pages, &assigned, group)?;
+        for (group, group_tables) in assigned.groups.iter().take(RANKED_GROUPS_MAX) {
+            let (state, faults) = state_of(pages, &assigned, group, group_tables)?;
             is_refuted |= faults
                 .iter()
                 .any(|it| (it.code, it.severity) == (Code::IMPOSSIBLE_STATE, Severity::Error));

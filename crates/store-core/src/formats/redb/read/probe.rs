@@ -1,0 +1,117 @@
+//! Answers questions about a redb file that may not hold a Raft log. No lock is taken.
+
+use std::path::Path;
+
+use crate::api::{RedbSchema, StoreError};
+use crate::formats::redb::described::{self, ConfirmedLayout, LogLayout};
+use crate::formats::redb::page_reader::Pages;
+use crate::formats::redb::read::RedbStore;
+use crate::formats::redb::search::{Log, search};
+use crate::formats::redb::tables::Table;
+use raftlog_vfs::Fs;
+
+/// Like [`search`], for one of several files. If the layout in `given` does not fit this file, the
+/// result is `NotFound`, unless the file clearly holds a log without that layout.
+fn search_among_files(
+    pages: &Pages,
+    tables: &[Table],
+    given: &RedbSchema,
+) -> Result<Log, StoreError> {
+    let found = search(pages, tables, given);
+    if !LogLayout::is_in(given) {
+        return found;
+    }
+    let may_be_other_log = match &found {
+        // The operator has not chosen a recorded layout, so it must not hide another log.
+        Err(StoreError::Refused { .. }) => ConfirmedLayout::is_in(given),
+        Ok(Log::Described(log)) if log.has_other_rows() => true,
+        _ => return found,
+    };
+    if may_be_other_log {
+        match search(pages, tables, &RedbSchema { schema: None, ..given.clone() }) {
+            Ok(log) if !log.has_doubts() => return Ok(log),
+            Err(error @ StoreError::Io(_)) => return Err(error),
+            Ok(_) | Err(_) => {}
+        }
+    }
+    Err(StoreError::NotFound {
+        path: pages.path().to_path_buf(),
+        reason: "a redb database that the layout does not describe".to_owned(),
+        seen: Vec::new(),
+    })
+}
+
+/// Whether the redb file at `path` holds a Raft log. Also `true` if damage makes it impossible to
+/// tell.
+pub fn holds_log(fs: &dyn Fs, path: &Path, given: &RedbSchema) -> Result<bool, StoreError> {
+    let find = |pages: &Pages, tables: &[Table]| search_among_files(pages, tables, given);
+    match RedbStore::of_file(fs, path, None, find) {
+        Err(StoreError::NotFound { .. }) => Ok(false),
+        Err(error @ StoreError::Io(_)) => Err(error),
+        Ok(store) => {
+            // An empty log table counts, but an empty table that only has the name of some project's
+            // record table proves nothing.
+            let is_log =
+                |table: &Table| store.roles.of(&table.name).is_some_and(|role| role.is_log);
+            Ok(store.holds_something()
+                || store.tables.iter().any(is_log)
+                || !store.faults.is_empty())
+        }
+        Err(_) => Ok(true),
+    }
+}
+
+/// Whether the program that wrote the redb file at `path` keeps one file per group. `None` if the
+/// file's contents do not reveal this.
+pub fn uses_one_file_per_group(
+    fs: &dyn Fs,
+    path: &Path,
+    given: &RedbSchema,
+) -> Result<Option<bool>, StoreError> {
+    match RedbStore::open(fs, path, given, None) {
+        Ok(store) if store.holds_something() => Ok(Some(store.schema().file_a_group)),
+        Err(error @ StoreError::Io(_)) => Err(error),
+        Ok(_) | Err(_) => Ok(None),
+    }
+}
+
+/// The tables of a redb file without a Raft log, with their row counts. Empty if the file has a
+/// log, is damaged, or is not a redb file.
+pub fn tables_without_log(
+    fs: &dyn Fs,
+    path: &Path,
+    given: &RedbSchema,
+) -> Result<Vec<(String, u64)>, StoreError> {
+    let mut all = Vec::new();
+    let found = RedbStore::of_file(fs, path, None, |pages, tables| {
+        all.extend(tables.iter().map(|table| (table.name.clone(), table.definition.rows)));
+        search_among_files(pages, tables, given)
+    });
+    match found {
+        Err(StoreError::NotFound { .. }) => Ok(all),
+        Err(error @ StoreError::Io(_)) => Err(error),
+        Ok(_) | Err(_) => Ok(Vec::new()),
+    }
+}
+
+/// The names of all tables of the redb file at `path`. Empty if the file cannot be read.
+#[doc(hidden)]
+pub fn tables_of_file(fs: &dyn Fs, path: &Path) -> Vec<String> {
+    let mut names = Vec::new();
+    let _never_open = RedbStore::of_file(fs, path, None, |_, tables| {
+        names.extend(tables.iter().map(|table| table.name.clone()));
+        Err(StoreError::Stopped)
+    });
+    names
+}
+
+/// The tables of the redb file at `path` whose keys count up, the likeliest log first. Empty if the
+/// file cannot be read.
+pub fn possible_logs(fs: &dyn Fs, path: &Path) -> Vec<String> {
+    let mut names = Vec::new();
+    let _never_open = RedbStore::of_file(fs, path, None, |pages, tables| {
+        names = described::possible_logs(pages, tables)?;
+        Err(StoreError::Stopped)
+    });
+    names
+}
