@@ -181,22 +181,45 @@ fn guarded(run: impl FnOnce() -> Exit) -> Exit {
     catch_unwind(AssertUnwindSafe(run)).unwrap_or(Exit::Internal)
 }
 
+/// The command line, after alternative spellings have been replaced with those that clap parses.
+struct Spelled {
+    /// `None` if the arguments name no command.
+    line: Option<Line>,
+    to_parse: Vec<OsString>,
+    /// The arguments that suggested commands repeat.
+    for_hints: Vec<OsString>,
+    /// Explains a path in the wrong position. It is shown only if clap rejects an unknown argument.
+    misplaced_path: Option<Box<Failure>>,
+}
+
+impl Spelled {
+    fn of(program: &clap::Command, typed: &[OsString]) -> Spelled {
+        let mut spelled = Spelled {
+            line: Line::of(program, typed),
+            to_parse: typed.to_vec(),
+            for_hints: typed.to_vec(),
+            misplaced_path: None,
+        };
+        let Some(line) = &spelled.line else { return spelled };
+        match spelling::respell(program, line) {
+            Ok(Some(respelled)) => {
+                spelled.to_parse = respelled.line.words();
+                if respelled.is_for_hints {
+                    spelled.for_hints.clone_from(&spelled.to_parse);
+                }
+                spelled.line = Some(respelled.line);
+            }
+            Ok(None) => {}
+            Err(failure) => spelled.misplaced_path = Some(failure),
+        }
+        spelled
+    }
+}
+
+/// Parses the `typed` arguments, runs the command, and reports a failure as text and as JSON.
 fn run_with(mut typed: Vec<OsString>) -> Exit {
     let program = parser::for_arguments(&mut typed);
-    let mut line = Line::of(&program, &typed);
-    let (mut to_parse, mut for_hints) = (typed.clone(), typed.clone());
-    let mut misplaced_path = None;
-    match line.as_ref().map(|line| spelling::respell(&program, line)) {
-        Some(Ok(Some(respelled))) => {
-            to_parse = respelled.line.words();
-            if respelled.is_for_hints {
-                for_hints.clone_from(&to_parse);
-            }
-            line = Some(respelled.line);
-        }
-        Some(Err(failure)) => misplaced_path = Some(failure),
-        Some(Ok(None)) | None => {}
-    }
+    let Spelled { line, to_parse, for_hints, misplaced_path } = Spelled::of(&program, &typed);
     let mut session = Session::new(for_hints, color_before_parsing(&typed));
     let failure = match parser::parse(program, &to_parse) {
         Err(error) if error.use_stderr() => match misplaced_path {
@@ -209,16 +232,16 @@ fn run_with(mut typed: Vec<OsString>) -> Exit {
         parsed => {
             let ended = match parsed {
                 Ok(parsed) => run_command(&mut session, parsed.command, line.as_ref()),
+                // clap returns the help and the version as errors for standard output.
                 Err(help) => session.print_text(&rendered(&help, session.out)),
             };
-            match ended {
+            let mut failure = match ended {
                 Ok(exit) => return exit,
-                Err(mut failure) => {
-                    session.add_rescue(&mut failure);
-                    session.print_failure(&failure);
-                    failure
-                }
-            }
+                Err(failure) => failure,
+            };
+            session.add_rescue(&mut failure);
+            session.print_failure(&failure);
+            failure
         }
     };
     let exit = failure.kind.exit();
@@ -246,7 +269,7 @@ fn rendered(error: &clap::Error, paint: Paint) -> String {
     paint.folded(&text)
 }
 
-/// Also returns the error as a failure, for the JSON.
+/// Prints clap's `error` with hints, and returns it as a failure for the JSON output.
 fn print_usage_error(
     session: &Session,
     mut error: clap::Error,
@@ -263,6 +286,7 @@ fn print_usage_error(
     Failure::new(Kind::Usage, reason.map(str::trim).collect::<Vec<_>>().join(" ")).hints(hints)
 }
 
+/// Gives the session the command's shared flags and nodes, and runs the command.
 fn dispatch(session: &Session, command: Command) -> Result<Exit> {
     // Some commands have only these two parts of `StoreArgs`.
     let with_output = |output, messages| {
@@ -303,7 +327,9 @@ fn dispatch(session: &Session, command: Command) -> Result<Exit> {
             diff::run(&session.with_live(given.live), given)
         }
         Command::Simulate(given) => {
-            given.keep.iter().try_for_each(|dir| refuse_standard_output(session.context(dir)))?;
+            if let Some(dir) = &given.keep {
+                refuse_standard_output(session.context(dir))?;
+            }
             let session = plain(&given.store, &Vec::from_iter(&given.path))?;
             simulate::run(&session.with_live(given.live), given)
         }
@@ -350,7 +376,8 @@ fn dispatch(session: &Session, command: Command) -> Result<Exit> {
 
 /// The value of `--color`, extracted before parsing so that it also applies to parse errors.
 fn color_before_parsing(arguments: &[OsString]) -> Color {
-    let (mut color, ignore_case) = (Color::Auto, false);
+    let mut color = Color::Auto;
+    let ignore_case = false;
     let mut words = arguments.iter().filter_map(|argument| argument.to_str());
     while let Some(word) = words.next() {
         let value = match word.strip_prefix("--color=") {

@@ -33,11 +33,12 @@ const COPY_DEVICE: u64 = u64::MAX;
 /// The inode of the next such copy. It tells two copies apart, and is far from those of real files.
 static COPY_INODE: AtomicU64 = AtomicU64::new(1 << 63);
 
-/// Where a node can be opened.
+/// A node that is ready to be opened: a path, and a session whose file system shows the node there.
+/// That file system may present an unpacked backup, a live copy or the copy of a pipe.
 pub struct Reached {
     pub session: Session,
     pub path: PathBuf,
-    /// Set for a backup: where it was made, if it says that.
+    /// `Some` for a backup. The inner value is where the backup was made, if it records that.
     pub backup: Option<Option<Origin>>,
     /// Which node the backup is from.
     pub provenance: Option<Provenance>,
@@ -56,14 +57,14 @@ impl Session {
         chosen.or_else(usual).unwrap_or_else(|| "/tmp".into())
     }
 
-    /// What `--live` asks for.
+    /// The options for a live copy. `None` without `--live`.
     pub fn live_options(&self) -> Option<live::Options> {
         let mut options = live::Options::new(self.scratch_dir());
         options.pause = self.live.pause;
         options.is_rehearsal = self.is_rehearsal;
         options.state.clone_from(&self.named_state);
         options.patience = options.patience.max(self.flags.lock_timeout);
-        self.live.live.then_some(options)
+        if self.live.live { Some(options) } else { None }
     }
 
     /// Opens the log that the operator has called `path`, and describes it in `source`, even if it
@@ -120,11 +121,14 @@ impl Session {
     /// The steps that get the files out of the archive at `path`, and repeat the command for them.
     fn steps_to_unpack(&self, path: &Path) -> Vec<Step> {
         let is_backup = is_piped(path) || backup::begins_as_backup(self.fs.as_ref(), path);
-        let check = || backup::verify(&self.fs, path, Level::Quick, &mut self.watch());
-        let foreign = match (!is_backup).then(check) {
-            Some(Ok(checked)) => checked.foreign,
-            Some(Err(backup::Error::Foreign { foreign, .. })) => Some(foreign),
-            _ => None,
+        let foreign = if is_backup {
+            None
+        } else {
+            match backup::verify(&self.fs, path, Level::Quick, &mut self.watch()) {
+                Ok(checked) => checked.foreign,
+                Err(backup::Error::Foreign { foreign, .. }) => Some(foreign),
+                Err(_) => None,
+            }
         };
         let dir = unused_name(self.fs.as_ref(), Path::new("unpacked"), "");
         let archive = if is_piped(path) { "BACKUP".to_owned() } else { quoted_path(path) };
@@ -159,7 +163,7 @@ impl Session {
 
     /// A session in which `path` can be read twice.
     pub fn without_pipe(&self, path: &Path) -> Result<Session> {
-        let is_copied = self.fs.metadata(path).is_ok_and(|it| it.identity.0 == COPY_DEVICE);
+        let is_copied = self.fs.metadata(path).is_ok_and(|found| found.identity.0 == COPY_DEVICE);
         if is_piped(path) && !is_copied { self.with_copy_of_pipe(path) } else { Ok(self.clone()) }
     }
 
@@ -185,7 +189,8 @@ impl Session {
             errors::for_scratch(format!("cannot copy the pipe: {error}"), &self.context(path))
         };
         let copy: Arc<dyn VfsFile> = self.fs.scratch_file(&scratch).map_err(no_copy)?.into();
-        let (mut block, mut len) = (Vec::new(), 0);
+        let mut block = Vec::new();
+        let mut len = 0;
         loop {
             block.clear();
             let read = (&mut *pipe).take(1 << 20).read_to_end(&mut block);
@@ -209,6 +214,7 @@ impl Session {
         Ok(self.with_fs(Arc::new(view)))
     }
 
+    /// Unpacks the log of the archive at `path` into a temporary file system.
     fn mount(&self, path: &Path) -> Result<Reached> {
         let mounted = backup::mount_log(&self.fs, path, &self.scratch_dir(), &mut self.watch());
         let mounted = mounted.map_err(|error| match error {
@@ -219,7 +225,7 @@ impl Session {
             backup::Error::Io(error) if error.path == self.scratch_dir() => {
                 errors::for_scratch(error.to_string(), &self.context(path)).cause(error.source)
             }
-            // These hold no log.
+            // The file is another program's backup, which holds no log.
             backup::Error::Foreign { path, foreign } => {
                 if let Some(again) = errors::on_member_of(&path, &self.context(&path)) {
                     let what = "this is the key-value store of an etcd member, not its log";
@@ -244,7 +250,8 @@ impl Session {
     }
 }
 
-/// Opens those redb `logs` again that need the layout of another of them to be compared.
+/// Reopens each redb log that can be compared with the other `logs` only if it is read with the layout
+/// of one of them.
 pub fn share_layout(logs: Vec<(&Reached, &mut OpenStore)>, options: &OpenOptions) -> Result<()> {
     let stores = Vec::from_iter(logs.iter().map(|(_, opened)| opened.store.as_ref()));
     let needed = options_for_comparison(&stores, options);
@@ -292,7 +299,8 @@ impl Reached {
             let mut failure = self.session.opening_failure(&self.path, error);
             // No command can change a file in an archive.
             if self.backup.is_some() && failure.kind == Kind::Damaged {
-                let (name, new) = (quoted_path(name), new_path(Path::new("restored"), ""));
+                let name = quoted_path(name);
+                let new = new_path(Path::new("restored"), "");
                 failure.hints = vec![Step::run(format!(
                     "raftlog restore {name} {new}; raftlog verify {new}{}",
                     location::redb_flags()
@@ -319,9 +327,10 @@ impl Reached {
         failure.message =
             format!("{}: this archive contains more than one Raft log", words::path(name));
         let new = new_path(Path::new("restored"), "");
-        let unpack = match backup::begins_as_backup(&OsFs, name) {
-            true => Step::run(format!("raftlog restore {} {new}", quoted_path(name))),
-            false => Step::say("unpack the archive"),
+        let unpack = if backup::begins_as_backup(&OsFs, name) {
+            Step::run(format!("raftlog restore {} {new}", quoted_path(name)))
+        } else {
+            Step::say("unpack the archive")
         };
         failure.hints =
             vec![unpack, Step::say("then specify one of the logs in the new directory")];

@@ -80,7 +80,8 @@ pub struct Answer<R> {
     pub text: String,
     /// Whether the text is a plan. A plan is printed to standard output whatever the exit code is.
     pub is_plan: bool,
-    /// Whether the text has the results of some arguments. They go there too, even if another failed.
+    /// Whether the text has the results of some arguments. These go to standard output even if
+    /// another argument failed.
     pub has_results: bool,
     /// Commands worth running next.
     pub next: Next,
@@ -90,6 +91,7 @@ pub struct Answer<R> {
     pub advice: Option<Advice>,
     /// The recommendation of an assessment, which the JSON has instead of `advice`.
     pub recommended: Option<WordedRemedy>,
+    /// Remedies that replace the advice of individual findings in the JSON.
     pub superseding: Vec<Superseding>,
     /// The `chown` command that root has to run, if raftlog could not set the target's owner.
     pub chown: Option<String>,
@@ -99,7 +101,7 @@ pub struct Answer<R> {
     pub change: Option<Changed>,
     /// Which node the backup that the command has made or read is from.
     pub backup: Option<crate::backup::Provenance>,
-    /// The command that takes that back. It is no next step, so it stands apart from them.
+    /// The command that undoes the change. It is printed apart from the next steps.
     pub undo: Option<Step>,
 }
 
@@ -150,7 +152,8 @@ impl Session {
     }
 
     pub fn with_flags(&self, flags: &StoreArgs) -> Session {
-        let [out, err] = [self.out, self.err].map(|it| it.verbose(flags.messages.verbose));
+        let out = self.out.verbose(flags.messages.verbose);
+        let err = self.err.verbose(flags.messages.verbose);
         Session { flags: flags.clone(), out, err, ..self.clone() }
     }
 
@@ -260,9 +263,10 @@ impl Session {
         Ok(self.print(command, answer))
     }
 
-    /// Keeps the steps of any command from stopping a process that has the last copy of a deleted file.
+    /// If a process still has a deleted file of a node open, replaces the suggested steps with those that
+    /// rescue the file. Other steps might stop that process, which holds the last copy.
     fn rescue_first<R>(&self, command: &str, answer: &mut Answer<R>) {
-        // The search reads every descriptor of the machine.
+        // The search reads every file descriptor of the machine, so it runs only where it can matter.
         let is_due = answer.exit != Exit::Ok
             || self.live.live
             || command == "verify"
@@ -318,7 +322,8 @@ impl Session {
         const UNFOLDED: [&str; 2] = ["recover", "verify"];
         let exit = answer.exit;
         let is_quiet = self.flags.messages.quiet;
-        let is_report = Grammar::of(command).is_some_and(|it| it.prints == Prints::Report);
+        let is_report =
+            Grammar::of(command).is_some_and(|grammar| grammar.prints == Prints::Report);
         let is_silent = is_quiet && is_report && exit == Exit::Ok && !answer.is_plan;
         // If a command failed without a plan to show, no text goes to standard output. The failure
         // is explained on standard error. JSON is written in any case.
@@ -327,8 +332,9 @@ impl Session {
         // The reason for a failure is the verdict, so it comes before any report on the attempt.
         let is_text = !is_json && !self.flags.output.is_prometheus();
         let fails_first = is_text && !answer.is_plan && !answer.has_results;
-        let leading_failure = answer.failure.as_ref().filter(|_| fails_first);
-        leading_failure.iter().for_each(|failure| tell(&failure.message_text(self.err)));
+        if fails_first && let Some(failure) = &answer.failure {
+            tell(&failure.message_text(self.err));
+        }
         let written = if is_json {
             write_out(&document(&self.envelope(command, &answer)))
         } else if !is_text {
@@ -344,7 +350,7 @@ impl Session {
             // Keep the exit code even if nobody reads the text, because a script may rely on it.
             return exit;
         }
-        if !is_json && !has_answer && !self.flags.output.is_prometheus() {
+        if is_text && !has_answer {
             tell(&self.err.folded(&answer.text));
         }
         match &answer.failure {
@@ -352,6 +358,13 @@ impl Session {
             Some(failure) => tell(&failure.text(self.err)),
             None => {}
         }
+        self.print_follow_up(command, &answer);
+        self.print_duration();
+        self.exit_after(written, exit)
+    }
+
+    /// Prints on standard error what the operator should do or know after the result.
+    fn print_follow_up<R>(&self, command: &str, answer: &Answer<R>) {
         if let Some(chown) = &answer.chown {
             let step = Step::both(format!("{} run as root", answer.chown_reason), chown);
             tell(&step.lines(&self.err.warning("owner:"), self.err));
@@ -359,15 +372,17 @@ impl Session {
         if answer.change.is_some() || command == "discard" {
             self.warn_of_hidden_logs();
         }
-        // JSON has these steps itself.
-        if !is_quiet && !is_json {
-            let undo = answer.undo.as_ref().filter(|_| std::env::var_os(HIDE_UNDO).is_none());
-            undo.iter().for_each(|step| tell(&step.lines("undo:", self.err)));
-            let steps = step::shown(&answer.next.0, exit != Exit::Ok, self.err);
-            tell(&step::block("next:", &steps, self.err));
+        // The JSON output contains the undo command and the next steps itself.
+        if self.flags.messages.quiet || self.flags.output.is_json() {
+            return;
         }
-        self.print_duration();
-        self.exit_after(written, exit)
+        if let Some(undo) = &answer.undo
+            && std::env::var_os(HIDE_UNDO).is_none()
+        {
+            tell(&undo.lines("undo:", self.err));
+        }
+        let steps = step::shown(&answer.next.0, answer.exit != Exit::Ok, self.err);
+        tell(&step::block("next:", &steps, self.err));
     }
 
     /// With `--verbose`, prints how long the command took.
@@ -377,6 +392,7 @@ impl Session {
         }
     }
 
+    /// The JSON document for an answer.
     pub(crate) fn envelope<'a, R>(
         &self,
         command: &'static str,
@@ -389,8 +405,10 @@ impl Session {
             findings.merge(failure.all_findings());
         }
         let show = |finding: &Finding| {
-            let (mut shown, advice) = (Shown::from(finding), finding.advice.as_ref());
-            let Some(better) = answer.superseding.iter().find(|it| Some(&it.advice) == advice)
+            let mut shown = Shown::from(finding);
+            let advice = finding.advice.as_ref();
+            let Some(better) =
+                answer.superseding.iter().find(|better| Some(&better.advice) == advice)
             else {
                 return Advised::new(shown, advice);
             };
@@ -400,19 +418,15 @@ impl Session {
             }
             Advised { value: shown, remedy: Some(better.remedy.clone()) }
         };
-        let (sources, failure) = (answer.sources.clone(), answer.failure.as_ref());
+        let sources = answer.sources.clone();
+        let failure = answer.failure.as_ref();
         let envelope = Envelope {
             result: answer.result.as_ref(),
             error: failure.map(|failure| failure.note()),
             chown: answer.chown.clone(),
             ..Envelope::showing(command, sources, findings, show, answer.exit, self.elapsed_ms())
         };
-        let advice = answer.advice.as_ref().or(failure.and_then(|it| it.advice.as_ref()));
-        let has_steps = |it: &Failure| {
-            it.has_rescue
-                || matches!(it.kind, Kind::Refused | Kind::Damaged | Kind::Loss)
-                || (it.kind == Kind::NotFound && it.hints.len() > 1)
-        };
+        let advice = answer.advice.as_ref().or(failure.and_then(|failure| failure.advice.as_ref()));
         AdvisedEnvelope {
             change: answer.change.clone(),
             backup: answer.backup.clone(),
@@ -423,7 +437,7 @@ impl Session {
             },
             next: match failure {
                 // `error.hint` has room only for the first step.
-                Some(failure) if has_steps(failure) && answer.next.0.is_empty() => {
+                Some(failure) if has_next_steps(failure) && answer.next.0.is_empty() => {
                     failure.hints.clone()
                 }
                 _ => answer.next.0.clone(),
@@ -466,6 +480,13 @@ impl Session {
             }
         }
     }
+}
+
+/// Whether the JSON lists the hints of `failure` as the next steps.
+fn has_next_steps(failure: &Failure) -> bool {
+    failure.has_rescue
+        || matches!(failure.kind, Kind::Refused | Kind::Damaged | Kind::Loss)
+        || (failure.kind == Kind::NotFound && failure.hints.len() > 1)
 }
 
 fn now() -> Duration {
