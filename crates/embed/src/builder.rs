@@ -4,11 +4,11 @@ use std::marker::PhantomData;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use crate::copied::Anchor;
-use crate::groups::Log;
 use crate::import::files::Files;
 use crate::keys::{Declared, record_in};
-use crate::{Adapter, Error, Groups, Program, Types, import, neighbours, node_record, open_group};
+use crate::log::Log;
+use crate::resume::Anchor;
+use crate::{Adapter, Error, Groups, Program, Types, import, neighbours, node_record, resume};
 use raftlog_fastlog::policy::Strategy;
 use raftlog_fastlog::{Memory, Options, PastCache};
 use raftlog_model::LogState;
@@ -326,7 +326,7 @@ impl Settings {
         let engine = options.open_or_create(vfs, Arc::clone(&self.clock), &self.path)?;
         let stamp = AnchorStamp::of(self.fs.as_ref(), &self.path);
         let anchor = stamp.map(|stamp| Anchor { stamp, had_copied_times });
-        open_group::note_crash(&engine)?;
+        resume::mark_crash(&engine)?;
         // Free space now, because a node that a full disk has stopped may not get as far as its
         // next compaction. A failure does not stop the start, and `purge_error` reports it.
         let _shows_in_purge_error = engine.purge_if_full();

@@ -3,18 +3,26 @@
 //!
 //! A [`Builder`] opens a log, and imports the old one at the first start. [`Groups`] hands out its
 //! Raft groups. A [`Group`] stores entries and records that the [`Adapter`] has encoded.
+//!
+//! | file | what it decides |
+//! |---|---|
+//! | `builder.rs`, `import/` | which log is opened, and what is copied from or to the old store |
+//! | `open_group.rs` | whether the program can run on a group |
+//! | `resume.rs` | whether a leader resumes after a restart, or must win an election |
+//! | `group.rs`, `records.rs` | how entries, the vote, the commit index and the purge mark are stored |
+//! | `log.rs` | what a clean close records |
 
 #![doc(hidden)]
 #![deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing)]
 
 mod builder;
-mod copied;
 mod error;
 mod group;
 mod groups;
 mod guessed_codec;
 mod import;
 mod keys;
+mod log;
 mod lost_records;
 mod neighbours;
 mod node_record;
@@ -22,7 +30,7 @@ mod open_group;
 mod program;
 mod purged_members;
 mod records;
-mod witness;
+mod resume;
 
 pub use builder::Builder;
 pub use error::Error;

@@ -82,7 +82,7 @@ pub struct Types {
     pub id_of: Decode<Value>,
     /// An encoded vote as it was before a majority granted it. `None` if no node resumes as the leader
     /// with this vote.
-    pub unelected: fn(&[u8]) -> Option<Vec<u8>>,
+    pub without_grant: fn(&[u8]) -> Option<Vec<u8>>,
     /// Whether a leader waits for its own append before it sends the entries.
     pub appends_before_sending: bool,
 }

@@ -1,7 +1,9 @@
-//! The vote, the committed and the last purged entry of an open group.
+//! The *records* of an open group: its vote, its committed entry and its last purged entry.
 //!
-//! Each is whole in its key, in the bytes that the program's types gave. FastLog's own fields repeat
-//! their numbers for the engine and the tool.
+//! Each record is stored under a stable key, in exactly the bytes that the program's own types produce. With
+//! openraft and JSON, for example, the key `vote` has `{"leader_id":{"term":3,"node_id":1},"committed":true}`.
+//! FastLog's own fields repeat the numbers, here term 3 and node 1 in the HardState, because the engine and
+//! the raftlog tool do not have the program's types.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -9,207 +11,166 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use crate::builder::Settings;
 use crate::keys::Key;
 use crate::purged_members::MembershipPlaces;
+use crate::resume::MembershipChange;
 use crate::{Error, Value};
 use raftlog_fastlog::format::GroupNo;
-use raftlog_fastlog::policy::{Ack, Durability};
-use raftlog_fastlog::{Batch, FastLog, Ticket};
-use raftlog_model::{HardState, LogIndex, LogState, StableValue};
+use raftlog_fastlog::policy::Ack;
+use raftlog_fastlog::{Batch, Ticket};
+use raftlog_model::{HardState, LogState, StableValue};
 use raftlog_store_core::codec::ValueCodec;
-use raftlog_store_core::formats::embedded::{GroupLayout, Record, RestartVote};
+use raftlog_store_core::formats::embedded::{GroupLayout, Record};
 
-/// How a log was opened, and its engine.
-pub(crate) type Context<'l> = (&'l Settings, &'l FastLog);
+/// The stable key of each record that the program's Raft library has.
+pub(crate) type RecordKeys = Vec<(Record, Key)>;
 
-/// The newest entry that may change the members, until that change is over.
-#[derive(Clone, Copy)]
-pub(crate) struct Change {
-    pub(crate) index: LogIndex,
-    /// Whether a second entry has to follow.
-    pub(crate) is_joint: bool,
+/// Whether raftlog's built-in codec reads a value as the program does. If it does not, the group is marked as
+/// *opaque*, and the raftlog tool treats its values as bytes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Readability {
+    Readable,
+    Opaque,
 }
 
 /// What all handles of a group share.
 pub(crate) struct Records {
+    pub(crate) number: GroupNo,
     pub(crate) layout: GroupLayout,
-    keys: Vec<(Record, Key)>,
-    /// The newest committed entry. Its key gets it only with a purge and at the close, because a changed
-    /// key needs a sync.
+    keys: RecordKeys,
+    /// The newest committed entry. A changed key needs a sync, so the key is updated only now and then, such
+    /// as with a purge and at the close. In between, the log stores only the commit index.
     committed: Mutex<Option<Value>>,
-    /// Whether the group's note is known to say that raftlog's codec does not read everything.
-    is_marked: AtomicBool,
-    change: Mutex<Option<Change>>,
+    /// Whether the group's note is known to have the mark "opaque", or needs none.
+    has_opaque_mark: AtomicBool,
+    pub(crate) membership_change: MembershipChange,
     membership_places: Mutex<MembershipPlaces>,
-    /// The newest write that has to reach each stage, oldest first.
-    awaited: Mutex<Vec<(Arc<Ticket>, Ack)>>,
+    /// For each stage, the newest write that has to reach it. The oldest write comes first.
+    awaited_writes: Mutex<Vec<(Arc<Ticket>, Ack)>>,
 }
 
 fn codec_error(settings: &Settings, why: String) -> Error {
     Error::Codec(format!("{}: a record does not decode: {why}", settings.path.display()))
 }
 
+/// The key of `record` among `keys`.
+pub(crate) fn find_key(keys: &[(Record, Key)], record: Record) -> Option<&Key> {
+    keys.iter().find(|(candidate, _)| *candidate == record).map(|(_, key)| key)
+}
+
 impl Records {
     pub(crate) fn new(
+        number: GroupNo,
         layout: GroupLayout,
-        keys: Vec<(Record, Key)>,
+        keys: RecordKeys,
         committed: Option<Value>,
     ) -> Records {
-        let is_marked =
-            (layout.is_opaque() == Some(true) || layout.codec() == ValueCodec::Raw).into();
-        let (change, awaited) = Default::default();
+        // The tool treats the values of the raw codec as bytes anyway.
+        let has_opaque_mark = layout.is_opaque() == Some(true) || layout.codec() == ValueCodec::Raw;
         Records {
+            number,
             layout,
             keys,
             committed: Mutex::new(committed),
-            is_marked,
-            change,
+            has_opaque_mark: AtomicBool::new(has_opaque_mark),
+            membership_change: MembershipChange::default(),
             membership_places: Mutex::default(),
-            awaited,
+            awaited_writes: Mutex::default(),
         }
     }
 
-    /// The HardState for a vote that is stored as `bytes`. It names the node if raftlog reads that.
+    /// The HardState for a `vote` that is stored as `bytes`. It has the candidate only if raftlog's codec
+    /// reads the vote as the program does, and otherwise only the term.
     pub(crate) fn hard_state(layout: &GroupLayout, bytes: &[u8], vote: &Value) -> HardState {
-        let read = layout.codec().hard_state(bytes).flatten();
-        let read = read.filter(|_| layout.reads_as(Record::Vote, bytes, vote.id));
-        read.unwrap_or(HardState { term: Some(vote.id.term), ..HardState::default() })
+        if let Some(decoded) = layout.codec().hard_state(bytes).flatten()
+            && layout.reads_as(Record::Vote, bytes, vote.id)
+        {
+            return decoded;
+        }
+        HardState { term: Some(vote.id.term), ..HardState::default() }
     }
 
-    fn find(&self, record: Record) -> Option<&Key> {
-        self.keys.iter().find(|(one, _)| *one == record).map(|(_, key)| key)
-    }
-
+    /// The name of the stable key of `record`.
     pub(crate) fn key(&self, record: Record) -> &[u8] {
-        self.find(record).map_or(&[], |key| &key.name)
+        find_key(&self.keys, record).map_or(&[], |key| &key.name)
     }
 
     pub(crate) fn committed(&self) -> MutexGuard<'_, Option<Value>> {
         self.committed.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn change(&self) -> MutexGuard<'_, Option<Change>> {
-        self.change.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(crate) fn membership_places(&self) -> MutexGuard<'_, MembershipPlaces> {
         self.membership_places.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn awaited(&self) -> MutexGuard<'_, Vec<(Arc<Ticket>, Ack)>> {
-        self.awaited.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(crate) fn awaited_writes(&self) -> MutexGuard<'_, Vec<(Arc<Ticket>, Ack)>> {
+        self.awaited_writes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The value in the key of a record.
+    /// Decodes the value in the key of `record` with the program's types.
     pub(crate) fn read(
         &self,
         settings: &Settings,
         state: &LogState,
         record: Record,
     ) -> Result<Option<Value>, Error> {
-        let (Some(types), Some(key)) = (settings.types, self.find(record)) else { return Ok(None) };
+        let Some(types) = settings.types else { return Ok(None) };
+        let Some(key) = find_key(&self.keys, record) else { return Ok(None) };
         let Some(stored) = state.stable.get(&key.name) else { return Ok(None) };
         (types.read)(record, &stored.bytes, key.is_option).map_err(|why| codec_error(settings, why))
     }
 
-    /// An encoded value in the form that the key of its record has.
+    /// The bytes to store for an `encoded` value. Some programs keep a record inside an `Option`.
     pub(crate) fn stored_form(
         &self,
         settings: &Settings,
         record: Record,
-        bare: &[u8],
+        encoded: &[u8],
     ) -> Result<Vec<u8>, Error> {
-        match settings.types.filter(|_| self.find(record).is_some_and(|key| key.is_option)) {
-            Some(types) => (types.wrap)(record, bare).map_err(|why| codec_error(settings, why)),
-            None => Ok(bare.to_vec()),
+        let is_option = find_key(&self.keys, record).is_some_and(|key| key.is_option);
+        if is_option && let Some(types) = settings.types {
+            return (types.wrap)(record, encoded).map_err(|why| codec_error(settings, why));
         }
+        Ok(encoded.to_vec())
     }
 
-    /// Puts a value into the key of its record. Returns whether raftlog's codec reads it.
+    /// Puts `value` into the key of `record`, in both `batch` and `state`. An unchanged value is left out of
+    /// the batch, because a stable key needs a sync.
     pub(crate) fn write(
         &self,
         settings: &Settings,
-        (batch, number): (&mut Batch, GroupNo),
+        batch: &mut Batch,
         state: &mut LogState,
-        (record, value): (Record, &Value),
-    ) -> Result<bool, Error> {
-        // A program that keeps a plain number there could not read a log id.
+        record: Record,
+        value: &Value,
+    ) -> Result<Readability, Error> {
+        // The old store may have kept a plain index under this key. That value stays, because the old store
+        // could not read a log id there after a rollback.
         if record == Record::Committed && self.read(settings, state, record).is_err() {
-            return Ok(true);
+            return Ok(Readability::Readable);
         }
         let stored = StableValue::bytes(&self.stored_form(settings, record, &value.bytes)?);
-        let is_read = self.layout.reads_as(record, &stored.bytes, value.id);
-        if state.stable.get(self.key(record)) != Some(&stored) {
-            batch.set_stable(number, self.key(record), &stored)?;
-            state.stable.insert(self.key(record).to_vec(), stored);
+        let is_readable = self.layout.reads_as(record, &stored.bytes, value.id);
+        let key = self.key(record);
+        if state.stable.get(key) != Some(&stored) {
+            batch.set_stable(self.number, key, &stored)?;
+            state.stable.insert(key.to_vec(), stored);
         }
-        Ok(is_read)
+        Ok(if is_readable { Readability::Readable } else { Readability::Opaque })
     }
 
-    /// The note that says that raftlog's codec does not read everything, if the group lacks it.
-    pub(crate) fn opaque_note(&self, state: impl FnOnce() -> LogState) -> Option<LogState> {
-        if self.is_marked.load(Ordering::Relaxed) {
+    /// The group's state with the mark "opaque" in its note. `None` if the note has that mark already.
+    /// `read_state` copies every stable key, so it is called only until the mark has been seen.
+    pub(crate) fn state_with_opaque_mark(
+        &self,
+        read_state: impl FnOnce() -> LogState,
+    ) -> Option<LogState> {
+        if self.has_opaque_mark.load(Ordering::Relaxed) {
             return None;
         }
-        let state = state();
+        let state = read_state();
         let note = GroupLayout::note_with_opaque(&state.note, true);
-        // Only the engine knows whether the batch with the note was accepted.
-        self.is_marked.store(note == state.note, Ordering::Relaxed);
-        (note != state.note).then_some(LogState { note, ..state })
+        // Only the engine's state shows whether the batch with the mark was accepted.
+        let has_mark = note == state.note;
+        self.has_opaque_mark.store(has_mark, Ordering::Relaxed);
+        if has_mark { None } else { Some(LogState { note, ..state }) }
     }
-
-    /// The vote in `state` as it was before a majority granted it, if a leader could resume with it.
-    pub(crate) fn unelected(
-        &self,
-        (settings, engine): Context<'_>,
-        state: &LogState,
-    ) -> Result<Option<RestartVote>, Error> {
-        let (Some(types), Some(vote)) = (settings.types, self.read(settings, state, Record::Vote)?)
-        else {
-            return Ok(None);
-        };
-        let (Some(unelected), Some(granted)) =
-            ((types.unelected)(&vote.bytes), state.stable.get(self.key(Record::Vote)))
-        else {
-            return Ok(None);
-        };
-        Ok(Some(RestartVote {
-            is_log_whole: types.appends_before_sending
-                && engine.settings().level == Durability::High,
-            granted: granted.bytes.to_vec(),
-            vote: self.stored_form(settings, Record::Vote, &unelected)?,
-        }))
-    }
-
-    /// Whether a leader must be able to resume after any crash, and so syncs all that it acts on. While
-    /// the members change, it may be no voter any more, and yet the only node that can lead.
-    pub(crate) fn keeps_grant(&self, settings: &Settings) -> bool {
-        settings.syncs_commits || self.change().is_some()
-    }
-
-    /// Brings the vote for the start after a crash in line with the vote in `state`.
-    pub(crate) fn write_restart_vote(
-        &self,
-        context: Context<'_>,
-        (batch, number): (&mut Batch, GroupNo),
-        state: &mut LogState,
-    ) -> Result<(), Error> {
-        let Some(mut restart) = self.unelected(context, state)? else {
-            state.stable.remove(RestartVote::KEY);
-            return Ok(batch.remove_stable(number, RestartVote::KEY)?);
-        };
-        if self.keeps_grant(context.0) {
-            restart.vote.clone_from(&restart.granted);
-            // The way back keeps this vote too, and cannot make the entry from its index in every codec.
-            let committed = self.committed().clone();
-            if let Some(value) = committed.filter(|it| Some(it.id.index) == state.hard.commit) {
-                self.write(context.0, (batch, number), state, (Record::Committed, &value))?;
-            }
-        }
-        state.stable.insert(RestartVote::KEY.to_vec(), restart.value());
-        Ok(batch.set_stable(number, RestartVote::KEY, &restart.value())?)
-    }
-}
-
-/// Whether the node that stored `restart` syncs all that it acts on.
-pub(crate) fn has_grant(restart: &RestartVote) -> bool {
-    restart.belongs_to(Some(&restart.vote))
 }

@@ -187,7 +187,7 @@ fn vote_to_save<T: Types>(wanted: Option<T::Vote>, stored: Option<T::Vote>) -> O
         return None;
     }
     // A crash has taken the grant, so that a leader does not resume. The next term has the same effect.
-    if T::unelected(&stored).as_ref() == Some(&wanted) {
+    if T::without_grant(&stored).as_ref() == Some(&wanted) {
         return T::in_next_term(&wanted);
     }
     Some(wanted)
@@ -196,12 +196,12 @@ fn vote_to_save<T: Types>(wanted: Option<T::Vote>, stored: Option<T::Vote>) -> O
 /// Whether `copy` is `original`, or what [`vote_to_save`] makes of it.
 fn is_copy_of_vote<T: Types>(original: Option<T::Vote>, copy: Option<T::Vote>) -> bool {
     // A crash takes the grant from the vote of a FastLog, also one between two steps of a move.
-    let unelected = |vote: T::Vote| T::unelected(&vote).unwrap_or(vote);
+    let without_grant = |vote: T::Vote| T::without_grant(&vote).unwrap_or(vote);
     match (original, copy) {
         (Some(original), Some(copy)) if T::term_of(&copy) > T::term_of(&original) => {
             T::in_next_term(&original) == Some(copy)
         }
-        (original, copy) => original.map(unelected) == copy.map(unelected),
+        (original, copy) => original.map(without_grant) == copy.map(without_grant),
     }
 }
 

@@ -167,7 +167,7 @@ impl<'s, T: Calls<S>, K: Codec, S> OwnRows<'s, T, K, S> {
             written(previous.replace(submitted.ticket)).await.map_err(&not_appended)?;
             batch = next?;
         }
-        written(previous).await.and_then(|()| group.tell_witness()).map_err(not_appended)?;
+        written(previous).await.and_then(|()| group.record_progress()).map_err(not_appended)?;
         Ok(are_read_back.then_some(digest))
     }
 }
@@ -188,7 +188,7 @@ fn submit<T: Types, K: Codec>(group: &Group, rows: &PackedRows) -> Result<Submit
     let mut batch = Batch::new();
     group.append(&mut batch, rows.iter().map(|(id, row)| (id, row.to_vec())).collect())?;
     // No node acts on a copy before it is closed, which syncs it.
-    let _must_be_durable = group.prepare_for_crash(&mut batch)?;
+    let _must_be_durable = group.update_restart_vote(&mut batch)?;
     Ok(Submitted { ticket: group.engine().submit(batch)?, is_read_back })
 }
 

@@ -11,11 +11,13 @@ use crate::types::{Types, check_readable, id_value, members_in_json, vote_value}
 use raftlog_embed::{Error, Group, Value};
 use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{Batch, Ticket};
-use raftlog_model::{Entry, IndexRange, LogIndex};
+use raftlog_model::{Entry, IndexRange, LogId, LogIndex};
 use raftlog_store_core::formats::embedded::Record;
 
 /// A read for a follower ends once it has this many bytes.
 const LIMITED_READ_BYTES: usize = 16 << 20;
+/// Only a new purge or truncation makes a read fail again, so this limit merely rules out an endless loop.
+const READ_RETRIES_MAX: u32 = 100;
 
 /// One group of a log, with the types `T` in the codec `K`.
 pub(crate) struct Store<T, K> {
@@ -50,26 +52,32 @@ pub(crate) fn read_from_disk(
     range: IndexRange,
     bytes_max: usize,
 ) -> Result<Vec<Entry>, Error> {
-    let mut attempts = 0;
-    'again: loop {
-        let (mut entries, mut bytes) = (Vec::new(), 0);
-        for placed in group.engine().entries(group.number(), range) {
-            let entry = match placed {
-                // The group was purged or truncated during the read. openraft expects what is left.
-                Err(raftlog_fastlog::Error::Gone { .. }) if attempts < 100 => {
-                    attempts += 1;
-                    continue 'again;
-                }
-                placed => placed?.entry,
-            };
-            bytes += entry.payload_bytes().len();
-            entries.push(entry);
-            if bytes >= bytes_max {
-                break;
-            }
+    let mut retries = 0;
+    loop {
+        match read_once(group, range, bytes_max) {
+            // The group was purged or truncated during the read. openraft expects the entries that are left.
+            Err(raftlog_fastlog::Error::Gone { .. }) if retries < READ_RETRIES_MAX => retries += 1,
+            result => return Ok(result?),
         }
-        return Ok(entries);
     }
+}
+
+fn read_once(
+    group: &Group,
+    range: IndexRange,
+    bytes_max: usize,
+) -> Result<Vec<Entry>, raftlog_fastlog::Error> {
+    let mut entries = Vec::new();
+    let mut bytes = 0;
+    for placed in group.engine().entries(group.number(), range) {
+        let entry = placed?.entry;
+        bytes += entry.payload_bytes().len();
+        entries.push(entry);
+        if bytes >= bytes_max {
+            break;
+        }
+    }
+    Ok(entries)
 }
 
 pub(crate) fn encode_entry<T: Types, K: Codec>(entry: &T::Entry) -> Result<Vec<u8>, String> {
@@ -101,19 +109,23 @@ pub(crate) fn admit<T: Types, K: Codec>(
         .map_err(|why| {
             group.codec_error(&format!("entry {index} was not stored, because {why}"))
         })?;
-    if let Some(sets) = T::voter_sets(&entry) {
-        group.note_change(index, sets > 1);
+    if let Some(voter_sets) = T::voter_sets(&entry) {
+        let is_joint = voter_sets > 1;
+        group.note_change(index, is_joint);
     }
     Ok(entry)
 }
 
 impl<T: Types, K: Codec> Store<T, K> {
     fn value<V: DeserializeOwned>(&self, record: Record) -> Result<Option<V>, Error> {
-        let value = self.group.value(record)?.map(|value| K::decode(&value.bytes)).transpose();
-        value.map_err(|why| self.group.codec_error(&format!("a record does not decode: {why}")))
+        let Some(value) = self.group.value(record)? else { return Ok(None) };
+        match K::decode(&value.bytes) {
+            Ok(decoded) => Ok(Some(decoded)),
+            Err(why) => Err(self.group.codec_error(&format!("a record does not decode: {why}"))),
+        }
     }
 
-    /// The encoding of a vote or a log id, unless it could not be read again.
+    /// Encodes a vote or a log id. Refuses a value that would not decode to itself at the next start.
     fn storable<V: DeserializeOwned + PartialEq>(
         &self,
         value: &V,
@@ -135,6 +147,7 @@ impl<T: Types, K: Codec> Store<T, K> {
         unblock(move || work(&group)).await
     }
 
+    /// Submits `batch` on the calling thread, unless that would have to wait for room in the queue.
     async fn submit(&self, batch: Batch) -> Result<Ticket, Error> {
         match self.group.engine().try_submit(batch)? {
             Ok(ticket) => Ok(ticket),
@@ -142,18 +155,18 @@ impl<T: Types, K: Codec> Store<T, K> {
         }
     }
 
-    /// Submits a batch on which the node acts once it has reached `mark`.
+    /// Submits `batch`, waits until it has reached `mark`, and tells the witness. The node may then act on it.
     async fn write(&self, batch: Batch, mark: Ack) -> Result<Ticket, Error> {
         let ticket = self.submit(batch).await?;
         if mark > Ack::Accepted {
             ticket.reaching(mark).await?;
         }
-        self.group.tell_witness()?;
+        self.group.record_progress()?;
         Ok(ticket)
     }
 
-    /// The entries of `range` that the log has. If `is_limited`, only the first of them, if they are
-    /// large.
+    /// The entries of `range` that the log has. If `is_limited`, a read from the disk ends after
+    /// [`LIMITED_READ_BYTES`].
     pub(crate) async fn entries(
         &self,
         range: Option<IndexRange>,
@@ -186,8 +199,9 @@ impl<T: Types, K: Codec> Store<T, K> {
     }
 
     pub(crate) async fn save_vote(&self, vote: &T::Vote) -> Result<(), Error> {
-        let (group, mut batch) = (&self.group, Batch::new());
-        group.save_vote(&mut batch, &self.storable(vote, vote_value::<T, K>)?)?;
+        let vote = self.storable(vote, vote_value::<T, K>)?;
+        let mut batch = Batch::new();
+        self.group.save_vote(&mut batch, &vote)?;
         self.write(batch, Ack::Durable).await.map(drop)
     }
 
@@ -198,12 +212,14 @@ impl<T: Types, K: Codec> Store<T, K> {
     /// openraft applies the entries and answers their clients when this returns. So the index must
     /// have left the process by then, but it rarely needs a sync.
     pub(crate) async fn save_committed(&self, committed: Option<T::LogId>) -> Result<(), Error> {
-        let (group, mut batch) = (&self.group, Batch::new());
+        let group = &self.group;
         let value = committed.as_ref().map(|id| self.storable(id, id_value::<T, K>)).transpose()?;
-        let in_log = self.log_id_at(value.as_ref().map(|value| value.id.index)).await?;
-        group.save_committed(&mut batch, value, in_log.is_some() && in_log == committed)?;
-        let mark =
-            if group.prepare_for_crash(&mut batch)? { Ack::Durable } else { group.commit_mark() };
+        let id_in_log = self.log_id_at(value.as_ref().map(|value| value.id.index)).await?;
+        let is_in_log = id_in_log.is_some() && id_in_log == committed;
+        let mut batch = Batch::new();
+        group.save_committed(&mut batch, value, is_in_log)?;
+        let needs_sync = group.update_restart_vote(&mut batch)?;
+        let mark = if needs_sync { Ack::Durable } else { group.commit_mark() };
         if !batch.is_empty() {
             self.write(batch, mark).await?;
         }
@@ -215,26 +231,43 @@ impl<T: Types, K: Codec> Store<T, K> {
         &self,
         entries: impl IntoIterator<Item = T::Entry>,
     ) -> Result<Ticket, Error> {
-        let (group, mut batch) = (&self.group, Batch::new());
-        let (purged, mut rows) = (group.state().compacted, Vec::new());
+        let group = &self.group;
+        let rows = self.rows_to_append(entries)?;
+        let mut batch = Batch::new();
+        group.append(&mut batch, rows)?;
+        let needs_sync = group.update_restart_vote(&mut batch)?;
+        let mark = if needs_sync {
+            Ack::Durable
+        } else if T::APPENDS_BEFORE_SENDING {
+            group.append_mark()
+        } else {
+            // This release of openraft sends the entries at once, and learns of the write by its callback.
+            Ack::Accepted
+        };
+        // An empty batch is submitted too, so that callbacks run in the order of the appends.
+        self.write(batch, mark).await
+    }
+
+    /// Encodes and checks `entries`, and returns each with its id.
+    fn rows_to_append(
+        &self,
+        entries: impl IntoIterator<Item = T::Entry>,
+    ) -> Result<Vec<(LogId, Vec<u8>)>, Error> {
+        let group = &self.group;
+        let purged = group.state().compacted;
+        let mut rows = Vec::new();
         for entry in entries {
             let log_id = T::log_id_of(&entry);
             let id = T::plain(&log_id);
             // A leader may send entries again that a snapshot has replaced here.
-            if purged.is_none_or(|purged| id.index > purged.index) {
-                let row = encode_entry::<T, K>(&entry).map_err(|why| group.codec_error(&why))?;
-                admit::<T, K>(group, id.index, &row, |found| *found == log_id)?;
-                rows.push((id, row));
+            if purged.is_some_and(|purged| id.index <= purged.index) {
+                continue;
             }
+            let row = encode_entry::<T, K>(&entry).map_err(|why| group.codec_error(&why))?;
+            admit::<T, K>(group, id.index, &row, |found| *found == log_id)?;
+            rows.push((id, row));
         }
-        group.append(&mut batch, rows)?;
-        let mark = match group.prepare_for_crash(&mut batch)? {
-            true => Ack::Durable,
-            false if T::APPENDS_BEFORE_SENDING => group.append_mark(),
-            false => Ack::Accepted,
-        };
-        // An empty batch is submitted too, so that callbacks run in the order of the appends.
-        self.write(batch, mark).await
+        Ok(rows)
     }
 
     pub(crate) async fn truncate(&self, first: u64) -> Result<(), Error> {
@@ -244,10 +277,9 @@ impl<T: Types, K: Codec> Store<T, K> {
     }
 
     pub(crate) async fn purge(&self, last: &T::LogId) -> Result<(), Error> {
-        let (group, mut batch) = (&self.group, Batch::new());
-        let mark = self.storable(last, id_value::<T, K>)?;
-        let index = mark.id.index;
-        // Otherwise a snapshot was installed, and only the state machine has its membership.
+        let purge_mark = self.storable(last, id_value::<T, K>)?;
+        let index = purge_mark.id.index;
+        // If the log lacks that entry, a snapshot was installed, and only the state machine has its membership.
         let is_in_log = self.log_id_at(Some(index)).await.is_ok_and(|id| id.as_ref() == Some(last));
         let mut members = None;
         if is_in_log {
@@ -255,10 +287,11 @@ impl<T: Types, K: Codec> Store<T, K> {
                 .off_runtime(move |group| group.membership_at(index, members_in_json::<T, K>))
                 .await;
         }
-        group.save_purged(&mut batch, &mark, members)?;
+        let mut batch = Batch::new();
+        self.group.save_purged(&mut batch, &purge_mark, members)?;
         let written = self.submit(batch).await?.reaching(Ack::Written);
         written.await?;
-        group.free_space()
+        self.group.free_space()
     }
 }
 

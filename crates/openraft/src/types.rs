@@ -30,7 +30,7 @@ pub(crate) trait Types: 'static {
     fn plain(id: &Self::LogId) -> LogId;
     fn term_of(vote: &Self::Vote) -> Term;
     /// The vote as it was before a majority granted it. `None` if no node resumes as the leader with it.
-    fn unelected(vote: &Self::Vote) -> Option<Self::Vote>;
+    fn without_grant(vote: &Self::Vote) -> Option<Self::Vote>;
     /// A vote for the same node in the next term, which no majority has granted.
     fn in_next_term(vote: &Self::Vote) -> Option<Self::Vote>;
 }
@@ -123,7 +123,7 @@ pub(crate) fn types<T: Types, K: Codec>() -> raftlog_embed::Types {
             _ => encode::<K>(&Some(decode::<K, T::LogId>(bytes)?)),
         },
         id_of: |row| id_value::<T, K>(&T::log_id_of(&decode::<K, _>(row)?)),
-        unelected: |bytes| K::encode(&T::unelected(&K::decode(bytes).ok()?)?).ok(),
+        without_grant: |bytes| K::encode(&T::without_grant(&K::decode(bytes).ok()?)?).ok(),
         appends_before_sending: T::APPENDS_BEFORE_SENDING,
     }
 }

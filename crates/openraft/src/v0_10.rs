@@ -122,7 +122,7 @@ impl<C: RaftTypeConfig> Types for Release<C> {
         Term(vote.leader_id().term().as_u64().unwrap_or_default())
     }
 
-    fn unelected(vote: &VoteOf<C>) -> Option<VoteOf<C>> {
+    fn without_grant(vote: &VoteOf<C>) -> Option<VoteOf<C>> {
         let may_resume = vote.is_committed() && resumes_as_leader::<C>(vote);
         if !may_resume {
             return None;

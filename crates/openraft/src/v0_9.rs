@@ -51,7 +51,7 @@ impl<C: RaftTypeConfig> Types for Release<C> {
         Term(vote.leader_id.term)
     }
 
-    fn unelected(vote: &Self::Vote) -> Option<Self::Vote> {
+    fn without_grant(vote: &Self::Vote) -> Option<Self::Vote> {
         if !vote.committed {
             return None;
         }

@@ -9,7 +9,7 @@ use raft::eraftpb::{ConfState, Entry, HardState, Snapshot};
 use crate::{Error, LogStore, log_id};
 use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{AppliedAndSynced, Batch, Refusal, Ticket};
-use raftlog_model::{LogIndex, SharedBytes, SnapshotNote};
+use raftlog_model::{IndexRange, LogIndex, SharedBytes, SnapshotNote};
 use raftlog_store_core::codec::raft_hard_state;
 use raftlog_store_core::formats::embedded::Record;
 
@@ -25,7 +25,10 @@ impl Persisting {
     /// # Errors
     /// If the write or the sync fails. The log must then be opened again.
     pub fn wait(self) -> Result<(), Error> {
-        Ok(self.0.into_iter().try_for_each(|(ticket, mark)| ticket.wait_for(mark))?)
+        for (ticket, mark) in self.0 {
+            ticket.wait_for(mark)?;
+        }
+        Ok(())
     }
 
     /// Like [`Persisting::wait`], for any async runtime.
@@ -63,41 +66,62 @@ impl LogStore {
         self.submit_parts(snapshot, ready.entries(), ready.hs())
     }
 
+    /// Submits the parts of a `Ready` as one batch.
     fn submit_parts(
         &self,
         snapshot: Option<&Snapshot>,
         entries: &[Entry],
-        new: Option<&HardState>,
+        hard_state: Option<&HardState>,
     ) -> Result<Persisting, Error> {
-        let (group, mut batch) = (&self.group, Batch::new());
+        let group = &self.group;
+        let mut batch = Batch::new();
+        // The latest stage that one of the parts must reach before the node acts on it.
+        let mut mark = None;
         if let Some(snapshot) = snapshot {
-            // raft-rs hands out a snapshot only if it replaces the whole log.
-            group.truncate(&mut batch, LogIndex(0));
-            self.add_snapshot(&mut batch, snapshot)?;
-            let members = self.encoded(snapshot.get_metadata().get_conf_state())?;
-            group.set_record(&mut batch, Record::Members, &members)?;
+            self.add_installed_snapshot(&mut batch, snapshot)?;
+            mark = Some(Ack::Durable);
         }
-        let row = |entry: &Entry| Ok((log_id(entry.index, entry.term), self.encoded(entry)?));
-        group.append(&mut batch, entries.iter().map(row).collect::<Result<_, Error>>()?)?;
-        let mut has_vote = false;
-        if let Some(new) = new {
-            let (old, hard) =
-                (group.state().hard, raft_hard_state(new.term, new.vote, Some(new.commit)));
-            has_vote = (old.term, &old.vote) != (hard.term, &hard.vote);
-            group.set_vote(&mut batch, hard, &self.encoded(new)?)?;
+        self.add_entries(&mut batch, entries)?;
+        if !entries.is_empty() {
+            mark = mark.max(Some(group.append_mark()));
+        }
+        if let Some(hard_state) = hard_state {
+            let mark_of_hard_state = self.add_hard_state(&mut batch, hard_state)?;
+            mark = mark.max(Some(mark_of_hard_state));
         }
         if batch.is_empty() {
-            // Its messages may repeat what an earlier `Ready` has promised.
-            return Ok(Persisting(group.after_earlier(None)));
+            // The messages of this `Ready` may repeat what an earlier one has promised.
+            return Ok(Persisting(group.writes_to_await(None)));
         }
-        let marks = [
-            (has_vote || snapshot.is_some()).then_some(Ack::Durable),
-            (!entries.is_empty()).then(|| group.append_mark()),
-            new.map(|_| group.commit_mark()),
-        ];
         let ticket = group.engine().submit(batch)?;
-        let write = marks.into_iter().flatten().max().map(|mark| (ticket, mark));
-        Ok(Persisting(group.after_earlier(write)))
+        let write = mark.map(|mark| (ticket, mark));
+        Ok(Persisting(group.writes_to_await(write)))
+    }
+
+    /// raft-rs hands out a snapshot only if it replaces the whole log and the members.
+    fn add_installed_snapshot(&self, batch: &mut Batch, snapshot: &Snapshot) -> Result<(), Error> {
+        self.group.truncate(batch, LogIndex(0));
+        self.add_marker(batch, snapshot)?;
+        self.set_snapshot(batch, snapshot)?;
+        let members = self.encoded(snapshot.get_metadata().get_conf_state())?;
+        self.group.set_record(batch, Record::Members, &members)
+    }
+
+    fn add_entries(&self, batch: &mut Batch, entries: &[Entry]) -> Result<(), Error> {
+        let mut rows = Vec::with_capacity(entries.len());
+        for entry in entries {
+            rows.push((log_id(entry.index, entry.term), self.encoded(entry)?));
+        }
+        self.group.append(batch, rows)
+    }
+
+    /// Returns the stage that the batch must reach. A new term or vote needs a sync, but a commit index does not.
+    fn add_hard_state(&self, batch: &mut Batch, hard_state: &HardState) -> Result<Ack, Error> {
+        let old = self.group.state().hard;
+        let new = raft_hard_state(hard_state.term, hard_state.vote, Some(hard_state.commit));
+        let has_new_vote = old.term != new.term || old.vote != new.vote;
+        self.group.set_vote(batch, new, &self.encoded(hard_state)?)?;
+        Ok(if has_new_vote { Ack::Durable } else { self.group.commit_mark() })
     }
 
     /// Appends entries, and waits until they are durable. Entries from the first new index on are
@@ -123,24 +147,27 @@ impl LogStore {
     /// # Errors
     /// If the log begins after the snapshot, or the write or the sync fails.
     pub fn apply_snapshot(&self, snapshot: &Snapshot) -> Result<(), Error> {
-        let (metadata, base) = (snapshot.get_metadata(), self.base().0);
-        if metadata.index <= base {
-            let (index, compacted) = (LogIndex(metadata.index), LogIndex(base));
+        let metadata = snapshot.get_metadata();
+        let index = LogIndex(metadata.index);
+        let compacted = LogIndex(self.base().0);
+        if index <= compacted {
             return Err(Refusal::Compacted { index, compacted }.into());
         }
         let mut hard = self.hard_state()?;
-        (hard.term, hard.commit) = (hard.term.max(metadata.term), metadata.index);
+        hard.term = hard.term.max(metadata.term);
+        hard.commit = metadata.index;
         self.submit_parts(Some(snapshot), &[], Some(&hard))?.wait()
     }
 
     /// Raises the commit index, as a `LightReady` asks. It is handed to the operating system at once, and
-    /// rides on the next sync.
+    /// becomes durable with the next sync.
     ///
     /// # Errors
     /// If the log has failed.
     pub fn set_commit(&self, index: u64) -> Result<(), Error> {
-        let (commit, mut batch) = (Some(LogIndex(index)), Batch::new());
+        let commit = Some(LogIndex(index));
         if commit > self.group.state().hard.commit {
+            let mut batch = Batch::new();
             self.group.set_commit(&mut batch, commit)?;
             self.group.engine().submit(batch)?.wait_for(self.group.commit_mark())?;
         }
@@ -184,9 +211,9 @@ impl LogStore {
     /// If the log ends before the snapshot, or the write or the sync fails.
     pub fn save_snapshot(&self, snapshot: &Snapshot) -> Result<(), Error> {
         let index = LogIndex(snapshot.get_metadata().index);
-        let last = self.group.state().bounds.map_or(LogIndex(self.base().0), |it| it.last());
+        let last = self.group.state().bounds.map_or(LogIndex(self.base().0), IndexRange::last);
         if index > last {
-            return Err(raftlog_fastlog::Refusal::BeyondEnd { index, last }.into());
+            return Err(Refusal::BeyondEnd { index, last }.into());
         }
         let mut batch = Batch::new();
         if snapshot.get_metadata().index >= self.newest_snapshot_index()? {
@@ -212,9 +239,10 @@ impl LogStore {
     /// # Errors
     /// If the log ends before `first - 1`, or the write or the sync fails.
     pub fn compact_before(&self, first: u64) -> Result<(), Error> {
-        let (group, mut batch, last) =
-            (&self.group, Batch::new(), LogIndex(first.saturating_sub(1)));
+        let group = &self.group;
+        let last = LogIndex(first.saturating_sub(1));
         if last.0 > self.base().0 {
+            let mut batch = Batch::new();
             // The engine refuses an index that it does not have.
             let term = group.engine().term(group.number(), last).unwrap_or_default();
             batch.compact(group.number(), log_id(last.0, term.0), AppliedAndSynced::through(last));
@@ -227,33 +255,32 @@ impl LogStore {
         group.free_space()
     }
 
-    fn add_snapshot(&self, batch: &mut Batch, snapshot: &Snapshot) -> Result<(), Error> {
-        self.add_marker(batch, snapshot)?;
-        self.set_snapshot(batch, snapshot)
-    }
-
+    /// Removes the entries through the index of `snapshot`, unless the log begins after that index.
     fn add_marker(&self, batch: &mut Batch, snapshot: &Snapshot) -> Result<(), Error> {
-        let (group, metadata) = (&self.group, snapshot.get_metadata());
-        let (id, state) = (log_id(metadata.index, metadata.term), group.state());
-        if state.compacted.is_none_or(|known| known.index < id.index) {
-            let note = SharedBytes::from(self.encoded(metadata.get_conf_state())?);
-            let marker = SnapshotNote { index: id.index, term: id.term, id: None, note };
-            batch.snapshot_marker(group.number(), &marker, AppliedAndSynced::through(id.index))?;
+        let metadata = snapshot.get_metadata();
+        let id = log_id(metadata.index, metadata.term);
+        if self.group.state().compacted.is_some_and(|known| known.index >= id.index) {
+            return Ok(());
         }
-        Ok(())
+        let note = SharedBytes::from(self.encoded(metadata.get_conf_state())?);
+        let marker = SnapshotNote { index: id.index, term: id.term, id: None, note };
+        let applied = AppliedAndSynced::through(id.index);
+        Ok(batch.snapshot_marker(self.group.number(), &marker, applied)?)
     }
 
+    /// Replaces the snapshot record. A program that kept only the metadata in redb finds it in that form again
+    /// after a rollback.
     fn set_snapshot(&self, batch: &mut Batch, snapshot: &Snapshot) -> Result<(), Error> {
-        let (group, metadata, state) = (&self.group, snapshot.get_metadata(), self.group.state());
-        // A program that keeps only the metadata in redb finds it in that form again.
-        let stored = group.layout().whole_record(&state, Record::Snapshot);
-        let is_metadata = stored.is_some_and(|bytes| {
+        let state = self.group.state();
+        let stored = self.group.layout().whole_record(&state, Record::Snapshot);
+        let stores_only_metadata = stored.is_some_and(|bytes| {
             crate::decode_known::<raft::eraftpb::SnapshotMetadata>(bytes).is_ok()
         });
-        let bytes = match is_metadata && snapshot.data.is_empty() {
-            true => self.encoded(metadata)?,
-            false => self.encoded(snapshot)?,
+        let bytes = if stores_only_metadata && snapshot.data.is_empty() {
+            self.encoded(snapshot.get_metadata())?
+        } else {
+            self.encoded(snapshot)?
         };
-        group.set_record(batch, Record::Snapshot, &bytes)
+        self.group.set_record(batch, Record::Snapshot, &bytes)
     }
 }

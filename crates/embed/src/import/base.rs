@@ -4,10 +4,10 @@
 use std::path::{Path, PathBuf};
 
 use crate::builder::Settings;
-use crate::groups::Log;
 use crate::import::files::{Files, IMPORTED, OldLog};
 use crate::import::own_store::{check_places, has_imported_groups, state_machine_of};
 use crate::import::{ensure_placeholder, warn};
+use crate::log::Log;
 use crate::{Error, node_record};
 use raftlog_store_core::formats::redb::other_tables::{Seed, Whereabouts, whereabouts};
 use raftlog_store_core::io::shell::with_suffix;

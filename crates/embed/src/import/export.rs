@@ -12,12 +12,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::builder::{Settings, normalised};
-use crate::groups::Log;
 use crate::import::base::{Base, advice_for_keys, placeholder_names_store};
 use crate::import::closed::{ClosedStore, Listing};
 use crate::import::files::{EXPORTED, Files, OldLog, failed};
 use crate::import::own_store::{Work, state_machine_of, stores};
 use crate::import::{Progress, take_over, two_logs};
+use crate::log::Log;
 use crate::neighbours::REDB;
 use crate::{Adapter, Builder, Error, node_record};
 use raftlog_model::GroupId;

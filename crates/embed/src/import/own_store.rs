@@ -9,11 +9,11 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use crate::builder::{Settings, normalised};
-use crate::groups::Log;
 use crate::import::closed::ClosedStore;
 use crate::import::files::{Files, IMPORTING, ImportLock, OldLog};
 use crate::import::redb_log::never_cancel;
 use crate::import::{Progress, destinations, two_logs};
+use crate::log::Log;
 use crate::{Adapter, Builder, Error, node_record};
 use raftlog_model::{GroupId, LogState};
 use raftlog_store_core::api::RedbSchema;
@@ -148,7 +148,7 @@ pub(super) fn stores<A: Adapter>(
     let mut stores = Vec::new();
     for id in ids {
         let group = match log.engine().group(id) {
-            Some(number) => log.checked(id, number)?,
+            Some(number) => log.open_group(id, number)?,
             None if creates => log.create(id)?,
             None => return Ok(None),
         };

@@ -1,12 +1,10 @@
-//! The vote with which a node of openraft starts after a crash.
+//! The stored form of the *restart vote*: the vote with which a node of openraft starts after a crash.
 //!
-//! openraft lets a leader resume, and answer reads at its stored commit index. A power cut may have
-//! taken the newest one. So while a log is open, it also holds its vote as it was before a majority
-//! granted it. A node that starts with that vote has to win an election first. Closing the log
-//! removes the key. While the node syncs all that it acts on, both votes in the key are the granted one.
+//! `resume.rs` in `raftlog-embed` states why it exists, and decides whether a leader resumes. This file only
+//! reads and writes the stable key, which a rollback to redb needs too.
 //!
-//! Earlier releases ignore the key: they vote again beside it, and copy it to redb. So it also names
-//! the vote that it was made from, and replaces no other.
+//! Earlier releases ignore the key: they vote again without updating it, and copy it to redb. So the key also
+//! has the vote that it was made from, and replaces no other vote.
 
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::RESTART_KEY;
@@ -18,9 +16,10 @@ use raftlog_model::{IndexRange, LogState, SharedBytes, StableValue};
 pub struct RestartVote {
     /// Whether the node synced each entry before it sent it to others.
     pub is_log_whole: bool,
-    /// The vote that the program's key held. Empty if the key only says that there was a crash.
+    /// The value that the program's vote key had when this was written. Empty if the key only marks a crash.
     pub granted: Vec<u8>,
-    /// That vote before it was granted, as the program's key would hold it.
+    /// The value for the program's vote key after a crash. It is `granted` without the grant, which forces an
+    /// election, or `granted` itself while the node syncs all that it acts on.
     pub vote: Vec<u8>,
 }
 
@@ -28,7 +27,7 @@ impl RestartVote {
     /// The stable key.
     pub const KEY: &[u8] = RESTART_KEY;
 
-    /// The vote that a group holds.
+    /// The restart vote of a group. `None` if the key is absent or malformed.
     pub fn of(state: &LogState) -> Option<RestartVote> {
         let (flag, rest) = state.stable.get(RESTART_KEY)?.bytes.split_first()?;
         let (len, votes) = rest.split_first_chunk()?;
@@ -45,13 +44,19 @@ impl RestartVote {
         !self.granted.is_empty() && current == Some(&self.granted)
     }
 
-    /// The run of the program that a group's note names.
+    /// Whether the vote keeps its grant after a crash, so that the leader resumes.
+    #[doc(hidden)]
+    pub fn resumes_as_leader(&self) -> bool {
+        self.belongs_to(Some(&self.vote))
+    }
+
+    /// The number of the program's run that has opened the group with this `note`, and has not closed it.
     #[doc(hidden)]
     pub fn run_in(note: &[u8]) -> Option<u64> {
         RedbNote::read(note).run
     }
 
-    /// Returns `note` with the answer to [`RestartVote::run_in`].
+    /// Returns `note` with `run` as the number that [`RestartVote::run_in`] reads.
     #[doc(hidden)]
     pub fn note_with_run(note: &[u8], run: Option<u64>) -> SharedBytes {
         let mut note = RedbNote::read(note);
@@ -66,10 +71,16 @@ impl RestartVote {
         StableValue::bytes(&[&flag[..], &len, &self.granted, &self.vote].concat())
     }
 
-    /// Whether the node may have been the leader, and have committed more than `state` says.
+    /// Whether the node must start with this vote after a crash, because it may have been the leader and have
+    /// committed more than `state` says.
     pub fn is_needed(&self, state: &LogState) -> bool {
         let last = state.bounds.map(IndexRange::last).or(state.compacted.map(|id| id.index));
-        // A node without any log knows no members, and so does not lead.
-        last.is_some() && !(self.is_log_whole && state.hard.commit >= last)
+        if last.is_none() {
+            // A node without any log knows no members, and so does not lead.
+            return false;
+        }
+        // If the log has every entry that was sent, no entry after its last one can have been committed.
+        let has_newest_commit = self.is_log_whole && state.hard.commit >= last;
+        !has_newest_commit
     }
 }

@@ -1,0 +1,239 @@
+//! The calls of a [`Group`] that only the adapters of this repository use. All values come from the program's
+//! own types.
+
+use std::path::Path;
+use std::sync::{Arc, MutexGuard};
+
+use crate::purged_members::MembershipPlaces;
+use crate::records::{Readability, Records};
+use crate::resume::ResumeRule;
+use crate::{Error, Group, Value};
+use raftlog_fastlog::policy::Ack;
+use raftlog_fastlog::{Batch, Ticket};
+use raftlog_model::{HardState, IoError, LogId, LogIndex, LogState};
+use raftlog_store_core::codec::ValueCodec;
+use raftlog_store_core::formats::embedded::{GroupLayout, PurgedMembership, Record};
+
+#[doc(hidden)]
+impl Group {
+    /// The directory of the log.
+    pub fn path(&self) -> &Path {
+        &self.log.settings.path
+    }
+
+    /// The stage that a new commit index must reach before the node acts on it.
+    pub fn commit_mark(&self) -> Ack {
+        if self.log.settings.syncs_commits { Ack::Durable } else { Ack::Written }
+    }
+
+    /// Adds `write` to the writes of this group that must each reach a stage, and returns them all. Whoever
+    /// waits for these has also waited for every write that was added earlier.
+    pub fn writes_to_await(&self, write: Option<(Ticket, Ack)>) -> Vec<(Arc<Ticket>, Ack)> {
+        let mut awaited = self.records.awaited_writes();
+        if let Some((ticket, stage)) = write {
+            // Writes reach each stage in order, so this write stands for all that need no later stage.
+            awaited.retain(|(_, earlier_stage)| *earlier_stage > stage);
+            awaited.push((Arc::new(ticket), stage));
+        }
+        awaited.clone()
+    }
+
+    /// Says that the entry `index`, which is about to be appended, changes the members.
+    pub fn note_change(&self, index: LogIndex, is_joint: bool) {
+        self.records.membership_change.appending(index, is_joint);
+        self.membership_places().appended.insert(index);
+    }
+
+    pub(crate) fn membership_places(&self) -> MutexGuard<'_, MembershipPlaces> {
+        self.records.membership_places()
+    }
+
+    fn resume_rule(&self) -> ResumeRule<'_> {
+        self.log.resume_rule(&self.records)
+    }
+
+    /// Must be called for each batch with entries or a commit index, before it is submitted. Returns whether the
+    /// batch must be durable before the node acts on it, because the leader would resume after any crash.
+    pub fn update_restart_vote(&self, batch: &mut Batch) -> Result<bool, Error> {
+        self.resume_rule().update_restart_vote(batch, &mut self.known_state()?)
+    }
+
+    /// Tells the witness how far the group has got. Must be called after each write, before the node acts on
+    /// that write. Never waits for the disk.
+    pub fn record_progress(&self) -> Result<(), Error> {
+        let Some(witness) = &self.log.witness else { return Ok(()) };
+        let recorded = witness.record_progress(self.number, &self.known_state()?);
+        recorded.map_err(|error| IoError::new("write the shared memory of", self.path(), error))?;
+        Ok(())
+    }
+
+    /// Appends entries that the program has encoded.
+    pub fn append(&self, batch: &mut Batch, rows: Vec<(LogId, Vec<u8>)>) -> Result<(), Error> {
+        let entries: Vec<_> =
+            rows.into_iter().map(|(id, row)| self.layout().entry(id, row)).collect();
+        // An entry gets a note if raftlog's codec has read its row.
+        let has_unread_row = entries.iter().any(|entry| entry.extra.note.is_empty());
+        if has_unread_row {
+            self.mark_as_opaque(batch)?;
+        }
+        Ok(batch.append(self.number, &entries)?)
+    }
+
+    /// Tells the raftlog tool to treat the group's values as bytes, because its codec does not read them all.
+    fn mark_as_opaque(&self, batch: &mut Batch) -> Result<(), Error> {
+        if let Some(marked) = self.records.state_with_opaque_mark(|| self.state())
+            && let Some(id) = self.log.id_of(self.number)
+        {
+            batch.name_group(self.number, &id, marked.schema.as_deref(), &marked.note)?;
+        }
+        Ok(())
+    }
+
+    /// Puts `value` into the key of `record`, in both `batch` and `state`.
+    fn write_record(
+        &self,
+        batch: &mut Batch,
+        state: &mut LogState,
+        record: Record,
+        value: &Value,
+    ) -> Result<(), Error> {
+        let readability = self.records.write(&self.log.settings, batch, state, record, value)?;
+        if readability == Readability::Readable {
+            return Ok(());
+        }
+        if self.layout().codec() != ValueCodec::Raw {
+            // A later change of the note in this batch must keep the mark.
+            state.note = GroupLayout::note_with_opaque(&state.note, true);
+        }
+        self.mark_as_opaque(batch)
+    }
+
+    /// The vote, the committed entry or the last purged entry. Never needs the disk.
+    pub fn value(&self, record: Record) -> Result<Option<Value>, Error> {
+        let state = self.known_state()?;
+        match record {
+            Record::Committed => Ok(self.records.committed().clone()),
+            _ => self.records.read(&self.log.settings, &state, record),
+        }
+    }
+
+    /// Replaces the vote, and the restart vote with it.
+    pub fn save_vote(&self, batch: &mut Batch, vote: &Value) -> Result<(), Error> {
+        let mut state = self.known_state()?;
+        let stored = self.records.stored_form(&self.log.settings, Record::Vote, &vote.bytes)?;
+        let of_vote = Records::hard_state(self.layout(), &stored, vote);
+        batch.hard_state(self.number, &HardState { commit: state.hard.commit, ..of_vote })?;
+        self.write_record(batch, &mut state, Record::Vote, vote)?;
+        self.resume_rule().write_restart_vote(batch, &mut state)
+    }
+
+    /// Replaces the committed entry. `is_in_log` says whether the log has this very entry. A snapshot can
+    /// commit an entry that the log lacks, and [`Group::save_purged`] then stores it with the purge that follows.
+    pub fn save_committed(
+        &self,
+        batch: &mut Batch,
+        committed: Option<Value>,
+        is_in_log: bool,
+    ) -> Result<(), Error> {
+        let mut state = self.known_state()?;
+        let index = committed.as_ref().map(|value| value.id.index);
+        // This also holds if nothing is committed.
+        let is_purged = index <= state.compacted.map(|id| id.index);
+        let can_be_stored = is_in_log || is_purged;
+        if can_be_stored && index != state.hard.commit {
+            batch.hard_state(self.number, &HardState { commit: index, ..state.hard.clone() })?;
+        }
+        self.records.membership_change.committing_through(index);
+
+        // Usually the index is enough, which saves a sync: the next start takes the log id from the entry. That
+        // fails for a purged entry, and for an index that has fallen, because the key would then be ahead of
+        // it. And if the leader resumes after a rollback, the old store needs the whole id.
+        let must_resume = self.resume_rule().must_resume_as_leader();
+        let has_fallen = index < state.hard.commit;
+        let needs_key = is_purged || (is_in_log && (must_resume || has_fallen));
+        if needs_key {
+            self.write_committed_key(batch, &mut state, committed.as_ref())?;
+        }
+        *self.records.committed() = committed;
+        Ok(())
+    }
+
+    fn write_committed_key(
+        &self,
+        batch: &mut Batch,
+        state: &mut LogState,
+        committed: Option<&Value>,
+    ) -> Result<(), Error> {
+        if let Some(committed) = committed {
+            return self.write_record(batch, state, Record::Committed, committed);
+        }
+        let had_committed_entry = self.records.committed().is_some();
+        if had_committed_entry {
+            batch.remove_stable(self.number, self.records.key(Record::Committed))?;
+        }
+        Ok(())
+    }
+
+    /// Removes the entries through `last`, which may be beyond the end of the log. `members` is the
+    /// membership at that entry, if it is known.
+    pub fn save_purged(
+        &self,
+        batch: &mut Batch,
+        last: &Value,
+        members: Option<PurgedMembership>,
+    ) -> Result<(), Error> {
+        let mut state = self.known_state()?;
+        let last_index = last.id.index;
+        if state.compacted.is_some_and(|known| known.index >= last_index) {
+            return Ok(());
+        }
+        self.compact(batch, last.id)?;
+        self.records.membership_change.purging_through(last_index);
+        self.write_record(batch, &mut state, Record::Purged, last)?;
+        self.keep_purged_commit(batch, &mut state, last_index)?;
+        self.membership_places().appended.retain(|index| *index > last_index);
+        self.keep_purged_membership(batch, &state, members)
+    }
+
+    /// If the purge through `last` removes the committed entry, only its key can keep its log id.
+    fn keep_purged_commit(
+        &self,
+        batch: &mut Batch,
+        state: &mut LogState,
+        last: LogIndex,
+    ) -> Result<(), Error> {
+        let Some(committed) = self.records.committed().clone() else { return Ok(()) };
+        if committed.id.index > last {
+            return Ok(());
+        }
+        let commit = Some(committed.id.index);
+        batch.hard_state(self.number, &HardState { commit, ..state.hard.clone() })?;
+        self.write_record(batch, state, Record::Committed, &committed)
+    }
+
+    /// Records the `members` in the group's note, for the raftlog tool. That costs no further sync, because the
+    /// batch of a purge has a stable key already.
+    fn keep_purged_membership(
+        &self,
+        batch: &mut Batch,
+        state: &LogState,
+        members: Option<PurgedMembership>,
+    ) -> Result<(), Error> {
+        let note = PurgedMembership::note_with(&state.note, members);
+        if note != state.note
+            && let Some(id) = self.log.id_of(self.number)
+        {
+            batch.name_group(self.number, &id, state.schema.as_deref(), &note)?;
+        }
+        Ok(())
+    }
+
+    /// Makes everything durable. If this is the log's only group, also closes the log.
+    pub fn close(&self) -> Result<(), Error> {
+        if !self.log.is_shared() {
+            return self.log.close();
+        }
+        self.engine().sync()?;
+        Ok(())
+    }
+}
