@@ -1,7 +1,7 @@
 //! `migrate`: copies a log into another format, and suggests what to do with the copy.
 //!
-//! `job.rs` resolves the arguments into a [`Job`], and no other file reads them. [`run`] then chooses
-//! one of three paths: a copy to a new path (`copying.rs`), the same copy installed in its node
+//! `job.rs` resolves the arguments into a [`Job`], and the other files use only that. [`run`] then
+//! chooses one of three paths: a copy to a new path (`copying.rs`), the same copy installed in its node
 //! (`installing.rs`), or one target for many stores (`grouped.rs`).
 
 pub(super) mod copying;

@@ -90,7 +90,7 @@ impl Log {
         self.node_record.get()
     }
 
-    /// From now on, opening a group checks whether the log is a copy, on which no leader may resume. That is
+    /// From now on, opening a group checks whether the log is a copy, which usually forces an election. That is
     /// off at first, because a log that is only compared with the old store must keep its votes.
     pub(crate) fn detect_copy(&self) {
         self.detects_copy.store(true, Ordering::Relaxed);

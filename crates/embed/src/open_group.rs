@@ -94,9 +94,9 @@ impl<'l> Opening<'l> {
 
     /// The second step. The node must never run on records or entries that it cannot decode.
     fn check_with_program_types(&mut self) -> Result<Records, Error> {
-        // An adapter records at its first start whether the group is opaque.
+        // Whether the group is opaque is recorded at its first check, which is usually the first start.
         let recorded_as_opaque = self.layout()?.is_opaque();
-        let is_first_start = recorded_as_opaque.is_none();
+        let is_first_check = recorded_as_opaque.is_none();
         let mut is_opaque = recorded_as_opaque == Some(true);
 
         let keys = self.find_record_keys()?;
@@ -113,16 +113,16 @@ impl<'l> Opening<'l> {
         }
 
         let layout = self.layout()?;
-        self.refuse_lost_record(&layout, &keys, is_first_start)?;
+        self.refuse_lost_record(&layout, &keys, is_first_check)?;
         if self.settings.program.is_raft_rs() {
-            self.refuse_obstacle_to_raft_rs(&layout, is_first_start)?;
+            self.refuse_obstacle_to_raft_rs(&layout, is_first_check)?;
             layout.note_own_encodings(&mut self.state);
         }
         self.check_first_and_last_entry(&layout)?;
         if self.is_converted_by_layout {
             self.check_every_row()?;
         }
-        if is_first_start {
+        if is_first_check {
             is_opaque |= self.has_row_that_tool_cannot_read(&layout)?;
         }
         self.state.note = GroupLayout::note_with_opaque(&self.state.note, is_opaque);
@@ -200,9 +200,9 @@ impl<'l> Opening<'l> {
     fn refuse_obstacle_to_raft_rs(
         &self,
         layout: &GroupLayout,
-        is_first_start: bool,
+        is_first_check: bool,
     ) -> Result<(), Error> {
-        let has_just_left_redb = is_first_start && self.stored.schema.is_some();
+        let has_just_left_redb = is_first_check && self.stored.schema.is_some();
         if has_just_left_redb && let Some(obstacle) = layout.obstacle_to_raft_rs(&self.state) {
             return Err(self.cannot_run(&obstacle));
         }

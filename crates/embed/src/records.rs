@@ -52,7 +52,7 @@ fn codec_error(settings: &Settings, why: String) -> Error {
 }
 
 /// The key of `record` among `keys`.
-pub(crate) fn find_key(keys: &[(Record, Key)], record: Record) -> Option<&Key> {
+pub(crate) fn key_of(keys: &[(Record, Key)], record: Record) -> Option<&Key> {
     keys.iter().find(|(candidate, _)| *candidate == record).map(|(_, key)| key)
 }
 
@@ -90,7 +90,7 @@ impl Records {
 
     /// The name of the stable key of `record`.
     pub(crate) fn key(&self, record: Record) -> &[u8] {
-        find_key(&self.keys, record).map_or(&[], |key| &key.name)
+        key_of(&self.keys, record).map_or(&[], |key| &key.name)
     }
 
     pub(crate) fn committed(&self) -> MutexGuard<'_, Option<Value>> {
@@ -113,7 +113,7 @@ impl Records {
         record: Record,
     ) -> Result<Option<Value>, Error> {
         let Some(types) = settings.types else { return Ok(None) };
-        let Some(key) = find_key(&self.keys, record) else { return Ok(None) };
+        let Some(key) = key_of(&self.keys, record) else { return Ok(None) };
         let Some(stored) = state.stable.get(&key.name) else { return Ok(None) };
         (types.read)(record, &stored.bytes, key.is_option).map_err(|why| codec_error(settings, why))
     }
@@ -125,7 +125,7 @@ impl Records {
         record: Record,
         encoded: &[u8],
     ) -> Result<Vec<u8>, Error> {
-        let is_option = find_key(&self.keys, record).is_some_and(|key| key.is_option);
+        let is_option = key_of(&self.keys, record).is_some_and(|key| key.is_option);
         if is_option && let Some(types) = settings.types {
             return (types.wrap)(record, encoded).map_err(|why| codec_error(settings, why));
         }

@@ -30,20 +30,25 @@
 //! |---|---|---|---|
 //! | the log is behind | anything | writes were lost, or an older copy was restored | no |
 //! | anything else | absent | the log was closed | yes |
-//! | anything else | only a mark of a crash | an earlier release has crashed | only if all entries were synced before they were sent, and the last one is committed |
+//! | anything else | only a mark of a crash | an earlier release has crashed, or a run that had not opened this group | only if all entries were synced before they were sent, and the last one is committed |
 //! | the log is complete | current | the process was killed, and nothing was lost | yes |
 //! | nothing | current, with the grant | a crash or a close while the node synced everything | yes |
 //! | nothing | current, without the grant | perhaps a power cut | no |
 //!
 //! There are two exceptions:
 //!
-//! - A node whose log has never had an entry knows no members and cannot lead. It keeps its vote, unless the
-//!   witness says that the log is behind.
+//! - A node whose log has never had an entry knows no members and cannot lead. It keeps its vote after any
+//!   crash. A copy, or a log that the witness knows to be behind, still loses the grant.
 //! - If the log is a copy, "yes" holds only during a change of members. A copy may end before entries that the
-//!   original leader went on to send.
+//!   original leader went on to send. During a change that risk is accepted, because the cluster might
+//!   otherwise never have a leader again.
 //!
-//! raft-rs never resumes, so its groups have neither a restart vote nor a witness. The rollback to redb applies
-//! the restart vote in `embedded/way_back` of `raftlog-store-core`.
+//! Some copies cannot be detected, such as a disk snapshot that is rolled back across a reboot, which keeps the
+//! anchor file. `docs/embedding.md` lists these cases.
+//!
+//! raft-rs never resumes, so its groups have neither a restart vote nor a witness. In `raftlog-store-core`,
+//! `embedded/way_back` applies the restart vote in a rollback, and `embedded/marks.rs` predicts this decision
+//! for the advice of the raftlog tool. Neither has a witness.
 
 mod membership_change;
 mod witness;
@@ -108,7 +113,7 @@ enum LeftBehind {
     CurrentVote(RestartVote),
     /// The key only shows that there was a crash. Either [`mark_crash`] has written it, or an earlier release
     /// has voted again without updating it.
-    CrashMark { is_log_whole: bool },
+    CrashMark { synced_before_sending: bool },
 }
 
 impl LeftBehind {
@@ -121,8 +126,10 @@ impl LeftBehind {
             Some(restart) if restart.belongs_to(Some(granted_vote)) => {
                 LeftBehind::CurrentVote(restart)
             }
-            Some(outdated) => LeftBehind::CrashMark { is_log_whole: outdated.is_log_whole },
-            None => LeftBehind::CrashMark { is_log_whole: false },
+            Some(outdated) => {
+                LeftBehind::CrashMark { synced_before_sending: outdated.is_log_whole }
+            }
+            None => LeftBehind::CrashMark { synced_before_sending: false },
         }
     }
 }
@@ -139,31 +146,34 @@ pub(crate) struct ResumeRule<'l> {
 impl ResumeRule<'_> {
     /// Removes the grant from the vote in `state`, unless the leader may resume.
     pub(crate) fn decide_vote(self, state: &mut LogState, evidence: Evidence) -> Result<(), Error> {
-        let Some(without_grant) = self.vote_without_grant(state)? else { return Ok(()) };
-        if !self.is_safe_to_resume(state, &without_grant, evidence)? {
+        let Some(restart_vote) = self.restart_vote_for_election(state)? else { return Ok(()) };
+        if !self.is_safe_to_resume(state, &restart_vote, evidence)? {
             let key = self.records.key(Record::Vote).to_vec();
-            state.stable.insert(key, StableValue::bytes(&without_grant.vote));
+            state.stable.insert(key, StableValue::bytes(&restart_vote.vote));
         }
         Ok(())
     }
 
-    /// Applies the table at the top of this file.
+    /// Applies the table at the top of this file. `restart_vote` is derived from the group's present vote.
     fn is_safe_to_resume(
         self,
         state: &LogState,
-        without_grant: &RestartVote,
+        restart_vote: &RestartVote,
         evidence: Evidence,
     ) -> Result<bool, Error> {
-        let left_behind = LeftBehind::in_group(state, &without_grant.granted);
+        let left_behind = LeftBehind::in_group(state, &restart_vote.granted);
         let has_lost_nothing = match (evidence.testimony, left_behind) {
             // This comes first, because the restored backup of a stopped node looks like a closed log.
             (Testimony::LogIsBehind, _) => false,
             (_, LeftBehind::Nothing) => true,
-            (_, LeftBehind::CrashMark { is_log_whole }) => {
-                // Both the run that crashed and this one must sync each entry before they send it.
-                let is_log_whole = is_log_whole && without_grant.is_log_whole;
-                let crashed = RestartVote { is_log_whole, ..without_grant.clone() };
-                !crashed.is_needed(state)
+            (_, LeftBehind::CrashMark { synced_before_sending }) => {
+                // A mark from `mark_crash` does not know the durability level of the run that crashed, so
+                // the level of this run stands for it.
+                let has_all_sent_entries = synced_before_sending && restart_vote.is_log_whole;
+                // No entry after the last one was sent, so none of them can have been committed.
+                let has_newest_commit =
+                    has_all_sent_entries && state.hard.commit >= last_index(state);
+                has_newest_commit || last_index(state).is_none()
             }
             (Testimony::LogIsComplete, LeftBehind::CurrentVote(_)) => true,
             // A committed last entry proves nothing here, because the live copy of an idle leader has one too.
@@ -248,7 +258,7 @@ impl ResumeRule<'_> {
         state: &mut LogState,
     ) -> Result<(), Error> {
         let number = self.records.number;
-        let Some(mut restart) = self.vote_without_grant(state)? else {
+        let Some(mut restart) = self.restart_vote_for_election(state)? else {
             // No node resumes with this vote, so a crash needs no other.
             state.stable.remove(RestartVote::KEY);
             return Ok(batch.remove_stable(number, RestartVote::KEY)?);
@@ -275,7 +285,7 @@ impl ResumeRule<'_> {
 
     /// The restart vote that forces an election. `None` if no node resumes with the vote in `state`, for
     /// example because that vote was never granted.
-    fn vote_without_grant(self, state: &LogState) -> Result<Option<RestartVote>, Error> {
+    fn restart_vote_for_election(self, state: &LogState) -> Result<Option<RestartVote>, Error> {
         let ResumeRule { settings, engine, records } = self;
         let Some(types) = settings.types else { return Ok(None) };
         let Some(vote) = records.read(settings, state, Record::Vote)? else { return Ok(None) };
@@ -305,8 +315,9 @@ impl ResumeRule<'_> {
             batch.name_group(number, id, state.schema.as_deref(), &note)?;
         }
         let Some(restart) = RestartVote::of(state) else { return Ok(()) };
-        // The log may be opened and crash before this group is opened again. Without its restart vote, the
-        // group would then get a mark of that crash, and lose the grant that a change of members needs.
+        // An uncommitted entry may be a change of members, after which the leader must resume. So its granted
+        // restart vote stays. Otherwise a later run that crashes before it has opened this group would leave
+        // only a mark of that crash here, which forces an election.
         let may_be_changing_members = state.hard.commit < last_index(state);
         let is_still_needed = restart.resumes_as_leader() && may_be_changing_members;
         if !is_still_needed {

@@ -2,7 +2,8 @@
 //!
 //! A FastLog records where its application keeps that store. The store must exist, be readable and fit
 //! the log. A log that was never purged can rebuild the store, but a purged log cannot. A finding with
-//! the severity `Info` means that the store was not checked, or was not identified with certainty.
+//! the severity `Info` is about a store that was not checked, or that was not identified with certainty and
+//! may still be missing or outdated.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

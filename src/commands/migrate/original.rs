@@ -50,10 +50,12 @@ impl<'p> Original<'p> {
         if job.has_default_format {
             default_format::check_source(session, job.request.to, &original.opened.description)?;
         }
+        // A log that its server no longer uses, such as a renamed copy, is not the node's log.
         original.session.refuse_set_aside(&original.opened)?;
         if job.is_in_place && job.request.to == Format::BoltDb {
             original.leave_out_stable_file()?;
         }
+        // One damaged byte can hide the newest transaction of a BoltDB file, which is then read anyway.
         original.opened = original.session.with_newest_commit(original.opened)?;
         Ok(original)
     }

@@ -5,7 +5,7 @@
 
 use crate::keys::Key;
 use crate::open_group::Opening;
-use crate::records::{Records, find_key};
+use crate::records::{Records, key_of};
 use crate::{Error, Types, Value};
 use raftlog_model::{HardState, StableValue};
 use raftlog_store_core::codec::ValueCodec;
@@ -17,10 +17,10 @@ impl Opening<'_> {
         &self,
         layout: &GroupLayout,
         keys: &[(Record, Key)],
-        is_first_start: bool,
+        is_first_check: bool,
     ) -> Result<(), Error> {
         let has_record = |record| self.has_record(layout, keys, record);
-        let lost = self.settings.lost_record(&self.state, has_record, !is_first_start);
+        let lost = self.settings.lost_record(&self.state, has_record, !is_first_check);
         if self.may_lack_records
             && let Some(what) = lost
         {
@@ -36,7 +36,7 @@ impl Opening<'_> {
             let is_vote = record == Record::Vote;
             return if is_vote { self.state.hard.term.is_some() } else { whole.is_some() };
         };
-        match (find_key(keys, record), whole) {
+        match (key_of(keys, record), whole) {
             // A stored `None` is no record, but a value that does not decode may be one.
             (Some(key), Some(bytes)) => (types.read)(record, bytes, key.is_option) != Ok(None),
             _ => whole.is_some(),

@@ -95,6 +95,7 @@ impl Request {
     /// Like [`Request::run`], but `examiner` verifies each store.
     ///
     /// The backup starts again, at most once, if a file without Raft state changes while it is packed.
+    /// A stream cannot start again.
     pub(crate) fn run_with(
         &self,
         fs: &Arc<dyn Fs>,

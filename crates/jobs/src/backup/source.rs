@@ -26,7 +26,7 @@ use crate::store::redb::described::ConfirmedLayout;
 use crate::store::servers::{self, Advisor};
 use crate::store::{Format, OpenOptions, OpenStore, Recognised};
 use crate::vfs::{Clock, FileKind, Fs, Held};
-use omissions::{findings_about_omissions, refuse_unpacked_store_files, state_left_out};
+use omissions::{findings_about_omissions, refuse_omitted_store_files, state_left_out};
 use stores::{LockedStores, lock_stores};
 
 pub(super) use stores::{describe, open_stores};
@@ -94,7 +94,7 @@ pub(super) fn lock(
 
     // A placeholder may lead to a FastLog on another disk. That is reported below, and not refused.
     if description.store.starts_with(path) {
-        refuse_unpacked_store_files(fs, &list, &description)?;
+        refuse_omitted_store_files(fs, &list, &description)?;
     }
     refuse_locked(fs, &paths_of(&list))?;
 

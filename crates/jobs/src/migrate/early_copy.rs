@@ -100,8 +100,8 @@ impl<'t> EarlyCopy<'t> {
         }
     }
 
-    /// Whether the last of `groups` is the current group, or only empty groups lie between the two. A
-    /// sink needs the groups in order.
+    /// Whether the entries of the last of `groups` can be written now. A sink needs the groups in order, so
+    /// that group must be the one that is being written, or only empty groups may lie between the two.
     fn may_write_last_of(&self, groups: &[Group]) -> bool {
         match groups.get(self.states.len()..) {
             Some([]) => true,
@@ -133,10 +133,12 @@ impl<'t> EarlyCopy<'t> {
 
     /// The copy so far, if each group in it is complete, and is as the finished plan has it.
     pub(super) fn confirm(self, groups: &[Group]) -> Result<Option<Copier>, StoreError> {
-        // The planned copy is smaller if it leaves out the entries before a hole, and may succeed.
-        let is_shorter = groups.iter().any(|group| group.losses.contains_key(&LossKind::HOLE));
+        // If the plan leaves out the entries before a hole, its copy is smaller than the early one. It may
+        // then succeed although the early copy has failed, for example on a full disk.
+        let planned_copy_is_smaller =
+            groups.iter().any(|group| group.losses.contains_key(&LossKind::HOLE));
         if let Some(error) = self.failure
-            && !is_shorter
+            && !planned_copy_is_smaller
         {
             return Err(error);
         }

@@ -26,9 +26,10 @@
 //! # The path of a request
 //!
 //! 1. `resolve.rs` makes every choice that the request leaves open, from the source. It takes the
-//!    rules for a rollback (FastLog to redb) from `rollback.rs`. The result is a `Task`.
-//! 2. `Task::run` decides how the source is read. Only if a redb file holds more than the log, or a
-//!    second file is named for those other tables, does it go through `other_tables.rs`.
+//!    rules for a rollback (FastLog to redb) from `rollback.rs`. `Request::attempt` makes a
+//!    `Task` of the result.
+//! 2. `Task::run` decides how the source is read. It goes through `other_tables.rs` only for a copy from
+//!    redb to redb, which keeps any other tables, or if a second file is named for those tables.
 //! 3. `convert` calls the four steps: `plan` (`prepare.rs`), `copy` (`copy.rs`), `compare`
 //!    (`comparison.rs`) and `publish` (`publish.rs`).
 //!
@@ -345,7 +346,10 @@ impl From<Stopped> for Error {
     }
 }
 
-/// Migrates an opened source. The copy may begin while the plan is made, unless a refusal is already
+/// Migrates an opened source with `options` in which the caller has made every choice, whereas [`Request`]
+/// derives them from the source.
+///
+/// The copy may begin while the plan is made, unless a refusal is already
 /// certain. A dry run only plans. `maker` creates the target, and reopens it for the comparison.
 ///
 /// # Errors
@@ -441,7 +445,7 @@ impl<'t> Task<'t> {
 /// The four steps of every migration. `sharing` is `None` unless other tables are copied too.
 ///
 /// The target has a temporary name until the last step, and dropping it removes it. An early return
-/// therefore leaves no target.
+/// therefore leaves no target, except that a mismatch keeps it under another name.
 fn convert(
     task: Task<'_>,
     target: Target,

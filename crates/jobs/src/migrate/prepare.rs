@@ -123,6 +123,7 @@ impl StateRewriter<'_> {
                 self.other_tables = 0;
             }
             record_departure(&mut state, source.store, id)?;
+            // FastLog has fields for the vote and the purge mark, so their keys keep only the other details.
             fold_records(&mut state, source.store, id);
             // The gaps are the same for all groups, so only the first group records them.
             if is_first_group && let Some(gaps) = self.task.rollback_gaps {
@@ -264,7 +265,8 @@ impl<'p> Planner<'p> {
         {
             return None;
         }
-        // If the source turns out to be damaged, an interrupted run may have left the best copy.
+        // An early copy would replace what an interrupted run has left. If the check then finds the source
+        // damaged, that leftover may have been the best copy of the log.
         if target.fs().symlink_metadata(&target.partial()).is_ok() {
             return None;
         }
@@ -411,11 +413,13 @@ impl<'p> Planner<'p> {
             let mut visit = |run: &_| group.add_run(run);
             reader.log(id, state, &adjust, EntryVisitor::Run(&mut visit), meter, observer)?
         };
-        // Whatever its finding says, an unreadable entry must not simply be missing from the target.
+        // The early copy lacks any entry that could not be read. Even if the operator accepts the finding, the
+        // copy must therefore start again, and then fails at that entry.
         if log.is_damaged {
             early_copy.abandon();
         }
         groups[position].finish(log.state.snapshot.as_ref());
+        // The log may begin after a snapshot whose record raftlog cannot decode.
         if self.source.store.format() == Format::Redb {
             groups[position].refuse_opaque_start(reader.rule_findings.codes_in_error(), options);
         }

@@ -172,7 +172,8 @@ impl Request {
         Ok(outcome)
     }
 
-    /// Like [`Request::run_on`], but lists the facts about a rollback instead of adding notes.
+    /// Resolves the request and converts the log. Every other method that migrates, and the command line, end
+    /// here. Unlike [`Request::run_on`], it returns the facts about a rollback as lists instead of notes.
     ///
     /// # Errors
     /// See [`Error`].

@@ -45,6 +45,7 @@ pub(super) fn instructions(
     source: Source<'_>,
 ) -> Result<Instructions, StoreError> {
     let mut layout = LogLayout::given_in(&request.redb);
+    // These instructions are used only in a rollback, whose source is a FastLog.
     let is_from_redb = false;
     let schema = request.target_schema(is_from_redb);
     let layout_describes_target =

@@ -72,7 +72,7 @@ pub(super) fn state_left_out(
 /// Checks that every file of the store is packed under its own name. A file that is reached through
 /// a symbolic link would be missing from the archive, or be packed only under the name of the
 /// link's target.
-pub(super) fn refuse_unpacked_store_files(
+pub(super) fn refuse_omitted_store_files(
     fs: &dyn Fs,
     list: &FileList,
     description: &Recognised,

@@ -144,7 +144,8 @@ impl Inquiry<'_> {
     }
 
     /// The doubt about an incomplete last write, unless that write also exists elsewhere: a leader
-    /// sends it again to a node with other voters, and a state file has what an older commit lacks.
+    /// sends it again to a node with other voters, and a server with a state file has already applied it,
+    /// even if the log's database has fallen back to its previous transaction.
     fn torn_write(&self, finding: &Finding, log: Option<&Log>) -> Option<Doubt> {
         const TORN: &str = "if a crash caused this, the last write was never acknowledged, but if the \
         file was truncated later, an acknowledged write is lost";
@@ -191,6 +192,7 @@ impl Inquiry<'_> {
             // etcd's log consists of the entries after its snapshot, and there may be none.
             None => has_voted && self.description.format != Format::EtcdWal,
         };
+        // A server with many regions, such as TiKV, has other members in each of them.
         let may_be_sole_voter =
             log.is_only_voter() != Some(false) && !self.server.members.has_regions;
         let has_state_file = self.server.files.state_file.is_some();

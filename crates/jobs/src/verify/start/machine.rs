@@ -13,8 +13,8 @@ use crate::vfs::Fs;
 pub(crate) enum Location {
     /// On the disk from which the server would start, at this time.
     RealDisk { now_unix_s: u64 },
-    /// In an archive, or in the preview of a change. The owners of the files, the free space and the
-    /// date say nothing about the start, so they are not checked.
+    /// In an archive, in the preview of a change, or wherever the caller has given no time. The owners of
+    /// the files, the free space and the date may say nothing about the start, so they are not checked.
     Virtual,
 }
 

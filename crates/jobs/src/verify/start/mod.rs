@@ -80,7 +80,7 @@ pub struct Start {
     #[serde(skip)]
     #[doc(hidden)]
     pub condition: Option<String>,
-    /// The finding that decides the answer; `None` if `reason` is not about a finding.
+    /// The finding that is reported as the reason; `None` if `reason` is not about a finding.
     #[serde(skip)]
     #[doc(hidden)]
     pub cause: Option<Cause>,
@@ -150,7 +150,7 @@ impl Start {
         if location == Location::Virtual
             && machine::expiry_unix_s(fs, server, description).is_some()
         {
-            // The item that `reason` repeats must stay the first.
+            // If `reason` names an unchecked item, that item is the first of the list, and must stay there.
             let position = usize::from(start.is_reason_unchecked_item);
             start.not_checked.insert(position, UNCHECKED_AGE);
         }

@@ -8,6 +8,10 @@
 //! | `Loses` | no | yes, but unknown if another doubt is `Unknown` |
 //! | `Fails` | no | unknown |
 //! | `Refuses` | no | no |
+//!
+//! `Torn` stands for every doubt that only the last entries may be missing: an incomplete last write, or a
+//! log that may be an older copy. With `Fails`, the server either does not start or lacks data, whereas with
+//! `Refuses` it certainly does not start.
 
 use std::path::PathBuf;
 
@@ -17,7 +21,8 @@ use crate::store::servers::questions::Effect;
 use crate::store::{Format, Owner, Recognised};
 use crate::vfs::{Fs, parent_of};
 
-/// No data directory shows these things. They are listed with every answer, and do not prevent a yes.
+/// No data directory shows these things. They are listed with every answer for a known server,
+/// and do not prevent a yes.
 const NEVER_CHECKED: [&str; 3] = [
     "whether it can apply every entry: a request may trigger a bug in the server",
     "its configuration and release: the result assumes the configuration and release that it last \
@@ -40,16 +45,17 @@ impl Start {
         let unread = unread_parts(fs, description, server, unread_here);
         doubts.retain(|doubt| doubt.effect > Effect::Harmless);
 
-        // A fault that was found is a better reason than a part that was not read, even if its effect
-        // is milder. A torn write is the exception, because any crash leaves one.
+        // The worst doubt decides the answer, but another may be reported as its reason. A fault that was
+        // found is a better reason than a part that was not read, even if its effect is milder. `Torn` is the
+        // exception, because a healthy node can have such a doubt, as after any crash.
         let found_count = doubts.len();
         if let Some(part) = unread.first() {
             doubts.push(Doubt::new(Effect::Unknown, format!("raftlog has not checked {part}")));
         }
-        let worst_found =
+        let worst_fault =
             worst_of(&doubts[..found_count]).filter(|doubt| doubt.effect > Effect::Torn);
         let worst = worst_of(&doubts);
-        let reported = worst_found.or(worst);
+        let reported = worst_fault.or(worst);
 
         let worst_effect = worst.map(|doubt| doubt.effect);
         let (answer, starts) = answers(worst_effect, &doubts);
@@ -80,7 +86,7 @@ impl Start {
             end_of_sole_voter: None,
             advice: plan.next(),
             then: plan.collect(),
-            is_reason_unchecked_item: worst_found.is_none() && !unread.is_empty(),
+            is_reason_unchecked_item: worst_fault.is_none() && !unread.is_empty(),
         }
     }
 }
