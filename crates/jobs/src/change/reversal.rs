@@ -95,7 +95,12 @@ impl Node {
             if !next.is_some_and(|it| it.starts_with(&path)) {
                 leaving.insert(path);
             } else if kind_of(fs, &path)? == Some(FileKind::Dir) {
-                waiting.extend(children(fs, &path)?);
+                let mut inside = children(fs, &path)?;
+                // No journal records empty directories, and a program that raftlog does not know may need them.
+                if self.description().is_none() {
+                    inside.retain(|child| !is_empty_dir(&child));
+                }
+                waiting.extend(inside);
             }
         }
         let is_top = |path: &&PathBuf| !path.ancestors().skip(1).any(|it| leaving.contains(it));
