@@ -405,7 +405,7 @@ mod tests {
         for sub in command().get_subcommands() {
             let name = sub.get_name();
             let grammar = Grammar::of(name).expect("a row");
-            let has = |flag| sub.get_arguments().any(|it| it.get_long() == Some(flag));
+            let has = |flag| sub.get_arguments().any(|argument| argument.get_long() == Some(flag));
             assert_eq!(has("live"), !matches!(grammar.live, Live::Never(_)), "{name}");
             assert_eq!(has("wal-dir"), grammar.nodes != Nodes::None, "{name}");
             assert!(has("out") || grammar.target != Target::Flag, "{name}");

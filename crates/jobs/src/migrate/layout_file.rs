@@ -91,7 +91,9 @@ pub fn parse(bytes: &[u8]) -> Result<LogLayout, String> {
 fn in_line(text: &str, offset: usize, what: &str) -> String {
     let number = text.bytes().take(offset).filter(|byte| *byte == b'\n').count();
     let line = shortened(text.lines().nth(number).unwrap_or_default().trim(), VALUE_CHARS_MAX);
-    let escape = |it: char| if it.is_control() { it.escape_debug().to_string() } else { it.into() };
+    let escape = |character: char| {
+        if character.is_control() { character.escape_debug().to_string() } else { character.into() }
+    };
     let what: String = shortened(what, MESSAGE_CHARS_MAX).chars().map(escape).collect();
     format!("line {} ({line:?}): {what}", number + 1)
 }
