@@ -13,11 +13,11 @@ use crate::format::{
     FRAME_HEADER_BYTES, FRAMES_OFFSET, GroupNo, Payload, REUSABLE_BYTES_MAX, SECTOR_BYTES,
     SegmentNo, content_len,
 };
-use crate::open::{Opened, Opener};
 use crate::policy::Ack;
-use crate::tail::{Tail, check_size};
-use crate::watermarks::OpNo;
-use crate::writer::Writer;
+use crate::running::open::{Opened, Opener};
+use crate::support::watermarks::OpNo;
+use crate::write::tail::{Tail, check_size};
+use crate::write::writer::Writer;
 use crate::{EarlySync, Error, Fill, Options, Refusal, Stepping};
 use raftlog_model::{AsEntryRef, Entry, EntryRef, GroupId, IndexRange, LogState};
 use raftlog_vfs::{Clock, Held, Vfs};

@@ -4,8 +4,8 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use crate::events;
 use crate::format::GroupNo;
+use crate::support::events;
 use raftlog_vfs::Clock;
 
 /// What a log has done since it began to open, and what it holds now.

@@ -18,60 +18,25 @@
     )
 )]
 
-mod anchor;
-mod archive;
-mod batch;
 mod bulk;
-mod cache;
-mod cache_bypass;
-mod core;
 mod counters;
-mod damage_search;
-mod disk;
-mod early_sync;
 mod error;
-mod events;
 mod extended_options;
-mod fault;
-mod follow;
+mod files;
 pub mod format;
-mod group_commit;
-mod group_map;
-mod index;
 #[doc(hidden)]
 pub mod limits;
-mod live_bytes;
 mod log;
-mod monotonic_clock;
-mod old_files;
-mod open;
 mod options;
 pub mod policy;
 mod read;
-mod records;
-mod recovery;
-mod removed;
-mod reserve;
-mod runs;
-mod scan;
-mod segment;
-mod shared_frames;
-mod size_limit;
-mod space;
-mod spare;
-mod state;
-mod syncs;
+mod replay;
+mod running;
+mod support;
 mod tables;
-mod tail;
 #[cfg(test)]
 mod tests;
-mod threads;
-mod ticket;
-mod view;
-mod walk;
-mod watchers;
-mod watermarks;
-mod writer;
+mod write;
 
 #[doc(no_inline)]
 pub use raftlog_model as model;
@@ -79,43 +44,43 @@ pub use raftlog_model as model;
 pub use raftlog_vfs as vfs;
 
 #[doc(hidden)]
-pub use archive::ARCHIVE_NAMES;
-pub use archive::{Archive, ArchiveDir, PurgedSegment};
-pub use batch::{AppliedAndSynced, Batch};
-#[doc(hidden)]
 pub use bulk::{BulkReport, BulkWriter};
 pub use counters::Counters;
-#[doc(hidden)]
-pub use early_sync::EarlySync;
 pub use error::{Error, Refusal};
 pub use extended_options::ExtendedOptions;
 #[doc(hidden)]
 pub use extended_options::ExtendedOptions as ArchiveOptions;
 #[doc(hidden)]
-pub use follow::{Followed, Follower, Visit};
+pub use files::archive::ARCHIVE_NAMES;
+pub use files::archive::{Archive, ArchiveDir, PurgedSegment};
+#[doc(hidden)]
+pub use files::early_sync::EarlySync;
 #[doc(hidden)]
 pub use log::REDB_LAYOUT_KEY;
 pub use log::{FastLog, Purged};
-pub use open::RecoveryReport;
 #[doc(hidden)]
 pub use options::{FILL_AHEAD_BYTES, QUEUE_BYTES, SEGMENT_BYTES, Stepping};
 pub use options::{Fill, Memory, Options, PastCache};
 #[doc(hidden)]
-pub use read::{PlacedEntry, SpanReader, SpanVisitor};
+pub use read::follow::{Followed, Follower, Visit};
 #[doc(hidden)]
-pub use records::{RecordView, Standing};
+pub use read::range::{PlacedEntry, SpanReader, SpanVisitor};
 #[doc(hidden)]
-pub use recovery::TornTail;
+pub use read::records::{RecordView, Standing};
 #[doc(hidden)]
-pub use ticket::Reaching;
-pub use ticket::Ticket;
+pub use read::view::{Counts, LogView};
 #[doc(hidden)]
-pub use view::{Counts, LogView};
+pub use replay::recovery::TornTail;
 #[doc(hidden)]
-pub use walk::OpeningWatch;
+pub use replay::walk::OpeningWatch;
+pub use running::open::RecoveryReport;
 #[doc(hidden)]
-pub use watermarks::OpNo;
-pub use watermarks::Watermarks;
+pub use running::ticket::Reaching;
+pub use running::ticket::Ticket;
+#[doc(hidden)]
+pub use support::watermarks::OpNo;
+pub use support::watermarks::Watermarks;
+pub use tables::batch::{AppliedAndSynced, Batch};
 
 /// Makes `cargo test` compile and run the examples in README.md.
 #[cfg(doctest)]

@@ -2,8 +2,8 @@
 //! changes.
 
 use super::*;
-use crate::cache::{Block, FrameCache};
-use crate::segment::FramePlace;
+use crate::files::segment::FramePlace;
+use crate::read::cache::{Block, FrameCache};
 use crate::{Memory, limits};
 use raftlog_vfs::sim::ReadNo;
 

@@ -5,8 +5,8 @@ use std::sync::mpsc::{Receiver, channel};
 
 use super::modes::{after_power_cut, count_syncs, log_with_clock, vote_batch};
 use super::*;
+use crate::files::syncs::IDLE_AFTER;
 use crate::policy::BATCH_INTERVAL;
-use crate::syncs::IDLE_AFTER;
 
 /// Without spares, whose creation would add writes and syncs.
 fn mode(level: Durability, strategy: Strategy, flush: Flush) -> Options {

@@ -1,0 +1,373 @@
+//! An archive keeps copies of the segments that a purge removes from a log.
+//!
+//! A purge hands each segment to an [`Archive`] before it removes the segment. The log itself never
+//! reads its archive. Only [`LogView`](crate::LogView), the read-only view that `raftlog` uses,
+//! reads it.
+
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::io::{self, ErrorKind};
+use std::os::unix::ffi::{OsStrExt, OsStringExt};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use crate::files::removed::Removed;
+use crate::files::segment::{Files, FramePlace};
+use crate::format::{LogUid, SegmentNo};
+use raftlog_model::{Code, Fault, FaultKind, IoError, Place, Severity};
+use raftlog_vfs::os::OsFs;
+use raftlog_vfs::{Held, LockError, LockMode, OpenMode, Vfs, VfsFile, parent_of};
+
+mod histories;
+#[cfg(feature = "lz4")]
+mod lz4;
+
+use histories::{Candidates, Unmatched, directory_of, has_frame_at};
+
+/// The file in the log directory that holds the archive's path.
+const PATH_FILE: &str = "archive.path";
+/// Maximum length of the path in [`PATH_FILE`].
+const PATH_BYTES_MAX: usize = 4096;
+/// The subdirectory of the log directory where `raftlog` puts the archive when it restores a
+/// backup.
+const RESTORED_DIR: &str = "archive";
+/// Number of bytes that are copied at once.
+const BLOCK_BYTES: usize = 256 << 10;
+
+/// The names that the directory of an archiving log may have besides those of the log itself.
+#[doc(hidden)]
+pub const ARCHIVE_NAMES: [&str; 2] = [PATH_FILE, RESTORED_DIR];
+/// A compressed copy has the name of its segment and this suffix.
+const LZ4_SUFFIX: &str = ".lz4";
+/// The suffixes of all copies that this build can read. A plain copy has none.
+const SUFFIXES: &[&str] = if cfg!(feature = "lz4") { &["", LZ4_SUFFIX] } else { &[""] };
+
+/// Where purged segments go: an [`ArchiveDir`], or your own storage.
+pub trait Archive: Send + Sync {
+    /// Keeps a copy of a segment. As soon as this has returned, the log may remove the segment, so
+    /// the copy must be complete and safe from a power cut. After a crash or an error, the log
+    /// hands over the same segment again. This function may use the log, but must not purge it.
+    /// A log that was restored from a backup hands over other contents under numbers that it has used.
+    ///
+    /// # Errors
+    /// Any. The log then keeps the segment until a later purge succeeds.
+    fn keep(&self, segment: &PurgedSegment<'_>) -> Result<(), IoError>;
+
+    /// The directory in which `raftlog` finds the copies, if they are arranged as in an
+    /// [`ArchiveDir`].
+    fn directory(&self) -> Option<&Path> {
+        None
+    }
+}
+
+/// A full segment that the log no longer needs. It will not be written to again.
+#[non_exhaustive]
+pub struct PurgedSegment<'s> {
+    /// The log that the segment belongs to.
+    pub uid: LogUid,
+    /// The segment number.
+    pub number: SegmentNo,
+    /// The path of the segment file.
+    pub path: &'s Path,
+    /// The file, opened for reading.
+    pub file: &'s dyn VfsFile,
+}
+
+/// An archive in a directory, usually on another disk. Several logs can share it, because each has
+/// its own subdirectory. A log that was restored or copied gets a new subdirectory as soon as one of
+/// its segments differs from the archived one.
+#[derive(Clone)]
+pub struct ArchiveDir {
+    vfs: Arc<dyn Vfs>,
+    path: PathBuf,
+    format: &'static CopyFormat,
+    /// The history that each log has last added to. A log and its running copy would otherwise keep
+    /// displacing each other from the newest one.
+    histories: Arc<Mutex<BTreeMap<[u8; 16], u32>>>,
+}
+
+/// How a copy is stored: a header, the encoded blocks and a trailer.
+struct CopyFormat {
+    suffix: &'static str,
+    header: &'static [u8],
+    encode_block: fn(&[u8]) -> Vec<u8>,
+    trailer: &'static [u8],
+}
+
+const PLAIN: CopyFormat =
+    CopyFormat { suffix: "", header: &[], encode_block: <[u8]>::to_vec, trailer: &[] };
+
+impl ArchiveDir {
+    /// An archive in the local directory `path`. A purge fails if the directory does not exist. If
+    /// the archive is on a separate disk, use a directory inside the mount point, not the mount
+    /// point itself: then a purge fails while the disk is not mounted, instead of writing to the
+    /// wrong disk.
+    pub fn new(path: impl AsRef<Path>) -> ArchiveDir {
+        ArchiveDir::on(Arc::new(OsFs), path)
+    }
+
+    /// Like [`ArchiveDir::new`], but on the file system `vfs`.
+    pub fn on(vfs: Arc<dyn Vfs>, path: impl AsRef<Path>) -> ArchiveDir {
+        let path = path.as_ref();
+        let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
+        ArchiveDir { vfs, path, format: &PLAIN, histories: Arc::default() }
+    }
+
+    /// Compresses new copies as LZ4 files, which `lz4 -d` can unpack.
+    #[cfg(feature = "lz4")]
+    #[must_use]
+    pub fn compressed(self) -> ArchiveDir {
+        ArchiveDir { format: &lz4::FORMAT, ..self }
+    }
+
+    /// Creates `dir`, one log's subdirectory of the archive, and locks it. If someone duplicates
+    /// the log directory, both logs have the same uid and therefore the same subdirectory. The lock
+    /// keeps them from archiving at the same time.
+    /// Returns `None` if the file system has no locks.
+    fn lock_log(&self, dir: &Path) -> Result<Option<Box<dyn Held>>, IoError> {
+        let exists = |error: &io::Error| error.kind() == ErrorKind::AlreadyExists;
+        match self.vfs.create_dir(dir) {
+            Err(error) if !exists(&error) => return Err(IoError::new("create", dir, error)),
+            _ => sync_dir(self.vfs.as_ref(), &self.path)?,
+        }
+        let path = dir.join("lock");
+        match self.vfs.open(&path, OpenMode::CreateNew) {
+            Err(error) if !exists(&error) => return Err(IoError::new("create", path, error)),
+            _ => {}
+        }
+        match self.vfs.lock(&path, LockMode::Exclusive) {
+            Ok(held) => Ok(Some(held)),
+            Err(LockError::Io(error)) if error.kind() == ErrorKind::Unsupported => Ok(None),
+            Err(LockError::Io(error)) => Err(IoError::new("lock", path, error)),
+            Err(LockError::Held(_)) => {
+                let why = io::Error::other("another process is archiving this log or a copy of it");
+                Err(IoError::new("lock", path, why))
+            }
+        }
+    }
+}
+
+/// Whether `archived` has all bytes of `segment`. The log may have shortened a segment to its frames
+/// since an interrupted purge archived it.
+fn begins_with(archived: &dyn VfsFile, segment: &dyn VfsFile) -> io::Result<bool> {
+    let (mut ours, mut theirs, mut at) = (vec![0; BLOCK_BYTES], vec![0; BLOCK_BYTES], 0);
+    loop {
+        let len = segment.read_at(at, &mut ours)?;
+        if len == 0 {
+            return Ok(true);
+        }
+        if archived.read_at(at, &mut theirs)? < len || ours.get(..len) != theirs.get(..len) {
+            return Ok(false);
+        }
+        at += len as u64;
+    }
+}
+
+/// What a directory has under the name of a segment.
+enum Archived {
+    Nothing,
+    Same,
+    Other,
+}
+
+impl Archive for ArchiveDir {
+    fn keep(&self, segment: &PurgedSegment<'_>) -> Result<(), IoError> {
+        let (vfs, uid) = (self.vfs.as_ref(), segment.uid);
+        let used = || self.histories.lock().unwrap_or_else(PoisonError::into_inner);
+        let newest =
+            || histories::list(vfs, &self.path, uid).pop_last().unwrap_or(histories::FIRST);
+        let last_used = used().get(&uid.0).copied();
+        let mut history = last_used.unwrap_or_else(newest);
+        loop {
+            used().insert(uid.0, history);
+            let dir = directory_of(&self.path, uid, history);
+            let _lock = self.lock_log(&dir)?;
+            match self.find(&dir, segment)? {
+                Archived::Nothing => return self.copy_into(&dir, segment),
+                // An interrupted purge made this copy. Its name may not be durable yet.
+                Archived::Same => return sync_dir(vfs, &dir),
+                Archived::Other => {}
+            }
+            history = newest().max(history).checked_add(1).ok_or_else(|| {
+                let why = "the directory has the highest possible number: give it a lower one";
+                IoError::new("begin a history after", dir, io::Error::other(why))
+            })?;
+        }
+    }
+
+    fn directory(&self) -> Option<&Path> {
+        Some(&self.path)
+    }
+}
+
+impl ArchiveDir {
+    fn find(&self, dir: &Path, segment: &PurgedSegment<'_>) -> Result<Archived, IoError> {
+        let vfs = self.vfs.as_ref();
+        for suffix in SUFFIXES {
+            let path = dir.join(format!("{}{suffix}", segment.number.file_name()));
+            let is_copy = open(vfs, &path).and_then(|found| {
+                // Another history may have continued the segment where this one has ended it.
+                let end = FramePlace { segment: segment.number, offset: segment.file.size()? };
+                Ok(begins_with(found.as_ref(), segment.file)?
+                    && !has_frame_at(vfs, &path, segment.uid, end))
+            });
+            match is_copy {
+                Ok(true) => return Ok(Archived::Same),
+                Ok(false) => return Ok(Archived::Other),
+                Err(error) if error.kind() == ErrorKind::NotFound => {}
+                Err(error) => return Err(IoError::new("read", path, error)),
+            }
+        }
+        Ok(Archived::Nothing)
+    }
+
+    fn copy_into(&self, dir: &Path, segment: &PurgedSegment<'_>) -> Result<(), IoError> {
+        let (vfs, name) = (self.vfs.as_ref(), segment.number.file_name());
+        let CopyFormat { suffix, header, encode_block, trailer } = self.format;
+        let path = &dir.join(format!("{name}{suffix}"));
+        write_atomically(vfs, path, |file| {
+            let (mut block, mut read_offset, mut write_offset) = (vec![0; BLOCK_BYTES], 0, 0);
+            let mut write = |bytes: &[u8]| {
+                let written = file.write_at(write_offset, bytes);
+                write_offset += bytes.len() as u64;
+                written.map_err(|error| IoError::new("write", path, error))
+            };
+            write(header)?;
+            loop {
+                let len = segment.file.read_at(read_offset, &mut block);
+                let len = len.map_err(|error| IoError::new("read", segment.path, error))?;
+                if len == 0 {
+                    return write(trailer);
+                }
+                write(&encode_block(block.get(..len).unwrap_or_default()))?;
+                read_offset += len as u64;
+            }
+        })
+    }
+}
+
+/// Opens a segment or a copy of one for reading. A compressed copy is decompressed on the fly.
+pub(crate) fn open(vfs: &dyn Vfs, path: &Path) -> io::Result<Box<dyn VfsFile>> {
+    let file = vfs.open(path, OpenMode::Read)?;
+    #[cfg(feature = "lz4")]
+    if path.as_os_str().as_bytes().ends_with(LZ4_SUFFIX.as_bytes()) {
+        return Ok(Box::new(lz4::Unpacked::open(file)?));
+    }
+    Ok(file)
+}
+
+/// Writes a file under a temporary name, and renames it when it is complete and synced.
+fn write_atomically(
+    vfs: &dyn Vfs,
+    path: &Path,
+    write: impl FnOnce(&dyn VfsFile) -> Result<(), IoError>,
+) -> Result<(), IoError> {
+    let partial = &mut path.to_owned();
+    partial.as_mut_os_string().push(".partial");
+    let partial = partial.as_path();
+    let failed = |action| move |error| IoError::new(action, partial, error);
+    match vfs.remove(partial) {
+        Err(error) if error.kind() != ErrorKind::NotFound => return Err(failed("remove")(error)),
+        _ => {}
+    }
+    let file = vfs.open(partial, OpenMode::CreateNew).map_err(failed("create"))?;
+    let written = write(file.as_ref()).and_then(|()| file.sync_data().map_err(failed("sync")));
+    if written.is_err() {
+        // This frees the space. If the removal fails too, the next purge removes the file.
+        let _ignored = vfs.remove(partial);
+        return written;
+    }
+    vfs.rename(partial, path).map_err(failed("rename"))?;
+    sync_dir(vfs, parent_of(path))
+}
+
+fn sync_dir(vfs: &dyn Vfs, dir: &Path) -> Result<(), IoError> {
+    vfs.sync_dir(dir).map_err(|error| IoError::new("sync", dir, error))
+}
+
+/// Records the archive's path in the log directory.
+pub(crate) fn record_path(files: &Files, archive: &Path) -> Result<(), IoError> {
+    if recorded_path(files).as_deref() == Some(archive) {
+        return Ok(());
+    }
+    let line = [archive.as_os_str().as_bytes(), b"\n"].concat();
+    let path = &files.dir.join(PATH_FILE);
+    write_atomically(files.vfs.as_ref(), path, |file| {
+        file.write_at(0, &line).map_err(|error| IoError::new("write", path, error))
+    })
+}
+
+/// The directory with the newest archived segments of the log `uid`, if it has an archive.
+pub(crate) fn directory(files: &Files, uid: LogUid) -> Option<PathBuf> {
+    let archive = recorded_path(files)?;
+    let newest = histories::list(files.vfs.as_ref(), &archive, uid).pop_last()?;
+    Some(directory_of(&archive, uid, newest))
+}
+
+fn recorded_path(files: &Files) -> Option<PathBuf> {
+    let file = files.vfs.open(&files.dir.join(PATH_FILE), OpenMode::Read).ok()?;
+    let mut line = vec![0; PATH_BYTES_MAX + 1];
+    let read = file.read_at(0, &mut line).ok()?;
+    line.truncate(read);
+    let path = line.split(|byte| *byte == b'\n').next().filter(|path| !path.is_empty())?;
+    Some(files.dir.join(OsString::from_vec(path.to_vec())))
+}
+
+/// The copies of the newest `removed` segments. If a segment is missing from the archive, all earlier
+/// ones are left out, with a warning.
+pub(crate) fn newest_segments(
+    files: &Files,
+    uid: LogUid,
+    removed: &Removed,
+) -> (BTreeMap<SegmentNo, PathBuf>, Option<Fault>) {
+    let (vfs, mut candidates) = (files.vfs.as_ref(), Candidates::default());
+    let recorded = recorded_path(files);
+    let error = recorded.as_deref().and_then(|archive| candidates.add(vfs, archive, uid).err());
+    // The log and its archive may have been moved together. Then the archive is next to the log.
+    if let Some(name) = recorded.as_deref().and_then(Path::file_name) {
+        let _usually_absent = candidates.add(vfs, &parent_of(&files.dir).join(name), uid);
+    }
+    let restored = files.dir.join(RESTORED_DIR);
+    let _usually_absent = candidates.add(vfs, &restored, uid);
+    let (mut archived, unmatched) = candidates.of_log(files, uid, removed);
+    // The missing segments, from the beginning of their range of removed ones to the newest.
+    let hole = removed.ranges().rev().find_map(|range| {
+        let mut numbers = (range.start.0..range.end.0).rev().map(SegmentNo);
+        Some(range.start..=numbers.find(|number| !archived.contains_key(number))?)
+    });
+    let Some(hole) = hole else { return (archived, None) };
+    let after_hole = archived.split_off(hole.end());
+    let before_hole =
+        archived.keys().next_back().copied().or(unmatched.as_ref().map(|it| it.number));
+    let found = match (unmatched, before_hole, error) {
+        (Some(Unmatched { number, paths }), ..) if number == *hole.end() => {
+            let paths = Vec::from_iter(paths.iter().map(|path| path.display().to_string()));
+            format!(
+                "segment {} and earlier entries are not shown, because each archived copy of it may be \
+                 damaged or belong to another history of this log: {}",
+                number.0,
+                paths.join(", ")
+            )
+        }
+        (_, Some(last), _) => {
+            let missing = match (last.next().max(*hole.start()).0, hole.end().0) {
+                (from, to) if from == to => format!("segment {from} is"),
+                (from, to) => format!("segments {from} to {to} are"),
+            };
+            format!("{missing} missing from the archive, so earlier entries are not shown")
+        }
+        (_, None, Some(error)) if after_hole.is_empty() => {
+            format!(
+                "the archive of this log cannot be read, so only the log itself is read: {error}. If \
+                 the archive was moved, write its new path into {}",
+                files.dir.join(PATH_FILE).display()
+            )
+        }
+        _ => return (after_hole, None),
+    };
+    let dir = recorded.map_or(restored, |archive| directory_of(&archive, uid, histories::FIRST));
+    let place = Place { file: Arc::from(dir), offset_bytes: 0, len_bytes: 0 };
+    let missing_files = Code::MISSING_FILES;
+    let fault = Fault::new(missing_files, FaultKind::Note { found }).at(place);
+    (after_hole, Some(fault.as_severity(Severity::Warning)))
+}

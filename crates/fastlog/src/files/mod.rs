@@ -1,0 +1,12 @@
+//! The files of a log: segments, the anchor, their syncs, and the archive.
+
+pub(crate) mod anchor;
+pub(crate) mod archive;
+pub(crate) mod cache_bypass;
+pub(crate) mod early_sync;
+pub(crate) mod fault;
+pub(crate) mod removed;
+pub(crate) mod segment;
+pub(crate) mod shared_frames;
+pub(crate) mod size_limit;
+pub(crate) mod syncs;

@@ -1,0 +1,543 @@
+//! Reads the entries of one Raft group: looks them up in the group's index, gets their frame from
+//! memory or from the file, and decodes them. A frame from the file is verified by its checksum.
+//!
+//! The index consists of chunks, and each chunk holds spans. A [`Span`] locates consecutive entries
+//! that are stored in the same record or, if it is wide, in a series of small frames.
+
+mod spans;
+
+pub use spans::{SpanReader, SpanVisitor};
+
+use std::io::ErrorKind;
+use std::path::Path;
+use std::sync::Arc;
+
+use crate::Error;
+use crate::files::fault::{frame_fault, missing_segment_fault, unreadable_words};
+use crate::files::segment::{Files, FramePlace, READ_BYTES, SegmentReader};
+use crate::format::{
+    EntryView, FRAME_HEADER_BYTES, Found, GroupNo, LogUid, Masked, SegmentNo, Sequence,
+};
+use crate::read::cache::Block;
+use crate::tables::index::{BETWEEN_SPANS_BYTES, Chunk, Span, Stretch};
+use raftlog_model::{
+    Code, Entry, EntryHead, Fault, FaultKind, HeadRun, IndexRange, IoError, LogIndex, Place,
+    SharedBytes,
+};
+
+/// How many bytes a running log reads for each byte of entries, if that saves calls.
+const SPREAD_OF_LOG: u64 = 12;
+/// The same for a view. It is lower, because a job reads the bytes between again for their own groups.
+const SPREAD_OF_VIEW: u64 = 2;
+/// After so many adjacent spans, the frames that follow probably belong to the group too.
+const DENSE_SPANS: usize = 8;
+
+/// Access to each group's index and to cached frames. A running log has both. A
+/// [`LogView`](crate::LogView) caches no frames.
+pub(crate) trait Lookup: Send + Sync {
+    /// The chunk of a group's index that contains the entry `index`.
+    fn chunk(&self, group: GroupNo, index: LogIndex) -> Option<Arc<Chunk>>;
+    /// The first entry at or after `from`. Only a damaged log needs this, because entries may be
+    /// missing there.
+    fn first_entry_from(&self, _group: GroupNo, _from: LogIndex) -> Option<LogIndex> {
+        None
+    }
+    /// The damage that explains the gap before the entry `next`, or at the end of the group.
+    fn cause_of_gap(&self, _group: GroupNo, _next: Option<LogIndex>) -> Option<Fault> {
+        None
+    }
+    /// Whether the entry `index`, which was in the frame `old` and is not there now, was only copied
+    /// forward and is still the same.
+    fn was_only_moved(&self, _group: GroupNo, _index: LogIndex, _old: FramePlace) -> bool {
+        false
+    }
+    /// Whether another entry has taken the place of the entry `index`, which was in `old`. That is
+    /// known even after both were compacted.
+    fn was_replaced(&self, _group: GroupNo, _index: LogIndex, _old: &Span) -> bool {
+        false
+    }
+    /// Whether only this process purges the log. A file that it has not purged is then lost.
+    fn knows_all_purges(&self) -> bool {
+        false
+    }
+    /// The cached block that contains the frame at `place`.
+    fn block(&self, _place: FramePlace) -> Option<Block> {
+        None
+    }
+    /// Whether frames that were read from a file should be loaded into memory.
+    fn loads_frames(&self) -> bool {
+        false
+    }
+    /// Asks for the frames that begin in the `len` bytes at `place` to be loaded.
+    fn request_load(&self, _place: FramePlace, _len: u64) {}
+}
+
+/// Whether the entry `index`, as it was in `old`, belongs to the history that its group has now.
+fn is_unchanged(lookup: &dyn Lookup, group: GroupNo, index: LogIndex, old: &Span) -> bool {
+    let current = lookup.chunk(group, index).and_then(|chunk| chunk.span(index));
+    let is_elsewhere = current.is_some_and(|now| (now.frame, now.at) != (old.frame, old.at));
+    !lookup.was_replaced(group, index, old)
+        && (!is_elsewhere || lookup.was_only_moved(group, index, old.frame))
+}
+
+pub(crate) struct Source {
+    pub(crate) files: Arc<Files>,
+    pub(crate) lookup: Arc<dyn Lookup>,
+    pub(crate) uid: LogUid,
+    /// Whether the log is running and may remove entries during the read. If so, a missing entry
+    /// does not indicate damage.
+    pub(crate) live: bool,
+}
+
+/// Reads entries of one group in index order.
+pub(crate) struct RangeReader {
+    source: Source,
+    group: GroupNo,
+    /// The next entry to return; `None` at the end.
+    next: Option<LogIndex>,
+    last: LogIndex,
+    /// The chunk and the span that were used most recently.
+    chunk: Option<Arc<Chunk>>,
+    span: Option<Span>,
+    /// The part of a wide span that was used most recently.
+    part: Option<Span>,
+    /// The span's next entry, and its offset in the frame's payload. An offset of 0 means unknown,
+    /// since no entry begins at 0.
+    cursor: (LogIndex, usize),
+    /// The frame that was used most recently.
+    frame: Option<Frame>,
+    /// The most recently used block of cached frames, or the frames of a wide span.
+    block: Option<Block>,
+    reader: Option<SegmentReader>,
+    /// How many bytes may be read for each byte of entries.
+    spread: u64,
+    /// Whether adjacent small frames share a buffer. Each of their entries keeps all of it in memory.
+    joins_frames: bool,
+    /// The most recently used segment path, with its segment number.
+    path: Option<(SegmentNo, Arc<Path>)>,
+}
+
+/// A frame that was checked, or that this process wrote.
+struct Frame {
+    place: FramePlace,
+    records: SharedBytes,
+    /// Where `records` begin in the payload, if only a part of the frame was read.
+    part_at: Option<usize>,
+}
+
+impl Frame {
+    fn holds(&self, span: &Span) -> bool {
+        let is_inside = |start: usize| {
+            let skip = u64::from(span.at).checked_sub(start as u64);
+            let end = skip.zip(span.lengths).map(|(skip, it)| skip + u64::from(it.encoded));
+            end.is_some_and(|end| end <= self.records.len() as u64)
+        };
+        self.place == span.frame && self.part_at.is_none_or(is_inside)
+    }
+}
+
+/// An entry and its position in the files.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PlacedEntry {
+    /// The entry. Its payload may share memory with other entries.
+    pub entry: Entry,
+    /// Where it is stored.
+    pub place: Place,
+}
+
+impl RangeReader {
+    /// Creates a reader for `range`, which must be within the group's bounds.
+    pub(crate) fn new(source: Source, group: GroupNo, range: IndexRange) -> RangeReader {
+        let spread = if !source.live {
+            SPREAD_OF_VIEW
+        } else if source.lookup.loads_frames() {
+            // The frames are read a second time for the cache.
+            SPREAD_OF_LOG / 2
+        } else {
+            SPREAD_OF_LOG
+        };
+        RangeReader {
+            spread,
+            joins_frames: false,
+            source,
+            group,
+            next: Some(range.first()),
+            last: range.last(),
+            chunk: None,
+            span: None,
+            part: None,
+            cursor: (range.first(), 0),
+            frame: None,
+            block: None,
+            reader: None,
+            path: None,
+        }
+    }
+
+    /// Returns the index of the next entry and the span that contains it; `None` at the end of the
+    /// range. If the next entry is missing, returns a single error for the whole gap.
+    fn next_span(&mut self) -> Result<Option<(LogIndex, Span)>, Error> {
+        let Some(wanted) = self.next.filter(|next| *next <= self.last) else { return Ok(None) };
+        let same = self.span.filter(|span| span.range.contains(wanted));
+        let in_same_chunk = same.or_else(|| self.chunk.as_ref()?.span(wanted));
+        self.span = in_same_chunk.or_else(|| self.open_chunk(wanted));
+        if let Some(span) = self.span {
+            return Ok(Some((wanted, span)));
+        }
+        if self.source.live {
+            self.next = None;
+            return Err(Error::Gone { index: wanted });
+        }
+        let next_present = self.source.lookup.first_entry_from(self.group, wanted);
+        self.next = next_present.filter(|next| *next <= self.last);
+        let missing_last = self.next.and_then(LogIndex::previous).unwrap_or(self.last);
+        let cause = self.source.lookup.cause_of_gap(self.group, next_present);
+        let fault = cause.unwrap_or_else(|| {
+            let gap = IndexRange::new(wanted, missing_last).unwrap_or(IndexRange::single(wanted));
+            Fault::new(Code::DAMAGE, FaultKind::Note { found: unreadable_words(gap) })
+        });
+        Err(fault.at_index(wanted).into())
+    }
+
+    /// Looks up the entry `wanted` in the index. Returns `None` if it does not exist.
+    ///
+    /// Also returns `None` if the previously returned entry has since been replaced, so that the
+    /// reader never mixes old and new entries.
+    fn open_chunk(&mut self, wanted: LogIndex) -> Option<Span> {
+        let Source { lookup, live, .. } = &self.source;
+        let chunk = lookup.chunk(self.group, wanted)?;
+        let old_chunk = self.chunk.replace(Arc::clone(&chunk));
+        if let (true, Some(old_chunk), Some(previous)) = (*live, old_chunk, wanted.previous())
+            && let Some(returned) = old_chunk.span(previous)
+            // A write replaces the entry `previous` before it adds a new entry `wanted`. `previous`
+            // is looked up here, after `chunk` was fetched. So if `chunk` already has the new
+            // `wanted`, this lookup is sure to find the new `previous`.
+            && !is_unchanged(lookup.as_ref(), self.group, previous, &returned)
+        {
+            return None;
+        }
+        chunk.span(wanted)
+    }
+
+    /// The next entry, or an error if it cannot be read. Reading may continue after an error.
+    pub(crate) fn next_entry(&mut self) -> Option<Result<PlacedEntry, Error>> {
+        Some(self.next_view().transpose()?.and_then(|(view, span)| self.placed(&view, &span)))
+    }
+
+    /// Moves past the entry `index` of `span`, which ends at the offset `end` in the frame's records.
+    #[inline]
+    fn continue_after(&mut self, index: LogIndex, end: usize, span: &Span) {
+        self.next = index.next();
+        let is_last = index == span.range.last();
+        self.cursor = (index.next().unwrap_or(index), if is_last { 0 } else { end });
+    }
+
+    #[inline]
+    fn placed(&mut self, view: &EntryView, span: &Span) -> Result<PlacedEntry, Error> {
+        let place = self.place_of(span, self.records_at() + view.span.start, view.span.len());
+        let records = self.frame.as_ref().map(|frame| &frame.records);
+        match records.and_then(|records| view.to_entry(records)) {
+            Some(entry) => Ok(PlacedEntry { entry, place }),
+            None => Err(Error::Gone { index: view.index }),
+        }
+    }
+
+    /// The next entry's term, kind, lengths and location, without its data.
+    pub(crate) fn next_head(&mut self) -> Option<Result<EntryHead, Error>> {
+        Some(self.next_view().transpose()?.map(|(view, span)| EntryHead {
+            index: view.index,
+            term: view.term,
+            kind: view.kind,
+            kind_code: view.kind_code,
+            payload_len_bytes: view.payload.as_ref().map_or(0, |payload| payload.len() as u64),
+            extensions_len_bytes: view.extensions.as_ref().map_or(0, |bytes| bytes.len() as u64),
+            place: Some(self.place_of(&span, self.records_at() + view.span.start, view.span.len())),
+        }))
+    }
+
+    /// Summarizes the next run of entries that differ only in length. A run has at least one entry.
+    pub(crate) fn next_run(&mut self) -> Result<Option<HeadRun>, Error> {
+        let Some((first, _)) = self.next_span()? else { return Ok(None) };
+        let range = IndexRange::new(first, self.last);
+        if let Some(run) = range.and_then(|range| self.chunk.as_ref()?.summary(range)) {
+            self.next = run.range.last().next();
+            return Ok(Some(run));
+        }
+        // For each span, the index stores only the total length of its entries. So if the range
+        // covers just a part of a span, the next entry is read to get its length, and is returned
+        // as a run of one entry.
+        let view = self.next_view()?;
+        Ok(view.and_then(|(view, span)| Span::of(span.frame, &view).summary()))
+    }
+
+    /// Decodes the next entry, and sets `self.frame` to the frame that holds it.
+    fn next_view(&mut self) -> Result<Option<(EntryView, Span)>, Error> {
+        let Some((index, mut span)) = self.next_span()? else { return Ok(None) };
+        self.next = index.next();
+        while let Err(error) = self.load_entry(index, &mut span) {
+            let is_gone = matches!(error, Error::Gone { .. });
+            span = is_gone.then(|| self.follow_copy(index, &span)).flatten().ok_or(error)?;
+        }
+        let records = self.frame.as_ref().map_or(&[][..], |frame| &*frame.records);
+        // Start decoding at the nearest known offset: the cursor, or else the start of the span.
+        let (nearest, at) = match self.cursor {
+            (next, at) if next == index && at > 0 => (index, at),
+            _ => (
+                span.range.first(),
+                usize::try_from(span.at).unwrap_or(usize::MAX) - self.records_at(),
+            ),
+        };
+        let term = span.shape.term;
+        let skip = index.0 - nearest.0;
+        let Ok(view) = EntryView::decode_after(records, at, skip, index, term) else {
+            let kind = FaultKind::field("entry", "a valid value", "invalid");
+            let place = self.place_of(&span, self.records_at() + at, 0);
+            return Err(Fault::new(Code::UNDECODABLE, kind).at(place).at_index(index).into());
+        };
+        self.continue_after(index, view.span.end, &span);
+        Ok(Some((view, span)))
+    }
+
+    /// Where the records of `self.frame` begin in its payload.
+    fn records_at(&self) -> usize {
+        self.frame.as_ref().and_then(|frame| frame.part_at).unwrap_or_default()
+    }
+
+    /// Where the entry `index` is now, if a purge has copied it forward from `old`.
+    #[cold]
+    fn follow_copy(&mut self, index: LogIndex, old: &Span) -> Option<Span> {
+        let chunk = self.source.lookup.chunk(self.group, index)?;
+        let span = chunk.span(index).filter(|span| span.frame > old.frame)?;
+        self.source.lookup.was_only_moved(self.group, index, old.frame).then(|| {
+            (self.chunk, self.span) = (Some(chunk), Some(span));
+            span
+        })
+    }
+
+    /// Reads the entries of `span` from `first` on, whichever group they belong to. Many spans share
+    /// a frame, which is then read only once.
+    pub(crate) fn read_span(&mut self, span: Span, first: LogIndex) -> Result<Vec<Entry>, Error> {
+        (self.span, self.next, self.last) = (Some(span), Some(first), span.range.last());
+        (self.cursor.1, self.part) = (0, None);
+        std::iter::from_fn(|| self.next_entry()).map(|placed| Ok(placed?.entry)).collect()
+    }
+
+    /// Sets `self.frame` to the frame that holds the entry `index`, and narrows a wide `span` to its
+    /// part in that frame.
+    #[inline]
+    fn load_entry(&mut self, index: LogIndex, span: &mut Span) -> Result<(), Error> {
+        if !span.is_wide() {
+            self.part = None;
+            return self.load_frame(index, span);
+        }
+        *span = match &self.part {
+            Some(part) if part.range.contains(index) && span.covers(part.frame) => *part,
+            _ => self.load_part(index, span)?,
+        };
+        Ok(())
+    }
+
+    /// Searches the frames of a wide span for the entry `index`, in memory or in the file.
+    fn load_part(&mut self, index: LogIndex, span: &Span) -> Result<Span, Error> {
+        // When entries are read in order, the next one is in the frame after the last one used.
+        let last =
+            self.part.take().filter(|part| span.covers(part.frame) && part.range.last() < index);
+        let after_last = last.and_then(|part| self.block.as_ref()?.after(part.frame));
+        let mut place = after_last.unwrap_or(span.frame);
+        while span.covers(place) {
+            let known = self.block.take().filter(|block| block.holds(place));
+            let block = match known.or_else(|| self.source.lookup.block(place)) {
+                Some(block) => block,
+                None => {
+                    let before = u32::try_from(place.offset - span.frame.offset).unwrap_or(0);
+                    let rest = Span { frame: place, wide_bytes: span.wide_bytes - before, ..*span };
+                    self.request_load(index, place);
+                    Block { place, bytes: self.read_frame(index, &rest)? }
+                }
+            };
+            let block = self.block.insert(block);
+            if let Some(part) = block.parts(*span, place).find(|part| part.range.contains(index))
+                && let Some(records) = block.records(part.frame)
+            {
+                self.frame = Some(Frame { place: part.frame, records, part_at: None });
+                (self.part, self.cursor.1) = (Some(part), 0);
+                return Ok(part);
+            }
+            place = block.end();
+        }
+        let kind = FaultKind::Note { found: unreadable_words(IndexRange::single(index)) };
+        Err(Fault::new(Code::DAMAGE, kind).at(self.place_of(span, 0, 0)).at_index(index).into())
+    }
+
+    /// Sets `self.frame` to the frame that holds `span`, from memory or from the file.
+    fn load_frame(&mut self, index: LogIndex, span: &Span) -> Result<(), Error> {
+        let place = span.frame;
+        if self.frame.as_ref().is_some_and(|frame| frame.holds(span)) {
+            return Ok(());
+        }
+        self.cursor.1 = 0;
+        let in_same_block = self.block.as_ref().and_then(|block| block.records(place));
+        let in_memory = in_same_block.or_else(|| {
+            self.block = self.source.lookup.block(place);
+            self.block.as_ref()?.records(place)
+        });
+        self.frame = Some(match in_memory {
+            Some(records) => Frame { place, records, part_at: None },
+            None => self.frame_from_file(index, span)?,
+        });
+        Ok(())
+    }
+
+    fn frame_from_file(&mut self, index: LogIndex, span: &Span) -> Result<Frame, Error> {
+        let place = span.frame;
+        if self.joins_frames
+            && let Some(frame) = self.read_with_next_frames(index, span)?
+        {
+            return Ok(frame);
+        }
+        let is_buffered = self.reader.as_ref().is_some_and(|it| it.holds(place, least_bytes(span)));
+        if !is_buffered {
+            if let Some(part) = self.read_own_part(index, place) {
+                return Ok(part);
+            }
+            self.request_load(index, place);
+        }
+        let records = self.read_frame(index, span)?;
+        let is_mostly_foreign =
+            |own_bytes: u64| records.len() as u64 > self.spread * (own_bytes + BETWEEN_SPANS_BYTES);
+        if span.lengths.is_some_and(|lengths| is_mostly_foreign(lengths.encoded.into()))
+            && let Some(own) =
+                self.chunk.as_ref().and_then(|chunk| chunk.part_of_frame(index, self.spread))
+            && is_mostly_foreign(own.len() as u64)
+        {
+            self.source.files.shared_frames.add(place, &records, own.len());
+        }
+        Ok(Frame { place, records, part_at: None })
+    }
+
+    /// Reads only this group's entries from `index` on, if the frame is known to be shared.
+    fn read_own_part(&mut self, index: LogIndex, place: FramePlace) -> Option<Frame> {
+        let pieces = self.source.files.shared_frames.get(place)?;
+        let own = self.chunk.as_ref()?.part_of_frame(index, self.spread)?;
+        let (file, part_at) = (self.source.files.segment(place.segment).ok()?, Some(own.start));
+        self.path = Some((place.segment, Arc::clone(&file.path)));
+        Some(Frame { place, records: pieces.read(&file, place.offset, own)?, part_at })
+    }
+
+    fn stretch(&self, first: LogIndex, last: LogIndex) -> Stretch {
+        self.chunk.as_ref().and_then(|it| it.stretch(first, last, self.spread)).unwrap_or_default()
+    }
+
+    /// Has the entry `index` loaded into memory, with those of its group that follow it in the file.
+    fn request_load(&self, index: LogIndex, place: FramePlace) {
+        if !self.source.lookup.loads_frames() {
+            return;
+        }
+        let Stretch { bytes, spans, ends_at_gap } = self.stretch(index, LogIndex(u64::MAX));
+        let is_dense = !ends_at_gap && (spans >= DENSE_SPANS || 2 * bytes >= READ_BYTES as u64);
+        // Waking a thread for each scattered entry of a range would cost more than reading it again.
+        let is_passing = self.span.is_some_and(|span| span.range.last() < self.last);
+        if !(is_passing && ends_at_gap && spans < DENSE_SPANS) {
+            self.source.lookup.request_load(place, if is_dense { u64::MAX } else { bytes });
+        }
+    }
+
+    fn read_frame(&mut self, index: LogIndex, span: &Span) -> Result<SharedBytes, Error> {
+        let segment = span.frame.segment;
+        let encoded = span.lengths.map_or(0, |lengths| lengths.encoded);
+        let [at, len] = [span.at, encoded].map(|len| usize::try_from(len).unwrap_or(usize::MAX));
+        let mut may_retry = self.source.live;
+        loop {
+            match self.read_at(index, span) {
+                Ok((Found::Frame(_), records)) => return Ok(records),
+                // The segment was purged during the read, and its file may have been reused.
+                _ if self.source.live && self.source.files.is_purged(segment) => {
+                    return Err(Error::Gone { index });
+                }
+                // The reader may have filled its buffer before the frame was written, so try once
+                // more with a new reader.
+                Ok(_) if may_retry => {
+                    let file = self.reader.take().map(|reader| Arc::clone(reader.file()));
+                    let renew = |file| SegmentReader::new(file, self.source.uid, span.frame);
+                    self.reader = file.map(renew).transpose()?;
+                    may_retry = false;
+                }
+                Ok((other, _)) => {
+                    // The index stores neither sequence nor checksum, so zeros stand in for them.
+                    let kind = frame_fault(&other, Sequence(0), Masked(0));
+                    let place = self.place_of(span, at, len);
+                    return Err(Fault::new(Code::DAMAGE, kind).at(place).at_index(index).into());
+                }
+                Err(error) if self.source.live && error.source.kind() == ErrorKind::NotFound => {
+                    if !self.source.lookup.knows_all_purges() {
+                        return Err(Error::Gone { index });
+                    }
+                    let fault = missing_segment_fault(segment).at_index(index);
+                    return Err(fault.at(self.place_of(span, at, len)).into());
+                }
+                Err(error) => return Err(error.into()),
+            }
+        }
+    }
+
+    /// Reads where `span`, with the entry `index`, begins. Returns what was found there and, for a valid
+    /// frame, its records. For a wide span, these are its whole frames, as far as they are valid.
+    fn read_at(&mut self, index: LogIndex, span: &Span) -> Result<(Found, SharedBytes), IoError> {
+        let (place, wide_bytes) = (span.frame, usize::try_from(span.wide_bytes).unwrap_or(0));
+        let mut reader = match self.reader.take() {
+            Some(reader) if reader.place().segment == place.segment => reader,
+            _ => {
+                let file = self.source.files.segment(place.segment)?;
+                self.path = Some((place.segment, Arc::clone(&file.path)));
+                // Asking for the size would double the calls that a scattered entry costs.
+                let size = file.known_size(place.offset + least_bytes(span) as u64)?;
+                SegmentReader::with_size(file, self.source.uid, place, size)
+            }
+        };
+        reader.read_bytes = least_bytes(span);
+        if !reader.holds(place, reader.read_bytes) {
+            // The last frame may go on after its entries, usually with a hard state.
+            let ahead = self.stretch(index, self.last).bytes + BETWEEN_SPANS_BYTES / 2;
+            reader.read_bytes = reader.read_bytes.max(usize::try_from(ahead).unwrap_or(0));
+        }
+        reader.seek(place.offset);
+        let found = reader.peek()?;
+        let records = match &found {
+            Found::Frame(first) if span.is_wide() => {
+                let (mut frames, mut next) = (Vec::with_capacity(wide_bytes), Found::Frame(*first));
+                while let Found::Frame(frame) = next {
+                    frames.extend_from_slice(reader.frame(&frame));
+                    reader.step(&frame);
+                    next = if frames.len() < wide_bytes { reader.peek()? } else { Found::Nothing };
+                }
+                SharedBytes::from(frames)
+            }
+            Found::Frame(frame) => SharedBytes::from(reader.payload(frame)),
+            _ => SharedBytes::default(),
+        };
+        self.reader = Some(reader);
+        Ok((found, records))
+    }
+
+    /// The file location of `len` bytes at offset `at` in the payload of `span`'s frame.
+    fn place_of(&mut self, span: &Span, at: usize, len: usize) -> Place {
+        let FramePlace { segment, offset } = span.frame;
+        let file = match &self.path {
+            Some((known, path)) if *known == segment => Arc::clone(path),
+            _ => {
+                let path: Arc<Path> = Arc::from(self.source.files.segment_path(segment).as_path());
+                self.path = Some((segment, Arc::clone(&path)));
+                path
+            }
+        };
+        let offset_bytes = offset + (FRAME_HEADER_BYTES + at) as u64;
+        Place { file, offset_bytes, len_bytes: len as u64 }
+    }
+}
+
+/// The bytes from the beginning of a span's frame to the end of the span, as far as that is known.
+fn least_bytes(span: &Span) -> usize {
+    let encoded = span.lengths.map_or(0, |lengths| lengths.encoded);
+    let end = FRAME_HEADER_BYTES as u64 + u64::from(span.at) + u64::from(encoded);
+    usize::try_from(end.max(span.wide_bytes.into())).unwrap_or(usize::MAX)
+}

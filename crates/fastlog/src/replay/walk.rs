@@ -1,0 +1,324 @@
+//! Replays a log into [`Tables`], from its oldest segment until the next frame is missing or
+//! invalid. The walk also collects sync points, which record how far the log was synced.
+//! `recovery.rs` uses them to decide whether the walk stopped at the end of the log, at a torn
+//! write or at damage.
+
+use std::collections::BTreeMap;
+use std::ops::ControlFlow;
+
+use crate::Error;
+use crate::files::anchor::AnchorSlots;
+use crate::files::fault::{apply_error, refuse_newer, sector_fault};
+use crate::files::removed::Removed;
+use crate::files::segment::{Files, FramePlace, SYNC_SLOT_OFFSETS};
+use crate::format::{
+    ChainHead, FRAMES_OFFSET, LogUid, Masked, SECTOR_BYTES, SectorError, SegmentHeader, SegmentNo,
+    Sequence,
+};
+use crate::replay::scan::{ReadAhead, Scan, Section, StepOp, read_ahead};
+use crate::tables::groups::Tables;
+use raftlog_model::{Code, Fault, FaultKind, Severity};
+
+/// A progress callback, called periodically with the bytes read so far and the total. Returning
+/// `Break` aborts the read with [`Error::Stopped`].
+pub type OpeningWatch<'w> = dyn FnMut(u64, u64) -> ControlFlow<()> + 'w;
+
+/// A position between two batches, and the chain head at that position.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Point {
+    pub(crate) place: FramePlace,
+    pub(crate) head: ChainHead,
+}
+
+/// A segment that the walk has entered.
+#[derive(Clone, Debug)]
+pub(crate) struct WalkedSegment {
+    /// `None` if the header is damaged.
+    pub(crate) header: Option<SegmentHeader>,
+    /// Byte offset at which the last complete batch ends.
+    pub(crate) end: u64,
+    /// The chain head after that batch.
+    pub(crate) head: ChainHead,
+    /// The highest counter in the segment's sync slots, the sectors that record sync points.
+    pub(crate) sync_counter: u64,
+}
+
+/// Why a walk stopped.
+#[derive(Clone, Debug)]
+pub(crate) struct Stop {
+    /// Where the next frame, or the unfinished batch, should begin; `None` without a segment.
+    pub(crate) place: Option<FramePlace>,
+    /// What was found instead of the next frame or header.
+    pub(crate) reason: FaultKind,
+    /// Whether there is an incomplete batch.
+    pub(crate) unfinished: bool,
+}
+
+/// A walk in progress. All complete batches so far are applied to the tables.
+pub(crate) struct Walk<'f> {
+    pub(crate) files: &'f Files,
+    pub(crate) uid: LogUid,
+    pub(crate) removed: &'f Removed,
+    pub(crate) tables: Tables,
+    pub(crate) head: ChainHead,
+    /// The highest sync point found so far. All frames up to this one are known to be durable.
+    pub(crate) sync_point: Sequence,
+    pub(crate) walked: BTreeMap<SegmentNo, WalkedSegment>,
+    /// Segments that exist but have not been read yet.
+    pub(crate) unread: Vec<SegmentNo>,
+    pub(crate) frame_bytes: u64,
+    pub(crate) frames: u64,
+    pub(crate) slot_faults: Vec<Fault>,
+    /// Sequence number and location of the first frame of every segment, and of some later frames.
+    pub(crate) known_frames: Vec<(Sequence, FramePlace)>,
+    /// Caches, for some segments, the offset after the last nonzero byte.
+    pub(crate) data_ends: BTreeMap<SegmentNo, u64>,
+    /// Whether the next [`Walk::run`] resumes in the middle of a segment.
+    pub(crate) resumes: bool,
+    /// After a stop, the walk searches for valid frames. This is how many more bytes these searches
+    /// may checksum without finding a frame; `None` before the first search.
+    pub(crate) search_budget: Option<u64>,
+    /// Sections of later segments that the read-ahead threads have already read.
+    pub(crate) read_ahead: ReadAhead,
+    /// The progress callback, and the total number of bytes.
+    pub(crate) watch: Option<(&'f mut OpeningWatch<'f>, u64)>,
+}
+
+impl<'f> Walk<'f> {
+    /// Starts at the first of `segments` that is still needed. `slots` holds the contents of the
+    /// anchor, the file that lists the segments in use.
+    pub(crate) fn new(
+        files: &'f Files,
+        uid: LogUid,
+        removed: &'f Removed,
+        segments: &[SegmentNo],
+        slots: Option<&AnchorSlots>,
+    ) -> Walk<'f> {
+        let sync_points =
+            slots.into_iter().flat_map(AnchorSlots::valid).map(|slot| slot.sync_point);
+        Walk {
+            files,
+            uid,
+            removed,
+            tables: Tables::new(removed.clone()),
+            head: ChainHead { next: Sequence(1), previous: Masked(0) },
+            sync_point: sync_points.max().unwrap_or_default(),
+            walked: BTreeMap::new(),
+            unread: segments.iter().copied().filter(|number| !removed.contains(*number)).collect(),
+            frame_bytes: 0,
+            frames: 0,
+            slot_faults: Vec::new(),
+            known_frames: Vec::new(),
+            data_ends: BTreeMap::new(),
+            resumes: false,
+            search_budget: None,
+            read_ahead: ReadAhead::default(),
+            watch: None,
+        }
+    }
+
+    /// Runs `work` while threads read later segments in advance.
+    pub(crate) fn with_threads<T>(&mut self, work: impl FnOnce(&mut Self) -> T) -> T {
+        let segments = self.unread.clone();
+        read_ahead(self.files, self.uid, &segments, |read_ahead| {
+            self.read_ahead = read_ahead;
+            let done = work(self);
+            self.read_ahead = ReadAhead::default();
+            done
+        })
+    }
+
+    /// Replays batches until the next frame is missing or invalid.
+    pub(crate) fn run(&mut self) -> Result<Stop, Error> {
+        loop {
+            if !std::mem::take(&mut self.resumes) {
+                // Without gaps, a missing oldest segment shows in the base if the log needs it.
+                let may_begin = |number: &SegmentNo| {
+                    let is_checked = self.walked.is_empty() && !self.removed.gaps.is_empty();
+                    !is_checked || *number == self.removed.oldest
+                };
+                let Some(number) = self.unread.first().copied().filter(may_begin) else {
+                    let name = "with the beginning of the log".to_owned();
+                    return Ok(self.stop(FaultKind::Missing { what: "segment", name }));
+                };
+                match self.header_of(number)? {
+                    Ok(header) => self.begin_segment(number, header)?,
+                    Err(reason) => return Ok(self.stop(reason)),
+                }
+            }
+            let (reason, unfinished) = self.walk_batches()?;
+            if unfinished || !self.next_segment_continues()? {
+                return Ok(Stop { unfinished, ..self.stop(reason) });
+            }
+        }
+    }
+
+    /// Makes segment `number` the current one. The segment must be the first of the walk, or must
+    /// continue the previous segment.
+    fn begin_segment(&mut self, number: SegmentNo, header: SegmentHeader) -> Result<(), Error> {
+        if self.walked.is_empty() {
+            self.tables.is_complete |= header.first == Sequence(1) && self.removed.gaps.is_empty();
+        }
+        self.head = ChainHead::before(&header);
+        self.sync_point = self.sync_point.max(header.sync_point);
+        let sync_counter = self.read_sync_slots(number)?;
+        let (header, end, head) = (Some(header), FRAMES_OFFSET, self.head);
+        self.walked.insert(number, WalkedSegment { header, end, head, sync_counter });
+        self.unread.retain(|unread| *unread != number);
+        Ok(())
+    }
+
+    /// Reads a segment's sync slots, and raises `sync_point` to the highest sync point they record.
+    /// Returns the highest slot counter.
+    pub(crate) fn read_sync_slots(&mut self, number: SegmentNo) -> Result<u64, Error> {
+        let (file, mut counter) = (self.files.segment(number)?, 0);
+        for (slot, offset) in file.sync_slots()?.into_iter().zip(SYNC_SLOT_OFFSETS) {
+            let kind = match slot {
+                Ok(slot) if slot.uid == self.uid && slot.number == number => {
+                    counter = counter.max(slot.counter);
+                    self.sync_point = self.sync_point.max(slot.sync_point);
+                    continue;
+                }
+                Ok(_) => {
+                    let expected = "a sync slot of this segment";
+                    FaultKind::field("a sync slot", expected, "from another segment")
+                }
+                Err(SectorError::Blank) => continue,
+                Err(error) => {
+                    refuse_newer(&file.path, &error)?;
+                    sector_fault("a sync slot", &error)
+                }
+            };
+            let fault =
+                Fault::new(Code::MISSING_FILES, kind).at(file.place(offset, SECTOR_BYTES as u64));
+            // This is only a warning, because the other slot and the frames also have sync points.
+            let fault = fault.as_severity(Severity::Warning);
+            // The slots of a segment that follows damage are read twice, so make sure that each
+            // fault is reported only once.
+            if !self.slot_faults.contains(&fault) {
+                self.slot_faults.push(fault);
+            }
+        }
+        Ok(counter)
+    }
+
+    /// The header of a segment of this log, or what is wrong with it.
+    pub(crate) fn header_of(
+        &self,
+        number: SegmentNo,
+    ) -> Result<Result<SegmentHeader, FaultKind>, Error> {
+        let file = self.files.segment(number)?;
+        let reason = match file.header()? {
+            Ok(header) if header.uid == self.uid && header.number == number => {
+                return Ok(Ok(header));
+            }
+            Ok(header) => {
+                let expected = format!("segment {} of this log", number.0);
+                let found = match header.uid == self.uid {
+                    true => "from another segment",
+                    false => {
+                        "from another log. This file or anchor.fastlog was replaced: put the \
+                         correct file back. If only anchor.fastlog is wrong, move it out of the \
+                         directory: a repair then recreates it"
+                    }
+                };
+                FaultKind::field("segment header", expected, found)
+            }
+            Err(error) => {
+                refuse_newer(&file.path, &error)?;
+                sector_fault("segment header", &error)
+            }
+        };
+        Ok(Err(reason))
+    }
+
+    fn next_segment_continues(&self) -> Result<bool, Error> {
+        let (Some(last), Some(next)) = (self.walked.keys().next_back(), self.unread.first()) else {
+            return Ok(false);
+        };
+        let expected = match self.removed.gap_with(last.next()) {
+            // The last frames before the gap are missing.
+            Some(gap) if gap.before.is_some_and(|before| before != self.head) => return Ok(false),
+            Some(gap) => gap.after,
+            None => Some(self.head),
+        };
+        let begins_there = |header| expected.is_none_or(|head| ChainHead::before(&header) == head);
+        Ok(*next == self.removed.next_kept(last.next())
+            && self.header_of(*next)?.is_ok_and(begins_there))
+    }
+
+    /// Reads the batches of the current segment. Returns what was found instead of the next frame,
+    /// and whether the last batch is incomplete.
+    fn walk_batches(&mut self) -> Result<(FaultKind, bool), Error> {
+        let number = self.walked.keys().next_back().copied().unwrap_or(self.removed.oldest);
+        self.read_ahead.skip_before(number);
+        while let Some(section) = self.read_ahead.next_section(number) {
+            if section.from != self.point(number) {
+                break;
+            }
+            self.apply(number, section)?;
+        }
+        self.read_ahead.skip_before(number.next());
+        let mut scan = Scan::starting(self.files.segment(number)?, self.uid, self.point(number))?;
+        while let Some(section) = scan.next_section()? {
+            self.apply(number, section)?;
+        }
+        Ok(scan.into_end())
+    }
+
+    fn point(&self, number: SegmentNo) -> Point {
+        let offset = self.walked.get(&number).map_or(FRAMES_OFFSET, |walked| walked.end);
+        Point { place: FramePlace { segment: number, offset }, head: self.head }
+    }
+
+    /// Applies batches. After an error, the walk is positioned before the batch that cannot be
+    /// applied.
+    fn apply(&mut self, number: SegmentNo, section: Section) -> Result<(), Error> {
+        self.sync_point = self.sync_point.max(section.sync_point);
+        self.known_frames.extend(section.known_frames);
+        let (mut reached, mut failed) = (section.to, Ok(()));
+        let spans_at = |positions| section.spans.get(positions).unwrap_or_default();
+        for step in section.steps {
+            let applied = match step.op {
+                StepOp::Entries(group, range, spans) => {
+                    self.tables.append(step.frame, group, range, |entries| {
+                        spans_at(spans).iter().for_each(|span| entries.push(span));
+                        Ok(())
+                    })
+                }
+                StepOp::Copy(group, range, spans) => {
+                    self.tables.relocate(group, range, spans_at(spans))
+                }
+                StepOp::Record(bytes) => self.tables.apply(step.frame, &bytes),
+                StepOp::BaseEnd => {
+                    self.tables.end_batch();
+                    Ok(())
+                }
+            };
+            if let Err(error) = applied {
+                reached = step.from;
+                let file = self.files.segment(number)?;
+                let place = file.place(step.frame.offset, step.frame_len as u64);
+                failed = Err(apply_error(&place, step.at, error));
+                break;
+            }
+        }
+        self.head = reached.head;
+        if let Some(walked) = self.walked.get_mut(&number) {
+            (walked.end, walked.head) = (reached.place.offset, reached.head);
+        }
+        self.frames += section.frames;
+        self.frame_bytes += section.frame_bytes;
+        failed?;
+        let bytes = self.frame_bytes;
+        let flow = self.watch.as_mut().map(|(watch, total)| watch(bytes.min(*total), *total));
+        if flow == Some(ControlFlow::Break(())) { Err(Error::Stopped) } else { Ok(()) }
+    }
+
+    /// A stop after the last batch that was applied.
+    pub(crate) fn stop(&self, reason: FaultKind) -> Stop {
+        let place = self.walked.iter().next_back();
+        let place = place.map(|(number, w)| FramePlace { segment: *number, offset: w.end });
+        Stop { place, reason, unfinished: false }
+    }
+}

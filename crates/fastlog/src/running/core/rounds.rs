@@ -1,0 +1,244 @@
+//! Removes segments in rounds. A round copies their live entries forward, hands them to the archive if
+//! there is one, and writes a base: the state of every group, and the segments that stay. Once all that
+//! is durable, the other segments hold nothing that the log needs.
+
+use std::collections::BTreeSet;
+use std::io::ErrorKind;
+use std::sync::Arc;
+
+use super::Core;
+use super::copy::{Copied, Listed};
+use super::purge::Purges;
+use super::survey::{Goal, Round, Survey};
+use crate::Error;
+use crate::files::archive::{Archive, PurgedSegment};
+use crate::files::fault::missing_segment_fault;
+use crate::files::removed::Removed;
+use crate::files::segment::FramePlace;
+use crate::format::{Payload, SegmentNo};
+use crate::write::reserve::Claim;
+use crate::write::space::Proof;
+
+type Segments = BTreeSet<SegmentNo>;
+
+struct Outcome {
+    /// Whether the round has taken any segment out of the log.
+    has_released: bool,
+    copied: Copied,
+}
+
+impl Core {
+    /// Carries out rounds until the goal is reached, or no round is worth it. A segment that cannot be
+    /// read stays, and its error is returned at the end.
+    pub(super) fn purge_in_rounds(
+        self: &Arc<Self>,
+        purges: &mut Purges,
+        archive: Option<&dyn Archive>,
+        goal: Goal,
+    ) -> Result<(), Error> {
+        // Later segments are left to the next purge, so that busy writers cannot keep this one going.
+        let mut candidates: Segments = self.state().segments.keys().copied().collect();
+        let (mut unreadable, mut is_first) = (Ok(()), true);
+        loop {
+            let mut survey = self.survey(&mut purges.measurements);
+            if unreadable.is_ok() {
+                self.state().counted.needed_by = survey.needed_by();
+            }
+            let Some((round, spans)) = self.next_round(purges, &mut survey, &candidates, goal)
+            else {
+                return unreadable;
+            };
+            // A log that is being closed still gets one round, so that a compaction just before frees its space.
+            if !std::mem::take(&mut is_first) {
+                self.check_running()?;
+            }
+            if round.segments.contains(&survey.active) {
+                // It may get more entries until it has ended, so the round is planned again.
+                self.end_segment(survey.active)?;
+                continue;
+            }
+            let Outcome { has_released, copied } =
+                self.run_round(purges, archive, (&survey, &round, &spans), goal)?;
+            match copied {
+                Copied::All => {}
+                Copied::Unreadable(error) => unreadable = unreadable.and(Err(error)),
+                // Another program has taken the room, but this round has made some for the next.
+                Copied::Unwritten(error @ Error::Io(_)) if error.is_full() && has_released => {
+                    let _shows_in_the_room = self.make_room(0, Proof::Report);
+                    continue;
+                }
+                Copied::Unwritten(error) => return Err(error),
+            }
+            candidates.retain(|number| !round.segments.contains(number));
+            let _shows_in_the_room = self.make_room(0, Proof::Report);
+        }
+    }
+
+    /// Removes those segments of a round that it can, even if some copies fail.
+    fn run_round(
+        self: &Arc<Self>,
+        purges: &mut Purges,
+        archive: Option<&dyn Archive>,
+        (survey, round, spans): (&Survey, &Round, &[Listed]),
+        goal: Goal,
+    ) -> Result<Outcome, Error> {
+        let (dead, live): (Segments, Segments) =
+            round.segments.iter().partition(|it| survey.is_dead(**it));
+        let (mut released, mut copied) = (Segments::new(), Copied::All);
+        // Dead segments go to the archive first. While it refuses them, copies would only fill the disk.
+        let mut archived = self.archive_segments(archive, &dead, &mut released);
+        if archived.is_ok() && !live.is_empty() {
+            if survey.reserve_lacks_base() {
+                let _shows_in_the_room = self.make_room(0, Proof::Report);
+            }
+            self.state().begin_round(round.copied_bytes, self.files.free_bytes());
+            copied = self.copy_forward(spans).unwrap_or_else(Copied::Unwritten);
+            let survey = self.survey(&mut purges.measurements);
+            let emptied = live.into_iter().filter(|number| survey.is_dead(*number)).collect();
+            archived = self.archive_segments(archive, &emptied, &mut released);
+        }
+        // The counts have chosen the segments, but only what the index shows to be free is removed.
+        for (needed, _) in Listed::by_segment(&self.list_spans(&released)) {
+            released.remove(&needed);
+        }
+        let recorded = self.release_segments(purges, &released);
+        self.state().end_round();
+        recorded.and(archived).and(self.remove_old_files(purges, goal))?;
+        Ok(Outcome { has_released: !released.is_empty(), copied })
+    }
+
+    /// The best round, and the live spans in its segments. Before entries are copied, their size is
+    /// measured, because the estimate may make a segment look emptier than it is.
+    fn next_round(
+        self: &Arc<Self>,
+        purges: &mut Purges,
+        survey: &mut Survey,
+        candidates: &Segments,
+        goal: Goal,
+    ) -> Option<(Round, Vec<Listed>)> {
+        loop {
+            let round = survey.round(candidates, goal, self.state().bytes_of_waiters)?;
+            let spans =
+                if round.copied_bytes > 0 { self.list_spans(&round.segments) } else { Vec::new() };
+            let mut is_measured = true;
+            for (number, spans) in Listed::by_segment(&spans) {
+                if !survey.is_measured(number) && !spans.iter().all(Listed::is_whole) {
+                    survey.record(&mut purges.measurements, number, self.measure(spans));
+                    is_measured = false;
+                }
+            }
+            if is_measured {
+                return Some((round, spans));
+            }
+        }
+    }
+
+    /// Begins a new segment if `active` still is the active one. On a full disk no append would end it.
+    fn end_segment(&self, active: SegmentNo) -> Result<(), Error> {
+        self.between_batches(|state| {
+            if state.tail.end.place.segment == active {
+                state.tail.end_segment(&self.syncs);
+            }
+            state.accept_from_purge(Payload::default(), Claim::Base).map(drop)
+        })
+    }
+
+    /// Hands `segments` to the archive, and adds each to `released` that the log may now remove.
+    fn archive_segments(
+        &self,
+        archive: Option<&dyn Archive>,
+        segments: &Segments,
+        released: &mut Segments,
+    ) -> Result<(), Error> {
+        let Some(archive) = archive.filter(|_| !segments.is_empty()) else {
+            released.extend(segments);
+            return Ok(());
+        };
+        // Otherwise a power cut could lose the end of an archived segment, and the log would diverge
+        // from its archive.
+        self.sync_written()?;
+        for number in segments.iter().copied() {
+            let segment = match self.files.segment(number) {
+                // The log does not need the file, so this is said once and stops no later purge.
+                Err(error) if error.source.kind() == ErrorKind::NotFound => {
+                    released.insert(number);
+                    return Err(missing_segment_fault(number)
+                        .at(self.files.place(number, 0, 0))
+                        .into());
+                }
+                opened => opened?,
+            };
+            // A power cut must not make a shortened segment longer than its copy again.
+            self.syncs.sync_file(&segment).map_err(|error| self.notify_failure(error))?;
+            let (path, file) = (segment.path.as_ref(), segment.file.as_ref());
+            archive.keep(&PurgedSegment { uid: self.uid, number, path, file })?;
+            released.insert(number);
+        }
+        Ok(())
+    }
+
+    /// Takes segments that have no live entries out of the log.
+    fn release_segments(&self, purges: &mut Purges, released: &Segments) -> Result<(), Error> {
+        if released.is_empty() {
+            return Ok(());
+        }
+        let removed = self.state().removed_with(released);
+        let base = self.write_base(&removed).map_err(|error| self.base_failed(error))?;
+        self.record_removal(&removed, base)?;
+        self.files.record_purge(removed);
+        purges.old_files.add(released);
+        let mut state = self.state();
+        state.cache.remove_segments(released);
+        state.forget_segments(released);
+        Ok(())
+    }
+
+    /// Adds to the error of a full disk how much space would end it.
+    fn base_failed(&self, error: Error) -> Error {
+        if !error.is_full() {
+            return error;
+        }
+        let bytes = self.state().needs().shares.kept_from(Claim::Compaction);
+        let text = format!(
+            "a purge must first rewrite all keys and snapshots: provide {bytes} bytes of free space, \
+             or replace the largest value with a smaller one"
+        );
+        self.with_advice(error, text)
+    }
+
+    /// Makes the copies and the base durable, and then records in the anchor which segments are
+    /// removed.
+    fn record_removal(&self, removed: &Removed, base: FramePlace) -> Result<(), Error> {
+        let mut state = self.state();
+        self.check_open(&state)?;
+        let ((op, now), newest) = (state.begin_sync(), state.active_segment);
+        drop(state);
+        let recorded = self.syncs.sync(now).and_then(|()| {
+            let base = Some(base).filter(|_| !removed.gaps.is_empty());
+            self.syncs.update_anchor_with_base(base, |anchor| {
+                anchor.oldest = removed.oldest;
+                anchor.newest = anchor.newest.max(newest);
+                anchor.sync_point = anchor.sync_point.max(self.syncs.durable());
+            })
+        });
+        recorded.map_err(|error| self.notify_failure(error))?;
+        let mut state = self.state();
+        state.record_sync(op);
+        self.notify(state, None);
+        Ok(())
+    }
+
+    /// Removes the files of the segments that are no longer in the log.
+    pub(super) fn remove_old_files(&self, purges: &mut Purges, goal: Goal) -> Result<(), Error> {
+        let old_files = &mut purges.old_files;
+        if old_files.waiting() == 0 {
+            return Ok(());
+        }
+        self.check_open(&self.state())?;
+        let own_bytes = if let Goal::Room(bytes) = goal { bytes } else { 0 };
+        let wanted_bytes = own_bytes + self.state().bytes_of_waiters;
+        let removed = old_files.remove_all(self.disk(), wanted_bytes);
+        self.state().old_files = old_files.waiting();
+        removed
+    }
+}

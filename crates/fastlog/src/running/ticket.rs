@@ -1,0 +1,169 @@
+//! [`Ticket`]: waits for an accepted batch by blocking, with a callback or as a future.
+
+use std::future::Future;
+use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::task::{Context, Poll, Waker};
+use std::time::Duration;
+
+use crate::Error;
+use crate::policy::Ack;
+use crate::running::core::Core;
+use crate::running::state::Failure;
+use crate::running::watchers::Watcher;
+use crate::support::watermarks::OpNo;
+
+/// A handle to an accepted batch. Each batch is one operation of the log.
+///
+/// Dropping the ticket does not cancel the batch. If the batch fails and the ticket is dropped
+/// before it has reported the error, the next [`FastLog::sync`](crate::FastLog::sync) or `close` on
+/// any thread returns that error.
+///
+/// A batch that only moves commit indexes waits for the next flush, and causes none. Each way to
+/// wait for it, and [`Ticket::outcome`], makes it an ordinary batch.
+///
+/// [`Ticket::wait`] waits for the acknowledgement. The other ways to wait take a `mark`, the stage
+/// to wait for (accepted, written or durable): [`Ticket::wait_for`] blocks, [`Ticket::wait_until`]
+/// blocks until a deadline, [`Ticket::when`] calls a callback, and [`Ticket::reaching`] returns a
+/// future that works with any executor.
+pub struct Ticket {
+    pub(crate) core: Arc<Core>,
+    pub(crate) op: OpNo,
+    pub(crate) ack: Ack,
+    pub(crate) failure: Arc<Failure>,
+    /// Whether the batch only moves commit indexes, so that the log must learn of each waiter.
+    pub(crate) rides: bool,
+    /// Whether the ticket has returned the batch's error, or has a callback that will receive it.
+    pub(crate) reports_error: AtomicBool,
+}
+
+impl Ticket {
+    /// The operation number. Operations are numbered in the order in which they are accepted.
+    pub fn op(&self) -> OpNo {
+        self.op
+    }
+
+    /// The stage at which the batch is acknowledged.
+    pub fn ack(&self) -> Ack {
+        self.ack
+    }
+
+    /// `Ok` if the batch is acknowledged, its error if it failed, or `None` while it is pending.
+    /// With [`Ack::Accepted`] it is already acknowledged, so the result is always `Some(Ok(()))`.
+    pub fn outcome(&self) -> Option<Result<(), Error>> {
+        if self.ack == Ack::Accepted {
+            if self.rides {
+                self.core.outcome(self.op, self.ack, &self.failure);
+            }
+            return Some(Ok(()));
+        }
+        self.report(self.core.outcome(self.op, self.ack, &self.failure))
+    }
+
+    /// Waits for the acknowledgement. The first thread to wait flushes on behalf of all waiters.
+    ///
+    /// # Errors
+    /// As [`FastLog::write`](crate::FastLog::write).
+    pub fn wait(&self) -> Result<(), Error> {
+        match self.failure.of(self.op) {
+            None if self.ack == Ack::Accepted && !self.rides => Ok(()),
+            _ => self.wait_for(self.ack),
+        }
+    }
+
+    /// Waits until the operation has reached `mark`, regardless of when it is acknowledged.
+    ///
+    /// # Errors
+    /// As [`Ticket::wait`].
+    pub fn wait_for(&self, mark: Ack) -> Result<(), Error> {
+        self.report(self.core.wait(None, self.op, mark, &self.failure, None))
+            .unwrap_or(Err(Error::Closed))
+    }
+
+    /// Like [`Ticket::wait_for`], but returns `None` if [`FastLog::now`](crate::FastLog::now)
+    /// reaches `deadline` first.
+    ///
+    /// # Errors
+    /// As [`Ticket::wait`].
+    pub fn wait_until(&self, mark: Ack, deadline: Duration) -> Option<Result<(), Error>> {
+        self.report(self.core.wait(None, self.op, mark, &self.failure, Some(deadline)))
+    }
+
+    fn report(&self, result: Option<Result<(), Error>>) -> Option<Result<(), Error>> {
+        if matches!(result, Some(Err(_))) {
+            self.reports_error.store(true, Ordering::Relaxed);
+        }
+        result
+    }
+
+    /// Calls `callback` once the operation has reached `mark` or has failed. The callback runs
+    /// immediately, or later on a background thread or a waiting thread. It should be short and
+    /// must not panic. It may use the log.
+    pub fn when(&self, mark: Ack, callback: impl FnOnce(Result<(), Error>) + Send + 'static) {
+        let (op, failure) = (self.op, Arc::clone(&self.failure));
+        self.reports_error.fetch_or(mark > Ack::Accepted, Ordering::Relaxed);
+        self.core.watch(Watcher { op, mark, failure, callback: Box::new(callback) });
+    }
+
+    /// [`Ticket::when`] as a future. It counts as another ticket: if it is dropped without having
+    /// reported the batch's error, the next `sync` or `close` returns that error.
+    pub fn reaching(&self, mark: Ack) -> Reaching {
+        let (core, failure) = (Arc::clone(&self.core), Arc::clone(&self.failure));
+        let reports_error = AtomicBool::new(mark == Ack::Accepted);
+        let ticket =
+            Ticket { core, op: self.op, ack: self.ack, failure, rides: self.rides, reports_error };
+        let future = Reaching { shared: Arc::default(), ticket };
+        let shared = Arc::clone(&future.shared);
+        self.when(mark, move |result| {
+            let waker = {
+                let mut reached = shared.lock().unwrap_or_else(PoisonError::into_inner);
+                reached.result = Some(result);
+                reached.waker.take()
+            };
+            if let Some(waker) = waker {
+                waker.wake();
+            }
+        });
+        future
+    }
+}
+
+impl Drop for Ticket {
+    fn drop(&mut self) {
+        // A background thread must write the batch now, because no caller will wait for it. With
+        // `Ack::Accepted`, `submit` already woke that thread.
+        if self.ack != Ack::Accepted {
+            self.core.abandon(self.op, &self.failure, *self.reports_error.get_mut());
+        }
+    }
+}
+
+#[derive(Default)]
+struct Reached {
+    result: Option<Result<(), Error>>,
+    waker: Option<Waker>,
+}
+
+/// A future that is ready when an operation has reached the requested mark or has failed. Any
+/// executor can poll it.
+pub struct Reaching {
+    shared: Arc<Mutex<Reached>>,
+    /// Hands the batch's error to the log if the future is dropped without having returned it.
+    ticket: Ticket,
+}
+
+impl Future for Reaching {
+    type Output = Result<(), Error>;
+
+    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+        let mut reached = self.shared.lock().unwrap_or_else(PoisonError::into_inner);
+        match self.ticket.report(reached.result.clone()) {
+            Some(result) => Poll::Ready(result),
+            None => {
+                reached.waker = Some(context.waker().clone());
+                Poll::Pending
+            }
+        }
+    }
+}

@@ -1,0 +1,102 @@
+//! Watermarks, which track how far operations have progressed in the whole log and in each group.
+
+use crate::policy::Ack;
+
+/// An operation number. Operations are numbered in the order in which they are accepted, starting
+/// at 1 each time the log is opened; 0 means none.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct OpNo(pub u64);
+
+/// The progress of operations: durable <= written <= accepted. A watermark skips operations that
+/// have failed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Watermarks {
+    /// The last operation that was accepted, which fixes its position in the log.
+    pub accepted: OpNo,
+    /// The last operation that was written to a file.
+    pub written: OpNo,
+    /// The last operation that was synced.
+    pub durable: OpNo,
+}
+
+impl Watermarks {
+    /// The watermark that `ack` waits for.
+    pub fn at(&self, ack: Ack) -> OpNo {
+        match ack {
+            Ack::Accepted => self.accepted,
+            Ack::Written => self.written,
+            Ack::Durable => self.durable,
+        }
+    }
+}
+
+/// The few operation numbers that are needed to compute one group's watermarks.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct GroupOps(Vec<OpNo>);
+
+impl GroupOps {
+    /// Adds `op`, the group's newest operation, and forgets the operations that are no longer
+    /// needed. `watermarks` holds the log's current watermarks, and the operations up to which a
+    /// running flush or sync will move them. From now on, a watermark of the log is either one of
+    /// these values, or at least `op`. It never stops between two adjacent values of `watermarks`,
+    /// so of the group's operations between two such values, only the last needs to be kept.
+    pub(crate) fn push(&mut self, op: OpNo, watermarks: &[OpNo]) {
+        self.0.push(op);
+        self.0.dedup_by(|next, at| {
+            let is_needed = watermarks.iter().any(|watermark| (*at..*next).contains(watermark));
+            if !is_needed {
+                *at = *next;
+            }
+            !is_needed
+        });
+    }
+
+    pub(crate) fn last(&self) -> OpNo {
+        self.0.last().copied().unwrap_or_default()
+    }
+
+    /// The last operation of the group at or below `watermark`.
+    pub(crate) fn last_at_or_below(&self, watermark: OpNo) -> OpNo {
+        self.0.iter().rev().find(|op| **op <= watermark).copied().unwrap_or_default()
+    }
+
+    /// Forgets the operations after `written`, which failed.
+    pub(crate) fn remove_after(&mut self, written: OpNo) {
+        self.0.retain(|op| *op <= written);
+    }
+
+    /// The group's watermarks, given the log's.
+    pub(crate) fn watermarks(&self, log: &Watermarks) -> Watermarks {
+        Watermarks {
+            accepted: self.last(),
+            written: self.last_at_or_below(log.written),
+            durable: self.last_at_or_below(log.durable),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn operations_are_kept_as_long_as_a_watermark_can_reach_them() {
+        let mut ops = GroupOps::default();
+        let mut log = Watermarks::default();
+        for op in 1..=100 {
+            ops.push(OpNo(op), &[log.durable, log.written]);
+            log.accepted = OpNo(op);
+            match op {
+                10 => log.written = OpNo(10),
+                20 => log = Watermarks { written: OpNo(20), durable: OpNo(10), ..log },
+                _ => {}
+            }
+        }
+        assert!(ops.0.len() <= 3, "{ops:?}");
+        let (accepted, written, durable) = (OpNo(100), OpNo(20), OpNo(10));
+        assert_eq!(ops.watermarks(&log), Watermarks { accepted, written, durable });
+        ops.remove_after(OpNo(20));
+        assert_eq!(ops.last(), OpNo(20));
+        assert_eq!(GroupOps::default().watermarks(&log), Watermarks::default());
+    }
+}

@@ -1,0 +1,134 @@
+//! The sizes that a running log keeps up to date: those of its live entries, and that of its base.
+
+use std::collections::BTreeMap;
+
+use super::{ApplyError, Group, Tables};
+use crate::files::segment::FramePlace;
+use crate::format::{EntriesRecord, GroupNo, SegmentNo};
+use crate::tables::batch::{Batch, Change, Effect, StatePart};
+use crate::tables::index::spans_of;
+use crate::tables::live_bytes::LiveBytes;
+use raftlog_model::{GroupId, IndexRange, LogIndex, SnapshotNote, StableValue};
+
+/// What a base needs for a group besides its names, notes and keys, with room for large numbers.
+const GROUP_BYTES: u64 = 96;
+/// What a base needs for a stable key besides the key and its value.
+const KEY_BYTES: u64 = 16;
+
+/// About what a group takes in a base, without its snapshot note and its keys.
+pub(crate) fn name_bytes(id: &GroupId, schema: Option<&str>, note: &[u8]) -> u64 {
+    GROUP_BYTES + (id.name().map_or(0, str::len) + schema.map_or(0, str::len) + note.len()) as u64
+}
+
+pub(crate) fn snapshot_bytes(snapshot: &SnapshotNote) -> u64 {
+    (snapshot.id.as_deref().map_or(0, str::len) + snapshot.note.len()) as u64
+}
+
+pub(crate) fn key_bytes(key: &[u8], value: &StableValue) -> u64 {
+    KEY_BYTES + (key.len() + value.bytes.len()) as u64
+}
+
+impl Group {
+    /// About how many bytes the group takes in a base.
+    pub(crate) fn state_bytes(&self) -> u64 {
+        self.bytes_of(&StatePart::Name) + self.bytes_of(&StatePart::Snapshot) + self.stable_bytes
+    }
+
+    fn bytes_of(&self, part: &StatePart) -> u64 {
+        match part {
+            StatePart::Name => name_bytes(&self.id, self.schema.as_deref(), &self.note),
+            StatePart::Snapshot => self.snapshot.as_ref().map_or(0, snapshot_bytes),
+            StatePart::Key(key) => self.stable.get(key).map_or(0, |value| key_bytes(key, value)),
+        }
+    }
+
+    fn live_bytes(&self, window: IndexRange, visit: impl FnMut(SegmentNo, u64)) {
+        if let Some(bounds) = self.bounds {
+            self.entries.live_bytes(bounds.first(), window, visit);
+        }
+    }
+}
+
+impl Tables {
+    /// Counts the sizes after a replay. From now on, each record updates them.
+    pub(crate) fn begin_counting(&mut self) {
+        self.state_bytes = self.groups.values().map(Group::state_bytes).sum();
+        (self.live, self.is_counting) = (self.count_live_bytes(), true);
+    }
+
+    pub(crate) fn count_live_bytes(&self) -> LiveBytes {
+        let mut live = LiveBytes::default();
+        for (number, group) in self.groups.iter() {
+            group.live_bytes(IndexRange::ALL, |segment, bytes| live.add(number, segment, bytes));
+        }
+        live
+    }
+
+    /// Runs `change`, which adds, removes or moves only entries in `range`, and counts the chunks of the
+    /// index around that range again.
+    #[inline(never)]
+    pub(super) fn recounting(
+        &mut self,
+        number: GroupNo,
+        range: Option<IndexRange>,
+        change: impl FnOnce(&mut Tables) -> Result<(), ApplyError>,
+    ) -> Result<(), ApplyError> {
+        if !self.is_counting {
+            return change(self);
+        }
+        let Some((range, group)) = range.zip(self.groups.get(number)) else { return change(self) };
+        let window = group.entries.chunks_around(range);
+        group.live_bytes(window, |segment, bytes| self.live.subtract(number, segment, bytes));
+        let changed = change(self);
+        if let Some(group) = self.groups.get(number) {
+            group.live_bytes(window, |segment, bytes| self.live.add(number, segment, bytes));
+        }
+        changed
+    }
+
+    /// Applies a record of entries, and counts them.
+    #[inline]
+    pub(super) fn append_record(
+        &mut self,
+        frame: FramePlace,
+        number: GroupNo,
+        entries: &EntriesRecord<'_>,
+    ) -> Result<(), ApplyError> {
+        let range = entries.range;
+        // Most records continue their group, so nothing has to be counted again.
+        if self.is_counting
+            && let Some(group) = self.groups.get_mut(number)
+            && let Some(bounds) = group.bounds.filter(|it| it.last().next() == Some(range.first()))
+        {
+            let mut bytes = 0;
+            spans_of(frame, entries, |span| bytes += group.entries.push_and_measure(&span))?;
+            group.bounds = IndexRange::new(bounds.first(), range.last());
+            self.live.add(number, frame.segment, bytes);
+            return Ok(());
+        }
+        self.recounting(number, IndexRange::new(range.first(), LogIndex(u64::MAX)), |tables| {
+            tables.append(frame, number, range, |index| {
+                spans_of(frame, entries, |span| index.push(&span))
+            })
+        })
+    }
+
+    /// What [`Tables::state_bytes`] would be after `batch`.
+    pub(crate) fn state_bytes_after(&self, batch: &Batch) -> u64 {
+        // A batch may set a part several times, and only the last time counts.
+        let mut sizes = BTreeMap::new();
+        let mut removed = BTreeMap::new();
+        for Effect { group, change } in batch.effects.as_slice() {
+            match change {
+                Change::State { part, bytes } => _ = sizes.insert((*group, part), *bytes),
+                Change::Remove => _ = removed.insert(*group, self.group(*group)),
+                _ => {}
+            }
+        }
+        let added: u64 = sizes.values().sum();
+        let kept = sizes.keys().filter(|(group, _)| !removed.contains_key(group));
+        let replaced = kept.filter_map(|(group, part)| Some(self.group(*group)?.bytes_of(part)));
+        let dropped = removed.values().flatten().map(|group| group.state_bytes());
+        (self.state_bytes + added).saturating_sub(replaced.chain(dropped).sum())
+    }
+}
