@@ -9,16 +9,18 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::error::{Error, Refusal};
+use crate::files::early_sync::EarlySync;
 use crate::format::{
     FRAME_HEADER_BYTES, FRAMES_OFFSET, GroupNo, Payload, REUSABLE_BYTES_MAX, SECTOR_BYTES,
     SegmentNo, content_len,
 };
+use crate::options::{Fill, Options, Stepping};
 use crate::policy::Ack;
 use crate::running::open::{Opened, Opener};
 use crate::support::watermarks::OpNo;
 use crate::write::tail::{Tail, check_size};
 use crate::write::writer::Writer;
-use crate::{EarlySync, Error, Fill, Options, Refusal, Stepping};
 use raftlog_model::{AsEntryRef, Entry, EntryRef, GroupId, IndexRange, LogState};
 use raftlog_vfs::{Clock, Held, Vfs};
 
@@ -230,7 +232,7 @@ impl BulkWriter {
     /// Writes frames with one call, and returns their buffer.
     fn write(&mut self, payload: Payload) -> Result<Vec<u8>, Error> {
         self.failure.clone().map_or(Ok(()), Err)?;
-        let (mut tail, bytes) = (Tail::of(&self.writer), payload.bytes().len() as u64);
+        let (mut tail, bytes) = (self.writer.tail(), payload.bytes().len() as u64);
         let fitting = (self.written_bytes / LOG_PARTS).max(SEGMENT_BYTES_MIN);
         let (offset, limit) = (tail.end.place.offset, tail.segment_bytes.min(fitting));
         (tail.segment_bytes, self.written_bytes) = (u64::MAX, self.written_bytes + bytes);

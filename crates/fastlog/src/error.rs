@@ -5,8 +5,9 @@ use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use crate::format::Malformed;
 use crate::format::{GroupNo, Sequence, TooLarge};
-use raftlog_model::{Fault, GroupId, IoError, LogId, LogIndex};
+use raftlog_model::{Fault, GroupId, IndexRange, IoError, LogId, LogIndex};
 use raftlog_vfs::Holder;
 
 /// Why a call on a log failed. The message includes the cause.
@@ -260,5 +261,25 @@ impl From<TooLarge> for Refusal {
 impl From<TooLarge> for Error {
     fn from(size: TooLarge) -> Self {
         Error::Refused(Refusal::from(size))
+    }
+}
+
+/// Why a record with a valid checksum cannot be applied to the state of its group.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum ApplyError {
+    /// The payload cannot be decoded.
+    Malformed(Malformed),
+    /// A record refers to a group that was never created.
+    UnknownGroup(GroupNo),
+    /// There is a gap between the group's last entry (or last compacted entry) and the first new
+    /// one.
+    Hole { group: GroupNo, expected: LogIndex, found: LogIndex },
+    /// A base or a copy refers to the entries in `bounds`, but only `present` of them exist.
+    Base { group: GroupNo, bounds: IndexRange, present: u64 },
+}
+
+impl From<Malformed> for ApplyError {
+    fn from(malformed: Malformed) -> Self {
+        ApplyError::Malformed(malformed)
     }
 }

@@ -1,11 +1,9 @@
 //! [`ExtendedOptions`]: what [`Options`] has no fields for, because a released struct cannot gain any.
 
-use std::path::Path;
 use std::sync::Arc;
 
-use crate::{Archive, Error, FastLog, Options};
-use raftlog_vfs::os::{OsClock, OsFs};
-use raftlog_vfs::{Clock, Vfs};
+use crate::files::archive::Archive;
+use crate::options::Options;
 
 /// [`Options`] with an archive, a size limit or both.
 #[derive(Clone)]
@@ -46,40 +44,5 @@ impl ExtendedOptions {
     #[must_use]
     pub fn with_size_limit(self, bytes: u64) -> ExtendedOptions {
         ExtendedOptions { size_limit: Some(bytes), ..self }
-    }
-
-    /// Like [`FastLog::on_disk`].
-    pub fn on_disk(&self, dir: impl AsRef<Path>) -> Result<FastLog, Error> {
-        self.open_or_create(Arc::new(OsFs), Arc::new(OsClock), dir.as_ref())
-    }
-
-    /// Like [`FastLog::create`].
-    pub fn create(
-        &self,
-        vfs: Arc<dyn Vfs>,
-        clock: Arc<dyn Clock>,
-        dir: &Path,
-    ) -> Result<FastLog, Error> {
-        FastLog::start(vfs, clock, dir, self, |opener| opener.create())
-    }
-
-    /// Like [`FastLog::open`].
-    pub fn open(
-        &self,
-        vfs: Arc<dyn Vfs>,
-        clock: Arc<dyn Clock>,
-        dir: &Path,
-    ) -> Result<FastLog, Error> {
-        FastLog::start(vfs, clock, dir, self, |opener| opener.open())
-    }
-
-    /// Like [`FastLog::open_or_create`].
-    pub fn open_or_create(
-        &self,
-        vfs: Arc<dyn Vfs>,
-        clock: Arc<dyn Clock>,
-        dir: &Path,
-    ) -> Result<FastLog, Error> {
-        FastLog::start(vfs, clock, dir, self, |opener| opener.open_or_create())
     }
 }

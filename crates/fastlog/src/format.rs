@@ -12,6 +12,7 @@ mod encode;
 mod entry;
 mod frame;
 mod gap;
+mod place;
 mod sector;
 mod wire;
 
@@ -28,6 +29,7 @@ pub(crate) use frame::records_of_checked;
 #[doc(hidden)]
 pub use frame::{Found, Frame, FrameType, seal_frame};
 pub(crate) use gap::Gap;
+pub(crate) use place::{FramePlace, Point};
 #[doc(hidden)]
 pub use sector::{Anchor, SectorError, SegmentHeader, Settings, SyncSlot};
 #[doc(hidden)]

@@ -31,6 +31,7 @@ mod options;
 pub mod policy;
 mod read;
 mod replay;
+mod reports;
 mod running;
 mod support;
 mod tables;
@@ -56,10 +57,12 @@ pub use files::archive::{Archive, ArchiveDir, PurgedSegment};
 #[doc(hidden)]
 pub use files::early_sync::EarlySync;
 #[doc(hidden)]
-pub use log::REDB_LAYOUT_KEY;
-pub use log::{FastLog, Purged};
+pub use limits::{FILL_AHEAD_BYTES, QUEUE_BYTES, SEGMENT_BYTES};
+pub use log::FastLog;
 #[doc(hidden)]
-pub use options::{FILL_AHEAD_BYTES, QUEUE_BYTES, SEGMENT_BYTES, Stepping};
+pub use log::REDB_LAYOUT_KEY;
+#[doc(hidden)]
+pub use options::Stepping;
 pub use options::{Fill, Memory, Options, PastCache};
 #[doc(hidden)]
 pub use read::follow::{Followed, Follower, Visit};
@@ -70,10 +73,10 @@ pub use read::records::{RecordView, Standing};
 #[doc(hidden)]
 pub use read::view::{Counts, LogView};
 #[doc(hidden)]
-pub use replay::recovery::TornTail;
-#[doc(hidden)]
 pub use replay::walk::OpeningWatch;
-pub use running::open::RecoveryReport;
+#[doc(hidden)]
+pub use reports::TornTail;
+pub use reports::{Purged, RecoveryReport};
 #[doc(hidden)]
 pub use running::ticket::Reaching;
 pub use running::ticket::Ticket;

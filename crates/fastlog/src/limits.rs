@@ -5,8 +5,14 @@
 //! acknowledged before it is written; with disk first, afterwards.
 
 use crate::format::{ENTRY_CONTENT_MAX, PAGE_BYTES, SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN};
-use crate::options::{FILL_AHEAD_BYTES, QUEUE_BYTES, SEGMENT_BYTES};
 use crate::policy::{BATCH_ENTRIES, QUEUE_ENTRIES};
+
+/// Default size at which a segment is full, in bytes.
+pub const SEGMENT_BYTES: u64 = 64 << 20;
+/// Default limit for the bytes that wait to be written.
+pub const QUEUE_BYTES: u64 = 64 << 20;
+/// Default number of bytes that are filled with zeros in one step.
+pub const FILL_AHEAD_BYTES: u64 = 4 << 20;
 
 /// The range of an option. A value outside it is clamped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

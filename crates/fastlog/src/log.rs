@@ -3,33 +3,28 @@
 //! A log's mode (its durability level, strategy and flush policy) determines when an operation is
 //! acknowledged. With the memory-first strategy, an operation is acknowledged before it is written.
 
+mod opening;
+
+pub use opening::REDB_LAYOUT_KEY;
+
 use std::convert::Infallible;
-use std::io::ErrorKind;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::counters::{Counters, SyncMeter};
+use crate::counters::Counters;
+use crate::error::{Error, Refusal};
 use crate::format::{GroupNo, Settings};
 use crate::policy::{Ack, Promise};
 use crate::read::range::PlacedEntry;
+use crate::reports::{Purged, RecoveryReport};
 use crate::running::core::{Core, Threads};
-use crate::running::open::{Opened, Opener, RecoveryReport};
 use crate::running::state::Failure;
 use crate::running::ticket::Ticket;
 use crate::running::watchers::Watcher;
-use crate::support::events;
 use crate::support::threads::{Mutex, lock};
 use crate::support::watermarks::{OpNo, Watermarks};
 use crate::tables::batch::Batch;
-use crate::{Error, ExtendedOptions, Options, Refusal, Stepping};
-use raftlog_model::{Entry, GroupId, IndexRange, IoError, LogIndex, LogState, StableValue, Term};
-use raftlog_vfs::os::{OsClock, OsFs};
-use raftlog_vfs::{Clock, Fs, Vfs, create_dirs, parent_of};
-
-/// The stable key that holds the text of the program's layout file.
-#[doc(hidden)]
-pub const REDB_LAYOUT_KEY: &[u8] = b"raftlog.redb-layout";
+use raftlog_model::{Entry, GroupId, IndexRange, LogIndex, LogState, Term};
 
 /// A log for many Raft groups in one directory. Share it by reference or in an `Arc`; all methods
 /// may be called at the same time, and readers do not wait for disk writes.
@@ -43,156 +38,7 @@ pub struct FastLog {
     threads: Mutex<Option<Threads>>,
 }
 
-/// What a purge did.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Purged {
-    /// Number of segment files that were removed.
-    pub segments: u64,
-    /// The group with the most live bytes, which need not be the one that keeps the oldest segment.
-    /// `None` if only the active segment is needed.
-    pub needed_by: Option<GroupNo>,
-}
-
 impl FastLog {
-    /// Creates a log in the directory `dir`, which must be missing or empty. Its parent must exist.
-    ///
-    /// # Errors
-    /// `NotEmpty`, `Io`.
-    pub fn create(
-        vfs: Arc<dyn Vfs>,
-        clock: Arc<dyn Clock>,
-        dir: &Path,
-        options: &Options,
-    ) -> Result<FastLog, Error> {
-        ExtendedOptions::from(*options).create(vfs, clock, dir)
-    }
-
-    /// Opens the log in the directory `dir`, or creates it when the directory is missing or empty.
-    /// Uses the real file system and clock.
-    ///
-    /// # Errors
-    /// As [`FastLog::open_or_create`].
-    pub fn on_disk(dir: impl AsRef<Path>, options: &Options) -> Result<FastLog, Error> {
-        FastLog::open_or_create(Arc::new(OsFs), Arc::new(OsClock), dir.as_ref(), options)
-    }
-
-    /// Opens the log in `dir` of a program that used to keep it at `old`, and returns it with its only
-    /// group. If nothing is at `old`, the node is new, and the log, its group and missing parent
-    /// directories are created. Otherwise the log must exist, because a node that starts empty beside
-    /// its unconverted log could vote twice. The contents of `old` are not read.
-    ///
-    /// `redb_layout` is the text of the program's layout file. It is stored in the group's stable key
-    /// `raftlog.redb-layout`, so that `raftlog migrate` can roll back a node that never had a redb log.
-    ///
-    /// # Errors
-    /// `NotFound` if something is at `old` and `dir` has no log; `Unsupported` if the log has several
-    /// groups; otherwise as [`FastLog::open_or_create`].
-    pub fn on_disk_replacing(
-        dir: impl AsRef<Path>,
-        old: impl AsRef<Path>,
-        redb_layout: Option<&str>,
-        options: &Options,
-    ) -> Result<(FastLog, GroupNo), Error> {
-        let (dir, old) = (dir.as_ref(), old.as_ref());
-        let is_new = match OsFs.symlink_metadata(old) {
-            Ok(_) => false,
-            Err(error) if error.kind() == ErrorKind::NotFound => true,
-            Err(error) => return Err(IoError::new("access", old, error).into()),
-        };
-        let unconverted = || Error::NotFound {
-            path: old.to_owned(),
-            reason: "the old log or its placeholder exists, but the FastLog does not. Convert the old \
-                     log, or mount the disk of the FastLog: with an empty log the node could vote twice",
-        };
-        let log = if is_new {
-            let parent = parent_of(dir);
-            create_dirs(&OsFs, parent).map_err(|error| IoError::new("create", parent, error))?;
-            FastLog::on_disk(dir, options)?
-        } else {
-            match FastLog::open(Arc::new(OsFs), Arc::new(OsClock), dir, options) {
-                Err(Error::NotFound { .. }) => return Err(unconverted()),
-                opened => opened?,
-            }
-        };
-        let group = match log.groups().as_slice() {
-            [(_, only)] => *only,
-            [] if is_new => log.create_group(&GroupId::Unnamed)?,
-            [] => return Err(unconverted()),
-            several => {
-                let what = format!("expected one group, found {}", several.len());
-                return Err(Error::Unsupported { path: dir.to_owned(), what });
-            }
-        };
-        let stored = log.state(group).and_then(|mut state| state.stable.remove(REDB_LAYOUT_KEY));
-        let given = redb_layout.map(|text| StableValue::bytes(text.as_bytes()));
-        if let Some(layout) = given.filter(|given| Some(given) != stored.as_ref()) {
-            let mut batch = Batch::new();
-            batch.set_stable(group, REDB_LAYOUT_KEY, &layout)?;
-            log.write(batch)?;
-        }
-        Ok((log, group))
-    }
-
-    /// Opens the log in the directory `dir`, and recovers it if it was not closed.
-    ///
-    /// # Errors
-    /// `NotFound`; `Locked` if another process is using the log; `Fault` if synced data is damaged
-    /// or missing (the files are left unchanged); `Unsupported` for another format version; `Io`.
-    pub fn open(
-        vfs: Arc<dyn Vfs>,
-        clock: Arc<dyn Clock>,
-        dir: &Path,
-        options: &Options,
-    ) -> Result<FastLog, Error> {
-        ExtendedOptions::from(*options).open(vfs, clock, dir)
-    }
-
-    /// Opens the log in the directory `dir`, or creates it when the directory is missing or empty.
-    ///
-    /// # Errors
-    /// As [`FastLog::open`] and [`FastLog::create`].
-    pub fn open_or_create(
-        vfs: Arc<dyn Vfs>,
-        clock: Arc<dyn Clock>,
-        dir: &Path,
-        options: &Options,
-    ) -> Result<FastLog, Error> {
-        ExtendedOptions::from(*options).open_or_create(vfs, clock, dir)
-    }
-
-    pub(super) fn start(
-        vfs: Arc<dyn Vfs>,
-        clock: Arc<dyn Clock>,
-        dir: &Path,
-        ExtendedOptions { options, archive, size_limit }: &ExtendedOptions,
-        open: fn(Opener<'_>) -> Result<Opened, Error>,
-    ) -> Result<FastLog, Error> {
-        let (options, size_limit) = (&options.limited(), *size_limit);
-        // An absolute path stays valid when the process changes its working directory.
-        let dir = &std::path::absolute(dir).unwrap_or_else(|_| dir.to_owned());
-        let meter = Some(Arc::new(SyncMeter::new(Arc::clone(&clock))));
-        let opened = open(Opener {
-            vfs,
-            clock: clock.as_ref(),
-            dir,
-            options,
-            bulk: false,
-            meter,
-            size_limit,
-        })?;
-        let (mut report, settings) = (opened.report.clone(), opened.settings);
-        let (core, loaded_bytes, load) = Core::new(opened, clock, options);
-        (report.loaded_bytes, report.load) = (loaded_bytes, load);
-        events::opened(dir, &settings, &report);
-        lock(&core.archive).clone_from(archive);
-        let core = Arc::new(core);
-        let threads = match options.stepping {
-            Stepping::Thread => Some(Threads::start(&core, options)?),
-            Stepping::Caller => None,
-        };
-        Ok(FastLog { core, report, settings, threads: Mutex::new(threads) })
-    }
-
     /// The report of the recovery that ran when the log was opened.
     pub fn recovery(&self) -> &RecoveryReport {
         &self.report

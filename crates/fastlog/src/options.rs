@@ -7,14 +7,8 @@ use crate::limits::{
     BATCH_ENTRIES_LIMIT, BATCH_MS, ENTRY_BYTES, FILL_STEP_BYTES, GROUPS, MEMORY_BYTES, OPEN_FILES,
     PREFETCH_BYTES, QUEUE_BYTES_LIMIT, QUEUE_ENTRIES_LIMIT, SEGMENT_BYTES_LIMIT,
 };
+use crate::limits::{FILL_AHEAD_BYTES, QUEUE_BYTES, SEGMENT_BYTES};
 use crate::policy::{Durability, Flush, QUEUE_ENTRIES, Strategy};
-
-/// Default size at which a segment is full, in bytes.
-pub const SEGMENT_BYTES: u64 = 64 << 20;
-/// Default limit for the bytes that wait to be written.
-pub const QUEUE_BYTES: u64 = 64 << 20;
-/// Default number of bytes that are filled with zeros in one step.
-pub const FILL_AHEAD_BYTES: u64 = 4 << 20;
 
 /// Whether segments (the log's data files) are zero-filled before data is written to them. A sync
 /// takes about half as long if the file does not grow. The cost is that every byte is written

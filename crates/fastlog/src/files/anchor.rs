@@ -7,10 +7,11 @@
 use std::io::ErrorKind;
 use std::sync::Arc;
 
-use crate::Error;
+use crate::error::Error;
+use crate::files::directory::Files;
 use crate::files::fault::{refuse_newer, sector_fault};
-use crate::files::segment::{Files, FramePlace, NamedFile};
-use crate::format::{ANCHOR_FILE_BYTES, Anchor, PAGE_BYTES, SECTOR_BYTES, SectorError};
+use crate::files::named_file::NamedFile;
+use crate::format::{ANCHOR_FILE_BYTES, Anchor, FramePlace, PAGE_BYTES, SECTOR_BYTES, SectorError};
 use raftlog_model::{Code, Fault, FaultKind, IoError, Place};
 use raftlog_vfs::OpenMode;
 

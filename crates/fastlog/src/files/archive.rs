@@ -11,9 +11,9 @@ use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use crate::files::directory::Files;
 use crate::files::removed::Removed;
-use crate::files::segment::{Files, FramePlace};
-use crate::format::{LogUid, SegmentNo};
+use crate::format::{FramePlace, LogUid, SegmentNo};
 use raftlog_model::{Code, Fault, FaultKind, IoError, Place, Severity};
 use raftlog_vfs::os::OsFs;
 use raftlog_vfs::{Held, LockError, LockMode, OpenMode, Vfs, VfsFile, parent_of};

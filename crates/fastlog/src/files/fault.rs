@@ -3,12 +3,11 @@
 
 use std::path::Path;
 
-use crate::Error;
+use crate::error::{ApplyError, Error};
 use crate::format::{
     FORMAT_VERSION, FRAME_HEADER_BYTES, Found, Masked, SectorError, SegmentNo, Sequence,
     VERSION_WITH_GAPS,
 };
-use crate::tables::groups::ApplyError;
 use raftlog_model::{Code, Fault, FaultKind, IndexRange, Place};
 
 fn hex(checksum: Masked) -> String {

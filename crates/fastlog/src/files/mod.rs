@@ -3,10 +3,12 @@
 pub(crate) mod anchor;
 pub(crate) mod archive;
 pub(crate) mod cache_bypass;
+pub(crate) mod directory;
 pub(crate) mod early_sync;
 pub(crate) mod fault;
+pub(crate) mod named_file;
 pub(crate) mod removed;
-pub(crate) mod segment;
+pub(crate) mod segment_reader;
 pub(crate) mod shared_frames;
 pub(crate) mod size_limit;
 pub(crate) mod syncs;

@@ -5,13 +5,14 @@
 
 use std::ops::Range;
 
-use crate::Error;
+use crate::error::{ApplyError, Error};
+use crate::files::directory::Files;
 use crate::files::fault::{apply_error, frame_fault, missing_segment_fault, newer_error};
-use crate::files::segment::{Files, FramePlace, SegmentReader};
+use crate::files::segment_reader::SegmentReader;
 use crate::format::{
-    AnyRecord, FRAMES_OFFSET, Found, Gap, LogUid, Malformed, Masked, Records, SegmentNo, Sequence,
+    AnyRecord, FRAMES_OFFSET, Found, FramePlace, Gap, LogUid, Malformed, Masked, Records,
+    SegmentNo, Sequence,
 };
-use crate::tables::groups::ApplyError;
 use raftlog_model::{Code, Fault, FaultKind};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use crate::files::segment::{FramePlace, NamedFile};
-use crate::format::FRAME_HEADER_BYTES;
+use crate::files::named_file::NamedFile;
+use crate::format::{FRAME_HEADER_BYTES, FramePlace};
 use raftlog_model::SharedBytes;
 use raftlog_model::bytes::Crc32;
 

@@ -11,10 +11,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use crate::Error;
+use crate::error::Error;
 use crate::files::anchor::AnchorFile;
-use crate::files::segment::{Files, FramePlace, NamedFile};
-use crate::format::{Anchor, LogUid, SegmentNo, Sequence, SyncSlot};
+use crate::files::directory::Files;
+use crate::files::named_file::NamedFile;
+use crate::format::{Anchor, FramePlace, LogUid, SegmentNo, Sequence, SyncSlot};
 use crate::support::events;
 use crate::support::threads::{Mutex, lock};
 use raftlog_model::IoError;

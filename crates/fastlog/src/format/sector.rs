@@ -10,10 +10,9 @@
 //!
 //! Segments store their data in frames. A frame's sequence is its number, counted across segments.
 
-use crate::files::segment::FramePlace;
 use crate::format::{
-    ANCHOR_MAGIC, FORMAT_VERSION, LogUid, Masked, PAGE_BYTES, SECTOR_BYTES, SEGMENT_MAGIC,
-    SYNC_MAGIC, SYNC_PAGE_OFFSET, Salt, SegmentNo, Sequence, VERSION_WITH_GAPS,
+    ANCHOR_MAGIC, FORMAT_VERSION, FramePlace, LogUid, Masked, PAGE_BYTES, SECTOR_BYTES,
+    SEGMENT_MAGIC, SYNC_MAGIC, SYNC_PAGE_OFFSET, Salt, SegmentNo, Sequence, VERSION_WITH_GAPS,
 };
 use crate::policy::{Flush, Strategy};
 use raftlog_model::Durability;

@@ -10,12 +10,11 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 
-use crate::files::segment::{Files, FramePlace, SegmentReader};
-use crate::format::{
-    EntriesRecord, FRAME_HEADER_BYTES, Found, GroupNo, LogUid, Op, Record, Records, SegmentNo,
-    records_of_checked,
-};
+use crate::files::directory::Files;
+use crate::files::segment_reader::SegmentReader;
+use crate::format::{Found, FramePlace, GroupNo, LogUid, SegmentNo};
 use crate::options::Memory;
+use crate::read::block::{Block, end_of};
 use crate::read::runs::{Publisher, Runs};
 use crate::tables::groups::{Edit, Tables};
 use crate::tables::index::Span;
@@ -31,87 +30,6 @@ const LOAD_BYTES: u64 = 256 << 10;
 const MISSES_MAX: usize = 64;
 /// Maximum number of threads that load segments when a log is opened.
 const THREADS_MAX: usize = 8;
-
-/// Whole frames, back to back in one segment. Clones share the bytes.
-#[derive(Clone)]
-pub(crate) struct Block {
-    pub(crate) place: FramePlace,
-    pub(crate) bytes: SharedBytes,
-}
-
-impl Block {
-    /// The records of the frame at `place` and everything after them; `None` if the frame is not in
-    /// this block.
-    pub(crate) fn records(&self, place: FramePlace) -> Option<SharedBytes> {
-        self.bytes.slice(self.records_at(place)?..self.bytes.len())
-    }
-
-    /// Where in this block the records of the frame at `place` begin.
-    pub(crate) fn records_at(&self, place: FramePlace) -> Option<usize> {
-        let skip = usize::try_from(place.offset.checked_sub(self.place.offset)?).ok()?;
-        skip.checked_add(FRAME_HEADER_BYTES).filter(|_| self.holds(place))
-    }
-
-    pub(crate) fn holds(&self, place: FramePlace) -> bool {
-        (self.place..end_of(self.place, self.bytes.len())).contains(&place)
-    }
-
-    /// The parts of a wide span that this block has, from the frame at `from` on.
-    pub(crate) fn parts(&self, span: Span, from: FramePlace) -> impl Iterator<Item = Span> + '_ {
-        let mut next = from.max(self.place);
-        std::iter::from_fn(move || {
-            while span.covers(next) {
-                let frame = self.bytes.get(self.records_at(next)? - FRAME_HEADER_BYTES..)?;
-                let (place, records) = (next, records_of_checked(frame)?);
-                next = end_of(place, records.end);
-                if let Some(part) = span.part_in(place, frame.get(records)?) {
-                    return Some(part);
-                }
-            }
-            None
-        })
-    }
-
-    /// The records of a wide span that this block has, from the frame at `from` on. Their positions are
-    /// relative to the block.
-    #[inline]
-    pub(crate) fn wide_records(
-        &self,
-        span: Span,
-        from: FramePlace,
-    ) -> impl Iterator<Item = EntriesRecord<'_>> {
-        let mut place = from;
-        std::iter::from_fn(move || {
-            while span.covers(place) {
-                let start = self.records_at(place)? - FRAME_HEADER_BYTES;
-                let records = records_of_checked(self.bytes.get(start..)?)?;
-                place = end_of(place, records.end);
-                let mut records = Records::starting(
-                    self.bytes.get(..start + records.end)?,
-                    start + records.start,
-                );
-                if let Some(Record { op: Op::Entries(entries), .. }) = records.next_record().ok()? {
-                    return Some(entries);
-                }
-            }
-            None
-        })
-    }
-
-    /// Where the frame at `place` ends; `None` if the frame is not in this block.
-    pub(crate) fn after(&self, place: FramePlace) -> Option<FramePlace> {
-        let frame = self.bytes.get(self.records_at(place)? - FRAME_HEADER_BYTES..)?;
-        Some(end_of(place, records_of_checked(frame)?.end))
-    }
-
-    pub(crate) fn end(&self) -> FramePlace {
-        end_of(self.place, self.bytes.len())
-    }
-
-    fn held_bytes(&self) -> u64 {
-        self.bytes.held_bytes() as u64
-    }
-}
 
 pub(crate) struct FrameCache {
     memory: Memory,
@@ -386,11 +304,6 @@ impl FrameCache {
             return Some((place, len.min(wanted).min(prefetch_bytes)));
         }
     }
-}
-
-fn end_of(place: FramePlace, len: usize) -> FramePlace {
-    let len = len as u64;
-    FramePlace { offset: place.offset.saturating_add(len), ..place }
 }
 
 /// Loads the frames that hold uncompacted entries, using several threads. If the frames exceed

@@ -10,17 +10,18 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use crate::Error;
+use crate::error::Error;
 use crate::files::anchor::AnchorSlots;
+use crate::files::directory::Files;
 use crate::files::fault::refuse_newer;
-use crate::files::segment::{Files, FramePlace, NamedFile};
+use crate::files::named_file::NamedFile;
 use crate::format::{
-    ChainHead, FRAME_HEADER_BYTES, FRAMES_OFFSET, GroupNo, LogUid, Op, Records, SegmentNo,
+    ChainHead, FRAME_HEADER_BYTES, FRAMES_OFFSET, FramePlace, GroupNo, LogUid, Op, Point, Records,
+    SegmentNo,
 };
 use crate::read::range::{Lookup, PlacedEntry, RangeReader, Source};
 use crate::read::view::LogView;
 use crate::replay::scan::{Scan, StepOp};
-use crate::replay::walk::Point;
 use crate::tables::index::{Chunk, EntryIndex, Span};
 use raftlog_model::{GroupId, IoError, LogIndex, Place};
 use raftlog_vfs::OpenMode;

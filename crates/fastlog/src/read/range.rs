@@ -12,13 +12,14 @@ use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::Error;
+use crate::error::Error;
+use crate::files::directory::Files;
 use crate::files::fault::{frame_fault, missing_segment_fault, unreadable_words};
-use crate::files::segment::{Files, FramePlace, READ_BYTES, SegmentReader};
+use crate::files::segment_reader::{READ_BYTES, SegmentReader};
 use crate::format::{
-    EntryView, FRAME_HEADER_BYTES, Found, GroupNo, LogUid, Masked, SegmentNo, Sequence,
+    EntryView, FRAME_HEADER_BYTES, Found, FramePlace, GroupNo, LogUid, Masked, SegmentNo, Sequence,
 };
-use crate::read::cache::Block;
+use crate::read::block::Block;
 use crate::tables::index::{BETWEEN_SPANS_BYTES, Chunk, Span, Stretch};
 use raftlog_model::{
     Code, Entry, EntryHead, Fault, FaultKind, HeadRun, IndexRange, IoError, LogIndex, Place,

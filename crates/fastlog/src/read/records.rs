@@ -5,11 +5,12 @@
 use std::collections::BTreeMap;
 use std::ops::{ControlFlow, Range};
 
-use crate::Error;
-use crate::files::segment::{FramePlace, NamedFile, SYNC_SLOT_OFFSETS, SegmentReader};
+use crate::error::Error;
+use crate::files::named_file::{NamedFile, SYNC_SLOT_OFFSETS};
+use crate::files::segment_reader::SegmentReader;
 use crate::format::{
-    AnyRecord, FRAME_HEADER_BYTES, FRAMES_OFFSET, Found, Frame, FrameType, GroupNo, Op, PAGE_BYTES,
-    Record, Records, SECTOR_BYTES, SectorError, SegmentNo, Sequence,
+    AnyRecord, FRAME_HEADER_BYTES, FRAMES_OFFSET, Found, Frame, FramePlace, FrameType, GroupNo, Op,
+    PAGE_BYTES, Record, Records, SECTOR_BYTES, SectorError, SegmentNo, Sequence,
 };
 use crate::read::view::LogView;
 use raftlog_model::{GroupId, IndexRange, LogIndex, Place};

@@ -13,9 +13,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use crossbeam_epoch::{Guard, pin};
 use crossbeam_skiplist::base::SkipList;
 
-use crate::files::segment::FramePlace;
-use crate::format::{EntryView, GroupNo};
-use crate::read::cache::Block;
+use crate::format::{EntryView, FramePlace, GroupNo};
+use crate::read::block::Block;
 use crate::support::threads::AtomicU64;
 use crate::tables::index::{EntryIndex, Shape, Span};
 use raftlog_model::{Entry, EntryExtra, IndexRange, LogIndex, SharedBytes, Term};

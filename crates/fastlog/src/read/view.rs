@@ -6,18 +6,20 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::Error;
-use crate::error::group_words;
+use crate::error::{Error, group_words};
 use crate::files::anchor::{AnchorSlots, missing_anchor_fault};
 use crate::files::archive;
+use crate::files::directory::Files;
 use crate::files::fault::{refuse_newer, unreadable_words};
 use crate::files::removed::Removed;
-use crate::files::segment::{Files, FramePlace};
-use crate::format::{Anchor, ChainHead, GroupNo, LogUid, SegmentNo, Sequence, VERSION_WITH_GAPS};
+use crate::format::{
+    Anchor, ChainHead, FramePlace, GroupNo, LogUid, SegmentNo, Sequence, VERSION_WITH_GAPS,
+};
 use crate::read::range::{Lookup, PlacedEntry, RangeReader, Source, SpanReader};
 use crate::replay::damage_search::end_of_data;
-use crate::replay::recovery::{Case, TornTail, Verdict, judge, judge_damage};
+use crate::replay::recovery::{Case, judge, judge_damage};
 use crate::replay::walk::{OpeningWatch, Walk};
+use crate::reports::TornTail;
 use crate::tables::groups::{Group, Tables};
 use crate::tables::index::Chunk;
 use raftlog_model::{
@@ -659,25 +661,4 @@ fn skipped_history_fault(group: &Group) -> Option<Fault> {
     );
     let fault = Fault::new(Code::HOLE, FaultKind::Note { found }).in_group(&group.id);
     Some(fault.as_severity(Severity::Info))
-}
-
-impl Verdict {
-    /// What a writer would cut off here, if anything.
-    pub(crate) fn torn_tail(&self, walk: &Walk<'_>) -> Option<TornTail> {
-        if self.case == Case::End {
-            return None;
-        }
-        let place = match self.stop.place {
-            Some(at) => walk.files.place(at.segment, at.offset, self.bytes),
-            None => walk.files.place(*walk.unread.first()?, 0, 0),
-        };
-        Some(TornTail {
-            reason: self.stop.reason.clone(),
-            place,
-            last: Sequence(self.expected.0.saturating_sub(1)),
-            frames_behind: self.frames,
-            segments_behind: walk.unread.len() as u64,
-            ambiguous: self.case == Case::Torn,
-        })
-    }
 }

@@ -3,11 +3,12 @@
 
 use std::ops::ControlFlow;
 
-use crate::Error;
-use crate::files::segment::{FramePlace, NamedFile, SegmentReader};
+use crate::error::Error;
+use crate::files::named_file::NamedFile;
+use crate::files::segment_reader::SegmentReader;
 use crate::format::{
-    ChainHead, FRAME_HEADER_BYTES, FRAMES_OFFSET, Found, Frame, FrameType, SECTOR_BYTES, SegmentNo,
-    Sequence,
+    ChainHead, FRAME_HEADER_BYTES, FRAMES_OFFSET, Found, Frame, FramePlace, FrameType,
+    SECTOR_BYTES, SegmentNo, Sequence,
 };
 use crate::replay::walk::{Stop, Walk, WalkedSegment};
 use raftlog_model::{FaultKind, IoError};

@@ -4,10 +4,12 @@
 //! A sync point is the sequence number of the last frame known to be synced. If any frame up to a
 //! sync point is missing, the log is damaged. Later frames may be missing after a crash.
 
-use crate::files::segment::{Files, FramePlace};
-use crate::format::{Frame, SECTOR_BYTES, SegmentNo, Sequence};
+use crate::error::Error;
+use crate::files::directory::Files;
+use crate::format::{Frame, FramePlace, SECTOR_BYTES, SegmentNo, Sequence};
 use crate::replay::walk::{Stop, Walk};
-use raftlog_model::{Code, Fault, FaultKind, Place};
+use crate::reports::TornTail;
+use raftlog_model::{Code, Fault, FaultKind};
 
 /// The facts on which the decision is based.
 #[derive(Clone, Debug)]
@@ -86,25 +88,6 @@ impl Case {
     }
 }
 
-/// The end of a log that recovery cuts off.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TornTail {
-    /// The bytes that are cut off, in the last segment that recovery keeps.
-    pub place: Place,
-    /// Sequence number of the last frame that recovery keeps.
-    pub last: Sequence,
-    /// Number of valid frames after the first invalid one. These can exist because disks reorder
-    /// writes.
-    pub frames_behind: u64,
-    /// Number of later segments, which are not part of the log.
-    pub segments_behind: u64,
-    /// Whether the bytes could also be frames that were acknowledged just before the crash and were
-    /// damaged later.
-    pub ambiguous: bool,
-    /// Why the log does not continue there.
-    pub reason: FaultKind,
-}
-
 /// Why the replay stopped, with the details that a repair or a fault needs.
 pub(crate) struct Verdict {
     pub(crate) case: Case,
@@ -127,11 +110,7 @@ pub(crate) struct Verdict {
 
 /// Examines what follows `stop`, and classifies it. `newest` is the newest segment that the anchor
 /// file lists as in use.
-pub(crate) fn judge(
-    walk: &mut Walk<'_>,
-    stop: Stop,
-    newest: SegmentNo,
-) -> Result<Verdict, crate::Error> {
+pub(crate) fn judge(walk: &mut Walk<'_>, stop: Stop, newest: SegmentNo) -> Result<Verdict, Error> {
     let sync_point_before = walk.sync_point;
     let lost_header = walk.first_segment_without_header(&stop, newest)?;
     let bytes = stop.place.map_or(Ok(0), |place| walk.bytes_after(place))?;
@@ -158,7 +137,7 @@ pub(crate) fn judge_damage(
     stop: Stop,
     newest: SegmentNo,
     next_batch: Option<&(FramePlace, Frame)>,
-) -> Result<Verdict, crate::Error> {
+) -> Result<Verdict, Error> {
     let next = next_batch.map(|(place, _)| *place);
     let lost_header = walk.first_segment_without_header(
         &stop,
@@ -226,6 +205,27 @@ impl Verdict {
             }
             _ => Fault::new(Code::DAMAGE, self.stop.reason.clone()).at(here(self.bytes)),
         }
+    }
+}
+
+impl Verdict {
+    /// What a writer would cut off here, if anything.
+    pub(crate) fn torn_tail(&self, walk: &Walk<'_>) -> Option<TornTail> {
+        if self.case == Case::End {
+            return None;
+        }
+        let place = match self.stop.place {
+            Some(at) => walk.files.place(at.segment, at.offset, self.bytes),
+            None => walk.files.place(*walk.unread.first()?, 0, 0),
+        };
+        Some(TornTail {
+            reason: self.stop.reason.clone(),
+            place,
+            last: Sequence(self.expected.0.saturating_sub(1)),
+            frames_behind: self.frames,
+            segments_behind: walk.unread.len() as u64,
+            ambiguous: self.case == Case::Torn,
+        })
     }
 }
 

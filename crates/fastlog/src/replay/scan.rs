@@ -12,15 +12,15 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 
-use crate::Error;
+use crate::error::{ApplyError, Error};
+use crate::files::directory::Files;
 use crate::files::fault::{apply_error, frame_fault, newer_error};
-use crate::files::segment::{Files, FramePlace, NamedFile, SegmentReader};
+use crate::files::named_file::NamedFile;
+use crate::files::segment_reader::SegmentReader;
 use crate::format::{
-    AnyRecord, ChainHead, EntriesRecord, FRAMES_OFFSET, Found, Frame, FrameType, GroupNo, LogUid,
-    Malformed, Op, Records, SegmentNo, Sequence,
+    AnyRecord, ChainHead, EntriesRecord, FRAMES_OFFSET, Found, Frame, FramePlace, FrameType,
+    GroupNo, LogUid, Malformed, Op, Point, Records, SegmentNo, Sequence,
 };
-use crate::replay::walk::Point;
-use crate::tables::groups::ApplyError;
 use crate::tables::index::{Span, spans_of};
 use raftlog_model::{FaultKind, IndexRange, IoError};
 

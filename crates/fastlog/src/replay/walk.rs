@@ -6,14 +6,15 @@
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
-use crate::Error;
+use crate::error::Error;
 use crate::files::anchor::AnchorSlots;
+use crate::files::directory::Files;
 use crate::files::fault::{apply_error, refuse_newer, sector_fault};
+use crate::files::named_file::SYNC_SLOT_OFFSETS;
 use crate::files::removed::Removed;
-use crate::files::segment::{Files, FramePlace, SYNC_SLOT_OFFSETS};
 use crate::format::{
-    ChainHead, FRAMES_OFFSET, LogUid, Masked, SECTOR_BYTES, SectorError, SegmentHeader, SegmentNo,
-    Sequence,
+    ChainHead, FRAMES_OFFSET, FramePlace, LogUid, Masked, Point, SECTOR_BYTES, SectorError,
+    SegmentHeader, SegmentNo, Sequence,
 };
 use crate::replay::scan::{ReadAhead, Scan, Section, StepOp, read_ahead};
 use crate::tables::groups::Tables;
@@ -22,13 +23,6 @@ use raftlog_model::{Code, Fault, FaultKind, Severity};
 /// A progress callback, called periodically with the bytes read so far and the total. Returning
 /// `Break` aborts the read with [`Error::Stopped`].
 pub type OpeningWatch<'w> = dyn FnMut(u64, u64) -> ControlFlow<()> + 'w;
-
-/// A position between two batches, and the chain head at that position.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Point {
-    pub(crate) place: FramePlace,
-    pub(crate) head: ChainHead,
-}
 
 /// A segment that the walk has entered.
 #[derive(Clone, Debug)]

@@ -36,12 +36,16 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
+use crate::counters::Counters;
+use crate::error::Error;
 use crate::files::archive::Archive;
-use crate::files::segment::{Files, FramePlace};
+use crate::files::directory::Files;
 use crate::files::syncs::Syncs;
-use crate::format::{GroupNo, LogUid, Settings};
+use crate::format::{FramePlace, GroupNo, LogUid, Settings};
+use crate::options::{Memory, Options, Stepping};
 use crate::policy::{Ack, Durability, Promise};
-use crate::read::cache::{Block, FrameCache, load_uncompacted};
+use crate::read::block::Block;
+use crate::read::cache::{FrameCache, load_uncompacted};
 use crate::read::range::{Lookup, RangeReader, Source};
 use crate::read::runs::Runs;
 use crate::running::core::chores::{Chores, earlier};
@@ -57,9 +61,8 @@ use crate::tables::batch::Batch;
 use crate::tables::groups::Group;
 use crate::tables::index::{Chunk, Span};
 use crate::write::spare::Spares;
-use crate::write::tail::{Accepted, Tail};
+use crate::write::tail::Accepted;
 use crate::write::writer::Writer;
-use crate::{Counters, Error, Memory, Options, Stepping};
 use raftlog_model::{GroupId, IndexRange, IoError, LogIndex};
 use raftlog_vfs::Clock;
 
@@ -693,7 +696,7 @@ impl Core {
         match &flushed {
             Ok(()) => {}
             Err(_) if puts_back => state.put_back(taken.split_off(done)),
-            Err(error) => state.fail_batches(error, Tail::of(writer)),
+            Err(error) => state.fail_batches(error, writer.tail()),
         }
         room.into_iter().for_each(|room| state.record_room(room, needs));
         if durably {
@@ -764,7 +767,7 @@ impl Core {
         let (mut state, flushed) = self.flush_with(state, &mut guard, 0);
         if let (Err(error), Some(writer)) = (&flushed, &guard.writer) {
             // Batches that were put back must not be written once another process can have the log.
-            state.fail_batches(error, Tail::of(writer));
+            state.fail_batches(error, writer.tail());
         }
         let now = state.clock.now();
         drop(state);

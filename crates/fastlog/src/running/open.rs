@@ -8,25 +8,27 @@ use std::hash::{BuildHasher, Hasher, RandomState};
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
 
 use crate::counters::SyncMeter;
+use crate::error::Error;
 use crate::files::anchor::{AnchorFile, AnchorSlots, missing_anchor_fault};
+use crate::files::directory::Files;
+use crate::files::named_file::NamedFile;
 use crate::files::removed::Removed;
-use crate::files::segment::{Files, NamedFile};
 use crate::files::syncs::{Syncs, Unsynced};
 use crate::format::{
     Anchor, ChainHead, FRAMES_OFFSET, LogUid, Masked, SectorError, SegmentNo, Sequence, Settings,
 };
+use crate::options::Options;
 use crate::policy::Durability;
-use crate::replay::recovery::{Case, TornTail, Verdict, judge};
+use crate::replay::recovery::{Case, Verdict, judge};
 use crate::replay::walk::Walk;
+use crate::reports::RecoveryReport;
 use crate::running::state::Extent;
 use crate::tables::groups::Tables;
 use crate::write::disk::segment_bytes_on;
 use crate::write::reserve::Reserve;
 use crate::write::writer::{Active, RotationSync, Writer, WriterOptions};
-use crate::{Error, Options};
 use raftlog_model::{Code, Fault, FaultKind, IoError};
 use raftlog_vfs::{Clock, Held, LockMode, OpenMode, Vfs, has_file_system_name, parent_of};
 
@@ -34,35 +36,6 @@ use raftlog_vfs::{Clock, Held, LockMode, OpenMode, Vfs, has_file_system_name, pa
 const UNSYNCED_FILL_STEP_MAX: u64 = 64 << 10;
 /// Maximum number of bytes that [`rewrite`] reads and writes at once.
 const REWRITE_BYTES: usize = 1 << 20;
-
-/// What recovery found and repaired when a log was opened, and how long each step took.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct RecoveryReport {
-    /// Whether the log was closed properly and needed no recovery.
-    pub clean: bool,
-    /// What was cut off the end of the log, if anything.
-    pub torn: Option<TornTail>,
-    /// Number of segments removed because an interrupted purge had left them behind.
-    pub leftovers_removed: u64,
-    /// Number of removed spares: empty segments that were created in advance.
-    pub spares_removed: u64,
-    /// Number of frames that were read.
-    pub frames: u64,
-    /// Total size of the frames that were read, in bytes.
-    pub frame_bytes: u64,
-    /// Time spent locking the log, reading its anchor and listing its segments.
-    pub look: Duration,
-    /// Time spent reading and verifying the log.
-    pub replay: Duration,
-    /// Time spent classifying what follows the last frame: nothing, a torn write or damage.
-    pub judge: Duration,
-    /// Time spent cutting off the torn tail and syncing.
-    pub repair: Duration,
-    /// Time spent loading entries into memory.
-    pub load: Duration,
-    /// Bytes loaded into memory. Only frames with uncompacted entries are loaded.
-    pub loaded_bytes: u64,
-}
 
 pub(crate) struct Opened {
     pub(crate) writer: Writer,

@@ -17,12 +17,15 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use crate::files::segment::{Files, FramePlace};
+use crate::counters::Counters;
+use crate::error::{Error, Refusal};
+use crate::files::directory::Files;
 use crate::files::syncs::{IDLE_AFTER, Syncs};
 use crate::format::{
-    FRAMES_OFFSET, GroupNo, Payload, REUSABLE_BYTES_MAX, SegmentNo, Settings, TooLarge,
+    FRAMES_OFFSET, FramePlace, GroupNo, Payload, REUSABLE_BYTES_MAX, SegmentNo, Settings, TooLarge,
     keep_for_reuse,
 };
+use crate::options::{Options, Stepping};
 use crate::policy::{Ack, Flush, Promise};
 use crate::read::cache::FrameCache;
 use crate::running::core::Chore;
@@ -40,7 +43,6 @@ use crate::write::reserve::{Claim, Reserve, Shares};
 use crate::write::space::{Room, Space};
 use crate::write::tail::{Accepted, Tail, check_size};
 use crate::write::writer::Writer;
-use crate::{Counters, Error, Options, Refusal, Stepping};
 use raftlog_model::{Durability, GroupId, HardState, LogIndex};
 use raftlog_vfs::Held;
 use raftlog_vfs::os::processors;
@@ -360,7 +362,7 @@ impl State {
             group_count: tables.groups.len() as u64,
             synced_at: clock.now(),
             skipped_sync_at: Duration::ZERO,
-            tail: Tail::of(&writer),
+            tail: writer.tail(),
             old_files: 0,
             log_bytes,
             largest_segment_bytes,

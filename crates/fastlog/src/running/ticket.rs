@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use crate::Error;
+use crate::error::Error;
 use crate::policy::Ack;
 use crate::running::core::Core;
 use crate::running::state::Failure;

@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use crate::Error;
+use crate::error::Error;
 use crate::policy::Ack;
 use crate::running::state::Failure;
 use crate::support::watermarks::{OpNo, Watermarks};

@@ -6,8 +6,9 @@
 use std::path::Path;
 use std::time::Duration;
 
+use crate::error::Error;
 use crate::format::{SegmentNo, Settings};
-use crate::{Error, RecoveryReport};
+use crate::reports::RecoveryReport;
 use raftlog_model::IoError;
 
 macro_rules! event {

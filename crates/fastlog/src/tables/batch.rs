@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use crate::Refusal;
+use crate::error::Refusal;
 use crate::format::{GroupNo, Payload, len_of};
 use crate::tables::groups::sizes::{key_bytes, name_bytes, snapshot_bytes};
 use raftlog_model::{

@@ -15,10 +15,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 use std::sync::Arc;
 
+use crate::error::ApplyError;
 use crate::files::removed::Removed;
-use crate::files::segment::FramePlace;
 use crate::format::{
-    AnyRecord, BasePart, Gap, GroupNo, Malformed, Op, Record, Records, SegmentNo, VERSION_WITH_GAPS,
+    AnyRecord, BasePart, FramePlace, Gap, GroupNo, Malformed, Op, Record, Records, SegmentNo,
+    VERSION_WITH_GAPS,
 };
 use crate::support::group_map::GroupMap;
 use crate::tables::batch::GroupExtent;
@@ -185,25 +186,6 @@ impl Group {
         if self.bounds.is_none() {
             self.entries = EntryIndex::default();
         }
-    }
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum ApplyError {
-    /// The payload cannot be decoded.
-    Malformed(Malformed),
-    /// A record refers to a group that was never created.
-    UnknownGroup(GroupNo),
-    /// There is a gap between the group's last entry (or last compacted entry) and the first new
-    /// one.
-    Hole { group: GroupNo, expected: LogIndex, found: LogIndex },
-    /// A base or a copy refers to the entries in `bounds`, but only `present` of them exist.
-    Base { group: GroupNo, bounds: IndexRange, present: u64 },
-}
-
-impl From<Malformed> for ApplyError {
-    fn from(malformed: Malformed) -> Self {
-        ApplyError::Malformed(malformed)
     }
 }
 

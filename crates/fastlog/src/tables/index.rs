@@ -13,9 +13,9 @@ use std::collections::{BTreeSet, VecDeque};
 use std::ops::Range;
 use std::sync::Arc;
 
-use crate::files::segment::{FramePlace, READ_BYTES};
+use crate::files::segment_reader::READ_BYTES;
 use crate::format::{
-    EntriesRecord, EntryView, FRAME_HEADER_BYTES, Malformed, Op, Records, SegmentNo,
+    EntriesRecord, EntryView, FRAME_HEADER_BYTES, FramePlace, Malformed, Op, Records, SegmentNo,
 };
 use raftlog_model::{AppendTime, EntryKind, HeadRun, IndexRange, LogIndex, Term};
 

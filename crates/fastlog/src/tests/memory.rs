@@ -2,8 +2,9 @@
 //! changes.
 
 use super::*;
-use crate::files::segment::FramePlace;
-use crate::read::cache::{Block, FrameCache};
+use crate::format::FramePlace;
+use crate::read::block::Block;
+use crate::read::cache::FrameCache;
 use crate::{Memory, limits};
 use raftlog_vfs::sim::ReadNo;
 

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::sync::Arc;
 
-use crate::Error;
-use crate::files::segment::Files;
+use crate::error::Error;
+use crate::files::directory::Files;
 use crate::files::syncs::Syncs;
 use crate::format::{FRAMES_OFFSET, SegmentNo};
 use crate::support::events;

@@ -7,7 +7,8 @@
 use std::io::ErrorKind;
 use std::sync::Arc;
 
-use crate::files::segment::{Files, NamedFile};
+use crate::files::directory::Files;
+use crate::files::named_file::NamedFile;
 use crate::format::RESERVE_FILE;
 use crate::write::writer::write_zeros;
 use raftlog_model::IoError;

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use crate::Error;
+use crate::error::Error;
 use crate::write::disk::{Disk, Needs};
 use crate::write::reserve::{Claim, Reserve, Shares};
 use crate::write::tail::Accepted;

@@ -7,8 +7,9 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use crate::Error;
-use crate::files::segment::{Files, NamedFile};
+use crate::error::Error;
+use crate::files::directory::Files;
+use crate::files::named_file::NamedFile;
 use crate::files::syncs::Syncs;
 use crate::format::{FRAMES_OFFSET, SegmentNo};
 use crate::support::threads::{Mutex, MutexGuard, lock};

@@ -3,18 +3,16 @@
 
 use std::sync::Arc;
 
-use crate::files::segment::FramePlace;
+use crate::error::ApplyError;
 use crate::files::syncs::Syncs;
 use crate::format::{
-    BATCH_BYTES_MAX, Chain, ChainHead, FRAME_HEADER_BYTES, FRAMES_OFFSET, Payload, Salt, TooLarge,
-    keep_for_reuse,
+    BATCH_BYTES_MAX, Chain, ChainHead, FRAME_HEADER_BYTES, FRAMES_OFFSET, FramePlace, LogUid,
+    Payload, Point, Salt, TooLarge, keep_for_reuse,
 };
 use crate::policy::Ack;
-use crate::replay::walk::Point;
 use crate::support::watermarks::OpNo;
-use crate::tables::groups::{ApplyError, Tables};
+use crate::tables::groups::Tables;
 use crate::write::reserve::Claim;
-use crate::write::writer::Writer;
 
 /// An accepted batch with its position in the log.
 pub(crate) struct Accepted {
@@ -47,11 +45,10 @@ pub(crate) struct Tail {
 }
 
 impl Tail {
-    /// The end of what `writer` has written.
-    pub(crate) fn of(writer: &Writer) -> Tail {
-        let end = writer.end();
-        let salt = Salt::new(writer.uid, end.place.segment);
-        Tail { end, salt, segment_bytes: writer.options.segment_bytes }
+    /// The tail of the log `uid`, which ends at `end`.
+    pub(crate) fn new(uid: LogUid, end: Point, segment_bytes: u64) -> Tail {
+        let salt = Salt::new(uid, end.place.segment);
+        Tail { end, salt, segment_bytes }
     }
 
     /// Makes the next batch begin a new segment.

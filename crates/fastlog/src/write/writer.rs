@@ -5,19 +5,21 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::error::Error;
 use crate::files::anchor::AnchorFile;
 use crate::files::cache_bypass::CacheBypass;
-use crate::files::segment::{Files, FramePlace, NamedFile};
+use crate::files::directory::Files;
+use crate::files::named_file::NamedFile;
 use crate::files::syncs::{Syncs, Unsynced};
 use crate::format::{
-    Anchor, ChainHead, FRAMES_OFFSET, LogUid, PAGE_BYTES, SegmentHeader, SegmentNo, Sequence,
+    Anchor, ChainHead, FRAMES_OFFSET, FramePlace, LogUid, PAGE_BYTES, Point, SegmentHeader,
+    SegmentNo, Sequence,
 };
-use crate::replay::walk::Point;
+use crate::options::PastCache;
 use crate::support::events;
 use crate::write::space::Space;
 use crate::write::spare::{Spare, Spares};
-use crate::write::tail::Accepted;
-use crate::{Error, PastCache};
+use crate::write::tail::{Accepted, Tail};
 use raftlog_model::IoError;
 
 /// Maximum number of zeros in one write call. The page cache stores the bytes of one call as one
@@ -132,6 +134,11 @@ impl Writer {
             None => FramePlace { segment: SegmentNo(1), offset: FRAMES_OFFSET },
         };
         Point { place, head: self.head }
+    }
+
+    /// A tail that places the next batch after the last frame that was written.
+    pub(crate) fn tail(&self) -> Tail {
+        Tail::new(self.uid, self.end(), self.options.segment_bytes)
     }
 
     /// Writes batches in order, and syncs them if `durably` is set. Returns how many of them made

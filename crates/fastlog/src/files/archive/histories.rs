@@ -11,9 +11,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::SUFFIXES;
+use crate::files::directory::Files;
+use crate::files::named_file::NamedFile;
 use crate::files::removed::Removed;
-use crate::files::segment::{Files, FramePlace, NamedFile, SegmentReader};
-use crate::format::{ChainHead, FRAMES_OFFSET, Found, LogUid, SegmentNo, Sequence};
+use crate::files::segment_reader::SegmentReader;
+use crate::format::{ChainHead, FRAMES_OFFSET, Found, FramePlace, LogUid, SegmentNo, Sequence};
 use raftlog_vfs::Vfs;
 
 /// The history of a log that was never restored.

@@ -4,9 +4,9 @@
 use std::ops::ControlFlow;
 
 use super::{DENSE_SPANS, Frame, RangeReader};
-use crate::Error;
+use crate::error::Error;
 use crate::format::EntryView;
-use crate::read::cache::Block;
+use crate::read::block::Block;
 use crate::tables::index::Span;
 use raftlog_model::{LogIndex, Place, SharedBytes};
 

@@ -5,10 +5,9 @@
 use std::ops::Bound::{Included, Unbounded};
 
 use super::Core;
-use crate::Error;
+use crate::error::Error;
 use crate::files::removed::Removed;
-use crate::files::segment::FramePlace;
-use crate::format::{BasePart, GroupNo, Payload, TooLarge};
+use crate::format::{BasePart, FramePlace, GroupNo, Payload, TooLarge};
 use crate::tables::groups::Tables;
 use crate::write::reserve::Claim;
 

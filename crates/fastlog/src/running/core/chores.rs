@@ -6,10 +6,11 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use super::Core;
+use crate::error::Error;
+use crate::options::{Memory, Options, Stepping};
 use crate::read::cache::load;
 use crate::running::state::State;
 use crate::support::threads::{Condvar, current};
-use crate::{Error, Memory, Options, Stepping};
 use raftlog_model::IoError;
 
 /// The longest that a thread sleeps before it looks for work again.

@@ -9,10 +9,9 @@ use std::num::NonZeroU32;
 use std::sync::Arc;
 
 use super::Core;
-use crate::Error;
-use crate::files::segment::FramePlace;
-use crate::format::{GroupNo, Payload, SegmentNo, content_len};
-use crate::read::cache::Block;
+use crate::error::Error;
+use crate::format::{FramePlace, GroupNo, Payload, SegmentNo, content_len};
+use crate::read::block::Block;
 use crate::read::range::{Lookup, RangeReader, Source};
 use crate::tables::groups::Tables;
 use crate::tables::index::{Chunk, Span, record_bytes};

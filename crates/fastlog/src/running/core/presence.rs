@@ -4,9 +4,8 @@
 use std::io::ErrorKind;
 
 use super::Core;
-use crate::Error;
-use crate::files::segment::FramePlace;
-use crate::format::{FRAME_HEADER_BYTES, FRAMES_OFFSET, SegmentNo};
+use crate::error::Error;
+use crate::format::{FRAME_HEADER_BYTES, FRAMES_OFFSET, FramePlace, SegmentNo};
 use raftlog_model::IoError;
 use raftlog_vfs::OpenMode;
 

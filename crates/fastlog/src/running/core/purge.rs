@@ -8,11 +8,11 @@ use std::time::Duration;
 
 use super::survey::{Goal, Measurements};
 use super::{Chore, Core};
-use crate::error::{Advice, group_words};
+use crate::error::{Advice, Error, group_words};
 use crate::files::archive::{self, Archive};
-use crate::files::segment::FramePlace;
-use crate::format::Payload;
+use crate::format::{FramePlace, Payload};
 use crate::policy::Ack;
+use crate::reports::Purged;
 use crate::running::state::State;
 use crate::support::events;
 use crate::support::threads::{current, lock};
@@ -22,7 +22,6 @@ use crate::write::old_files::OldFiles;
 use crate::write::reserve::Claim;
 use crate::write::space::Proof;
 use crate::write::writer::Writer;
-use crate::{Error, Purged};
 use raftlog_model::IoError;
 
 /// How long a purge leaves the log to the writers that it has held up.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::Core;
 use super::survey::Goal;
-use crate::Error;
+use crate::error::Error;
 use crate::running::state::State;
 use crate::running::state::admission::Demand;
 use crate::support::threads::current;

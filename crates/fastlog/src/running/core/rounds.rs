@@ -10,12 +10,11 @@ use super::Core;
 use super::copy::{Copied, Listed};
 use super::purge::Purges;
 use super::survey::{Goal, Round, Survey};
-use crate::Error;
+use crate::error::Error;
 use crate::files::archive::{Archive, PurgedSegment};
 use crate::files::fault::missing_segment_fault;
 use crate::files::removed::Removed;
-use crate::files::segment::FramePlace;
-use crate::format::{Payload, SegmentNo};
+use crate::format::{FramePlace, Payload, SegmentNo};
 use crate::write::reserve::Claim;
 use crate::write::space::Proof;
 

@@ -7,7 +7,7 @@
 use std::io::{self, ErrorKind};
 
 use super::State;
-use crate::Error;
+use crate::error::Error;
 use crate::format::FRAMES_OFFSET;
 use crate::tables::batch::Batch;
 use crate::write::reserve::Claim;

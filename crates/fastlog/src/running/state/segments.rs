@@ -4,9 +4,7 @@ use std::collections::BTreeSet;
 
 use super::State;
 use crate::files::removed::Removed;
-use crate::files::segment::FramePlace;
-use crate::format::{ChainHead, FRAMES_OFFSET, Gap, SegmentNo};
-use crate::replay::walk::Point;
+use crate::format::{ChainHead, FRAMES_OFFSET, FramePlace, Gap, Point, SegmentNo};
 
 /// The written batches of a segment.
 #[derive(Clone, Copy, Debug)]

@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{ApplyError, Group, Tables};
-use crate::files::segment::FramePlace;
-use crate::format::{EntriesRecord, GroupNo, SegmentNo};
+use crate::format::{EntriesRecord, FramePlace, GroupNo, SegmentNo};
 use crate::tables::batch::{Batch, Change, Effect, StatePart};
 use crate::tables::index::spans_of;
 use crate::tables::live_bytes::LiveBytes;
