@@ -5,42 +5,33 @@
 //! reads it.
 
 use std::collections::BTreeMap;
-use std::ffi::OsString;
 use std::io::{self, ErrorKind};
-use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use crate::files::directory::Files;
-use crate::files::removed::Removed;
+#[cfg(feature = "lz4")]
+use crate::files::copy_format::lz4;
+use crate::files::copy_format::{BLOCK_BYTES, CopyFormat, PLAIN, SUFFIXES, open};
 use crate::format::{FramePlace, LogUid, SegmentNo};
-use raftlog_model::{Code, Fault, FaultKind, IoError, Place, Severity};
+use raftlog_model::IoError;
 use raftlog_vfs::os::OsFs;
 use raftlog_vfs::{Held, LockError, LockMode, OpenMode, Vfs, VfsFile, parent_of};
 
 mod histories;
-#[cfg(feature = "lz4")]
-mod lz4;
+mod lookup;
 
-use histories::{Candidates, Unmatched, directory_of, has_frame_at};
+use histories::{directory_of, has_frame_at};
+pub(crate) use lookup::{directory, newest_segments, record_path};
 
 /// The file in the log directory that holds the archive's path.
 const PATH_FILE: &str = "archive.path";
-/// Maximum length of the path in [`PATH_FILE`].
-const PATH_BYTES_MAX: usize = 4096;
 /// The subdirectory of the log directory where `raftlog` puts the archive when it restores a
 /// backup.
 const RESTORED_DIR: &str = "archive";
-/// Number of bytes that are copied at once.
-const BLOCK_BYTES: usize = 256 << 10;
 
 /// The names that the directory of an archiving log may have besides those of the log itself.
 #[doc(hidden)]
 pub const ARCHIVE_NAMES: [&str; 2] = [PATH_FILE, RESTORED_DIR];
-/// A compressed copy has the name of its segment and this suffix.
-const LZ4_SUFFIX: &str = ".lz4";
-/// The suffixes of all copies that this build can read. A plain copy has none.
-const SUFFIXES: &[&str] = if cfg!(feature = "lz4") { &["", LZ4_SUFFIX] } else { &[""] };
 
 /// Where purged segments go: an [`ArchiveDir`], or your own storage.
 pub trait Archive: Send + Sync {
@@ -85,17 +76,6 @@ pub struct ArchiveDir {
     /// displacing each other from the newest one.
     histories: Arc<Mutex<BTreeMap<[u8; 16], u32>>>,
 }
-
-/// How a copy is stored: a header, the encoded blocks and a trailer.
-struct CopyFormat {
-    suffix: &'static str,
-    header: &'static [u8],
-    encode_block: fn(&[u8]) -> Vec<u8>,
-    trailer: &'static [u8],
-}
-
-const PLAIN: CopyFormat =
-    CopyFormat { suffix: "", header: &[], encode_block: <[u8]>::to_vec, trailer: &[] };
 
 impl ArchiveDir {
     /// An archive in the local directory `path`. A purge fails if the directory does not exist. If
@@ -246,16 +226,6 @@ impl ArchiveDir {
     }
 }
 
-/// Opens a segment or a copy of one for reading. A compressed copy is decompressed on the fly.
-pub(crate) fn open(vfs: &dyn Vfs, path: &Path) -> io::Result<Box<dyn VfsFile>> {
-    let file = vfs.open(path, OpenMode::Read)?;
-    #[cfg(feature = "lz4")]
-    if path.as_os_str().as_bytes().ends_with(LZ4_SUFFIX.as_bytes()) {
-        return Ok(Box::new(lz4::Unpacked::open(file)?));
-    }
-    Ok(file)
-}
-
 /// Writes a file under a temporary name, and renames it when it is complete and synced.
 fn write_atomically(
     vfs: &dyn Vfs,
@@ -283,91 +253,4 @@ fn write_atomically(
 
 fn sync_dir(vfs: &dyn Vfs, dir: &Path) -> Result<(), IoError> {
     vfs.sync_dir(dir).map_err(|error| IoError::new("sync", dir, error))
-}
-
-/// Records the archive's path in the log directory.
-pub(crate) fn record_path(files: &Files, archive: &Path) -> Result<(), IoError> {
-    if recorded_path(files).as_deref() == Some(archive) {
-        return Ok(());
-    }
-    let line = [archive.as_os_str().as_bytes(), b"\n"].concat();
-    let path = &files.dir.join(PATH_FILE);
-    write_atomically(files.vfs.as_ref(), path, |file| {
-        file.write_at(0, &line).map_err(|error| IoError::new("write", path, error))
-    })
-}
-
-/// The directory with the newest archived segments of the log `uid`, if it has an archive.
-pub(crate) fn directory(files: &Files, uid: LogUid) -> Option<PathBuf> {
-    let archive = recorded_path(files)?;
-    let newest = histories::list(files.vfs.as_ref(), &archive, uid).pop_last()?;
-    Some(directory_of(&archive, uid, newest))
-}
-
-fn recorded_path(files: &Files) -> Option<PathBuf> {
-    let file = files.vfs.open(&files.dir.join(PATH_FILE), OpenMode::Read).ok()?;
-    let mut line = vec![0; PATH_BYTES_MAX + 1];
-    let read = file.read_at(0, &mut line).ok()?;
-    line.truncate(read);
-    let path = line.split(|byte| *byte == b'\n').next().filter(|path| !path.is_empty())?;
-    Some(files.dir.join(OsString::from_vec(path.to_vec())))
-}
-
-/// The copies of the newest `removed` segments. If a segment is missing from the archive, all earlier
-/// ones are left out, with a warning.
-pub(crate) fn newest_segments(
-    files: &Files,
-    uid: LogUid,
-    removed: &Removed,
-) -> (BTreeMap<SegmentNo, PathBuf>, Option<Fault>) {
-    let (vfs, mut candidates) = (files.vfs.as_ref(), Candidates::default());
-    let recorded = recorded_path(files);
-    let error = recorded.as_deref().and_then(|archive| candidates.add(vfs, archive, uid).err());
-    // The log and its archive may have been moved together. Then the archive is next to the log.
-    if let Some(name) = recorded.as_deref().and_then(Path::file_name) {
-        let _usually_absent = candidates.add(vfs, &parent_of(&files.dir).join(name), uid);
-    }
-    let restored = files.dir.join(RESTORED_DIR);
-    let _usually_absent = candidates.add(vfs, &restored, uid);
-    let (mut archived, unmatched) = candidates.of_log(files, uid, removed);
-    // The missing segments, from the beginning of their range of removed ones to the newest.
-    let hole = removed.ranges().rev().find_map(|range| {
-        let mut numbers = (range.start.0..range.end.0).rev().map(SegmentNo);
-        Some(range.start..=numbers.find(|number| !archived.contains_key(number))?)
-    });
-    let Some(hole) = hole else { return (archived, None) };
-    let after_hole = archived.split_off(hole.end());
-    let before_hole =
-        archived.keys().next_back().copied().or(unmatched.as_ref().map(|it| it.number));
-    let found = match (unmatched, before_hole, error) {
-        (Some(Unmatched { number, paths }), ..) if number == *hole.end() => {
-            let paths = Vec::from_iter(paths.iter().map(|path| path.display().to_string()));
-            format!(
-                "segment {} and earlier entries are not shown, because each archived copy of it may be \
-                 damaged or belong to another history of this log: {}",
-                number.0,
-                paths.join(", ")
-            )
-        }
-        (_, Some(last), _) => {
-            let missing = match (last.next().max(*hole.start()).0, hole.end().0) {
-                (from, to) if from == to => format!("segment {from} is"),
-                (from, to) => format!("segments {from} to {to} are"),
-            };
-            format!("{missing} missing from the archive, so earlier entries are not shown")
-        }
-        (_, None, Some(error)) if after_hole.is_empty() => {
-            format!(
-                "the archive of this log cannot be read, so only the log itself is read: {error}. If \
-                 the archive was moved, write its new path into {}",
-                files.dir.join(PATH_FILE).display()
-            )
-        }
-        _ => return (after_hole, None),
-    };
-    let dir = recorded.map_or(restored, |archive| directory_of(&archive, uid, histories::FIRST));
-    let place = Place { file: Arc::from(dir), offset_bytes: 0, len_bytes: 0 };
-    let missing_files = Code::MISSING_FILES;
-    let fault = Fault::new(missing_files, FaultKind::Note { found }).at(place);
-    (after_hole, Some(fault.as_severity(Severity::Warning)))
 }

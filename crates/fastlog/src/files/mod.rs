@@ -3,9 +3,11 @@
 pub(crate) mod anchor;
 pub(crate) mod archive;
 pub(crate) mod cache_bypass;
+mod copy_format;
 pub(crate) mod directory;
 pub(crate) mod early_sync;
 pub(crate) mod fault;
+mod gap_reader;
 pub(crate) mod named_file;
 pub(crate) mod removed;
 pub(crate) mod segment_reader;

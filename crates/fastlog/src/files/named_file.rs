@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::counters::SyncMeter;
-use crate::files::archive;
+use crate::files::copy_format;
 use crate::files::size_limit::{Growth, SizeLimit};
 use crate::format::{
     FRAME_HEADER_BYTES, FRAMES_OFFSET, Found, SECTOR_BYTES, SYNC_PAGE_OFFSET, SectorError,
@@ -35,7 +35,8 @@ pub(crate) struct NamedFile {
 impl NamedFile {
     /// Opens a segment, or a copy of one in an archive.
     pub(crate) fn for_reading(vfs: &dyn Vfs, path: &Path) -> Result<NamedFile, IoError> {
-        let file = archive::open(vfs, path).map_err(|error| IoError::new("open", path, error))?;
+        let file =
+            copy_format::open(vfs, path).map_err(|error| IoError::new("open", path, error))?;
         let path = Arc::from(path);
         Ok(NamedFile {
             path,

@@ -10,7 +10,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::SUFFIXES;
+use crate::files::copy_format::SUFFIXES;
 use crate::files::directory::Files;
 use crate::files::named_file::NamedFile;
 use crate::files::removed::Removed;

@@ -16,7 +16,7 @@ const UNCOMPRESSED: u32 = 1 << 31;
 const BLOCKS_MAX: usize = 1 << 15;
 
 /// The format of compressed copies. Its trailer is a block of length 0, which ends the LZ4 frame.
-pub(super) const FORMAT: CopyFormat =
+pub(in crate::files) const FORMAT: CopyFormat =
     CopyFormat { suffix: LZ4_SUFFIX, header: &HEADER, encode_block: pack, trailer: &[0; 4] };
 
 /// Compresses a block if that makes it smaller, and prefixes it with its length.
