@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 #[cfg(feature = "lz4")]
 use crate::files::copy_format::lz4;
@@ -29,7 +29,7 @@ const PATH_FILE: &str = "archive.path";
 /// backup.
 const RESTORED_DIR: &str = "archive";
 
-/// The names that the directory of an archiving log may have besides those of the log itself.
+/// The names that archiving may add to a log directory.
 #[doc(hidden)]
 pub const ARCHIVE_NAMES: [&str; 2] = [PATH_FILE, RESTORED_DIR];
 
@@ -38,7 +38,8 @@ pub trait Archive: Send + Sync {
     /// Keeps a copy of a segment. As soon as this has returned, the log may remove the segment, so
     /// the copy must be complete and safe from a power cut. After a crash or an error, the log
     /// hands over the same segment again. This function may use the log, but must not purge it.
-    /// A log that was restored from a backup hands over other contents under numbers that it has used.
+    /// A log that was restored from a backup may hand over different contents under a segment
+    /// number that it has handed over before.
     ///
     /// # Errors
     /// Any. The log then keeps the segment until a later purge succeeds.
@@ -65,15 +66,16 @@ pub struct PurgedSegment<'s> {
 }
 
 /// An archive in a directory, usually on another disk. Several logs can share it, because each has
-/// its own subdirectory. A log that was restored or copied gets a new subdirectory as soon as one of
-/// its segments differs from the archived one.
+/// its own subdirectory. A log that was restored or copied gets a new subdirectory as soon as one
+/// of its segments differs from the archived one.
 #[derive(Clone)]
 pub struct ArchiveDir {
     vfs: Arc<dyn Vfs>,
     path: PathBuf,
     format: &'static CopyFormat,
-    /// The history that each log has last added to. A log and its running copy would otherwise keep
-    /// displacing each other from the newest one.
+    /// For each log uid, the history (see the module `histories`) that a segment was last added
+    /// to. If a log and a running copy of it both used the newest history instead, each would keep
+    /// finding the other's segments there and starting another history.
     histories: Arc<Mutex<BTreeMap<[u8; 16], u32>>>,
 }
 
@@ -105,15 +107,17 @@ impl ArchiveDir {
     /// keeps them from archiving at the same time.
     /// Returns `None` if the file system has no locks.
     fn lock_log(&self, dir: &Path) -> Result<Option<Box<dyn Held>>, IoError> {
-        let exists = |error: &io::Error| error.kind() == ErrorKind::AlreadyExists;
-        match self.vfs.create_dir(dir) {
-            Err(error) if !exists(&error) => return Err(IoError::new("create", dir, error)),
-            _ => sync_dir(self.vfs.as_ref(), &self.path)?,
+        if let Err(error) = self.vfs.create_dir(dir)
+            && error.kind() != ErrorKind::AlreadyExists
+        {
+            return Err(IoError::new("create", dir, error));
         }
+        sync_dir(self.vfs.as_ref(), &self.path)?;
         let path = dir.join("lock");
-        match self.vfs.open(&path, OpenMode::CreateNew) {
-            Err(error) if !exists(&error) => return Err(IoError::new("create", path, error)),
-            _ => {}
+        if let Err(error) = self.vfs.open(&path, OpenMode::CreateNew)
+            && error.kind() != ErrorKind::AlreadyExists
+        {
+            return Err(IoError::new("create", path, error));
         }
         match self.vfs.lock(&path, LockMode::Exclusive) {
             Ok(held) => Ok(Some(held)),
@@ -127,48 +131,63 @@ impl ArchiveDir {
     }
 }
 
-/// Whether `archived` has all bytes of `segment`. The log may have shortened a segment to its frames
-/// since an interrupted purge archived it.
+/// Whether `archived` has all bytes of `segment`. The log may have shortened a segment to its
+/// frames since an interrupted purge archived it.
 fn begins_with(archived: &dyn VfsFile, segment: &dyn VfsFile) -> io::Result<bool> {
-    let (mut ours, mut theirs, mut at) = (vec![0; BLOCK_BYTES], vec![0; BLOCK_BYTES], 0);
+    let mut segment_block = vec![0; BLOCK_BYTES];
+    let mut archived_block = vec![0; BLOCK_BYTES];
+    let mut offset = 0;
     loop {
-        let len = segment.read_at(at, &mut ours)?;
+        let len = segment.read_at(offset, &mut segment_block)?;
         if len == 0 {
             return Ok(true);
         }
-        if archived.read_at(at, &mut theirs)? < len || ours.get(..len) != theirs.get(..len) {
+        let archived_len = archived.read_at(offset, &mut archived_block)?;
+        if archived_len < len || segment_block.get(..len) != archived_block.get(..len) {
             return Ok(false);
         }
-        at += len as u64;
+        offset += len as u64;
     }
+}
+
+/// Whether the file at `path` is a copy of `segment`.
+fn is_copy_of(vfs: &dyn Vfs, path: &Path, segment: &PurgedSegment<'_>) -> io::Result<bool> {
+    let archived = open(vfs, path)?;
+    let end = FramePlace { segment: segment.number, offset: segment.file.size()? };
+    if !begins_with(archived.as_ref(), segment.file)? {
+        return Ok(false);
+    }
+    // The file may belong to another history, which wrote more frames to the same segment.
+    Ok(!has_frame_at(vfs, path, segment.uid, end))
 }
 
 /// What a directory has under the name of a segment.
 enum Archived {
     Nothing,
+    /// A copy of this segment.
     Same,
+    /// A file with different contents, such as a segment of another history.
     Other,
 }
 
 impl Archive for ArchiveDir {
     fn keep(&self, segment: &PurgedSegment<'_>) -> Result<(), IoError> {
-        let (vfs, uid) = (self.vfs.as_ref(), segment.uid);
-        let used = || self.histories.lock().unwrap_or_else(PoisonError::into_inner);
-        let newest =
-            || histories::list(vfs, &self.path, uid).pop_last().unwrap_or(histories::FIRST);
-        let last_used = used().get(&uid.0).copied();
-        let mut history = last_used.unwrap_or_else(newest);
+        let uid = segment.uid;
+        let last_used = self.used_histories().get(&uid.0).copied();
+        let mut history = last_used.unwrap_or_else(|| self.newest_history(uid));
         loop {
-            used().insert(uid.0, history);
+            self.used_histories().insert(uid.0, history);
             let dir = directory_of(&self.path, uid, history);
             let _lock = self.lock_log(&dir)?;
             match self.find(&dir, segment)? {
                 Archived::Nothing => return self.copy_into(&dir, segment),
                 // An interrupted purge made this copy. Its name may not be durable yet.
-                Archived::Same => return sync_dir(vfs, &dir),
+                Archived::Same => return sync_dir(self.vfs.as_ref(), &dir),
                 Archived::Other => {}
             }
-            history = newest().max(history).checked_add(1).ok_or_else(|| {
+            // This history has other contents under the same number, so start a new history.
+            let highest = self.newest_history(uid).max(history);
+            history = highest.checked_add(1).ok_or_else(|| {
                 let why = "the directory has the highest possible number: give it a lower one";
                 IoError::new("begin a history after", dir, io::Error::other(why))
             })?;
@@ -181,17 +200,20 @@ impl Archive for ArchiveDir {
 }
 
 impl ArchiveDir {
+    fn used_histories(&self) -> MutexGuard<'_, BTreeMap<[u8; 16], u32>> {
+        self.histories.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn newest_history(&self, uid: LogUid) -> u32 {
+        histories::list(self.vfs.as_ref(), &self.path, uid).pop_last().unwrap_or(histories::FIRST)
+    }
+
+    /// Looks in `dir` for a plain or compressed file with the name of `segment`, and compares them.
     fn find(&self, dir: &Path, segment: &PurgedSegment<'_>) -> Result<Archived, IoError> {
         let vfs = self.vfs.as_ref();
         for suffix in SUFFIXES {
             let path = dir.join(format!("{}{suffix}", segment.number.file_name()));
-            let is_copy = open(vfs, &path).and_then(|found| {
-                // Another history may have continued the segment where this one has ended it.
-                let end = FramePlace { segment: segment.number, offset: segment.file.size()? };
-                Ok(begins_with(found.as_ref(), segment.file)?
-                    && !has_frame_at(vfs, &path, segment.uid, end))
-            });
-            match is_copy {
+            match is_copy_of(vfs, &path, segment) {
                 Ok(true) => return Ok(Archived::Same),
                 Ok(false) => return Ok(Archived::Other),
                 Err(error) if error.kind() == ErrorKind::NotFound => {}
@@ -202,11 +224,13 @@ impl ArchiveDir {
     }
 
     fn copy_into(&self, dir: &Path, segment: &PurgedSegment<'_>) -> Result<(), IoError> {
-        let (vfs, name) = (self.vfs.as_ref(), segment.number.file_name());
+        let name = segment.number.file_name();
         let CopyFormat { suffix, header, encode_block, trailer } = self.format;
         let path = &dir.join(format!("{name}{suffix}"));
-        write_atomically(vfs, path, |file| {
-            let (mut block, mut read_offset, mut write_offset) = (vec![0; BLOCK_BYTES], 0, 0);
+        write_atomically(self.vfs.as_ref(), path, |file| {
+            let mut block = vec![0; BLOCK_BYTES];
+            let mut read_offset = 0;
+            let mut write_offset = 0;
             let mut write = |bytes: &[u8]| {
                 let written = file.write_at(write_offset, bytes);
                 write_offset += bytes.len() as u64;
@@ -232,13 +256,14 @@ fn write_atomically(
     path: &Path,
     write: impl FnOnce(&dyn VfsFile) -> Result<(), IoError>,
 ) -> Result<(), IoError> {
-    let partial = &mut path.to_owned();
+    let mut partial = path.to_owned();
     partial.as_mut_os_string().push(".partial");
     let partial = partial.as_path();
     let failed = |action| move |error| IoError::new(action, partial, error);
-    match vfs.remove(partial) {
-        Err(error) if error.kind() != ErrorKind::NotFound => return Err(failed("remove")(error)),
-        _ => {}
+    if let Err(error) = vfs.remove(partial)
+        && error.kind() != ErrorKind::NotFound
+    {
+        return Err(failed("remove")(error));
     }
     let file = vfs.open(partial, OpenMode::CreateNew).map_err(failed("create"))?;
     let written = write(file.as_ref()).and_then(|()| file.sync_data().map_err(failed("sync")));

@@ -1,8 +1,9 @@
 //! The directories of one log in an archive.
 //!
-//! A log that was restored or copied keeps its uid, and writes other frames under segment numbers that
-//! the archive already has. Each such *history* gets a directory. Nothing records which is whose: the
-//! header of each segment has the checksum of the frame before it, and so identifies its predecessor.
+//! A log that was restored or copied keeps its uid, and writes different frames under segment
+//! numbers that the archive already has. Each such *history* gets a directory. No file records
+//! which directory belongs to which log. Instead, the header of each segment has the checksum of
+//! the frame before it, and so identifies its predecessor.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsStr;
@@ -32,8 +33,11 @@ pub(super) fn directory_of(archive: &Path, uid: LogUid, history: u32) -> PathBuf
 /// The histories that have a directory in `archive`, and always the first.
 pub(super) fn list(vfs: &dyn Vfs, archive: &Path, uid: LogUid) -> BTreeSet<u32> {
     let history_in = |path: &PathBuf| {
-        let history = path.file_name()?.to_str()?.split_once('-')?.1.parse().ok()?;
-        (directory_of(archive, uid, history).file_name() == path.file_name()).then_some(history)
+        let name = path.file_name()?;
+        let (_uid, number) = name.to_str()?.split_once('-')?;
+        let history = number.parse().ok()?;
+        let is_of_this_log = directory_of(archive, uid, history).file_name() == Some(name);
+        is_of_this_log.then_some(history)
     };
     // Opening the first directory reports an archive that cannot be used.
     let paths = vfs.list(archive).unwrap_or_default();
@@ -44,7 +48,15 @@ pub(super) fn list(vfs: &dyn Vfs, archive: &Path, uid: LogUid) -> BTreeSet<u32> 
 #[derive(Default)]
 pub(super) struct Candidates {
     segments: BTreeMap<SegmentNo, Vec<PathBuf>>,
+    /// Whether any history other than [`FIRST`] has a directory.
     has_later_history: bool,
+}
+
+/// The archived segments that belong to one history of a log.
+pub(super) struct OwnCopies {
+    pub(super) archived: BTreeMap<SegmentNo, PathBuf>,
+    /// The segment at which the search stopped, if it did.
+    pub(super) unmatched: Option<Unmatched>,
 }
 
 /// Copies of a segment, of which each may be damaged or belong to another history.
@@ -54,19 +66,25 @@ pub(super) struct Unmatched {
 }
 
 impl Candidates {
-    /// Adds the segments in `archive`, as far as its directories can be listed.
+    /// Adds the segments in `archive`. A directory that cannot be listed is skipped, and the last
+    /// such error is returned.
     pub(super) fn add(&mut self, vfs: &dyn Vfs, archive: &Path, uid: LogUid) -> io::Result<()> {
         let number_of = |path: &Path| {
             let name = path.file_name()?.to_str()?;
-            SUFFIXES.iter().find_map(|it| SegmentNo::from_file_name(name.strip_suffix(*it)?))
+            SUFFIXES
+                .iter()
+                .find_map(|suffix| SegmentNo::from_file_name(name.strip_suffix(*suffix)?))
         };
         let mut listed = Ok(());
         for history in list(vfs, archive, uid) {
             self.has_later_history |= history != FIRST;
-            let paths = vfs.list(&directory_of(archive, uid, history)).unwrap_or_else(|error| {
-                listed = Err(error);
-                Vec::new()
-            });
+            let paths = match vfs.list(&directory_of(archive, uid, history)) {
+                Ok(paths) => paths,
+                Err(error) => {
+                    listed = Err(error);
+                    continue;
+                }
+            };
             for path in paths {
                 if let Some(number) = number_of(&path) {
                     self.segments.entry(number).or_default().push(path);
@@ -76,51 +94,67 @@ impl Candidates {
         listed
     }
 
-    /// The copies of the `removed` segments of the log in `files`. They end at the newest segment for which
-    /// no copy is known to be the log's own.
-    pub(super) fn of_log(
-        self,
-        files: &Files,
-        uid: LogUid,
-        removed: &Removed,
-    ) -> (BTreeMap<SegmentNo, PathBuf>, Option<Unmatched>) {
-        let vfs = files.vfs.as_ref();
-        let mut chosen = BTreeMap::<SegmentNo, PathBuf>::new();
+    /// Chooses a copy of each `removed` segment of the log in `files`, from the newest to the
+    /// oldest. Stops at the first segment that has copies, but none that is known to belong to
+    /// this log.
+    pub(super) fn of_log(self, files: &Files, uid: LogUid, removed: &Removed) -> OwnCopies {
+        let mut archived = BTreeMap::<SegmentNo, PathBuf>::new();
         for (number, paths) in self.segments.into_iter().rev() {
             if !removed.contains(number) {
                 continue;
             }
-            let mut own = paths.last();
             // The replay checks the chain anyway, so a segment is read here only to make a choice.
-            let directory = chosen.values().next().and_then(|later| history_of(later));
-            if self.has_later_history && paths.iter().any(|path| history_of(path) != directory) {
-                let next = chosen.get(&number.next()).cloned();
-                let next = next.unwrap_or_else(|| files.segment_path(number.next()));
-                let header = NamedFile::for_reading(vfs, &next).and_then(|file| file.header());
-                if let Ok(Ok(header)) = header {
-                    let head = ChainHead::before(&header);
-                    let damage = |path: &Path| damaged_frames(vfs, path, uid, number, head);
-                    let matching = paths.iter().rev().filter_map(|it| Some((damage(it)?, it)));
-                    own = matching.min_by_key(|(damage, _)| *damage).map(|(_, path)| path);
-                } else if paths
-                    .iter()
-                    .any(|it| history_of(it) != own.and_then(|own| history_of(own)))
-                {
-                    own = None;
-                }
-            }
-            let Some(own) = own else { return (chosen, Some(Unmatched { number, paths })) };
-            chosen.insert(number, own.clone());
+            let last_chosen = archived.values().next().and_then(|later| history_of(later));
+            let must_choose =
+                self.has_later_history && paths.iter().any(|path| history_of(path) != last_chosen);
+            let own = if must_choose {
+                let successor = archived.get(&number.next()).cloned();
+                let successor = successor.unwrap_or_else(|| files.segment_path(number.next()));
+                choose_predecessor(files.vfs.as_ref(), uid, number, &paths, &successor)
+            } else {
+                paths.last()
+            };
+            let Some(own) = own else {
+                return OwnCopies { archived, unmatched: Some(Unmatched { number, paths }) };
+            };
+            archived.insert(number, own.clone());
         }
-        (chosen, None)
+        OwnCopies { archived, unmatched: None }
     }
 }
 
+/// Among `copies` of the segment `number`, the least damaged copy that ends where the segment at
+/// `successor` begins.
+fn choose_predecessor<'p>(
+    vfs: &dyn Vfs,
+    uid: LogUid,
+    number: SegmentNo,
+    copies: &'p [PathBuf],
+    successor: &Path,
+) -> Option<&'p PathBuf> {
+    let header = NamedFile::for_reading(vfs, successor).and_then(|file| file.header());
+    let Ok(Ok(header)) = header else {
+        // Without the successor's header, a choice between several histories would be a guess.
+        let last = copies.last()?;
+        let is_one_history = copies.iter().all(|path| history_of(path) == history_of(last));
+        return is_one_history.then_some(last);
+    };
+    let end = ChainHead::before(&header);
+    let matching = copies.iter().rev().filter_map(|path| {
+        let damaged = damaged_frames(vfs, path, uid, number, end)?;
+        Some((damaged, path))
+    });
+    let (_, least_damaged) = matching.min_by_key(|(damaged, _)| *damaged)?;
+    Some(least_damaged)
+}
+
+/// The name of the history's directory that contains `segment`.
 fn history_of(segment: &Path) -> Option<&OsStr> {
     segment.parent()?.file_name()
 }
 
-/// How many frames with a wrong checksum the copy at `path` has. `None` unless its frames end at `end`.
+/// How many frames with a wrong checksum the copy at `path` has. `None` unless its frames end at
+/// `end`.
 fn damaged_frames(
     vfs: &dyn Vfs,
     path: &Path,
@@ -129,7 +163,8 @@ fn damaged_frames(
     end: ChainHead,
 ) -> Option<u64> {
     let file = Arc::new(NamedFile::for_reading(vfs, path).ok()?);
-    let mut head = ChainHead::before(&file.header().ok()?.ok()?);
+    let Ok(Ok(header)) = file.header() else { return None };
+    let mut head = ChainHead::before(&header);
     let mut place = FramePlace { segment, offset: FRAMES_OFFSET };
     for damaged in 0..=DAMAGED_FRAMES_MAX {
         let mut reader = SegmentReader::new(Arc::clone(&file), uid, place).ok()?;
@@ -142,6 +177,7 @@ fn damaged_frames(
         if head == end {
             return Some(damaged);
         }
+        // Skip the damaged frame. The next frame refers to its stored checksum.
         let Found::Checksum { stored, len, .. } = reader.peek().ok()? else { break };
         head = ChainHead { next: Sequence(head.next.0.checked_add(1)?), previous: stored };
         place.offset += len as u64;
@@ -152,6 +188,6 @@ fn damaged_frames(
 /// Whether a valid frame can be read at `place` in the copy at `path`.
 pub(super) fn has_frame_at(vfs: &dyn Vfs, path: &Path, uid: LogUid, place: FramePlace) -> bool {
     let Ok(file) = NamedFile::for_reading(vfs, path) else { return false };
-    SegmentReader::new(Arc::new(file), uid, place)
-        .is_ok_and(|mut reader| matches!(reader.peek(), Ok(Found::Frame(_))))
+    let Ok(mut reader) = SegmentReader::new(Arc::new(file), uid, place) else { return false };
+    matches!(reader.peek(), Ok(Found::Frame(_)))
 }

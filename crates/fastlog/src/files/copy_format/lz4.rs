@@ -1,7 +1,7 @@
 //! Compressed copies of segments. A copy is one LZ4 frame, whose blocks are compressed
 //! independently of each other, so that a reader unpacks only the blocks that it needs.
 
-use std::io;
+use std::io::{self, Read};
 use std::sync::{Mutex, PoisonError};
 
 use super::{BLOCK_BYTES, CopyFormat, LZ4_SUFFIX};
@@ -23,7 +23,8 @@ pub(in crate::files) const FORMAT: CopyFormat =
 fn pack(bytes: &[u8]) -> Vec<u8> {
     let packed = lz4_flex::block::compress(bytes);
     let is_smaller = packed.len() < bytes.len();
-    let (flag, content) = if is_smaller { (0, packed.as_slice()) } else { (UNCOMPRESSED, bytes) };
+    let flag = if is_smaller { 0 } else { UNCOMPRESSED };
+    let content = if is_smaller { packed.as_slice() } else { bytes };
     let len = u32::try_from(content.len()).unwrap_or_default() | flag;
     [&len.to_le_bytes(), content].concat()
 }
@@ -33,51 +34,76 @@ fn pack(bytes: &[u8]) -> Vec<u8> {
 /// cases, the checksums inside the segment reveal the damage.
 pub(super) struct Unpacked {
     file: Box<dyn VfsFile>,
-    /// Offset of each block in the file, and its length with the [`UNCOMPRESSED`] bit.
-    blocks: Vec<(u64, u32)>,
+    blocks: Vec<Block>,
     /// Size of the unpacked content, in bytes.
     size: u64,
-    /// Number and content of the block that was unpacked most recently.
-    recent: Mutex<(usize, Vec<u8>)>,
+    recent: Mutex<RecentBlock>,
+}
+
+/// Where the content of a block is in the compressed file.
+struct Block {
+    offset: u64,
+    len: u32,
+    is_compressed: bool,
+}
+
+/// The block that was unpacked most recently.
+struct RecentBlock {
+    /// `usize::MAX` before the first read.
+    number: usize,
+    bytes: Vec<u8>,
+}
+
+/// Finds the blocks of a compressed file. A file with a different header has none.
+fn find_blocks(file: &dyn VfsFile) -> io::Result<Vec<Block>> {
+    let file_size = file.size()?;
+    let mut blocks = Vec::new();
+    let mut header = [0; HEADER.len()];
+    file.read_at(0, &mut header)?;
+    if header != HEADER {
+        return Ok(blocks);
+    }
+    let mut at = header.len() as u64;
+    while blocks.len() < BLOCKS_MAX {
+        let mut length_field = [0; 4];
+        file.read_at(at, &mut length_field)?;
+        let offset = at + length_field.len() as u64;
+        let length_field = u32::from_le_bytes(length_field);
+        let len = length_field & !UNCOMPRESSED;
+        let end = offset + u64::from(len);
+        let is_trailer = length_field == 0;
+        let is_impossible = len as usize > BLOCK_BYTES || end > file_size;
+        if is_trailer || is_impossible {
+            break;
+        }
+        blocks.push(Block { offset, len, is_compressed: length_field & UNCOMPRESSED == 0 });
+        at = end;
+    }
+    Ok(blocks)
 }
 
 impl Unpacked {
-    /// Finds the blocks of a compressed file.
     pub(super) fn open(file: Box<dyn VfsFile>) -> io::Result<Unpacked> {
-        let (packed_size, mut blocks) = (file.size()?, Vec::new());
-        let mut header = [0; HEADER.len()];
-        file.read_at(0, &mut header)?;
-        let mut at = header.len() as u64;
-        while header == HEADER && blocks.len() < BLOCKS_MAX {
-            let mut len = [0; 4];
-            file.read_at(at, &mut len)?;
-            let len = u32::from_le_bytes(len);
-            let end = at + 4 + u64::from(len & !UNCOMPRESSED);
-            if len == 0 || (len & !UNCOMPRESSED) as usize > BLOCK_BYTES || end > packed_size {
-                break;
-            }
-            blocks.push((at + 4, len));
-            at = end;
-        }
+        let blocks = find_blocks(file.as_ref())?;
         let last = blocks.len().saturating_sub(1);
-        let recent = Mutex::new((usize::MAX, Vec::new()));
+        let recent = Mutex::new(RecentBlock { number: usize::MAX, bytes: Vec::new() });
         let mut unpacked = Unpacked { file, blocks, size: 0, recent };
-        unpacked.size = (last * BLOCK_BYTES + unpacked.unpack(last)?.len()) as u64;
+        let last_len = unpacked.unpack(last)?.len();
+        unpacked.size = (last * BLOCK_BYTES + last_len) as u64;
         Ok(unpacked)
     }
 
     /// Unpacks a block. A block number past the end yields no bytes.
     fn unpack(&self, number: usize) -> io::Result<Vec<u8>> {
-        let Some((at, len)) = self.blocks.get(number).copied() else { return Ok(Vec::new()) };
-        let mut bytes = vec![0; (len & !UNCOMPRESSED) as usize];
-        read_exact_at(self.file.as_ref(), at, &mut bytes)?;
-        if len & UNCOMPRESSED == 0 {
+        let Some(block) = self.blocks.get(number) else { return Ok(Vec::new()) };
+        let mut bytes = vec![0; block.len as usize];
+        read_exact_at(self.file.as_ref(), block.offset, &mut bytes)?;
+        if block.is_compressed {
             let mut unpacked = vec![0; BLOCK_BYTES];
-            let unpacked_len = lz4_flex::block::decompress_into(&bytes, &mut unpacked);
-            if unpacked_len.is_err() {
-                unpacked.fill(0);
+            match lz4_flex::block::decompress_into(&bytes, &mut unpacked) {
+                Ok(len) => unpacked.truncate(len),
+                Err(_) => unpacked.fill(0),
             }
-            unpacked.truncate(unpacked_len.unwrap_or(BLOCK_BYTES));
             bytes = unpacked;
         }
         // All blocks except the last one have this length, unless one is damaged.
@@ -91,21 +117,23 @@ impl Unpacked {
 impl VfsFile for Unpacked {
     fn read_at(&self, offset: u64, buf: &mut [u8]) -> io::Result<usize> {
         let mut recent = self.recent.lock().unwrap_or_else(PoisonError::into_inner);
-        let (mut at, mut filled) = (usize::try_from(offset).unwrap_or(usize::MAX), 0);
-        while let Some(room) = buf.get_mut(filled..).filter(|room| !room.is_empty()) {
+        let mut at = usize::try_from(offset).unwrap_or(usize::MAX);
+        let mut filled = 0;
+        while let Some(room) = buf.get_mut(filled..)
+            && !room.is_empty()
+        {
             let number = at / BLOCK_BYTES;
-            if recent.0 != number {
-                *recent = (number, self.unpack(number)?);
+            if recent.number != number {
+                *recent = RecentBlock { number, bytes: self.unpack(number)? };
             }
-            let rest = recent.1.get(at % BLOCK_BYTES..).unwrap_or_default();
-            let count = rest.len().min(room.len());
-            // If `rest` is empty, the file ends here.
-            let (Some(into), Some(from @ [_, ..])) = (room.get_mut(..count), rest.get(..count))
-            else {
+            let mut rest = recent.bytes.get(at % BLOCK_BYTES..).unwrap_or_default();
+            if rest.is_empty() {
+                // The file ends here.
                 break;
-            };
-            into.copy_from_slice(from);
-            (at, filled) = (at + count, filled + count);
+            }
+            let count = rest.read(room)?;
+            at += count;
+            filled += count;
         }
         Ok(filled)
     }
