@@ -30,15 +30,16 @@ pub(crate) use frame::records_of_checked;
 pub use frame::{Found, Frame, FrameType, seal_frame};
 pub(crate) use gap::Gap;
 pub(crate) use place::{FramePlace, Point};
+pub(crate) use sector::NewerField;
 #[doc(hidden)]
 pub use sector::{Anchor, SectorError, SegmentHeader, Settings, SyncSlot};
 #[doc(hidden)]
 pub use wire::Malformed;
 
-/// The version that every sector names. Format 2 only adds record types, so it has this one too.
+/// The version number in every sector. Format 2 only adds record types, so it uses the same number.
 #[doc(hidden)]
 pub const FORMAT_VERSION: u32 = 1;
-/// The version that an anchor slot names instead while the log has gaps.
+/// The version number in an anchor slot while the log has gaps.
 pub(crate) const VERSION_WITH_GAPS: u32 = 3;
 
 /// Size of a disk sector. Segment headers, sync slots and anchor slots fill one sector each.

@@ -39,20 +39,23 @@ impl AnchorSlots {
 
     /// Reads both slots. Fails with `Unsupported` if another version of the format wrote one.
     pub(crate) fn read(file: NamedFile) -> Result<AnchorSlots, Error> {
-        let (even, odd) = (file.sector(0)?, file.sector(PAGE_BYTES)?);
+        let even = file.sector(0)?;
+        let odd = file.sector(PAGE_BYTES)?;
         let slots = [Anchor::decode(&even, 0), Anchor::decode(&odd, 1)];
         for error in slots.iter().filter_map(|slot| slot.as_ref().err()) {
             refuse_newer(&file.path, error)?;
         }
         let mut read = AnchorSlots { file, slots, base: None };
-        let newest = read.newest().map(|anchor| if anchor.offset() == 0 { &even } else { &odd });
-        read.base = newest.and_then(Anchor::base_in);
+        let newest_sector =
+            read.newest().map(|anchor| if anchor.offset() == 0 { &even } else { &odd });
+        read.base = newest_sector.and_then(Anchor::base_in);
         Ok(read)
     }
 
     /// The anchor of a log that a writer may be using; `None` if it cannot be read now.
     pub(crate) fn peek(files: &Files) -> Option<AnchorSlots> {
-        AnchorSlots::read(AnchorSlots::open_file(files, OpenMode::Read).ok()??).ok()
+        let Ok(Some(file)) = AnchorSlots::open_file(files, OpenMode::Read) else { return None };
+        AnchorSlots::read(file).ok()
     }
 
     /// The slots that could be decoded.
@@ -68,12 +71,17 @@ impl AnchorSlots {
     /// A fault for each slot with invalid content. A blank slot is not a fault: it was never
     /// written.
     pub(crate) fn faults(&self) -> Vec<Fault> {
-        let fault = |(offset, slot): (u64, &Result<Anchor, SectorError>)| {
-            let error = slot.as_ref().err().filter(|error| **error != SectorError::Blank)?;
-            let place = self.file.place(offset, SECTOR_BYTES as u64);
-            Some(Fault::new(ANCHOR_CODE, sector_fault("an anchor slot", error)).at(place))
-        };
-        [0, PAGE_BYTES].into_iter().zip(&self.slots).filter_map(fault).collect()
+        let mut faults = Vec::new();
+        for (offset, slot) in [0, PAGE_BYTES].into_iter().zip(&self.slots) {
+            if let Err(error) = slot
+                && *error != SectorError::Blank
+            {
+                let place = self.file.place(offset, SECTOR_BYTES as u64);
+                let kind = sector_fault("an anchor slot", error);
+                faults.push(Fault::new(ANCHOR_CODE, kind).at(place));
+            }
+        }
+        faults
     }
 
     /// The fault of an anchor file in which both slots are invalid.
@@ -158,7 +166,7 @@ impl AnchorFile {
         let offset = self.current.offset();
         let Ok(sector) = file.sector(offset) else { return Ok(()) };
         let is_same = match Anchor::decode(&sector, offset / PAGE_BYTES) {
-            Ok(found) => (found.uid, found.counter) == (self.current.uid, self.current.counter),
+            Ok(found) => found.uid == self.current.uid && found.counter == self.current.counter,
             // A damaged slot may belong to this log.
             Err(error) => error != SectorError::Blank,
         };

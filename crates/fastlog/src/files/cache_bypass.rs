@@ -48,12 +48,27 @@ struct Trial {
 }
 
 impl Trial {
+    /// Counts a flush of `pages`, and starts a new measurement if this one is outdated.
+    fn restart_if_outdated(&mut self, pages: u64) {
+        let larger = pages.max(self.pages);
+        let smaller = pages.min(self.pages).max(1);
+        let is_other_size = larger > SIZE_FACTOR * smaller;
+        self.other_sizes = if is_other_size { self.other_sizes + 1 } else { 0 };
+        if self.other_sizes >= OTHER_SIZES_MAX || self.flushes_since >= MEASURE_AGAIN_AFTER {
+            *self = Trial { pages, ..Trial::default() };
+        }
+    }
+
     fn record_time(&mut self, bypassed: bool, time: Duration) {
         if self.choice.is_some() {
             self.flushes_since += 1;
             return;
         }
-        if bypassed { &mut self.bypassed } else { &mut self.cached }.push(time);
+        if bypassed {
+            self.bypassed.push(time);
+        } else {
+            self.cached.push(time);
+        }
         if self.cached.len() < FLUSHES_MEASURED {
             return;
         }
@@ -90,16 +105,11 @@ impl CacheBypass {
             PastCache::Never => false,
             PastCache::Always => true,
             PastCache::Measured => {
-                let (trial, pages) = (&mut self.trial, bytes.div_ceil(PAGE_BYTES));
-                let differs = pages.max(trial.pages) > SIZE_FACTOR * pages.min(trial.pages).max(1);
-                trial.other_sizes = if differs { trial.other_sizes + 1 } else { 0 };
-                if trial.other_sizes >= OTHER_SIZES_MAX
-                    || trial.flushes_since >= MEASURE_AGAIN_AFTER
-                {
-                    *trial = Trial { pages, ..Trial::default() };
-                }
-                let Trial { choice, cached, .. } = &self.trial;
-                *self.current.insert(choice.unwrap_or(cached.len() >= FLUSHES_MEASURED))
+                self.trial.restart_if_outdated(bytes.div_ceil(PAGE_BYTES));
+                let is_cache_measured = self.trial.cached.len() >= FLUSHES_MEASURED;
+                let bypasses = self.trial.choice.unwrap_or(is_cache_measured);
+                self.current = Some(bypasses);
+                bypasses
             }
         }
     }
@@ -184,7 +194,9 @@ mod tests {
     fn flushes_that_could_not_bypass_the_cache_are_not_measured() {
         let mut bypass = CacheBypass::new(PastCache::Measured);
         flush(&mut bypass, 100, 16, [200, 100]);
-        (0..1000).for_each(|_| bypass.record_time(Duration::from_micros(900)));
+        for _ in 0..1000 {
+            bypass.record_time(Duration::from_micros(900));
+        }
         assert_eq!(bypass.trial.cached.len(), 16);
     }
 

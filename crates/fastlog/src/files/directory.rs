@@ -1,6 +1,8 @@
 //! [`Files`]: the directory of a log. It lists, opens, renames and removes the files in it.
 
 use std::collections::BTreeMap;
+use std::io::ErrorKind;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -25,7 +27,7 @@ pub(crate) struct Files {
     open: Mutex<BTreeMap<SegmentNo, Arc<NamedFile>>>,
     /// How many segments stay open for reading; at least 1.
     pub(crate) open_max: usize,
-    /// What the last purge since the log was opened has left removed.
+    /// All removed segments, as of the last purge. Empty until the first purge after opening.
     purged: Mutex<Removed>,
     /// The segments that are read from the archive, with their paths there.
     pub(crate) archived: BTreeMap<SegmentNo, PathBuf>,
@@ -34,9 +36,10 @@ pub(crate) struct Files {
     pub(crate) broken_batches: Vec<Place>,
     /// Counts the syncs of all files that are opened here.
     pub(crate) meter: Option<Arc<SyncMeter>>,
-    /// A running log keeps its directory open, because a failed sync of it stops the log.
+    /// A running log keeps its directory open. Otherwise each sync of the directory would have to
+    /// open it, and a failure to do so would stop the log like any failed sync.
     pub(crate) open_dir: Option<Box<dyn OpenDir>>,
-    /// The last answer of [`Files::measure_free_bytes`]; `u64::MAX` if there is none.
+    /// The last result of [`Files::measure_free_bytes`]; `u64::MAX` if there is none.
     free_bytes: AtomicU64,
     pub(crate) limit: Option<Arc<SizeLimit>>,
     pub(crate) shared_frames: SharedFrames,
@@ -60,10 +63,10 @@ impl Files {
         }
     }
 
-    /// Limits the log's files to `bytes` together, beginning with those that exist.
+    /// Limits the total size of the log's files to `bytes`, and counts the files that exist.
     pub(crate) fn limit_size(&mut self, bytes: u64) {
         let limit = SizeLimit::new(bytes);
-        // Opening the log reports a directory or a file that cannot be read.
+        // Errors are ignored here, because opening the log reports an unreadable directory or file.
         let segments = self.segments().unwrap_or_default();
         let others = [self.anchor_path(), self.dir.join(RESERVE_FILE)];
         for path in segments.into_iter().map(|number| self.segment_path(number)).chain(others) {
@@ -91,8 +94,10 @@ impl Files {
     pub(crate) fn open(&self, path: &Path, mode: OpenMode) -> Result<NamedFile, IoError> {
         let action = if mode == OpenMode::CreateNew { "create" } else { "open" };
         let file = self.vfs.open(path, mode).map_err(|e| IoError::new(action, path, e))?;
-        if mode == OpenMode::CreateNew {
-            self.limit.iter().for_each(|limit| limit.add(path, 0));
+        if mode == OpenMode::CreateNew
+            && let Some(limit) = &self.limit
+        {
+            limit.add(path, 0);
         }
         Ok(NamedFile {
             path: Arc::from(path),
@@ -121,9 +126,7 @@ impl Files {
         }
         let path = self.segment_path(number);
         let file = NamedFile::for_reading(self.vfs.as_ref(), &path)?;
-        let broken_batches = self.broken_batches.iter().filter(|place| *place.file == *path);
-        let end = |place: &Place| place.offset_bytes.saturating_add(place.len_bytes);
-        let broken_batches = broken_batches.map(|place| place.offset_bytes..end(place)).collect();
+        let broken_batches = self.broken_batches_in(&path);
         let file = Arc::new(NamedFile { broken_batches, meter: self.meter.clone(), ..file });
         while open.len() >= self.open_max {
             open.pop_first();
@@ -132,6 +135,13 @@ impl Files {
         Ok(file)
     }
 
+    fn broken_batches_in(&self, path: &Path) -> Vec<Range<u64>> {
+        let places = self.broken_batches.iter().filter(|place| *place.file == *path);
+        let end = |place: &Place| place.offset_bytes.saturating_add(place.len_bytes);
+        places.map(|place| place.offset_bytes..end(place)).collect()
+    }
+
+    /// Drops the cached handle of a segment.
     pub(crate) fn close(&self, number: SegmentNo) {
         self.open.lock().unwrap_or_else(PoisonError::into_inner).remove(&number);
     }
@@ -140,8 +150,12 @@ impl Files {
         self.close(number);
         let path = self.segment_path(number);
         let removed = self.vfs.remove(&path);
-        if removed.as_ref().err().is_none_or(|error| error.kind() == std::io::ErrorKind::NotFound) {
-            self.limit.iter().for_each(|limit| limit.remove(&path));
+        let is_gone = match &removed {
+            Ok(()) => true,
+            Err(error) => error.kind() == ErrorKind::NotFound,
+        };
+        if is_gone && let Some(limit) = &self.limit {
+            limit.remove(&path);
         }
         // A reader may have opened it again, and an open file keeps its space.
         self.close(number);
@@ -150,9 +164,12 @@ impl Files {
 
     pub(crate) fn rename(&self, from: SegmentNo, to: SegmentNo) -> Result<(), IoError> {
         self.close(from);
-        let (from, to) = (self.segment_path(from), self.segment_path(to));
+        let from = self.segment_path(from);
+        let to = self.segment_path(to);
         self.vfs.rename(&from, &to).map_err(|e| IoError::new("rename", &from, e))?;
-        self.limit.iter().for_each(|limit| limit.rename(&from, &to));
+        if let Some(limit) = &self.limit {
+            limit.rename(&from, &to);
+        }
         Ok(())
     }
 
@@ -205,11 +222,11 @@ impl Files {
         synced.map_err(|e| IoError::new("sync", &self.dir, e))
     }
 
-    /// Asks the file system for its free space, and lowers it to what the size limit leaves. `None`
-    /// if neither tells.
+    /// The smaller of the file system's free space and the room below the size limit. `None` if the
+    /// file system reports nothing and there is no limit.
     pub(crate) fn measure_free_bytes(&self) -> Option<u64> {
         let below_limit = self.limit.as_ref().map(|limit| limit.free_bytes());
-        let free = self.reported_free_bytes().into_iter().chain(below_limit).min()?;
+        let free = min_of_known(self.reported_free_bytes(), below_limit)?;
         self.free_bytes.store(free, Ordering::Relaxed);
         Some(free)
     }
@@ -222,19 +239,30 @@ impl Files {
         self.limit.as_ref().is_some_and(|limit| limit.is_lifted())
     }
 
-    /// While the size limit is lifted, the space that the log may borrow to get below it.
+    /// How many bytes a purge may write beyond the size limit in order to get the log below it:
+    /// half of the file system's free space. `None` unless the limit is lifted.
     pub(crate) fn room_beyond_limit(&self) -> Option<u64> {
-        self.is_limit_lifted().then(|| self.reported_free_bytes().unwrap_or(u64::MAX) / 2)
+        if !self.is_limit_lifted() {
+            return None;
+        }
+        Some(self.reported_free_bytes().unwrap_or(u64::MAX) / 2)
     }
 
     /// The size of the file system, or the size limit if that is less.
     pub(crate) fn disk_bytes(&self) -> Option<u64> {
         let reported = self.open_dir.as_ref().and_then(|dir| dir.disk_bytes());
-        reported.into_iter().chain(self.limit.as_ref().map(|limit| limit.bytes)).min()
+        let limit = self.limit.as_ref().map(|limit| limit.bytes);
+        min_of_known(reported, limit)
     }
 
     /// The free space when it was last measured.
     pub(crate) fn free_bytes(&self) -> Option<u64> {
-        Some(self.free_bytes.load(Ordering::Relaxed)).filter(|free| *free < u64::MAX)
+        let free = self.free_bytes.load(Ordering::Relaxed);
+        if free == u64::MAX { None } else { Some(free) }
     }
+}
+
+/// The smaller of two numbers; a number that is `None` is ignored.
+fn min_of_known(first: Option<u64>, second: Option<u64>) -> Option<u64> {
+    [first, second].into_iter().flatten().min()
 }

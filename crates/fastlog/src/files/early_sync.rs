@@ -1,7 +1,7 @@
 //! Syncs a large new file in the background while it is still being written.
 //!
-//! The final sync then finds little left to do. Starting the writeback is not enough for that, because
-//! a disk or the host of a virtual machine may keep the data in a cache of its own.
+//! The final sync then finds little left to do. Starting the writeback is not enough for that,
+//! because a disk or the host of a virtual machine may keep the data in a cache of its own.
 
 use std::panic::resume_unwind;
 use std::thread::{Builder, JoinHandle};
@@ -21,10 +21,14 @@ impl<E> Default for EarlySync<E> {
     }
 }
 
-/// The thread has the file open, which would keep its space in use after it is removed.
+/// Waits for the running sync. Its thread has the file open, which would keep the file's space in
+/// use after the file is removed.
 impl<E> Drop for EarlySync<E> {
     fn drop(&mut self) {
-        let _file_is_given_up = self.running.take().map(JoinHandle::join);
+        if let Some(thread) = self.running.take() {
+            // The file is abandoned, so the result of its sync does not matter.
+            let _ignored = thread.join();
+        }
     }
 }
 
@@ -52,8 +56,8 @@ impl<E: Send + 'static> EarlySync<E> {
     /// Waits for the running sync. Call this before the final one.
     ///
     /// # Errors
-    /// The error of that sync. The file must then be given up, because the system reports lost pages
-    /// only once, and a later sync may succeed without them.
+    /// The error of that sync. The file must then be abandoned, because the system reports lost
+    /// pages only once, and a later sync may succeed without them.
     pub fn finish(&mut self) -> Result<(), E> {
         match self.running.take() {
             Some(thread) => thread.join().unwrap_or_else(|panic| resume_unwind(panic)),

@@ -5,8 +5,8 @@ use std::path::Path;
 
 use crate::error::{ApplyError, Error};
 use crate::format::{
-    FORMAT_VERSION, FRAME_HEADER_BYTES, Found, Masked, SectorError, SegmentNo, Sequence,
-    VERSION_WITH_GAPS,
+    FORMAT_VERSION, FRAME_HEADER_BYTES, Found, Masked, NewerField, SectorError, SegmentNo,
+    Sequence, VERSION_WITH_GAPS,
 };
 use raftlog_model::{Code, Fault, FaultKind, IndexRange, Place};
 
@@ -14,7 +14,7 @@ fn hex(checksum: Masked) -> String {
     format!("{:08x}", checksum.0)
 }
 
-/// Says which entries damage has cost.
+/// The message for entries that cannot be read because of damage.
 pub(crate) fn unreadable_words(gap: IndexRange) -> String {
     match gap.count() {
         1 => format!("entry {} cannot be read", gap.first()),
@@ -102,8 +102,11 @@ pub(crate) fn apply_error(place: &Place, at: usize, error: ApplyError) -> Error 
             return Fault::new(Code::UNDECODABLE, kind).at(from(malformed.at)).into();
         }
         ApplyError::UnknownGroup(group) => {
-            let (what, expected) = ("group number", "the number of a group in this log");
-            Fault::new(Code::DAMAGE, FaultKind::field(what, expected, group.0.to_string()))
+            let expected = "the number of a group in this log";
+            Fault::new(
+                Code::DAMAGE,
+                FaultKind::field("group number", expected, group.0.to_string()),
+            )
         }
         ApplyError::Hole { group, expected, found } => {
             let kind = FaultKind::Rule {
@@ -125,9 +128,10 @@ pub(crate) fn apply_error(place: &Place, at: usize, error: ApplyError) -> Error 
 
 /// Fails if `error` shows that a newer version wrote a sector of the file `path`.
 pub(crate) fn refuse_newer(path: &Path, error: &SectorError) -> Result<(), Error> {
-    error
-        .sign_of_newer_version()
-        .map_or(Ok(()), |(what, value)| Err(newer_error(path, what, value)))
+    match error.sign_of_newer_version() {
+        Some(NewerField { what, value }) => Err(newer_error(path, what, value)),
+        None => Ok(()),
+    }
 }
 
 /// The error for a field `what` that has a valid checksum but a value from a newer version.

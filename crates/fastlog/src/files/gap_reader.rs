@@ -1,4 +1,6 @@
-//! Reads the gaps of a log from the base that lists them.
+//! Reads the gaps of a log from the base that lists them. A base is a batch that repeats the
+//! state of every group, and a gap is a run of segments that a purge has removed from the middle
+//! of the log.
 
 use crate::error::{ApplyError, Error};
 use crate::files::directory::Files;
@@ -30,6 +32,7 @@ impl Removed {
             opened => opened?,
         };
         let mut reader = SegmentReader::new(file, uid, place)?;
+        // Only one frame is needed, so do not read ahead.
         reader.read_bytes = 0;
         let kind = match reader.peek()? {
             Found::Frame(frame) => match gaps_in(reader.payload(&frame)) {
@@ -50,8 +53,8 @@ impl Removed {
         Err(Fault::new(Code::DAMAGE, kind).at(at(0)).into())
     }
 
-    /// For a log without an anchor: those gaps of its newest base whose files are absent. `present`
-    /// are the segments in the directory.
+    /// Finds the removed segments of a log without an anchor: the segments that are in a gap of the
+    /// newest base with gaps, and have no file. `present` are the segments in the directory.
     pub(crate) fn search(
         files: &Files,
         uid: LogUid,
@@ -59,15 +62,11 @@ impl Removed {
     ) -> Result<Removed, Error> {
         let oldest = present.first().copied().unwrap_or_default();
         let is_contiguous = present.iter().zip(oldest.0..).all(|(found, next)| found.0 == next);
-        for segment in present.iter().rev().copied().take_while(|_| !is_contiguous) {
-            let begin = FramePlace { segment, offset: FRAMES_OFFSET };
-            let mut reader = SegmentReader::new(files.segment(segment)?, uid, begin)?;
-            let mut newest = None;
-            while let Found::Frame(frame) = reader.peek()? {
-                newest = gaps_in(reader.payload(&frame)).ok().flatten().or(newest);
-                reader.step(&frame);
-            }
-            if let Some(gaps) = newest {
+        if is_contiguous {
+            return Ok(Removed::before(oldest));
+        }
+        for segment in present.iter().rev() {
+            if let Some(gaps) = newest_gaps_in_segment(files, uid, *segment)? {
                 return Ok(Removed { oldest, gaps }.without(present));
             }
         }
@@ -75,9 +74,28 @@ impl Removed {
     }
 }
 
-/// The gaps of the base that begins with this payload; `None` if it is no base with gaps.
+/// The gaps of the last base in `segment` that has any.
+fn newest_gaps_in_segment(
+    files: &Files,
+    uid: LogUid,
+    segment: SegmentNo,
+) -> Result<Option<Vec<Gap>>, Error> {
+    let begin = FramePlace { segment, offset: FRAMES_OFFSET };
+    let mut reader = SegmentReader::new(files.segment(segment)?, uid, begin)?;
+    let mut newest = None;
+    while let Found::Frame(frame) = reader.peek()? {
+        if let Ok(Some(gaps)) = gaps_in(reader.payload(&frame)) {
+            newest = Some(gaps);
+        }
+        reader.step(&frame);
+    }
+    Ok(newest)
+}
+
+/// The gaps of the base that begins with this payload; `None` if it is not a base with gaps.
 fn gaps_in(payload: &[u8]) -> Result<Option<Vec<Gap>>, Malformed> {
     let mut records = Records::new(payload);
+    // The gaps are the second record of a base.
     records.next_any()?;
     Ok(match records.next_any()? {
         Some(AnyRecord::Gaps { gaps, .. }) => Some(gaps),

@@ -1,5 +1,5 @@
-//! [`NamedFile`]: an open segment, anchor or reserve. Its errors name its path, and its writes count
-//! against the size limit.
+//! [`NamedFile`]: an open segment, anchor or reserve. Its errors name its path, and its writes
+//! count against the size limit.
 
 use std::ops::Range;
 use std::path::Path;
@@ -24,7 +24,7 @@ pub(crate) const SYNC_SLOT_OFFSETS: [u64; 2] =
 pub(crate) struct NamedFile {
     pub(crate) path: Arc<Path>,
     pub(crate) file: Box<dyn VfsFile>,
-    /// The byte ranges of [`Files::broken_batches`] in this file, in ascending order.
+    /// The byte ranges of `Files::broken_batches` in this file, in ascending order.
     pub(super) broken_batches: Vec<Range<u64>>,
     pub(super) meter: Option<Arc<SyncMeter>>,
     pub(super) limit: Option<Arc<SizeLimit>>,
@@ -34,7 +34,7 @@ pub(crate) struct NamedFile {
 
 impl NamedFile {
     /// Opens a segment, or a copy of one in an archive.
-    pub(crate) fn for_reading(vfs: &dyn Vfs, path: &Path) -> Result<NamedFile, IoError> {
+    pub(super) fn for_reading(vfs: &dyn Vfs, path: &Path) -> Result<NamedFile, IoError> {
         let file =
             copy_format::open(vfs, path).map_err(|error| IoError::new("open", path, error))?;
         let path = Arc::from(path);
@@ -80,36 +80,45 @@ impl NamedFile {
         self.file.size().map_err(self.error("access"))
     }
 
-    /// The size at an earlier call if that was at least `least`, or else the current size.
+    /// The largest size that an earlier call has seen, if that is at least `least`. This saves a
+    /// system call. Otherwise, the current size.
     pub(crate) fn known_size(&self, least: u64) -> Result<u64, IoError> {
         let known = self.known_size.load(Ordering::Relaxed);
         if known >= least {
             return Ok(known);
         }
-        self.size().inspect(|size| _ = self.known_size.fetch_max(*size, Ordering::Relaxed))
+        let size = self.size()?;
+        self.known_size.fetch_max(size, Ordering::Relaxed);
+        Ok(size)
     }
 
-    /// Gives the space after the first `bytes` back, if it can. Nothing there is part of the log, so
-    /// this needs no sync.
+    /// Tries to shorten the file to `bytes`, and returns whether it now has that size. The bytes
+    /// after that offset must not be part of the log, so no sync is needed.
     pub(crate) fn trim(&self, bytes: u64) -> bool {
         self.size().is_ok_and(|size| size >= bytes) && self.shorten(bytes).is_ok()
     }
 
     pub(crate) fn shorten(&self, bytes: u64) -> Result<(), IoError> {
         self.file.set_size(bytes).map_err(self.error("shorten"))?;
-        self.limit.iter().for_each(|limit| limit.shrink(&self.path, bytes));
+        if let Some(limit) = &self.limit {
+            limit.shrink(&self.path, bytes);
+        }
         Ok(())
     }
 
-    /// Sets aside the space for a file of `bytes`.
+    /// Allocates the disk space for a file of `bytes`.
     pub(crate) fn allocate(&self, bytes: u64) -> std::io::Result<()> {
-        self.count_size(bytes, Growth::Allocation).and_then(|()| self.file.allocate(bytes))
+        self.count_size(bytes, Growth::Allocation)?;
+        self.file.allocate(bytes)
     }
 
-    /// Fails if a file of `bytes` would exceed the size limit of the log.
+    /// Counts this file as at least `bytes` large. Fails if that exceeds the log's size limit.
     #[inline(always)]
     fn count_size(&self, bytes: u64, growth: Growth) -> std::io::Result<()> {
-        self.limit.as_ref().map_or(Ok(()), |limit| limit.grow(&self.path, bytes, growth))
+        match &self.limit {
+            Some(limit) => limit.grow(&self.path, bytes, growth),
+            None => Ok(()),
+        }
     }
 
     pub(crate) fn sync(&self) -> Result<(), IoError> {
@@ -130,19 +139,17 @@ impl NamedFile {
 
     #[inline(always)]
     pub(crate) fn write(&self, offset: u64, bytes: &[u8]) -> Result<(), IoError> {
-        let counted = self.count_size(offset + bytes.len() as u64, Growth::Write);
-        counted
-            .and_then(|()| self.file.write_at(offset, bytes))
-            .map_err(self.error_at("write", offset))
+        let end = offset + bytes.len() as u64;
+        self.count_size(end, Growth::Write).map_err(self.error_at("write", offset))?;
+        self.file.write_at(offset, bytes).map_err(self.error_at("write", offset))
     }
 
     /// Writes `pieces` contiguously in a single call.
     pub(crate) fn write_pieces(&self, offset: u64, pieces: &[&[u8]]) -> Result<(), IoError> {
         let len: usize = pieces.iter().map(|piece| piece.len()).sum();
-        let counted = self.count_size(offset + len as u64, Growth::Write);
-        counted
-            .and_then(|()| self.file.write_pieces_at(offset, pieces))
-            .map_err(self.error_at("write", offset))
+        let end = offset + len as u64;
+        self.count_size(end, Growth::Write).map_err(self.error_at("write", offset))?;
+        self.file.write_pieces_at(offset, pieces).map_err(self.error_at("write", offset))
     }
 
     /// Whether all bytes before [`FRAMES_OFFSET`] are zeros or missing.
@@ -168,6 +175,7 @@ impl NamedFile {
         Ok(is_whole && Found::plausible(&header, sequence, sequence))
     }
 
+    /// The segment header. The outer error is a failed read, the inner error an invalid sector.
     pub(crate) fn header(&self) -> Result<Result<SegmentHeader, SectorError>, IoError> {
         Ok(SegmentHeader::decode(&self.sector(0)?))
     }

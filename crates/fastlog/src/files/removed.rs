@@ -1,7 +1,7 @@
 //! Which segments purges have removed from a log. Any other segment up to the newest must exist.
 //!
-//! The anchor names the oldest segment. If there are gaps after it, the anchor also points to the base
-//! that lists them.
+//! The anchor names the oldest segment. If there are gaps after it, the anchor also points to the
+//! base that lists them.
 
 use std::ops::Range;
 
@@ -11,7 +11,7 @@ use crate::format::{Gap, SegmentNo};
 pub(crate) struct Removed {
     /// All segments before this one are removed.
     pub(crate) oldest: SegmentNo,
-    /// The removed segments after it, ascending.
+    /// The removed segments after `oldest`, in ascending order.
     pub(crate) gaps: Vec<Gap>,
 }
 
@@ -27,14 +27,18 @@ impl Removed {
         Removed { oldest, gaps: vec![all] }.without(present)
     }
 
-    /// What is still removed for a reader that has the segments `present`, which ascend.
+    /// Excludes the segments `present` from the removed segments. `present` must be in ascending
+    /// order.
     pub(crate) fn without(self, present: &[SegmentNo]) -> Removed {
         let oldest = present.first().map_or(self.oldest, |first| self.oldest.min(*first));
         let mut gaps = Vec::new();
         for Gap { segments, mut before, after } in self.gaps {
-            let later = present.get(present.partition_point(|it| *it < segments.start)..);
+            // Each present segment splits the gap. The chain heads are known only at its outer
+            // ends.
+            let first_inside = present.partition_point(|number| *number < segments.start);
+            let later = present.get(first_inside..).unwrap_or_default();
             let mut start = segments.start;
-            for found in later.unwrap_or_default().iter().take_while(|it| **it < segments.end) {
+            for found in later.iter().take_while(|number| **number < segments.end) {
                 gaps.push(Gap { segments: start..*found, before: before.take(), after: None });
                 start = found.next();
             }
@@ -47,7 +51,8 @@ impl Removed {
     /// The gap that `number` is in.
     pub(crate) fn gap_with(&self, number: SegmentNo) -> Option<&Gap> {
         let next = self.gaps.partition_point(|gap| gap.segments.end <= number);
-        self.gaps.get(next).filter(|gap| gap.segments.contains(&number))
+        let gap = self.gaps.get(next)?;
+        gap.segments.contains(&number).then_some(gap)
     }
 
     /// Where the first gap after the segment `number` begins.

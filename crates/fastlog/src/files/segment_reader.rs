@@ -1,8 +1,8 @@
 //! [`SegmentReader`] reads a segment frame by frame, and verifies each frame.
 
-use crate::files::named_file::NamedFile;
 use std::sync::Arc;
 
+use crate::files::named_file::NamedFile;
 use crate::format::{
     FRAME_HEADER_BYTES, FRAME_OFFSET_MAX, Found, Frame, FramePlace, FrameType, LogUid, Salt,
     SegmentNo, Sequence,
@@ -16,6 +16,8 @@ pub(crate) const READ_BYTES: usize = 256 << 10;
 /// Buffer sizes for large frames are rounded up to a multiple of this, so that a slightly larger
 /// frame often fits without reallocating.
 const BUFFER_STEP_BYTES: usize = 64 << 10;
+/// A buffer that a large frame has grown beyond this size is shortened for the next smaller read.
+const BUFFER_BYTES_KEPT_MAX: usize = 8 * READ_BYTES;
 
 /// Reads one segment sequentially, in large chunks.
 pub(crate) struct SegmentReader {
@@ -108,6 +110,7 @@ impl SegmentReader {
                 Found::Frame(frame)
                     if frame.kind != FrameType::Filler && self.is_in_broken_batch() =>
                 {
+                    // Other frames of its batch are lost, so the frame counts as a whole batch.
                     return Ok(Found::Frame(Frame { kind: FrameType::Batch, part: 1, ..frame }));
                 }
                 found => return Ok(found),
@@ -149,18 +152,7 @@ impl SegmentReader {
         if kept > 0 {
             self.buffer.copy_within(from..self.filled, 0);
         }
-        // For a large frame, read ahead only as far as the next frame's header, because any bytes
-        // after the frame must later be moved to the start of the buffer.
-        let is_large = len > READ_BYTES / 2;
-        let want = if is_large { len.saturating_add(FRAME_HEADER_BYTES) } else { self.read_bytes };
-        let want = usize::try_from(self.remaining()).unwrap_or(usize::MAX).min(want).max(len);
-        if self.buffer.len() < want || self.buffer.len() > want.max(8 * READ_BYTES) {
-            let step = if is_large { BUFFER_STEP_BYTES } else { 1 };
-            let room = want.checked_next_multiple_of(step).unwrap_or(want);
-            // Growing in place needs less memory than a second buffer.
-            self.buffer.reserve(room.saturating_sub(self.buffer.len()));
-            set_len(&mut self.buffer, room);
-        }
+        let want = self.size_buffer(len);
         self.start = self.next;
         let offset = self.next + kept as u64;
         let room = self.buffer.get_mut(kept..want).unwrap_or_default();
@@ -176,6 +168,29 @@ impl SegmentReader {
             return Err(self.file.error_at("read", offset)(eof));
         }
         Ok(())
+    }
+
+    /// Decides how many bytes to buffer when `len` are needed, and resizes the buffer for them.
+    /// Returns that number.
+    #[inline]
+    fn size_buffer(&mut self, len: usize) -> usize {
+        // For a large frame, read ahead only as far as the next frame's header, because any bytes
+        // after the frame must later be moved to the start of the buffer.
+        let is_large = len > READ_BYTES / 2;
+        let with_read_ahead =
+            if is_large { len.saturating_add(FRAME_HEADER_BYTES) } else { self.read_bytes };
+        let remaining = usize::try_from(self.remaining()).unwrap_or(usize::MAX);
+        let want = with_read_ahead.min(remaining).max(len);
+        let is_too_small = self.buffer.len() < want;
+        let is_too_large = self.buffer.len() > want.max(BUFFER_BYTES_KEPT_MAX);
+        if is_too_small || is_too_large {
+            let step = if is_large { BUFFER_STEP_BYTES } else { 1 };
+            let room = want.checked_next_multiple_of(step).unwrap_or(want);
+            // Growing in place needs less memory than a second buffer.
+            self.buffer.reserve(room.saturating_sub(self.buffer.len()));
+            set_len(&mut self.buffer, room);
+        }
+        want
     }
 
     /// Advances to the next nonzero byte. Returns whether there is one.
@@ -252,12 +267,13 @@ mod tests {
     #[test]
     fn a_reader_ends_where_a_writer_has_shortened_the_file() {
         let dir = tempfile::tempdir().expect("a directory");
-        let (files, segment) = (Files::new(Arc::new(OsFs), dir.path()), SegmentNo(1));
+        let files = Files::new(Arc::new(OsFs), dir.path());
+        let segment = SegmentNo(1);
         let created =
             files.open(&files.segment_path(segment), OpenMode::CreateNew).expect("created");
         created.write(FRAMES_OFFSET, &[0; 1000]).expect("written");
-        let (file, place) =
-            (files.segment(segment).expect("there"), FramePlace { segment, offset: FRAMES_OFFSET });
+        let file = files.segment(segment).expect("there");
+        let place = FramePlace { segment, offset: FRAMES_OFFSET };
         let mut reader = SegmentReader::new(file, LogUid([1; 16]), place).expect("opens");
         assert!(created.trim(FRAMES_OFFSET));
         assert_eq!(reader.peek().expect("read"), Found::Nothing);

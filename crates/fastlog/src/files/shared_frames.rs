@@ -13,14 +13,15 @@ use crate::format::{FRAME_HEADER_BYTES, FramePlace};
 use raftlog_model::SharedBytes;
 use raftlog_model::bytes::Crc32;
 
-/// The memory for checksums. It covers up to 256 MiB of frames with small entries, and 1 GiB of frames
-/// with entries of 1 KiB. Older frames are read whole.
+/// The memory limit for checksums. It is enough for up to 256 MiB of frames with small entries, and
+/// 1 GiB of frames with entries of 1 KiB. Older frames are read whole.
 const MEMORY_BYTES_MAX: usize = 8 << 20;
-/// About what a frame takes in memory besides its checksums.
+/// Approximate memory that is used for each frame besides its checksums.
 const FRAME_MEMORY_BYTES: usize = 96;
 const PIECE_BYTES_MIN: usize = 128;
 const PIECE_BYTES_MAX: usize = 4096;
 
+/// The checksums of the pieces of frames that have been verified.
 #[derive(Default)]
 pub(crate) struct SharedFrames(Mutex<Known>);
 
@@ -47,7 +48,8 @@ impl SharedFrames {
         self.known().frames.get(&place).cloned()
     }
 
-    /// Remembers the verified `payload` of the frame at `place`, of which a reader needed `used_bytes`.
+    /// Remembers the verified `payload` of the frame at `place`, of which a reader needed
+    /// `used_bytes`.
     pub(crate) fn add(&self, place: FramePlace, payload: &[u8], used_bytes: usize) {
         if !self.known().wants(place) {
             return;
@@ -63,19 +65,20 @@ impl SharedFrames {
             known.memory_bytes -= oldest.memory_bytes();
         }
         known.memory_bytes += pieces.memory_bytes();
-        if let Some(same) = known.frames.insert(place, pieces) {
-            known.memory_bytes -= same.memory_bytes();
+        if let Some(replaced) = known.frames.insert(place, pieces) {
+            known.memory_bytes -= replaced.memory_bytes();
         }
     }
 }
 
 impl Known {
-    /// Jobs pass over the frames once for each group. If old frames displaced newer ones, none would
-    /// last until the next pass.
+    /// Whether to add the frame at `place`. When the memory is full, a frame that is older than all
+    /// known frames is not added. Jobs read the log once for each group, so if old frames evicted
+    /// newer frames, no frame would still be known in the next pass.
     fn wants(&self, place: FramePlace) -> bool {
         let is_oldest = self.frames.keys().next().is_some_and(|oldest| place < *oldest);
-        let has_room = self.memory_bytes <= MEMORY_BYTES_MAX || !is_oldest;
-        has_room && !self.frames.contains_key(&place)
+        let may_add = self.memory_bytes <= MEMORY_BYTES_MAX || !is_oldest;
+        may_add && !self.frames.contains_key(&place)
     }
 }
 
@@ -84,8 +87,8 @@ impl Pieces {
         FRAME_MEMORY_BYTES + size_of_val(&*self.checksums)
     }
 
-    /// Reads the bytes `wanted` of the payload of the frame at `offset`. `None` if they cannot be read
-    /// or have changed: a read of the whole frame then tells why.
+    /// Reads the bytes `wanted` of the payload of the frame at `offset`. `None` if they cannot be
+    /// read or have changed. The caller then reads the whole frame, which reports the cause.
     pub(crate) fn read(
         &self,
         file: &NamedFile,
@@ -98,7 +101,11 @@ impl Pieces {
         let end = (numbers.end * self.piece_bytes).min(self.payload_bytes);
         let mut bytes = vec![0; end.checked_sub(start)?];
         let read = file.read(offset + (FRAME_HEADER_BYTES + start) as u64, &mut bytes).ok()?;
-        if read < bytes.len() || bytes.chunks(self.piece_bytes).map(checksum).ne(expected) {
+        if read < bytes.len() {
+            return None;
+        }
+        let computed = bytes.chunks(self.piece_bytes).map(checksum);
+        if !computed.eq(expected) {
             return None;
         }
         SharedBytes::from(bytes).slice(wanted.start - start..wanted.end - start)

@@ -131,11 +131,14 @@ impl Syncs {
     /// Adds the new active segment. With `keeps_full`, the previous segment, now full, stays in the
     /// list until it is synced.
     pub(crate) fn begin_segment(&self, segment: Unsynced, keeps_full: bool) {
-        let (mut segments, last) = (lock(&self.segments), self.written());
+        let mut segments = lock(&self.segments);
+        let last = self.written();
         if last <= self.durable() || !keeps_full {
             segments.clear();
         }
-        segments.last_mut().into_iter().for_each(|full| full.last = last);
+        if let Some(full) = segments.last_mut() {
+            full.last = last;
+        }
         segments.push(segment);
     }
 
@@ -155,8 +158,8 @@ impl Syncs {
     pub(crate) fn sync_file(&self, file: &NamedFile) -> Result<(), Error> {
         let _state = lock(&self.state);
         self.check()?;
-        // This sync is not needed for safety. It makes the zeros over a failed write durable, or the
-        // size of a shortened segment.
+        // This sync is not needed for safety. It makes the zeros over a failed write durable, or
+        // the size of a shortened segment.
         file.sync().map_err(|error| self.poison(error))
     }
 
@@ -249,11 +252,13 @@ impl Syncs {
         change: impl FnOnce(&mut Anchor),
     ) -> Result<(), Error> {
         self.with_anchor(|anchor| {
-            let concerns_gaps = std::mem::replace(&mut anchor.base, base).or(base).is_some();
+            let previous_base = std::mem::replace(&mut anchor.base, base);
+            let has_or_had_gaps = base.is_some() || previous_base.is_some();
             let mut updated = anchor.update(change);
-            if concerns_gaps {
-                // If this slot were damaged, the other would call the removed segments missing. And
-                // earlier releases refuse a log while either slot has version 3.
+            if has_or_had_gaps {
+                // Write both slots. Otherwise, if the first were damaged, a reader would use the
+                // older slot and report the removed segments as missing. Also, earlier releases
+                // refuse a log while either slot has version 3.
                 updated = updated.and_then(|()| anchor.update(|_| {}));
             }
             // The lock is still held, so no other write pairs the new base with the old anchor.
@@ -294,11 +299,11 @@ impl Syncs {
     pub(crate) fn sync_point_when_idle(&self, now: Duration) -> Result<Option<Duration>, Error> {
         let mut state = lock(&self.state);
         self.check()?;
-        let Some(active) =
-            self.outdated_active(&state).filter(|_| self.written() <= self.durable())
-        else {
+        let Some(active) = self.outdated_active(&state) else { return Ok(None) };
+        let has_unsynced_frames = self.written() > self.durable();
+        if has_unsynced_frames {
             return Ok(None);
-        };
+        }
         let due = state.synced_at.saturating_add(IDLE_AFTER);
         if now < due {
             Ok(Some(due))
@@ -331,13 +336,17 @@ impl Syncs {
 
     /// Writes and syncs a sync point in the active segment only.
     fn write_sync_slot(&self, active: &Unsynced) -> Result<(), Error> {
-        let (sync_point, counter) = (self.durable(), active.slot_counter.saturating_add(1));
+        let sync_point = self.durable();
+        let counter = active.slot_counter.saturating_add(1);
         let slot = SyncSlot { uid: self.uid, number: active.number, counter, sync_point };
         let written = active.file.write(slot.offset(), &slot.encode());
         written.and_then(|()| active.file.sync()).map_err(|error| self.poison(error))?;
         self.sync_names(std::slice::from_ref(active))?;
-        for segment in lock(&self.segments).iter_mut().filter(|one| one.number == active.number) {
-            (segment.sync_point, segment.slot_counter) = (sync_point, counter);
+        for segment in lock(&self.segments).iter_mut() {
+            if segment.number == active.number {
+                segment.sync_point = sync_point;
+                segment.slot_counter = counter;
+            }
         }
         Ok(())
     }
@@ -350,11 +359,10 @@ impl Syncs {
         if let Some(active) = &active {
             // The anchor may only list a segment whose header and directory entry are durable. If
             // the segment has no frames, these two may not be synced yet, so sync them here.
-            let named = state.anchor.current().newest;
-            if self.durable() > active.sync_point
-                || !state.anchor.is_durable()
-                || named < active.number
-            {
+            let is_listed =
+                state.anchor.is_durable() && state.anchor.current().newest >= active.number;
+            let is_sync_point_outdated = self.durable() > active.sync_point;
+            if is_sync_point_outdated || !is_listed {
                 self.write_sync_slot(active)?;
             }
         }

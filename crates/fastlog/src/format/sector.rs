@@ -65,13 +65,21 @@ const LEVEL: &str = "durability level";
 const STRATEGY: &str = "strategy";
 const FLUSH: &str = "flush policy";
 
+/// A field with a value that only a newer version writes.
+pub(crate) struct NewerField {
+    pub(crate) what: &'static str,
+    pub(crate) value: u64,
+}
+
 impl SectorError {
     /// The field and its value, if they show that a newer version wrote the sector.
-    pub(crate) fn sign_of_newer_version(&self) -> Option<(&'static str, u64)> {
+    pub(crate) fn sign_of_newer_version(&self) -> Option<NewerField> {
         match *self {
-            SectorError::Version(version) => Some(("format version", version.into())),
+            SectorError::Version(version) => {
+                Some(NewerField { what: "format version", value: version.into() })
+            }
             SectorError::Field { what: what @ (FLAGS | LEVEL | STRATEGY | FLUSH), value } => {
-                Some((what, value))
+                Some(NewerField { what, value })
             }
             _ => None,
         }
@@ -222,7 +230,8 @@ impl Anchor {
         self.encode_with(None)
     }
 
-    /// Like [`Anchor::encode`]. `base` is the place of the base that lists the log's gaps, if it has any.
+    /// Like [`Anchor::encode`]. `base` is the place of the base that lists the log's gaps, if it
+    /// has any.
     pub(crate) fn encode_with(&self, base: Option<FramePlace>) -> [u8; SECTOR_BYTES] {
         let flags = if self.clean { FLAG_CLEAN } else { 0 };
         let mut sector = Sector::new(ANCHOR_MAGIC, flags, self.uid);
@@ -276,13 +285,14 @@ impl Anchor {
         })
     }
 
-    /// What [`Anchor::encode_with`] was given as the base of a valid slot. [`Anchor`] is released, so
-    /// it cannot gain a field.
+    /// The place of the base that lists the log's gaps, from the bytes of a valid slot. It is not a
+    /// field of [`Anchor`], because that struct is public and a new field would break its users.
     pub(crate) fn base_in(bytes: &[u8; SECTOR_BYTES]) -> Option<FramePlace> {
         let sector = Sector(*bytes);
-        let (segment, offset) = (sector.u64_at(BASE_SEGMENT_AT), sector.u64_at(BASE_OFFSET_AT));
+        let segment = SegmentNo(sector.u64_at(BASE_SEGMENT_AT));
+        let offset = sector.u64_at(BASE_OFFSET_AT);
         let has_gaps = sector.u32_at(VERSION_AT) == VERSION_WITH_GAPS;
-        has_gaps.then_some(FramePlace { segment: SegmentNo(segment), offset })
+        has_gaps.then_some(FramePlace { segment, offset })
     }
 }
 
@@ -363,7 +373,8 @@ impl Sector {
             return Err(SectorError::Checksum { stored, computed });
         }
         let version = self.u32_at(VERSION_AT);
-        if version != FORMAT_VERSION && (magic, version) != (ANCHOR_MAGIC, VERSION_WITH_GAPS) {
+        let is_anchor_with_gaps = magic == ANCHOR_MAGIC && version == VERSION_WITH_GAPS;
+        if version != FORMAT_VERSION && !is_anchor_with_gaps {
             return Err(SectorError::Version(version));
         }
         let flags = self.u32_at(FLAGS_AT);
