@@ -39,17 +39,18 @@ pub struct Counters {
     pub segments: u64,
     /// Bytes of the batches in these segments, whether they are still needed or not.
     pub log_bytes: u64,
-    /// Bytes of `log_bytes` that hold entries which are neither compacted nor truncated. If only some
-    /// entries of an append were removed, the size of the others is estimated, and may be too low.
+    /// Bytes of `log_bytes` that hold entries which are neither compacted nor truncated. If only
+    /// some entries of an append were removed, the size of the others is estimated, and may be too
+    /// low.
     pub live_bytes: u64,
-    /// About the size of the names, stable keys and snapshot notes of all groups. Each purge writes
-    /// them again.
+    /// Approximate size of the names, stable keys and snapshot notes of all groups. Each purge
+    /// writes them again.
     pub state_bytes: u64,
     /// Bytes of `written_bytes` that purges wrote to copy entries forward.
     pub copied_bytes: u64,
     /// Free space on the log's file system when it was last measured, which is done ten times a
-    /// second. Appends fail when it is used up. With a size limit, at most what that leaves. `None` if
-    /// the system does not tell.
+    /// second. Appends fail when it is used up. With a size limit, this is at most the room below
+    /// the limit. `None` if the system does not report it.
     pub free_bytes: Option<u64>,
     /// Size of the reserve: disk space that the log keeps for votes, compactions and purges.
     pub reserve_bytes: u64,
@@ -58,8 +59,8 @@ pub struct Counters {
     pub is_full: bool,
     /// Number of purges that failed or freed too little, including those that an append began.
     pub failed_purges: u64,
-    /// The group that had the most live bytes at the last purge, or whose entries that purge could not
-    /// read. Compact it to let the next purge go further.
+    /// The group that had the most live bytes at the last purge, or whose entries that purge could
+    /// not read. Compact it to let the next purge go further.
     pub needed_by: Option<GroupNo>,
 }
 
@@ -83,16 +84,19 @@ impl SyncMeter {
     ) -> std::io::Result<()> {
         let begun = self.clock.monotonic();
         let synced = sync();
-        if !synced.as_ref().is_err_and(|error| error.kind() == std::io::ErrorKind::Unsupported) {
-            let took = self.clock.monotonic().saturating_sub(begun);
-            if synced.is_ok() {
-                events::synced(file, took);
-            }
-            let mut counted = self.counted.lock().unwrap_or_else(PoisonError::into_inner);
-            counted.syncs += 1;
-            counted.sync_time = counted.sync_time.saturating_add(took);
-            counted.sync_time_max = counted.sync_time_max.max(took);
+        let is_unsupported =
+            synced.as_ref().is_err_and(|error| error.kind() == std::io::ErrorKind::Unsupported);
+        if is_unsupported {
+            return synced;
         }
+        let took = self.clock.monotonic().saturating_sub(begun);
+        if synced.is_ok() {
+            events::synced(file, took);
+        }
+        let mut counted = self.counted.lock().unwrap_or_else(PoisonError::into_inner);
+        counted.syncs += 1;
+        counted.sync_time = counted.sync_time.saturating_add(took);
+        counted.sync_time_max = counted.sync_time_max.max(took);
         synced
     }
 

@@ -5,8 +5,7 @@ use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use crate::format::Malformed;
-use crate::format::{GroupNo, Sequence, TooLarge};
+use crate::format::{GroupNo, Malformed, Sequence, TooLarge};
 use raftlog_model::{Fault, GroupId, IndexRange, IoError, LogId, LogIndex};
 use raftlog_vfs::Holder;
 
@@ -66,15 +65,16 @@ pub enum Error {
 }
 
 impl Error {
-    /// Whether the disk is full, or the user's quota on it. Compact or remove groups, and purge: see
-    /// "A full disk" in the guide.
+    /// Whether the disk is full, or the user's quota on it. Compact or remove groups, and purge:
+    /// see "A full disk" in the guide.
     pub fn is_full(&self) -> bool {
         let (Error::Io(cause) | Error::Poisoned { cause, .. }) = self else { return false };
         matches!(cause.source.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded)
     }
 }
 
-/// The error of a full disk with what would free it. The source of an [`Error`] skips the advice.
+/// The error of a full disk, with advice on how to free space. The `source` of an [`Error`] skips
+/// this wrapper, so that callers get the system's error.
 #[derive(Debug)]
 pub(super) struct Advice {
     pub(super) cause: Arc<IoError>,
@@ -108,7 +108,8 @@ impl fmt::Display for Error {
                     group: Some(group), index: Some(index), place: Some(place), ..
                 } = &**fault
                 {
-                    let (group, file) = (group_words(group), place.file.display());
+                    let group = group_words(group);
+                    let file = place.file.display();
                     write!(f, " (entry {index} of {group}, in {file})")?;
                 } else if let Some(place) = &fault.place {
                     write!(f, " (in {})", place.file.display())?;
@@ -139,7 +140,8 @@ impl std::error::Error for Error {
     fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
         let (Error::Io(cause) | Error::Poisoned { cause, .. }) = self else { return None };
         let advice = cause.source.get_ref().and_then(|inner| inner.downcast_ref::<Advice>());
-        Some(&advice.map_or(cause, |advice| &advice.cause).source)
+        let original = advice.map_or(cause, |advice| &advice.cause);
+        Some(&original.source)
     }
 }
 

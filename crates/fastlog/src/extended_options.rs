@@ -1,4 +1,5 @@
-//! [`ExtendedOptions`]: what [`Options`] has no fields for, because a released struct cannot gain any.
+//! [`ExtendedOptions`]: the options that were added after [`Options`] was released. A new field in
+//! [`Options`] would break the programs that list all its fields.
 
 use std::sync::Arc;
 
@@ -20,8 +21,8 @@ impl Options {
         ExtendedOptions::from(self).with_archive(archive)
     }
 
-    /// Limits the files of the log to `bytes`, or to 8 MiB if that is more. The log then works as on a
-    /// disk of that size. The limit is not recorded in the log.
+    /// Limits the files of the log to `bytes`, or to 8 MiB if that is more. The log then works as
+    /// on a disk of that size. The limit is not recorded in the log.
     pub fn with_size_limit(self, bytes: u64) -> ExtendedOptions {
         ExtendedOptions::from(self).with_size_limit(bytes)
     }

@@ -171,7 +171,8 @@ mod tests {
 
     #[test]
     fn settings_recorded_in_a_log_are_clamped() {
-        let (threshold_entries, interval) = (u32::MAX, Duration::from_millis(u64::from(u32::MAX)));
+        let threshold_entries = u32::MAX;
+        let interval = Duration::from_millis(u64::from(u32::MAX));
         let default = Options::default().settings(None);
         let recorded = Settings { flush: Flush::Batch { threshold_entries, interval }, ..default };
         let Flush::Batch { threshold_entries, interval } =
@@ -224,8 +225,8 @@ mod tests {
         };
         assert_eq!(limited_values(&options_with(0)), ALL.map(|limit| limit.least));
         assert_eq!(limited_values(&options_with(u64::MAX)), ALL.map(|limit| limit.most));
-        let (memory, flush) = (Memory::LAZY, Some(Flush::BATCH));
-        let default = Options { memory, flush, ..Options::default() };
+        let default =
+            Options { memory: Memory::LAZY, flush: Some(Flush::BATCH), ..Options::default() };
         assert_eq!(limited_values(&default), ALL.map(|limit| limit.default));
     }
 }

@@ -106,9 +106,9 @@ pub struct Options {
     pub queue_bytes: u64,
     /// Whether to prepare the next segment in advance, by creating a file or recycling a purged
     /// one, so that no writer waits for a new file. While the log is open, this costs the disk
-    /// space of one extra segment, or two after a purge. Frequent purges also keep as many
-    /// as they usually free, up to 16 in all. A log that is short of space only reuses files, and removes
-    /// them when an append needs the room.
+    /// space of one extra segment, or two after a purge. If purges are frequent, the log keeps as
+    /// many files as a purge usually frees, up to 16 in all. A log that is short of space creates
+    /// no spare files. It only reuses purged files, and removes them when an append needs the room.
     pub spares: bool,
     /// Whether synced writes bypass the page cache. `None` means [`PastCache::Measured`] if entries
     /// are kept in memory, and [`PastCache::Never`] with [`Memory::Index`].

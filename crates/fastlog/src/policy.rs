@@ -156,12 +156,17 @@ pub struct Promise {
 
 impl fmt::Display for Age {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let fixed = (!self.fixed.is_zero()).then(|| format!("{} ms", self.fixed.as_millis()));
-        let flushes = (self.flushes > 0).then(|| format!("{} flushes", self.flushes));
-        let window = self.sync_window.then(|| {
-            format!("{} ms (or one sync, if that is longer) + one sync", SYNC_INTERVAL.as_millis())
-        });
-        let parts: Vec<String> = [fixed, flushes, window].into_iter().flatten().collect();
+        let mut parts = Vec::new();
+        if !self.fixed.is_zero() {
+            parts.push(format!("{} ms", self.fixed.as_millis()));
+        }
+        if self.flushes > 0 {
+            parts.push(format!("{} flushes", self.flushes));
+        }
+        if self.sync_window {
+            let interval_ms = SYNC_INTERVAL.as_millis();
+            parts.push(format!("{interval_ms} ms (or one sync, if that is longer) + one sync"));
+        }
         f.write_str(&parts.join(" + "))
     }
 }
@@ -254,7 +259,7 @@ fn flush_age(flush: Flush) -> Age {
 
 /// The loss of entries that are not flushed yet. At level -1, no maximum age is promised.
 fn loss_of_unflushed(level: Durability, flush: Flush, entries: u32) -> Loss {
-    let age = (level != Durability::Low).then(|| flush_age(flush));
+    let age = if level == Durability::Low { None } else { Some(flush_age(flush)) };
     Loss::Recent { entries: Some(entries), age }
 }
 

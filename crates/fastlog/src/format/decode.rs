@@ -118,11 +118,12 @@ pub struct Record<'a> {
     pub op: Op<'a>,
 }
 
-/// A record of any type. [`Op`] is released, so it cannot gain the types of later formats.
+/// A record of any type. [`Op`] has only the types of format 1, because it is public and a new
+/// variant would break its users.
 #[derive(Clone, Debug)]
 pub(crate) enum AnyRecord<'a> {
     Plain(Record<'a>),
-    /// Entries that the group has already. Only their place changes.
+    /// Entries that the group has already. Only their position in the log changes.
     Copy {
         group: GroupNo,
         span: Range<usize>,
@@ -181,7 +182,8 @@ impl<'a> Records<'a> {
         Records { payload, at: 0 }
     }
 
-    /// Begins with the record at the offset `at`. All positions are relative to the start of `bytes`.
+    /// Begins with the record at the offset `at`. All positions are relative to the start of
+    /// `bytes`.
     #[inline]
     pub(crate) fn starting(bytes: &'a [u8], at: usize) -> Records<'a> {
         Records { payload: bytes, at }
@@ -190,8 +192,8 @@ impl<'a> Records<'a> {
     /// The next record, or `None` after the last one.
     ///
     /// # Errors
-    /// The first invalid field. Do not call this again after an error. The record types that formats
-    /// 2 and 3 have added count as those of a newer version here.
+    /// The first invalid field. Do not call this again after an error. The record types of formats
+    /// 2 and 3 are reported as coming from a newer version.
     #[inline(always)]
     pub fn next_record(&mut self) -> Result<Option<Record<'a>>, Malformed> {
         let header = PayloadReader::starting(self.payload, self.at);
@@ -307,7 +309,9 @@ fn take_hard_state(reader: &mut PayloadReader<'_>) -> Result<HardState, Malforme
     let flags = reader.flags(known, "hard state flags")?;
     let has = |flag: u8| flags & flag != 0;
     let has_vote_parts = has(HAS_VOTE_TERM) || has(HAS_VOTE_ID) || has(HAS_VOTE_BYTES);
-    if (has_vote_parts && !has(HAS_VOTE)) || (has(HAS_VOTE_ID) && has(HAS_VOTE_BYTES)) {
+    let has_parts_without_vote = has_vote_parts && !has(HAS_VOTE);
+    let has_two_candidates = has(HAS_VOTE_ID) && has(HAS_VOTE_BYTES);
+    if has_parts_without_vote || has_two_candidates {
         return Err(malformed);
     }
     let mut take_number = |flag: u8, what| {

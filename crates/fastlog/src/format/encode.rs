@@ -83,10 +83,11 @@ impl fmt::Display for TooLarge {
 /// Approximate encoded size of an entry without its contents. Used with [`RECORD_OVERHEAD_BYTES`]
 /// to size a batch's buffer in one allocation.
 const ENTRY_HEAD_BYTES: usize = 16;
-/// What an entry with a payload takes at least, besides its contents.
+/// Minimum encoded size of an entry that has a payload, without its contents.
 const ENTRY_HEAD_BYTES_MIN: usize = 3;
-/// A frame of copies ends when it has this size, and a larger entry gets its own. Reading one entry
-/// checks its whole frame, and a bad sector costs the whole frame. The headers take about 1 %.
+/// A frame of copies ends when it has this size, and a larger entry gets its own frame. The frames
+/// are small because reading one entry verifies its whole frame, and a bad sector destroys the
+/// whole frame. At this size, the headers take about 1 % of the space.
 const COPY_FRAME_BYTES: usize = 4 << 10;
 /// Approximate size of a frame header plus one record header.
 const RECORD_OVERHEAD_BYTES: usize = FRAME_HEADER_BYTES + 32;
@@ -194,7 +195,9 @@ impl Payload {
     /// Adds the frames of `other` as lone frames.
     pub(crate) fn lone_frames_of(&mut self, other: &Payload) {
         let start = self.bytes.len();
-        self.later_starts.extend(Some(start).filter(|start| *start > 0));
+        if start > 0 {
+            self.later_starts.push(start);
+        }
         self.later_starts.extend(other.later_starts.iter().map(|later| start + later));
         self.bytes.extend_from_slice(&other.bytes);
     }
@@ -207,27 +210,26 @@ impl Payload {
 
     /// Completes the headers of frames that continue `chain`. Returns the chain after them.
     pub fn seal(&mut self, mut chain: Chain, salt: Salt) -> Chain {
-        let (mut rest, mut start) = (self.bytes.as_mut_slice(), 0);
+        let mut rest = self.bytes.as_mut_slice();
+        let mut start = 0;
         let mut later_starts = self.later_starts.iter();
         for part in 1.. {
             if rest.is_empty() {
                 break;
             }
-            let next = later_starts.next();
-            let end = next.map_or(rest.len(), |next| (next - start).min(rest.len()));
-            let (frame, later) = rest.split_at_mut(end);
-            let (kind, part) = match self.has_lone_frames {
-                false if next.is_some() => (FrameType::Part, part),
-                false => (FrameType::Batch, part),
-                // No record has the type 0.
-                true if frame.get(FRAME_HEADER_BYTES).is_none_or(|byte| *byte == 0) => {
-                    (FrameType::Filler, 1)
-                }
-                true => (FrameType::Batch, 1),
+            let next_start = later_starts.next();
+            let len = next_start.map_or(rest.len(), |next| (next - start).min(rest.len()));
+            let (frame, later) = rest.split_at_mut(len);
+            let kind = if self.has_lone_frames {
+                lone_frame_type(frame)
+            } else if next_start.is_some() {
+                FrameType::Part
+            } else {
+                FrameType::Batch
             };
             let header = Frame {
                 kind,
-                part,
+                part: if self.has_lone_frames { 1 } else { part },
                 sequence: chain.next,
                 previous: chain.previous,
                 sync_point: chain.sync_point,
@@ -236,7 +238,8 @@ impl Payload {
             };
             chain.previous = seal_frame(frame, &header, salt);
             chain.next = chain.next.next();
-            (rest, start) = (later, start + end);
+            rest = later;
+            start += len;
         }
         chain
     }
@@ -265,16 +268,19 @@ impl Payload {
         let mut rest = entries;
         while let Some(first) = rest.first() {
             let mut used = self.open_frame();
-            if used >= COPY_FRAME_BYTES || (used > 0 && bytes(first) >= COPY_FRAME_BYTES) {
+            let is_full = used >= COPY_FRAME_BYTES;
+            let needs_own_frame = used > 0 && bytes(first) >= COPY_FRAME_BYTES;
+            if is_full || needs_own_frame {
                 self.begin_frame();
                 used = 0;
             }
-            let joins = |entry: &&Entry| {
+            let fits_in_frame = |entry: &&Entry| {
                 let has_room = used < COPY_FRAME_BYTES;
                 used += bytes(entry);
                 has_room && bytes(entry) < COPY_FRAME_BYTES
             };
-            let (now, later) = rest.split_at(rest.iter().take_while(joins).count().max(1));
+            let count = rest.iter().take_while(fits_in_frame).count().max(1);
+            let (now, later) = rest.split_at(count);
             self.record(COPY, group, |out| put_entries(out, first.index, now));
             rest = later;
         }
@@ -335,14 +341,14 @@ impl Payload {
 
     fn snapshot(
         &mut self,
-        number: u8,
+        record_type: u8,
         group: GroupNo,
         snapshot: &SnapshotNote,
     ) -> Result<(), TooLarge> {
         let id = snapshot.id.as_deref().unwrap_or_default();
         check("snapshot id", id.len(), TEXT_MAX)?;
         check("snapshot note", snapshot.note.len(), ENTRY_CONTENT_MAX)?;
-        self.record(number, group, |out| {
+        self.record(record_type, group, |out| {
             put_id(out, LogId { index: snapshot.index, term: snapshot.term });
             out.push(u8::from(snapshot.id.is_some()));
             put_string(out, id.as_bytes());
@@ -373,7 +379,9 @@ impl Payload {
                 hard.commit.map(|index| index.0),
                 vote_term.map(|term| term.0),
             ];
-            numbers.into_iter().flatten().for_each(|number| put_varint(out, number));
+            for number in numbers.into_iter().flatten() {
+                put_varint(out, number);
+            }
             match candidate {
                 Some(Candidate::Id(id)) => put_varint(out, *id),
                 Some(Candidate::Bytes(bytes)) => put_string(out, bytes),
@@ -523,10 +531,11 @@ impl Payload {
         self.bytes.extend_from_slice(&[0; FRAME_HEADER_BYTES]);
     }
 
-    fn record(&mut self, number: u8, group: GroupNo, body: impl FnOnce(&mut Vec<u8>)) {
+    /// Adds a record. `body` writes its fields after the group number.
+    fn record(&mut self, record_type: u8, group: GroupNo, body: impl FnOnce(&mut Vec<u8>)) {
         self.open_frame();
         let start = self.bytes.len();
-        self.bytes.extend_from_slice(&[number, 0, 0, 0, 0]);
+        self.bytes.extend_from_slice(&[record_type, 0, 0, 0, 0]);
         put_varint(&mut self.bytes, u64::from(group.0));
         body(&mut self.bytes);
         let len = self.bytes.len() - start - RECORD_HEADER_BYTES;
@@ -534,6 +543,15 @@ impl Payload {
         if let Some(room) = self.bytes.get_mut(start + 1..start + RECORD_HEADER_BYTES) {
             room.copy_from_slice(&len.to_le_bytes());
         }
+    }
+}
+
+/// A lone frame is a filler if it has no records. No record has the type 0, so the first byte of
+/// the payload shows this.
+fn lone_frame_type(frame: &[u8]) -> FrameType {
+    match frame.get(FRAME_HEADER_BYTES) {
+        None | Some(0) => FrameType::Filler,
+        Some(_) => FrameType::Batch,
     }
 }
 

@@ -106,10 +106,8 @@ pub(super) fn put_entry(out: &mut Vec<u8>, entry: &EntryRef<'_>, previous: Optio
         | flag(same_term, SAME_TERM)
         | time;
     let kind = KINDS.iter().position(|kind| *kind == entry.kind);
-    out.extend_from_slice(&[
-        flags,
-        kind.and_then(|kind| u8::try_from(kind).ok()).unwrap_or_default(),
-    ]);
+    let kind = kind.and_then(|kind| u8::try_from(kind).ok()).unwrap_or_default();
+    out.extend_from_slice(&[flags, kind]);
     if !same_term {
         put_varint(out, entry.term.0);
     }
@@ -317,7 +315,8 @@ impl<'a> EntryWalk<'a> {
         let Some(index) = self.next else { return Err(self.reader.malformed("entry index")) };
         let view = take_entry(&mut self.reader, index, self.previous)?;
         self.entries_left -= 1;
-        (self.next, self.previous) = (index.next(), Some(view.term));
+        self.next = index.next();
+        self.previous = Some(view.term);
         Ok(Some(view))
     }
 

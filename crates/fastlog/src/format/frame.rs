@@ -130,9 +130,9 @@ impl Found {
         let payload_len = u32_at(header, LEN_AT);
         let limit =
             if kind == FrameType::Filler.number() { FILLER_PAYLOAD_MAX } else { FRAME_PAYLOAD_MAX };
-        let len = usize::try_from(payload_len).ok().filter(|len| *len <= limit);
-        let Some(len) = len.map(|len| len + FRAME_HEADER_BYTES) else {
-            return Found::Field { what: "frame length", value: u64::from(payload_len) };
+        let len = match usize::try_from(payload_len) {
+            Ok(payload_len) if payload_len <= limit => payload_len + FRAME_HEADER_BYTES,
+            _ => return Found::Field { what: "frame length", value: u64::from(payload_len) },
         };
         if len as u64 > remaining {
             return Found::Short { len, remaining };
@@ -201,7 +201,9 @@ pub fn seal_frame(bytes: &mut [u8], frame: &Frame, salt: Salt) -> Masked {
 pub(crate) fn records_of_checked(bytes: &[u8]) -> Option<Range<usize>> {
     let header = bytes.first_chunk::<FRAME_HEADER_BYTES>()?;
     let end = usize::try_from(u32_at(header, LEN_AT)).ok()?.checked_add(FRAME_HEADER_BYTES)?;
-    Some(if header[TYPE_AT] == FrameType::Filler.number() { end } else { FRAME_HEADER_BYTES }..end)
+    let is_filler = header[TYPE_AT] == FrameType::Filler.number();
+    let start = if is_filler { end } else { FRAME_HEADER_BYTES };
+    Some(start..end)
 }
 
 /// What the checksum of a frame covers: all bytes after the checksum.

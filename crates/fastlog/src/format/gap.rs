@@ -27,18 +27,19 @@ pub(super) fn put_gaps(out: &mut Vec<u8>, gaps: &[Gap]) {
     }
 }
 
-/// The gaps ascend, and a segment lies between any two.
+/// Decodes the gaps. They must be in ascending order, and a kept segment must precede each gap.
 pub(super) fn take_gaps(mut body: PayloadReader<'_>) -> Result<Vec<Gap>, Malformed> {
     let mut gaps: Vec<Gap> = Vec::new();
     while body.bytes_left() > 0 {
         let malformed = body.malformed("segments of a gap");
         let start = SegmentNo(body.varint("first segment of a gap")?);
         let end = SegmentNo(body.varint("segment after a gap")?);
-        let kept = gaps.last().map_or(SegmentNo(1), |gap| gap.segments.end);
-        if start <= kept || end <= start || end.0 > SEGMENT_NO_MAX {
+        let kept_before = gaps.last().map_or(SegmentNo(1), |gap| gap.segments.end);
+        if start <= kept_before || end <= start || end.0 > SEGMENT_NO_MAX {
             return Err(malformed);
         }
-        let (before, after) = (Some(take_head(&mut body)?), Some(take_head(&mut body)?));
+        let before = Some(take_head(&mut body)?);
+        let after = Some(take_head(&mut body)?);
         gaps.push(Gap { segments: start..end, before, after });
     }
     Ok(gaps)
@@ -64,7 +65,8 @@ mod tests {
             before: head(7),
             after: head(300),
         };
-        let (gaps, mut bytes) = (Vec::from_iter(segments.iter().map(gap)), Vec::new());
+        let gaps = Vec::from_iter(segments.iter().map(gap));
+        let mut bytes = Vec::new();
         put_gaps(&mut bytes, &gaps);
         (gaps, bytes)
     }

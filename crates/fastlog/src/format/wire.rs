@@ -22,7 +22,8 @@ pub struct Malformed {
 /// The value and the length of the varint at the start of `bytes`. The length is 0 if the varint is
 /// truncated, or has more than 64 bits. Unlike an `Option`, two numbers are returned in registers.
 fn long_varint(bytes: &[u8]) -> (u64, usize) {
-    // An append time has two numbers of about five bytes. With a fixed length, this loop is unrolled.
+    // An append time has two numbers of about five bytes. With a fixed length, this loop is
+    // unrolled.
     if let Some(bytes) = bytes.first_chunk::<8>() {
         let mut value = 0;
         for (position, byte) in bytes.iter().enumerate() {

@@ -1,5 +1,8 @@
-//! A map from group numbers to values, in the order of the numbers. Every record looks up its group,
-//! and numbers are assigned one after another, so the map has one search for a page of them.
+//! A map from group numbers to values, in the order of the numbers.
+//!
+//! Every record looks up its group, so lookups must be fast. Group numbers are assigned
+//! consecutively, so the map stores them in pages of [`PAGE_GROUPS`]. A lookup searches only for
+//! the page, and then indexes into it.
 
 use std::collections::BTreeMap;
 
@@ -64,7 +67,8 @@ impl<T: Default> GroupMap<T> {
 
     /// The groups from `first` on.
     pub(crate) fn iter_from(&self, first: GroupNo) -> impl Iterator<Item = (GroupNo, &T)> {
-        let slots = self.pages.range(place_of(first).0..).flat_map(|(key, page)| {
+        let (first_page, _) = place_of(first);
+        let slots = self.pages.range(first_page..).flat_map(|(key, page)| {
             page.iter().zip(0..PAGE_GROUPS).map(move |(slot, at)| (key * PAGE_GROUPS + at, slot))
         });
         let present = slots.filter_map(|(number, slot)| Some((GroupNo(number), slot.as_deref()?)));
@@ -90,7 +94,8 @@ mod tests {
 
     #[test]
     fn groups_come_in_order_and_removed_ones_leave_nothing() {
-        let (mut map, numbers) = (GroupMap::default(), [u32::MAX, 64, 0, 63, 65].map(GroupNo));
+        let mut map = GroupMap::default();
+        let numbers = [u32::MAX, 64, 0, 63, 65].map(GroupNo);
         for number in numbers.into_iter().chain(numbers) {
             *map.get_or_default(number) = number.0;
         }

@@ -42,10 +42,13 @@ impl GroupOps {
     /// so of the group's operations between two such values, only the last needs to be kept.
     pub(crate) fn push(&mut self, op: OpNo, watermarks: &[OpNo]) {
         self.0.push(op);
-        self.0.dedup_by(|next, at| {
-            let is_needed = watermarks.iter().any(|watermark| (*at..*next).contains(watermark));
+        // `dedup_by` removes `later` if the closure returns true. To drop `earlier` instead, it is
+        // overwritten with `later` first.
+        self.0.dedup_by(|later, earlier| {
+            let is_needed =
+                watermarks.iter().any(|watermark| (*earlier..*later).contains(watermark));
             if !is_needed {
-                *at = *next;
+                *earlier = *later;
             }
             !is_needed
         });
@@ -93,8 +96,8 @@ mod tests {
             }
         }
         assert!(ops.0.len() <= 3, "{ops:?}");
-        let (accepted, written, durable) = (OpNo(100), OpNo(20), OpNo(10));
-        assert_eq!(ops.watermarks(&log), Watermarks { accepted, written, durable });
+        let expected = Watermarks { accepted: OpNo(100), written: OpNo(20), durable: OpNo(10) };
+        assert_eq!(ops.watermarks(&log), expected);
         ops.remove_after(OpNo(20));
         assert_eq!(ops.last(), OpNo(20));
         assert_eq!(GroupOps::default().watermarks(&log), Watermarks::default());

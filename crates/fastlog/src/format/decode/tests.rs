@@ -71,9 +71,10 @@ fn entries_of_all_shapes() -> Vec<Entry> {
 /// before.
 fn frame_payloads(mut batch: Payload) -> Vec<Vec<u8>> {
     let salt = Salt::new(LogUid([1; 16]), SegmentNo(1));
-    let chain = Chain { next: Sequence(1), previous: Masked(0), sync_point: Sequence(0) };
+    let mut chain = Chain { next: Sequence(1), previous: Masked(0), sync_point: Sequence(0) };
     let end = batch.seal(chain, salt);
-    let (mut rest, mut chain, mut payloads) = (batch.bytes(), chain, Vec::new());
+    let mut rest = batch.bytes();
+    let mut payloads = Vec::new();
     while !rest.is_empty() {
         let Found::Frame(frame) = Found::at_start(rest, rest.len() as u64, salt) else {
             panic!("frame {} is invalid", payloads.len() + 1)
