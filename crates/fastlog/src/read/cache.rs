@@ -15,7 +15,7 @@ use std::sync::Arc;
 use crate::format::{FramePlace, GroupNo, SegmentNo};
 use crate::options::Memory;
 use crate::read::block::{Block, end_of};
-use crate::read::runs::{Publisher, Runs};
+use crate::read::runs::{Publisher, ReleasedRun, Runs};
 use crate::tables::groups::{Edit, Tables};
 use crate::tables::index::Span;
 use raftlog_model::{IndexRange, LogIndex, SharedBytes};
@@ -35,21 +35,33 @@ pub(crate) struct FrameCache {
     written: usize,
     /// Length of the first `written` batches, in bytes.
     written_bytes: usize,
-    /// Older frames. The flag is set when a block is read, and cleared when eviction passes it
-    /// over.
-    blocks: BTreeMap<FramePlace, (Block, bool)>,
+    /// Older frames.
+    blocks: BTreeMap<FramePlace, CachedBlock>,
     /// The keys of `blocks`, in the order in which eviction visits them.
     order: VecDeque<FramePlace>,
     /// Memory used by `blocks`, in bytes.
     held_bytes: u64,
     /// Cache misses that are queued for loading.
-    misses: VecDeque<(FramePlace, u64)>,
+    misses: VecDeque<Miss>,
     /// The end of the written part of the log.
     end: FramePlace,
     publisher: Publisher,
-    /// The groups whose newest entries are being read. Their appends are published at once, which
-    /// other groups need not pay for.
+    /// The groups whose newest entries are being read. Only their appends are published at once, so
+    /// that appends to other groups avoid this cost.
     followed: BTreeSet<GroupNo>,
+}
+
+struct CachedBlock {
+    block: Block,
+    /// Set when the block is read, and cleared when eviction gives the block a second chance.
+    was_read: bool,
+}
+
+/// A request to load the frames that begin in the `len` bytes at `place`.
+#[derive(PartialEq, Eq)]
+struct Miss {
+    place: FramePlace,
+    len: u64,
 }
 
 impl FrameCache {
@@ -70,7 +82,7 @@ impl FrameCache {
         }
     }
 
-    /// What readers search without the lock.
+    /// The published runs, which readers search without the lock.
     pub(crate) fn runs(&self) -> Arc<Runs> {
         Arc::clone(&self.publisher.runs)
     }
@@ -81,16 +93,18 @@ impl FrameCache {
         if !self.keeps_written() {
             return;
         }
+        // From now on, the tables record their edits for `follow_edits`.
         tables.edits.get_or_insert_default();
-        let Some((group, Some(bounds))) = tables.group(number).map(|it| (it, it.bounds)) else {
-            return;
-        };
+        let Some(group) = tables.group(number) else { return };
+        let Some(bounds) = group.bounds else { return };
+        let last_wanted = range.last().min(bounds.last());
         let mut next = bounds.intersection(range).map(IndexRange::first);
-        while let Some(index) = next.filter(|next| *next <= range.last().min(bounds.last()))
+        while let Some(index) = next
+            && index <= last_wanted
             && let Some(span) = group.entries.span(index)
             && let Some((_, block)) = self.find_entry(span, index)
         {
-            let last = self.publisher.publish((number, &group.entries), (bounds, index), &block);
+            let last = self.publisher.publish(number, &group.entries, bounds, index, &block);
             if last == Some(bounds.last()) {
                 self.followed.insert(number);
             }
@@ -113,7 +127,7 @@ impl FrameCache {
                     self.publish(tables, group, range);
                 }
                 Edit::Removed(group, _) if tables.group(group).is_none() => {
-                    _ = self.followed.remove(&group)
+                    self.followed.remove(&group);
                 }
                 _ => {}
             }
@@ -161,66 +175,87 @@ impl FrameCache {
         }
     }
 
+    /// Moves the written batches from `recent` to `blocks`, and joins adjacent batches.
     fn join(&mut self, tables: &mut Tables) {
-        let (mut blocks, mut released): (Vec<(FramePlace, Vec<u8>)>, _) = (Vec::new(), Vec::new());
-        for Block { place, bytes } in self.recent.drain(..self.written.min(self.recent.len())) {
-            released.push(place);
-            match blocks.last_mut() {
-                Some((first, joined)) if end_of(*first, joined.len()) == place => {
-                    joined.extend_from_slice(&bytes);
+        let mut joined: Vec<(FramePlace, Vec<u8>)> = Vec::new();
+        let mut batch_places = Vec::new();
+        let count = self.written.min(self.recent.len());
+        for batch in self.recent.drain(..count) {
+            batch_places.push(batch.place);
+            match joined.last_mut() {
+                Some((place, bytes)) if end_of(*place, bytes.len()) == batch.place => {
+                    bytes.extend_from_slice(&batch.bytes);
                 }
-                _ => blocks.push((place, bytes.to_vec())),
+                _ => joined.push((batch.place, batch.bytes.to_vec())),
             }
         }
-        (self.written, self.written_bytes) = (0, 0);
-        let runs: Vec<_> =
-            released.into_iter().flat_map(|place| self.publisher.release(place)).collect();
-        for (place, bytes) in blocks {
+        self.written = 0;
+        self.written_bytes = 0;
+        let mut released = Vec::new();
+        for place in batch_places {
+            released.extend(self.publisher.release(place));
+        }
+        for (place, bytes) in joined {
             self.insert(Block { place, bytes: SharedBytes::from(bytes) });
         }
-        // The entries of groups that are being read are published again, in the joined blocks.
-        let mut read = BTreeMap::new();
-        for (group, first, was_read) in runs {
-            let known = read.entry(group).or_insert((first, false));
-            *known = (first.min(known.0), known.1 || was_read);
+        self.publish_again(tables, released);
+    }
+
+    /// Publishes the entries of `released` runs again, now in the joined blocks, if any of their
+    /// group's runs was read. The other groups of these runs are no longer followed.
+    fn publish_again(&mut self, tables: &mut Tables, released: Vec<ReleasedRun>) {
+        let mut merged_by_group = BTreeMap::new();
+        for run in released {
+            let merged = merged_by_group.entry(run.group).or_insert(run);
+            merged.first = merged.first.min(run.first);
+            merged.was_read |= run.was_read;
         }
-        for (group, (first, was_read)) in read {
-            match IndexRange::new(first, LogIndex(u64::MAX)).filter(|_| was_read) {
-                Some(range) => self.publish(tables, group, range),
-                None => _ = self.followed.remove(&group),
+        for ReleasedRun { group, first, was_read } in merged_by_group.into_values() {
+            if was_read && let Some(range) = IndexRange::new(first, LogIndex(u64::MAX)) {
+                self.publish(tables, group, range);
+            } else {
+                self.followed.remove(&group);
             }
         }
     }
 
     /// Caches a block, and evicts others to stay within the budget.
     pub(crate) fn insert(&mut self, block: Block) {
-        let (place, new_bytes) = (block.place, block.held_bytes());
+        let place = block.place;
+        let new_bytes = block.held_bytes();
         let Some(others_max) = self.budget_bytes().checked_sub(new_bytes) else { return };
-        while self.held_bytes > others_max
-            && let Some(place) = self.order.pop_front()
-        {
-            let was_read = self.blocks.get_mut(&place).map(|(_, read)| std::mem::take(read));
-            match was_read.map(|was_read| self.publisher.take_was_read(place) || was_read) {
-                // Second chance.
-                Some(true) => self.order.push_back(place),
-                Some(false) => self.remove(place),
-                // It was removed already.
-                None => {}
-            }
-        }
+        self.evict_down_to(others_max);
         self.held_bytes += new_bytes;
-        match self.blocks.insert(place, (block, false)) {
-            Some((replaced, _)) => {
-                self.held_bytes -= replaced.held_bytes();
+        match self.blocks.insert(place, CachedBlock { block, was_read: false }) {
+            Some(replaced) => {
+                self.held_bytes -= replaced.block.held_bytes();
                 self.publisher.release(place);
             }
             None => self.order.push_back(place),
         }
     }
 
+    /// Evicts blocks until they use at most `bytes_max`. A block that was read since eviction last
+    /// visited it gets a second chance.
+    fn evict_down_to(&mut self, bytes_max: u64) {
+        while self.held_bytes > bytes_max
+            && let Some(place) = self.order.pop_front()
+        {
+            // The block may have been removed already.
+            let Some(cached) = self.blocks.get_mut(&place) else { continue };
+            let was_block_read = std::mem::take(&mut cached.was_read);
+            let was_run_read = self.publisher.take_was_read(place);
+            if was_block_read || was_run_read {
+                self.order.push_back(place);
+            } else {
+                self.remove(place);
+            }
+        }
+    }
+
     fn remove(&mut self, place: FramePlace) {
-        if let Some((block, _)) = self.blocks.remove(&place) {
-            self.held_bytes -= block.held_bytes();
+        if let Some(cached) = self.blocks.remove(&place) {
+            self.held_bytes -= cached.block.held_bytes();
             self.publisher.release(place);
         }
     }
@@ -228,8 +263,11 @@ impl FrameCache {
     pub(crate) fn remove_segments(&mut self, segments: &BTreeSet<SegmentNo>) {
         for segment in segments.iter().copied() {
             let later = self.blocks.range(FramePlace { segment, offset: 0 }..);
-            let places = later.map(|(place, _)| *place).take_while(|it| it.segment == segment);
-            Vec::from_iter(places).into_iter().for_each(|place| self.remove(place));
+            let later = later.map(|(place, _)| *place);
+            let in_segment = Vec::from_iter(later.take_while(|place| place.segment == segment));
+            for place in in_segment {
+                self.remove(place);
+            }
         }
         self.order.retain(|place| !segments.contains(&place.segment));
     }
@@ -240,9 +278,12 @@ impl FrameCache {
             let next = self.recent.partition_point(|batch| batch.place <= place);
             return self.recent.get(next - 1).filter(|batch| batch.holds(place));
         }
-        let (_, (block, read)) = self.blocks.range_mut(..=place).next_back()?;
-        *read |= block.holds(place);
-        Some(&*block).filter(|block| block.holds(place))
+        let (_, cached) = self.blocks.range_mut(..=place).next_back()?;
+        if !cached.block.holds(place) {
+            return None;
+        }
+        cached.was_read = true;
+        Some(&cached.block)
     }
 
     /// The block that holds the entry `index` of `span`, and the part of the span in its frame.
@@ -251,14 +292,19 @@ impl FrameCache {
             return Some((span, self.find(span.frame)?.clone()));
         }
         // Blocks may begin and end anywhere among the frames of the span.
-        let end =
-            FramePlace { offset: span.frame.offset + u64::from(span.wide_bytes), ..span.frame };
-        let blocks = self.blocks.range_mut(..end).rev().map(|(_, known)| known);
-        blocks.take_while(|(block, _)| block.end() > span.frame).find_map(|(block, read)| {
-            let part = block.parts(span, span.frame).find(|part| part.range.contains(index))?;
-            *read = true;
-            Some((part, block.clone()))
-        })
+        let end_offset = span.frame.offset + u64::from(span.wide_bytes);
+        let end = FramePlace { offset: end_offset, ..span.frame };
+        for (_, CachedBlock { block, was_read }) in self.blocks.range_mut(..end).rev() {
+            if block.end() <= span.frame {
+                break;
+            }
+            let part = block.parts(span, span.frame).find(|part| part.range.contains(index));
+            if let Some(part) = part {
+                *was_read = true;
+                return Some((part, block.clone()));
+            }
+        }
+        None
     }
 
     /// Whether the frame at `place` belongs to one of the newest batches, which are in `recent`.
@@ -269,9 +315,10 @@ impl FrameCache {
     /// After a cache miss, queues the frames in the `len` bytes at `place` to be loaded.
     /// Returns whether this is a new request.
     pub(crate) fn request_load(&mut self, place: FramePlace, len: u64) -> bool {
-        let is_new = self.misses.len() < MISSES_MAX && !self.misses.contains(&(place, len));
+        let miss = Miss { place, len };
+        let is_new = self.misses.len() < MISSES_MAX && !self.misses.contains(&miss);
         if is_new {
-            self.misses.push_back((place, len));
+            self.misses.push_back(miss);
         }
         is_new
     }
@@ -285,18 +332,20 @@ impl FrameCache {
     pub(crate) fn next_miss(&mut self) -> Option<(FramePlace, u64)> {
         let Memory::Lazy { prefetch_bytes, .. } = self.memory else { return None };
         loop {
-            let (place, wanted) = self.misses.pop_front()?;
+            let Miss { place, len: wanted } = self.misses.pop_front()?;
             let before = self.blocks.range(..=place).next_back();
-            let is_loaded = before.is_some_and(|(_, (block, _))| block.holds(place));
+            let is_loaded = before.is_some_and(|(_, cached)| cached.block.holds(place));
             if place >= self.end || self.is_recent(place) || is_loaded {
                 continue;
             }
             let next_block = self.blocks.range(place..).next().map(|(next, _)| *next);
             let next_recent = self.recent.front().map(|batch| batch.place);
             let end = [next_block, next_recent, Some(self.end)].into_iter().flatten().min();
-            // If `end` is in a later segment, this segment can be read to its end.
-            let end = end.filter(|end| end.segment == place.segment);
-            let len = end.map_or(u64::MAX, |end| end.offset - place.offset);
+            let len = match end {
+                Some(end) if end.segment == place.segment => end.offset - place.offset,
+                // `end` is in a later segment, so this segment can be read to its end.
+                _ => u64::MAX,
+            };
             return Some((place, len.min(wanted).min(prefetch_bytes)));
         }
     }

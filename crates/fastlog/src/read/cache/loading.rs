@@ -17,6 +17,21 @@ const LOAD_BYTES: u64 = 256 << 10;
 /// Maximum number of threads that load segments when a log is opened.
 const THREADS_MAX: usize = 8;
 
+/// Frames of one segment that are loaded as one block.
+struct Piece {
+    /// Where the first frame begins.
+    first: FramePlace,
+    /// An offset within the last frame.
+    last_offset: u64,
+}
+
+/// The blocks that the threads have loaded so far.
+#[derive(Default)]
+struct Loaded {
+    blocks: Vec<Block>,
+    held_bytes: u64,
+}
+
 /// Loads the frames that hold uncompacted entries, using several threads. If the frames exceed
 /// `budget_bytes`, only the newest are loaded. Returns them in log order.
 pub(crate) fn load_uncompacted(
@@ -26,20 +41,19 @@ pub(crate) fn load_uncompacted(
     budget_bytes: u64,
 ) -> Vec<Block> {
     // The newest frames are loaded first.
-    let needed = Mutex::new(uncompacted_pieces(tables).into_iter().rev());
-    // The total memory of the loaded blocks, and the blocks.
-    let loaded = Mutex::new((0u64, Vec::new()));
+    let needed = Mutex::new(uncompacted_pieces(tables).into_values().rev());
+    let loaded = Mutex::new(Loaded::default());
     let load_pieces = || {
         loop {
             let next = needed.lock().unwrap_or_else(PoisonError::into_inner).next();
-            let Some(((segment, _), (first, last))) = next else { return };
-            let place = FramePlace { segment, offset: first };
+            let Some(piece) = next else { return };
+            let len = piece.last_offset - piece.first.offset + 1;
             // A frame that cannot be read is skipped here. A reader that needs it gets the error.
-            let Some(block) = load(files, uid, place, last - first + 1) else { continue };
+            let Some(block) = load(files, uid, piece.first, len) else { continue };
             let mut loaded = loaded.lock().unwrap_or_else(PoisonError::into_inner);
-            loaded.0 = loaded.0.saturating_add(block.held_bytes());
-            loaded.1.push(block);
-            if loaded.0 > budget_bytes {
+            loaded.held_bytes = loaded.held_bytes.saturating_add(block.held_bytes());
+            loaded.blocks.push(block);
+            if loaded.held_bytes > budget_bytes {
                 return;
             }
         }
@@ -52,34 +66,42 @@ pub(crate) fn load_uncompacted(
         }
         load_pieces();
     });
-    let (_, mut blocks) = loaded.into_inner().unwrap_or_else(PoisonError::into_inner);
-    blocks.sort_unstable_by_key(|block: &Block| Reverse(block.place));
+    let loaded = loaded.into_inner().unwrap_or_else(PoisonError::into_inner);
     // The threads finish in any order, so only now can the oldest blocks beyond the budget be
     // removed.
-    let mut budget_left = Some(budget_bytes);
-    blocks.retain(|block| {
-        budget_left =
-            budget_left.and_then(|budget_left| budget_left.checked_sub(block.held_bytes()));
-        budget_left.is_some()
-    });
+    newest_within_budget(loaded.blocks, budget_bytes)
+}
+
+/// The newest of `blocks` that together fit into `budget_bytes`, in log order.
+fn newest_within_budget(mut blocks: Vec<Block>, budget_bytes: u64) -> Vec<Block> {
+    blocks.sort_unstable_by_key(|block| Reverse(block.place));
+    let mut budget_left = budget_bytes;
+    let mut count = 0;
+    for block in &blocks {
+        let Some(left) = budget_left.checked_sub(block.held_bytes()) else { break };
+        budget_left = left;
+        count += 1;
+    }
+    blocks.truncate(count);
     blocks.reverse();
     blocks
 }
 
-/// Divides each segment into pieces of [`LOAD_BYTES`], and finds the frames that hold uncompacted
-/// entries. The result has an item for each piece in which such frames begin. The key is the
-/// segment and the piece number. The value is the offset of the first of these frames, and an
-/// offset in the last. A wide span belongs to the piece in which it begins.
-fn uncompacted_pieces(tables: &Tables) -> BTreeMap<(SegmentNo, u64), (u64, u64)> {
+/// Finds the frames that hold uncompacted entries. Frames that begin in the same [`LOAD_BYTES`] of
+/// a segment form a piece, whose key is the segment and the piece's number in that segment. A wide
+/// span belongs to the piece in which it begins.
+fn uncompacted_pieces(tables: &Tables) -> BTreeMap<(SegmentNo, u64), Piece> {
     let mut needed = BTreeMap::new();
     for group in tables.groups.values() {
         let Some(bounds) = group.bounds else { continue };
         let spans = group.entries.spans();
         for span in spans.filter(|span| span.range.intersection(bounds).is_some()) {
             let FramePlace { segment, offset } = span.frame;
-            let piece = needed.entry((segment, offset / LOAD_BYTES)).or_insert((offset, offset));
-            let last = offset + u64::from(span.wide_bytes.saturating_sub(1));
-            *piece = (piece.0.min(offset), piece.1.max(last));
+            let last_offset = offset + u64::from(span.wide_bytes.saturating_sub(1));
+            let key = (segment, offset / LOAD_BYTES);
+            let piece = needed.entry(key).or_insert(Piece { first: span.frame, last_offset });
+            piece.first.offset = piece.first.offset.min(offset);
+            piece.last_offset = piece.last_offset.max(last_offset);
         }
     }
     needed
@@ -101,5 +123,8 @@ pub(crate) fn load(files: &Files, uid: LogUid, place: FramePlace, len: u64) -> O
         reader.step(&frame);
     }
     bytes.shrink_to_fit();
-    (!bytes.is_empty()).then(|| Block { place, bytes: SharedBytes::from(bytes) })
+    if bytes.is_empty() {
+        return None;
+    }
+    Some(Block { place, bytes: SharedBytes::from(bytes) })
 }
