@@ -23,11 +23,12 @@ use raftlog_model::{
     Code, Entry, EntryHead, Fault, FaultKind, HeadRun, IndexRange, LogIndex, Place, SharedBytes,
 };
 
-/// How many bytes a running log reads for each byte of entries, if that saves calls.
+/// A running log reads up to this many bytes for each byte of entries, if that saves system calls.
 const SPREAD_OF_LOG: u64 = 12;
-/// The same for a view. It is lower, because a job reads the bytes between again for their own groups.
+/// The same limit for a view. It is lower, because a job that reads every group reads the bytes in
+/// between again, for the groups that they belong to.
 const SPREAD_OF_VIEW: u64 = 2;
-/// After so many adjacent spans, the frames that follow probably belong to the group too.
+/// After this many adjacent spans, the frames that follow probably belong to the same group.
 const DENSE_SPANS: usize = 8;
 
 /// Access to each group's index and to cached frames. A running log has both. A
@@ -44,17 +45,18 @@ pub(crate) trait Lookup: Send + Sync {
     fn cause_of_gap(&self, _group: GroupNo, _next: Option<LogIndex>) -> Option<Fault> {
         None
     }
-    /// Whether the entry `index`, which was in the frame `old` and is not there now, was only copied
-    /// forward and is still the same.
+    /// Whether the entry `index`, which was in the frame `old` and is not there now, was only
+    /// copied forward by a purge and is otherwise unchanged.
     fn was_only_moved(&self, _group: GroupNo, _index: LogIndex, _old: FramePlace) -> bool {
         false
     }
-    /// Whether another entry has taken the place of the entry `index`, which was in `old`. That is
-    /// known even after both were compacted.
+    /// Whether a newer entry has replaced the entry `index` that was in `old`. This is known even
+    /// after both entries were compacted.
     fn was_replaced(&self, _group: GroupNo, _index: LogIndex, _old: &Span) -> bool {
         false
     }
-    /// Whether only this process purges the log. A file that it has not purged is then lost.
+    /// Whether only this process purges the log. If so, a missing segment that this process has
+    /// not purged is a fault.
     fn knows_all_purges(&self) -> bool {
         false
     }
@@ -70,14 +72,17 @@ pub(crate) trait Lookup: Send + Sync {
     fn request_load(&self, _place: FramePlace, _len: u64) {}
 }
 
-/// Whether the entry `index`, as it was in `old`, belongs to the history that its group has now.
+/// Whether the entry `index` that was in `old` is still part of its group's history.
 fn is_unchanged(lookup: &dyn Lookup, group: GroupNo, index: LogIndex, old: &Span) -> bool {
     let current = lookup.chunk(group, index).and_then(|chunk| chunk.span(index));
-    let is_elsewhere = current.is_some_and(|now| (now.frame, now.at) != (old.frame, old.at));
-    !lookup.was_replaced(group, index, old)
-        && (!is_elsewhere || lookup.was_only_moved(group, index, old.frame))
+    let is_elsewhere = current.is_some_and(|span| span.frame != old.frame || span.at != old.at);
+    if lookup.was_replaced(group, index, old) {
+        return false;
+    }
+    !is_elsewhere || lookup.was_only_moved(group, index, old.frame)
 }
 
+/// The log that a [`RangeReader`] reads from.
 pub(crate) struct Source {
     pub(crate) files: Arc<Files>,
     pub(crate) lookup: Arc<dyn Lookup>,
@@ -99,9 +104,7 @@ pub(crate) struct RangeReader {
     span: Option<Span>,
     /// The part of a wide span that was used most recently.
     part: Option<Span>,
-    /// The span's next entry, and its offset in the frame's payload. An offset of 0 means unknown,
-    /// since no entry begins at 0.
-    cursor: (LogIndex, usize),
+    cursor: Cursor,
     /// The frame that was used most recently.
     frame: Option<Frame>,
     /// The most recently used block of cached frames, or the frames of a wide span.
@@ -109,10 +112,29 @@ pub(crate) struct RangeReader {
     reader: Option<SegmentReader>,
     /// How many bytes may be read for each byte of entries.
     spread: u64,
-    /// Whether adjacent small frames share a buffer. Each of their entries keeps all of it in memory.
+    /// Whether adjacent small frames share a buffer. Each of their entries then keeps the whole
+    /// buffer in memory.
     joins_frames: bool,
-    /// The most recently used segment path, with its segment number.
-    path: Option<(SegmentNo, Arc<Path>)>,
+    /// The path that was used most recently.
+    path: Option<SegmentPath>,
+}
+
+/// Where the next entry of the current span begins, so that decoding can continue there.
+#[derive(Clone, Copy)]
+struct Cursor {
+    index: LogIndex,
+    /// The entry's offset in the records of the current frame, or [`Cursor::UNKNOWN`].
+    at: usize,
+}
+
+impl Cursor {
+    /// No entry that follows another entry begins at this offset.
+    const UNKNOWN: usize = 0;
+}
+
+struct SegmentPath {
+    segment: SegmentNo,
+    path: Arc<Path>,
 }
 
 /// A frame that was checked, or that this process wrote.
@@ -124,13 +146,15 @@ struct Frame {
 }
 
 impl Frame {
+    /// Whether `records` contain all entries of `span`.
     fn holds(&self, span: &Span) -> bool {
-        let is_inside = |start: usize| {
-            let skip = u64::from(span.at).checked_sub(start as u64);
-            let end = skip.zip(span.lengths).map(|(skip, it)| skip + u64::from(it.encoded));
-            end.is_some_and(|end| end <= self.records.len() as u64)
-        };
-        self.place == span.frame && self.part_at.is_none_or(is_inside)
+        if self.place != span.frame {
+            return false;
+        }
+        let Some(part_at) = self.part_at else { return true };
+        let Some(lengths) = span.lengths else { return false };
+        let Some(start) = u64::from(span.at).checked_sub(part_at as u64) else { return false };
+        start + u64::from(lengths.encoded) <= self.records.len() as u64
     }
 }
 
@@ -164,7 +188,7 @@ impl RangeReader {
             chunk: None,
             span: None,
             part: None,
-            cursor: (range.first(), 0),
+            cursor: Cursor { index: range.first(), at: Cursor::UNKNOWN },
             frame: None,
             block: None,
             reader: None,
@@ -175,7 +199,10 @@ impl RangeReader {
     /// Returns the index of the next entry and the span that contains it; `None` at the end of the
     /// range. If the next entry is missing, returns a single error for the whole gap.
     fn next_span(&mut self) -> Result<Option<(LogIndex, Span)>, Error> {
-        let Some(wanted) = self.next.filter(|next| *next <= self.last) else { return Ok(None) };
+        let Some(wanted) = self.next else { return Ok(None) };
+        if wanted > self.last {
+            return Ok(None);
+        }
         let same = self.span.filter(|span| span.range.contains(wanted));
         let in_same_chunk = same.or_else(|| self.chunk.as_ref()?.span(wanted));
         self.span = in_same_chunk.or_else(|| self.open_chunk(wanted));
@@ -186,6 +213,11 @@ impl RangeReader {
             self.next = None;
             return Err(Error::Gone { index: wanted });
         }
+        Err(self.skip_gap(wanted).into())
+    }
+
+    /// Moves past the missing entries from `wanted` on, and returns the fault that explains them.
+    fn skip_gap(&mut self, wanted: LogIndex) -> Fault {
         let next_present = self.source.lookup.first_entry_from(self.group, wanted);
         self.next = next_present.filter(|next| *next <= self.last);
         let missing_last = self.next.and_then(LogIndex::previous).unwrap_or(self.last);
@@ -194,7 +226,7 @@ impl RangeReader {
             let gap = IndexRange::new(wanted, missing_last).unwrap_or(IndexRange::single(wanted));
             Fault::new(Code::DAMAGE, FaultKind::Note { found: unreadable_words(gap) })
         });
-        Err(fault.at_index(wanted).into())
+        fault.at_index(wanted)
     }
 
     /// Looks up the entry `wanted` in the index. Returns `None` if it does not exist.
@@ -205,7 +237,9 @@ impl RangeReader {
         let Source { lookup, live, .. } = &self.source;
         let chunk = lookup.chunk(self.group, wanted)?;
         let old_chunk = self.chunk.replace(Arc::clone(&chunk));
-        if let (true, Some(old_chunk), Some(previous)) = (*live, old_chunk, wanted.previous())
+        if *live
+            && let Some(old_chunk) = old_chunk
+            && let Some(previous) = wanted.previous()
             && let Some(returned) = old_chunk.span(previous)
             // A write replaces the entry `previous` before it adds a new entry `wanted`. `previous`
             // is looked up here, after `chunk` was fetched. So if `chunk` already has the new
@@ -222,14 +256,16 @@ impl RangeReader {
         Some(self.next_view().transpose()?.and_then(|(view, span)| self.placed(&view, &span)))
     }
 
-    /// Moves past the entry `index` of `span`, which ends at the offset `end` in the frame's records.
+    /// Moves past the entry `index` of `span`, which ends at offset `end` in the frame's records.
     #[inline]
     fn continue_after(&mut self, index: LogIndex, end: usize, span: &Span) {
         self.next = index.next();
         let is_last = index == span.range.last();
-        self.cursor = (index.next().unwrap_or(index), if is_last { 0 } else { end });
+        let at = if is_last { Cursor::UNKNOWN } else { end };
+        self.cursor = Cursor { index: index.next().unwrap_or(index), at };
     }
 
+    /// Builds the entry that `view` describes, from the current frame.
     #[inline]
     fn placed(&mut self, view: &EntryView, span: &Span) -> Result<PlacedEntry, Error> {
         let place = self.place_of(span, self.records_at() + view.span.start, view.span.len());
@@ -241,7 +277,7 @@ impl RangeReader {
     }
 
     /// The next entry's term, kind, lengths and location, without its data.
-    pub(crate) fn next_head(&mut self) -> Option<Result<EntryHead, Error>> {
+    pub(super) fn next_head(&mut self) -> Option<Result<EntryHead, Error>> {
         Some(self.next_view().transpose()?.map(|(view, span)| EntryHead {
             index: view.index,
             term: view.term,
@@ -254,7 +290,7 @@ impl RangeReader {
     }
 
     /// Summarizes the next run of entries that differ only in length. A run has at least one entry.
-    pub(crate) fn next_run(&mut self) -> Result<Option<HeadRun>, Error> {
+    pub(super) fn next_run(&mut self) -> Result<Option<HeadRun>, Error> {
         let Some((first, _)) = self.next_span()? else { return Ok(None) };
         let range = IndexRange::new(first, self.last);
         if let Some(run) = range.and_then(|range| self.chunk.as_ref()?.summary(range)) {
@@ -274,16 +310,19 @@ impl RangeReader {
         self.next = index.next();
         while let Err(error) = self.load_entry(index, &mut span) {
             let is_gone = matches!(error, Error::Gone { .. });
-            span = is_gone.then(|| self.follow_copy(index, &span)).flatten().ok_or(error)?;
+            if !is_gone {
+                return Err(error);
+            }
+            span = self.follow_copy(index, &span).ok_or(error)?;
         }
         let records = self.frame.as_ref().map_or(&[][..], |frame| &*frame.records);
         // Start decoding at the nearest known offset: the cursor, or else the start of the span.
-        let (nearest, at) = match self.cursor {
-            (next, at) if next == index && at > 0 => (index, at),
-            _ => (
-                span.range.first(),
-                usize::try_from(span.at).unwrap_or(usize::MAX) - self.records_at(),
-            ),
+        let is_at_cursor = self.cursor.index == index && self.cursor.at != Cursor::UNKNOWN;
+        let Cursor { index: nearest, at } = if is_at_cursor {
+            self.cursor
+        } else {
+            let at_in_payload = usize::try_from(span.at).unwrap_or(usize::MAX);
+            Cursor { index: span.range.first(), at: at_in_payload - self.records_at() }
         };
         let term = span.shape.term;
         let skip = index.0 - nearest.0;
@@ -305,18 +344,25 @@ impl RangeReader {
     #[cold]
     fn follow_copy(&mut self, index: LogIndex, old: &Span) -> Option<Span> {
         let chunk = self.source.lookup.chunk(self.group, index)?;
-        let span = chunk.span(index).filter(|span| span.frame > old.frame)?;
-        self.source.lookup.was_only_moved(self.group, index, old.frame).then(|| {
-            (self.chunk, self.span) = (Some(chunk), Some(span));
-            span
-        })
+        let span = chunk.span(index)?;
+        let was_copied = span.frame > old.frame
+            && self.source.lookup.was_only_moved(self.group, index, old.frame);
+        if !was_copied {
+            return None;
+        }
+        self.chunk = Some(chunk);
+        self.span = Some(span);
+        Some(span)
     }
 
-    /// Reads the entries of `span` from `first` on, whichever group they belong to. Many spans share
-    /// a frame, which is then read only once.
+    /// Reads the entries of `span` from `first` on, whichever group they belong to. Many spans
+    /// share a frame, which is then read only once.
     pub(crate) fn read_span(&mut self, span: Span, first: LogIndex) -> Result<Vec<Entry>, Error> {
-        (self.span, self.next, self.last) = (Some(span), Some(first), span.range.last());
-        (self.cursor.1, self.part) = (0, None);
+        self.span = Some(span);
+        self.next = Some(first);
+        self.last = span.range.last();
+        self.cursor.at = Cursor::UNKNOWN;
+        self.part = None;
         std::iter::from_fn(|| self.next_entry()).map(|placed| Ok(placed?.entry)).collect()
     }
 
@@ -324,10 +370,10 @@ impl RangeReader {
     fn place_of(&mut self, span: &Span, at: usize, len: usize) -> Place {
         let FramePlace { segment, offset } = span.frame;
         let file = match &self.path {
-            Some((known, path)) if *known == segment => Arc::clone(path),
+            Some(known) if known.segment == segment => Arc::clone(&known.path),
             _ => {
                 let path: Arc<Path> = Arc::from(self.source.files.segment_path(segment).as_path());
-                self.path = Some((segment, Arc::clone(&path)));
+                self.path = Some(SegmentPath { segment, path: Arc::clone(&path) });
                 path
             }
         };

@@ -1,5 +1,5 @@
-//! Reads entries where they are in their frames, without building an `Entry` for each. Within a span,
-//! the index is not consulted again.
+//! Reads entries in place in their frames, without building an `Entry` for each. The index is
+//! consulted only once for each span.
 
 use std::ops::ControlFlow;
 
@@ -12,7 +12,8 @@ use raftlog_model::{LogIndex, Place, SharedBytes};
 
 /// Receives entries from a [`SpanReader`].
 pub trait SpanVisitor {
-    /// `entry` refers to `bytes`, which begin at `place` in the files. `Break` ends the current read.
+    /// `entry` refers to `bytes`, which begin at `place` in the files. `Break` ends the current
+    /// read.
     fn visit(&mut self, bytes: &SharedBytes, place: &Place, entry: EntryView) -> ControlFlow<()>;
 }
 
@@ -20,12 +21,12 @@ pub trait SpanVisitor {
 pub struct SpanReader(Option<RangeReader>);
 
 impl SpanReader {
-    pub(crate) fn new(reader: Option<RangeReader>) -> SpanReader {
+    pub(in crate::read) fn new(reader: Option<RangeReader>) -> SpanReader {
         SpanReader(reader.map(|reader| RangeReader { joins_frames: true, ..reader }))
     }
 
-    /// Passes the next entry to `visitor`, and those that were read with it. Returns `false` if there is
-    /// no further entry.
+    /// Passes the next entry to `visitor`, and the entries that were read with it. Returns `false`
+    /// if there is no further entry.
     ///
     /// # Errors
     /// As for [`LogView::entries`](crate::LogView::entries).
@@ -59,7 +60,8 @@ impl RangeReader {
             let end = view.span.end;
             let flow = visitor.visit(records, place, view);
             if flow.is_continue()
-                && let Some(next) = index.next().filter(|next| *next <= last)
+                && let Some(next) = index.next()
+                && next <= last
                 && let Ok(next) = EntryView::decode(records, end, next, Some(part.shape.term))
             {
                 view = next;
@@ -72,9 +74,11 @@ impl RangeReader {
 
     /// If `part` belongs to a wide span, visits the entries in its later frames.
     fn visit_later_parts(&mut self, part: &Span, mut place: Place, visitor: &mut impl SpanVisitor) {
-        let (Some(span), Some(block)) = (self.span.filter(Span::is_wide), &self.block) else {
+        let Some(span) = self.span else { return };
+        if !span.is_wide() {
             return;
-        };
+        }
+        let Some(block) = &self.block else { return };
         let Some(from) = block.after(part.frame) else { return };
         let last = span.range.last().min(self.last);
         place.offset_bytes = block.place.offset;
@@ -92,8 +96,9 @@ impl RangeReader {
         }
     }
 
-    /// Reads the frame of `span` into one buffer with the frames of the next spans, if there are many
-    /// of them close by. A log that was written entry by entry would otherwise cost an allocation for each.
+    /// Reads the frame of `span` into one buffer with the frames of the next spans, if many of them
+    /// are close by. A log that was written entry by entry would otherwise cost an allocation for
+    /// each entry.
     pub(super) fn read_with_next_frames(
         &mut self,
         index: LogIndex,
