@@ -4,7 +4,7 @@
 //! Each frame contains the checksum of the previous frame, so a new frame proves that it continues
 //! what was read before. Each look also rereads the last bytes that the previous look read. A frame
 //! never changes once it is written. So if these bytes differ, either the file now belongs to
-//! another log, or a recovery has cut off their frame.
+//! another log, or a recovery has truncated their frame.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -27,7 +27,7 @@ use raftlog_model::{GroupId, IoError, LogIndex, Place};
 use raftlog_vfs::OpenMode;
 
 /// If the next segment fails to continue the log for this many looks in a row, a recovery must have
-/// cut off the last frame read.
+/// truncated the last frame read.
 const MISMATCHES_MAX: u32 = 25;
 
 /// The result of [`Follower::look`].
@@ -37,7 +37,7 @@ pub enum Followed {
     Nothing,
     /// New batches were read.
     New,
-    /// The last frame read or the next one is gone: purged, or cut off by a recovery.
+    /// The last frame read or the next one is gone: purged, or truncated by a recovery.
     Lost,
     /// The callback asked to stop.
     Ended,
@@ -99,18 +99,11 @@ impl Follower {
                 end @ (Followed::Lost | Followed::Ended) => return Ok(end),
             }
             let number = self.next.place.segment.next();
-            // While the writer is still creating the next segment, that segment's header is
-            // invalid.
-            let header = match self.open_segment(number)? {
-                Some(file) => match file.header()? {
-                    Ok(header) => Some(header),
-                    Err(error) => refuse_newer(&file.path, &error).map(|()| None)?,
-                },
+            let head = match self.open_segment(number)? {
+                Some(file) => self.head_before_segment(&file, number)?,
                 None if self.was_purged(number)? => return Ok(Followed::Lost),
                 None => None,
             };
-            let header = header.filter(|known| (known.uid, known.number) == (self.uid, number));
-            let head = header.as_ref().map(ChainHead::before);
             if head == Some(self.next.head) {
                 self.next.place = FramePlace { segment: number, offset: FRAMES_OFFSET };
                 self.bytes_before = None;
@@ -133,11 +126,33 @@ impl Follower {
         self.unfinished.as_ref()
     }
 
-    /// Whether the absent segment `number` has come and gone. A purge may remove it before the segment
-    /// that is being read.
+    /// The chain head from which `file` continues the log; `None` unless the file has a valid
+    /// header for segment `number` of this log.
+    fn head_before_segment(
+        &self,
+        file: &NamedFile,
+        number: SegmentNo,
+    ) -> Result<Option<ChainHead>, Error> {
+        match file.header()? {
+            Ok(header) if header.uid == self.uid && header.number == number => {
+                Ok(Some(ChainHead::before(&header)))
+            }
+            Ok(_) => Ok(None),
+            // The header is invalid while the writer is still creating the segment.
+            Err(error) => {
+                refuse_newer(&file.path, &error)?;
+                Ok(None)
+            }
+        }
+    }
+
+    /// Whether the absent segment `number` was created and then purged. A purge may remove it
+    /// before the segment that is being read.
     fn was_purged(&self, number: SegmentNo) -> Result<bool, IoError> {
-        let anchor = AnchorSlots::peek(&self.files);
-        let has_existed = anchor.is_some_and(|it| it.newest().is_some_and(|it| it.newest > number));
+        let slots = AnchorSlots::peek(&self.files);
+        let anchor = slots.as_ref().and_then(AnchorSlots::newest);
+        let has_existed = anchor.is_some_and(|anchor| anchor.newest > number);
+        // The writer may have created the segment since the caller found it absent.
         Ok(has_existed && self.open_segment(number)?.is_none())
     }
 
@@ -156,7 +171,11 @@ impl Follower {
         let Some(file) = self.open_segment(number)? else { return Ok(Followed::Lost) };
         let bytes_before = read_before(&file, offset)?;
         let is_other_log = file.header()?.is_ok_and(|header| header.uid != self.uid);
-        if is_other_log || *self.bytes_before.get_or_insert(bytes_before) != bytes_before {
+        if is_other_log {
+            return Ok(Followed::Lost);
+        }
+        let expected_before = *self.bytes_before.get_or_insert(bytes_before);
+        if bytes_before != expected_before {
             return Ok(Followed::Lost);
         }
         // Most looks end here, because nothing new was written. What follows is then zeros, or old
@@ -170,7 +189,8 @@ impl Follower {
         let mut scan = Scan::starting(Arc::clone(&file), self.uid, self.next)?;
         let mut found = Followed::Nothing;
         while let Some(section) = scan.next_section()? {
-            (self.next, found) = (section.to, Followed::New);
+            self.next = section.to;
+            found = Followed::New;
             for step in section.steps {
                 match self.visit_op(step.op, &section.spans, visit) {
                     Ok(ControlFlow::Continue(())) => {}
@@ -190,10 +210,13 @@ impl Follower {
     /// The location of the next frame, if the writer has begun it.
     fn next_frame_if_begun(&self, file: &NamedFile) -> Result<Option<Place>, IoError> {
         let Point { place, head } = self.next;
-        let is_begun = file.has_frame_header(place.offset, head.next)?;
-        Ok(is_begun.then(|| file.place(place.offset, FRAME_HEADER_BYTES as u64)))
+        if !file.has_frame_header(place.offset, head.next)? {
+            return Ok(None);
+        }
+        Ok(Some(file.place(place.offset, FRAME_HEADER_BYTES as u64)))
     }
 
+    /// Calls `visit` for the new entries of `op`, or updates the names of the groups.
     fn visit_op(
         &mut self,
         op: StepOp,
@@ -206,9 +229,15 @@ impl Follower {
                     return Ok(ControlFlow::Continue(()));
                 };
                 let mut index = EntryIndex::default();
-                spans.get(positions).into_iter().flatten().for_each(|span| index.push(span));
-                let (files, lookup) = (Arc::clone(&self.files), Arc::new(index));
-                let source = Source { files, lookup, uid: self.uid, live: true };
+                for span in spans.get(positions).unwrap_or_default() {
+                    index.push(span);
+                }
+                let source = Source {
+                    files: Arc::clone(&self.files),
+                    lookup: Arc::new(index),
+                    uid: self.uid,
+                    live: true,
+                };
                 let mut reader = RangeReader::new(source, group, range);
                 while let Some(entry) = reader.next_entry() {
                     if visit(name, entry?).is_break() {

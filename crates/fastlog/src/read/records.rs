@@ -60,15 +60,22 @@ enum Field {
     Key(Vec<u8>),
 }
 
-/// The latest record for each field: its frame, and its offset in the frame's payload.
-type Latest = BTreeMap<(GroupNo, Field), (FramePlace, usize)>;
+struct RecordPlace {
+    frame: FramePlace,
+    /// Where the record begins in the frame's payload.
+    start: usize,
+}
+
+/// The latest record that sets each field of each group.
+type Latest = BTreeMap<(GroupNo, Field), RecordPlace>;
 type Visit<'v> = &'v mut dyn FnMut(RecordView) -> Result<(), Error>;
 
+/// What a segment contains after its header and sync slots.
 enum Piece<'p> {
     /// A valid frame with its payload.
     Frame(FramePlace, &'p Frame, &'p [u8]),
-    /// Bytes that are not a valid frame: their start, and their end offset.
-    Invalid(FramePlace, u64),
+    /// Bytes that are not a valid frame.
+    Invalid { start: FramePlace, end_offset: u64 },
 }
 
 impl LogView {
@@ -111,10 +118,10 @@ impl LogView {
                 Piece::Frame(place, frame, payload) => {
                     self.visit_frame(&latest, file, place, frame, payload, visit)
                 }
-                Piece::Invalid(at, end) => {
+                Piece::Invalid { start, end_offset } => {
                     let standing =
-                        if self.is_torn(at) { Standing::Torn } else { Standing::Damaged };
-                    let place = file.place(at.offset, end.saturating_sub(at.offset));
+                        if self.is_torn(start) { Standing::Torn } else { Standing::Damaged };
+                    let place = file.place(start.offset, end_offset.saturating_sub(start.offset));
                     visit(record_view("frame", place, false, standing))
                 }
             })?;
@@ -128,18 +135,19 @@ impl LogView {
         end.is_none_or(|(last, end)| place >= FramePlace { segment: *last, offset: *end })
     }
 
+    /// Calls `visit` for the header and the sync slots of a segment.
     fn visit_segment_head(&self, number: SegmentNo, visit: Visit<'_>) -> Result<(), Error> {
         let file = self.files.segment(number)?;
-        let is_sound = file.header()?.is_ok();
+        let is_valid = file.header()?.is_ok();
         let is_part_of_log = self.ends.contains_key(&number);
-        let standing = match (is_sound, is_part_of_log) {
+        let standing = match (is_valid, is_part_of_log) {
             (true, true) => Standing::Live,
             (true, false) => Standing::Dead,
             (false, true) => Standing::Damaged,
             (false, false) => Standing::Torn,
         };
         let place = file.place(0, SECTOR_BYTES as u64);
-        visit(record_view("segment header", place, is_sound, standing))?;
+        visit(record_view("segment header", place, is_valid, standing))?;
         let slots = file.sync_slots()?;
         let counters = slots.iter().map(|slot| slot.as_ref().map(|slot| slot.counter));
         visit_slots("sync slot", &file, SYNC_SLOT_OFFSETS, counters, visit)
@@ -167,19 +175,16 @@ impl LogView {
             if !reader.skip_zeros()? {
                 return Ok(());
             }
-            let from = FramePlace { offset: reader.place().offset.max(FRAMES_OFFSET), ..place };
+            let start = FramePlace { offset: reader.place().offset.max(FRAMES_OFFSET), ..place };
             reader.seek(place.offset);
             let all = Sequence(1)..=Sequence(u64::MAX);
             let found = reader.find_valid(all, &mut budget)?;
             let end = if found.is_some() { reader.place().offset } else { reader.size() };
-            // If the log continues in the next segment, the rest of this segment is unused.
-            let is_unused = self.ends.get(&number).is_some_and(|end| place.offset >= *end)
-                && self.ends.keys().next_back() != Some(&number)
-                && !self.has_damage_at(&reader.file().path, place.offset);
+            let is_unused = self.is_in_unused_rest(reader.file(), place);
             // A recycled file may still have its old data at the end.
             let is_old_data = is_recycled && found.is_none() && !self.is_damaged();
             if !is_unused && !is_old_data {
-                visit(reader.file(), Piece::Invalid(from, end))?;
+                visit(reader.file(), Piece::Invalid { start, end_offset: end })?;
             }
             match found {
                 Some(Found::Frame(_)) => {}
@@ -190,6 +195,15 @@ impl LogView {
         }
     }
 
+    /// Whether `place` is in the unused rest of a segment: after its last frame, when the log
+    /// continues in the next segment and no damage was reported at `place`.
+    fn is_in_unused_rest(&self, file: &NamedFile, place: FramePlace) -> bool {
+        let is_after_frames = self.ends.get(&place.segment).is_some_and(|end| place.offset >= *end);
+        let is_last_segment = self.ends.keys().next_back() == Some(&place.segment);
+        is_after_frames && !is_last_segment && !self.has_damage_at(&file.path, place.offset)
+    }
+
+    /// Calls `visit` for each record of a valid frame, up to the first malformed record.
     fn visit_frame(
         &self,
         latest: &Latest,
@@ -217,10 +231,8 @@ impl LogView {
                     return visit(record_view("record", place, true, Standing::Damaged));
                 }
             };
-            let standing = match self.is_torn(at) {
-                true => Standing::Torn,
-                false => self.standing(latest, at, &record),
-            };
+            let standing =
+                if self.is_torn(at) { Standing::Torn } else { self.standing(latest, at, &record) };
             let place = place_in_payload(record.span.start, record.span.len());
             let (range, entries) = range_and_count(&record.op);
             let group = self.tables.group(record.group).map(|group| group.id.clone());
@@ -236,22 +248,27 @@ impl LogView {
         if let Op::Entries(entries) = &record.op {
             return self.standing_of_entries(at, record.group, entries.range, &record.span);
         }
-        if !matches!(record.op, Op::Base { .. }) && self.tables.group(record.group).is_none() {
+        let group = self.tables.group(record.group);
+        let belongs_to_group = !matches!(record.op, Op::Base { .. });
+        if belongs_to_group && group.is_none() {
             return Standing::Dead;
         }
-        // The record that removed the key may have been in a gap.
-        let is_key_gone = |key| self.tables.group(record.group).is_some_and(|it| !it.has_key(key));
-        let was_removed = matches!(record.op, Op::StablePut { key, .. } if is_key_gone(key));
-        match fields_set_by(&record.op).first() {
-            None => Standing::Live,
-            Some(field) => match latest.get(&(record.group, field.clone())) {
-                _ if was_removed => Standing::Superseded,
-                // A base and its gaps share a frame.
-                Some((frame, _)) if *field == Field::Base && *frame == at => Standing::Live,
-                Some(newest) if *newest == (at, record.span.start) => Standing::Live,
-                _ => Standing::Superseded,
-            },
+        // `latest` may lack the record that deleted a key, because a purge may have removed its
+        // segment.
+        if let Op::StablePut { key, .. } = record.op
+            && let Some(group) = group
+            && !group.has_key(key)
+        {
+            return Standing::Superseded;
         }
+        let Some(field) = fields_set_by(&record.op).into_iter().next() else {
+            return Standing::Live;
+        };
+        let is_base = field == Field::Base;
+        let Some(newest) = latest.get(&(record.group, field)) else { return Standing::Superseded };
+        // A base and its list of gaps share a frame, and both are in use.
+        let is_newest = newest.frame == at && (is_base || newest.start == record.span.start);
+        if is_newest { Standing::Live } else { Standing::Superseded }
     }
 
     /// Determines whether the log still uses this record's copy of any entry in `range`. `record`
@@ -269,10 +286,14 @@ impl LogView {
             return Standing::Dead;
         };
         let mut next = Some(common.first());
-        while let Some(index) = next.filter(|index| *index <= common.last()) {
+        while let Some(index) = next
+            && index <= common.last()
+        {
             let Some(span) = self.tables.span(group, index) else { break };
-            let is_in_record = usize::try_from(span.at).is_ok_and(|start| record.contains(&start));
-            if (span.frame == at && is_in_record) || span.covers(at) {
+            let is_offset_in_record =
+                usize::try_from(span.at).is_ok_and(|start| record.contains(&start));
+            let begins_in_record = span.frame == at && is_offset_in_record;
+            if begins_in_record || span.covers(at) {
                 return Standing::Live;
             }
             next = span.range.last().next();
@@ -281,7 +302,8 @@ impl LogView {
     }
 }
 
-/// The record of format 1 that is in use whenever `record` is, and the name of `record`'s type.
+/// Converts `record` to a record of format 1 with the same standing, so that one set of rules
+/// covers all formats. Also returns the name of the original type.
 fn as_plain(record: AnyRecord<'_>) -> (Record<'_>, &'static str) {
     match record {
         AnyRecord::Plain(record) => {
@@ -361,7 +383,10 @@ fn remember_latest(latest: &mut Latest, place: FramePlace, payload: &[u8]) {
     while let Ok(Some(record)) = records.next_any() {
         let (record, _) = as_plain(record);
         for field in fields_set_by(&record.op) {
-            latest.insert((record.group, field), (place, record.span.start));
+            latest.insert(
+                (record.group, field),
+                RecordPlace { frame: place, start: record.span.start },
+            );
         }
     }
 }

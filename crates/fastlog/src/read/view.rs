@@ -24,18 +24,18 @@ use raftlog_vfs::Held;
 
 /// A read-only view of a store. It locks out writers, unless it was opened live.
 pub struct LogView {
-    pub(crate) files: Arc<Files>,
+    pub(super) files: Arc<Files>,
     pub(crate) tables: Arc<Tables>,
-    pub(crate) uid: LogUid,
-    pub(crate) segments: Vec<SegmentNo>,
+    pub(super) uid: LogUid,
+    pub(super) segments: Vec<SegmentNo>,
     /// Empty segment files that were created in advance.
     spares: Vec<SegmentNo>,
-    pub(crate) removed: Removed,
+    pub(super) removed: Removed,
     /// Where the frames of each segment end.
-    pub(crate) ends: BTreeMap<SegmentNo, u64>,
+    pub(super) ends: BTreeMap<SegmentNo, u64>,
     /// The contents of the anchor, the small file that lists the segments in use.
-    pub(crate) anchor_slots: Option<AnchorSlots>,
-    pub(crate) head: ChainHead,
+    pub(super) anchor_slots: Option<AnchorSlots>,
+    pub(super) head: ChainHead,
     faults: Vec<Fault>,
     torn: Option<TornTail>,
     counts: Counts,
@@ -97,11 +97,11 @@ impl LogView {
     pub(crate) fn is_damaged(&self) -> bool {
         // Damage that a crash cannot explain, or missing files.
         let is_damage = |fault: &Fault| matches!(fault.code, Code::DAMAGE | Code::MISSING_FILES);
-        self.faults.iter().any(|f| is_damage(f) && f.severity == Severity::Error)
+        self.faults.iter().any(|fault| is_damage(fault) && fault.severity == Severity::Error)
     }
 
-    /// Whether no damage follows the last complete base, or the beginning of the log. The groups and
-    /// their states are then exact, whatever was lost before.
+    /// Whether no damage follows the last complete base, or the beginning of the log. The groups
+    /// and their states are then exact, whatever was lost before.
     #[doc(hidden)]
     pub fn has_exact_state(&self) -> bool {
         self.tables.is_complete
@@ -133,12 +133,9 @@ impl LogView {
     }
 
     /// Whether damage begins at `offset` of the segment in `file`.
-    pub(crate) fn has_damage_at(&self, file: &Path, offset: u64) -> bool {
-        let mut places = self
-            .faults
-            .iter()
-            .filter(|it| it.code == Code::DAMAGE)
-            .filter_map(|it| it.place.as_ref());
+    pub(super) fn has_damage_at(&self, file: &Path, offset: u64) -> bool {
+        let damage = self.faults.iter().filter(|fault| fault.code == Code::DAMAGE);
+        let mut places = damage.filter_map(|fault| fault.place.as_ref());
         places.any(|place| *place.file == *file && place.offset_bytes == offset)
     }
 
@@ -209,7 +206,8 @@ impl LogView {
     fn range_reader(&self, group: &GroupId, range: IndexRange) -> Option<RangeReader> {
         let number = *self.tables.names.get(group)?;
         let bounds = self.tables.group(number)?.bounds?;
-        let (files, lookup) = (Arc::clone(&self.files), Arc::<Tables>::clone(&self.tables));
+        let files = Arc::clone(&self.files);
+        let lookup = Arc::<Tables>::clone(&self.tables);
         let source = Source { files, lookup, uid: self.uid, live: false };
         Some(RangeReader::new(source, number, bounds.intersection(range)?))
     }

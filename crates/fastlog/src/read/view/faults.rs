@@ -5,10 +5,10 @@ use crate::files::fault::unreadable_words;
 use crate::files::removed::Removed;
 use crate::format::{FramePlace, SegmentNo};
 use crate::replay::recovery::{Case, judge, judge_damage};
-use crate::replay::walk::Walk;
+use crate::replay::walk::{Stop, Walk};
 use crate::reports::TornTail;
 use crate::tables::groups::{Group, Tables};
-use raftlog_model::{Code, Fault, FaultKind, Severity};
+use raftlog_model::{Code, Fault, FaultKind, GroupId, IndexRange, Severity};
 
 /// Reading stops after this many faults.
 const FAULTS_MAX: usize = 10_000;
@@ -20,68 +20,70 @@ pub(super) fn read_past_damage(
     newest: SegmentNo,
     faults: &mut Vec<Fault>,
 ) -> Result<Option<TornTail>, Error> {
-    let (mut damaged, mut searched, mut torn) = (false, false, None);
-    let mut ends_in_damage = false;
+    let mut found_damage = false;
+    let mut has_searched = false;
+    let mut torn = None;
     while faults.len() < FAULTS_MAX {
-        let stop = match walk.run() {
-            Ok(stop) => stop,
-            Err(Error::Fault(fault)) => {
-                faults.push(*fault);
-                damaged = true;
-                let found = "records that cannot be applied".to_owned();
-                match walk.find_next_batch(&walk.stop(FaultKind::Note { found }))? {
-                    Some((at, frame)) => walk.resume_at(at, &frame)?,
-                    None => {
-                        ends_in_damage = true;
+        let next_batch = match walk.run() {
+            Ok(mut stop) => {
+                // `judge` searches the rest of the log to tell a torn tail from damage, so it is
+                // skipped if an earlier search has answered that question.
+                let is_known_damage = has_searched && is_known_to_continue(walk, &stop, newest)?;
+                if !is_known_damage {
+                    let verdict = judge(walk, stop, newest)?;
+                    if verdict.case.may_end_here() {
+                        torn = verdict.torn_tail(walk);
+                        if let Some(tail) = &torn {
+                            faults.push(tail_fault(tail, verdict.case, walk));
+                        }
                         break;
                     }
+                    has_searched = true;
+                    stop = verdict.stop;
                 }
-                continue;
+                let next_batch = walk.find_next_batch(&stop)?;
+                let verdict = judge_damage(walk, stop, newest, next_batch.as_ref())?;
+                faults.push(verdict.fault(walk.files));
+                next_batch
+            }
+            Err(Error::Fault(fault)) => {
+                faults.push(*fault);
+                let found = "records that cannot be applied".to_owned();
+                let stop = walk.stop(FaultKind::Note { found });
+                walk.find_next_batch(&stop)?
             }
             Err(error) => return Err(error),
         };
-        // `judge` searches the rest of the log to tell a torn tail from damage. If an earlier
-        // search showed that the log continues past the place where the walk has now stopped, this
-        // is damage, and there is no need to search again.
-        let is_known_damage = searched
-            && stop.place.is_some()
-            && (walk.head.next <= walk.sync_point
-                || walk.first_segment_without_header(&stop, newest)?.is_some());
-        let stop = if is_known_damage {
-            stop
-        } else {
-            let verdict = judge(walk, stop, newest)?;
-            if verdict.case.may_end_here() {
-                torn = verdict.torn_tail(walk);
-                faults.extend(torn.as_ref().map(|tail| tail_fault(tail, verdict.case, walk)));
-                break;
-            }
-            searched = true;
-            verdict.stop
+        found_damage = true;
+        let Some((at, frame)) = next_batch else {
+            // If the damage has interrupted a base, the groups from before that base must stay.
+            walk.tables.accept_missing_records();
+            break;
         };
-        let next_batch = walk.find_next_batch(&stop)?;
-        let verdict = judge_damage(walk, stop, newest, next_batch.as_ref())?;
-        faults.push(verdict.fault(walk.files));
-        damaged = true;
-        match next_batch {
-            Some((at, frame)) => walk.resume_at(at, &frame)?,
-            None => {
-                ends_in_damage = true;
-                break;
-            }
-        }
+        walk.resume_at(at, &frame)?;
     }
-    if ends_in_damage {
-        // A base that the damage has interrupted must not take the groups away.
-        walk.tables.accept_missing_records();
-    }
-    if !walk.tables.is_complete && !damaged && !walk.walked.is_empty() {
+    let lacks_base = !walk.tables.is_complete && !walk.walked.is_empty();
+    if lacks_base && !found_damage {
         let kind = FaultKind::Missing { what: "the list of", name: "all groups".to_owned() };
         faults.push(Fault::new(Code::DAMAGE, kind));
     }
     Ok(torn)
 }
 
+/// Whether what the walk has seen so far shows that the log continues past `stop`.
+fn is_known_to_continue(
+    walk: &mut Walk<'_>,
+    stop: &Stop,
+    newest: SegmentNo,
+) -> Result<bool, Error> {
+    if stop.place.is_none() {
+        return Ok(false);
+    }
+    let was_next_frame_synced = walk.head.next <= walk.sync_point;
+    Ok(was_next_frame_synced || walk.first_segment_without_header(stop, newest)?.is_some())
+}
+
+/// Describes a torn write or, in the other cases, unfinished segments after the end of the log.
 fn tail_fault(tail: &TornTail, case: Case, walk: &Walk<'_>) -> Fault {
     if case == Case::Torn {
         let found = format!(
@@ -100,8 +102,9 @@ fn tail_fault(tail: &TornTail, case: Case, walk: &Walk<'_>) -> Fault {
     Fault::new(Code::STRAY_FILES, FaultKind::Note { found }).at(place)
 }
 
-/// Reports the entries that the files still hold, but that missing files separate from their log.
-pub(super) fn hidden_history_fault(tables: &Tables, removed: &Removed) -> Option<Fault> {
+/// Reports compacted entries that the files still hold, but that the view does not show because
+/// archived segments are missing.
+fn hidden_history_fault(tables: &Tables, removed: &Removed) -> Option<Fault> {
     let hidden = tables.hidden_history.iter();
     let hidden = hidden.filter_map(|(number, count)| Some((tables.group(*number)?, *count)));
     let total = hidden.clone().map(|(_, count)| count).fold(0, u64::saturating_add);
@@ -118,7 +121,7 @@ pub(super) fn hidden_history_fault(tables: &Tables, removed: &Removed) -> Option
 
 /// Reports archived entries that a gap separates from the log, because the log continued after a
 /// snapshot. Returns `None` if the group has no such entries.
-pub(super) fn skipped_history_fault(group: &Group) -> Option<Fault> {
+fn skipped_history_fault(group: &Group) -> Option<Fault> {
     let found = format!(
         "the archive also has {}, but the log continued after a snapshot up to {}",
         group.skipped_history?.words(),
@@ -128,15 +131,37 @@ pub(super) fn skipped_history_fault(group: &Group) -> Option<Fault> {
     Some(fault.as_severity(Severity::Info))
 }
 
-/// Makes each fault name the entries that it has cost, if it is the only damage between the entries
-/// around a gap. Other gaps are reported when they are read.
-pub(super) fn name_lost_entries(tables: &mut Tables, faults: &mut [Fault]) {
-    let place_of = |fault: &Fault| {
-        let place = fault.place.as_ref().filter(|_| fault.severity == Severity::Error)?;
-        let segment = SegmentNo::from_file_name(place.file.file_name()?.to_str()?)?;
-        Some(FramePlace { segment, offset: place.offset_bytes })
-    };
-    let mut damage = Vec::from_iter(faults.iter_mut().filter_map(|it| Some((place_of(it)?, it))));
+/// After the walk, adds the lost entries to the faults that caused their loss, and adds the faults
+/// that do not stop a walk. `unread_base` is the reason why the base could not be read, if any.
+pub(super) fn complete_faults(
+    walk: &mut Walk<'_>,
+    segments: &[SegmentNo],
+    unread_base: Option<Fault>,
+    faults: &mut Vec<Fault>,
+) {
+    report_lost_entries(&mut walk.tables, faults);
+    if let Some(fault) = unread_base {
+        report_unread_base(fault, faults);
+    }
+    for number in segments.iter().filter(|number| walk.removed.contains(**number)) {
+        let found = "a segment that is no longer needed; the next start removes it";
+        let kind = FaultKind::Note { found: found.to_owned() };
+        faults.push(Fault::new(Code::STRAY_FILES, kind).at(walk.files.place(*number, 0, 0)));
+    }
+    faults.extend(walk.tables.groups.values().filter_map(skipped_history_fault));
+    faults.extend(hidden_history_fault(&walk.tables, walk.removed));
+    faults.append(&mut walk.slot_faults);
+}
+
+/// Adds the entries of a gap to a fault, if that fault is the only damage between the entries
+/// around the gap. Other gaps are reported when they are read.
+fn report_lost_entries(tables: &mut Tables, faults: &mut [Fault]) {
+    let mut damage = Vec::new();
+    for fault in faults {
+        if let Some(place) = place_of_error(fault) {
+            damage.push((place, fault));
+        }
+    }
     if damage.is_empty() {
         return;
     }
@@ -149,28 +174,46 @@ pub(super) fn name_lost_entries(tables: &mut Tables, faults: &mut [Fault]) {
             if fault.code != Code::DAMAGE || fault.index.is_some() {
                 continue;
             }
-            let mut message = format!("{}: {}", unreadable_words(gap), fault.kind);
-            match (tables.groups.len(), group.id.name()) {
-                (1, _) => fault.group = Some(group.id.clone()),
-                // The fault stays one of the whole log, because it may have hit other groups too.
-                (_, Some(name)) => message = format!("in group {name}, {message}"),
-                (_, None) => message = format!("in the unnamed group, {message}"),
-            }
-            fault.kind = match fault.kind.expected() {
-                Some(expected) => {
-                    FaultKind::Broken { message, expected, found: fault.kind.found() }
-                }
-                None => FaultKind::Note { found: message },
-            };
-            fault.index = Some(gap.first());
-            let next = after.and(gap.last().next());
+            let is_only_group = tables.groups.len() == 1;
+            add_gap_to_fault(fault, gap, &group.id, is_only_group);
+            let next = if after.is_some() { gap.last().next() } else { None };
             tables.causes_of_gaps.insert((number, next), fault.clone());
         }
     }
 }
 
-/// Says what follows from `cause`. The walk has usually met the same damage, and reported it.
-pub(super) fn report_unread_base(cause: Fault, faults: &mut Vec<Fault>) {
+/// Where `fault` is in the log; `None` unless it is an error in a segment file.
+fn place_of_error(fault: &Fault) -> Option<FramePlace> {
+    if fault.severity != Severity::Error {
+        return None;
+    }
+    let place = fault.place.as_ref()?;
+    let segment = SegmentNo::from_file_name(place.file.file_name()?.to_str()?)?;
+    Some(FramePlace { segment, offset: place.offset_bytes })
+}
+
+/// Makes `fault` report that the entries `gap` of `group` cannot be read.
+fn add_gap_to_fault(fault: &mut Fault, gap: IndexRange, group: &GroupId, is_only_group: bool) {
+    let mut message = format!("{}: {}", unreadable_words(gap), fault.kind);
+    if is_only_group {
+        fault.group = Some(group.clone());
+    } else {
+        // The fault still belongs to the whole log, because it may affect other groups too.
+        message = match group.name() {
+            Some(name) => format!("in group {name}, {message}"),
+            None => format!("in the unnamed group, {message}"),
+        };
+    }
+    fault.kind = match fault.kind.expected() {
+        Some(expected) => FaultKind::Broken { message, expected, found: fault.kind.found() },
+        None => FaultKind::Note { found: message },
+    };
+    fault.index = Some(gap.first());
+}
+
+/// Warns that the base cannot be read. Its `cause` is added only if there is no error yet, because
+/// the walk has usually reported the same damage.
+fn report_unread_base(cause: Fault, faults: &mut Vec<Fault>) {
     let found = "the list of removed segments cannot be read, so a missing segment cannot be \
         distinguished from a purged segment";
     let note = Fault::new(Code::MISSING_FILES, FaultKind::Note { found: found.to_owned() });

@@ -5,10 +5,7 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
 
-use super::faults::{
-    hidden_history_fault, name_lost_entries, read_past_damage, report_unread_base,
-    skipped_history_fault,
-};
+use super::faults::{complete_faults, read_past_damage};
 use super::{Counts, LogView};
 use crate::error::Error;
 use crate::files::anchor::{AnchorSlots, missing_anchor_fault};
@@ -20,10 +17,19 @@ use crate::format::{LogUid, SegmentNo};
 use crate::replay::damage_search::end_of_data;
 use crate::replay::walk::{OpeningWatch, Walk};
 use raftlog_model::{Code, Fault, FaultKind, Place, Severity};
-use raftlog_vfs::{LockMode, OpenMode, Vfs};
+use raftlog_vfs::{Held, LockMode, OpenMode, Vfs};
 
 /// Maximum number of attempts to read a store while a writer is purging it.
 const ATTEMPTS_MAX: usize = 4;
+
+/// How a view reads the store.
+#[derive(Clone, Copy)]
+struct ReadMode {
+    /// Whether a writer may use the store at the same time. If not, the view locks the store.
+    live: bool,
+    /// Whether archived segments are read too.
+    with_archive: bool,
+}
 
 impl LogView {
     /// Reads and checks everything in the directory. Memory use grows with the number of groups and
@@ -43,8 +49,8 @@ impl LogView {
         dir: &Path,
         watch: &mut OpeningWatch<'_>,
     ) -> Result<LogView, Error> {
-        let (live, with_archive) = (false, false);
-        LogView::read_once(Files::new(vfs, dir), (live, with_archive), watch)
+        let mode = ReadMode { live: false, with_archive: false };
+        LogView::read_once(Files::new(vfs, dir), mode, watch)
     }
 
     /// Like [`LogView::open_watched`], but every frame in `places` is treated as a complete batch.
@@ -58,8 +64,8 @@ impl LogView {
     ) -> Result<LogView, Error> {
         let mut files = Files::new(vfs, dir);
         files.broken_batches = places;
-        let (live, with_archive) = (false, false);
-        LogView::read_once(files, (live, with_archive), watch)
+        let mode = ReadMode { live: false, with_archive: false };
+        LogView::read_once(files, mode, watch)
     }
 
     /// Like [`LogView::open_watched`], but a writer may use the store at the same time. Concurrent
@@ -69,8 +75,8 @@ impl LogView {
         dir: &Path,
         watch: &mut OpeningWatch<'_>,
     ) -> Result<LogView, Error> {
-        let (live, with_archive) = (true, false);
-        LogView::read(&vfs, dir, (live, with_archive), watch)
+        let mode = ReadMode { live: true, with_archive: false };
+        LogView::read(&vfs, dir, mode, watch)
     }
 
     /// Reads the log together with its [`ArchiveDir`](crate::ArchiveDir), if it has one. The view
@@ -85,19 +91,13 @@ impl LogView {
         live: bool,
         watch: &mut OpeningWatch<'_>,
     ) -> Result<LogView, Error> {
-        let combined = LogView::read(&vfs, dir, (live, true), watch)?;
-        let mut damage = Vec::new();
-        for fault in combined.faults.iter().filter(|fault| fault.severity == Severity::Error) {
-            let file = fault.place.as_ref().map(|place| &*place.file);
-            if combined.files.archived.values().any(|archived| Some(archived.as_path()) == file) {
-                damage.push(fault.clone().as_severity(Severity::Warning));
-            }
-        }
+        let combined = LogView::read(&vfs, dir, ReadMode { live, with_archive: true }, watch)?;
+        let mut damage = combined.archive_damage_as_warnings();
         if damage.is_empty() {
             return Ok(combined);
         }
         drop(combined);
-        let mut log = LogView::read(&vfs, dir, (live, false), watch)?;
+        let mut log = LogView::read(&vfs, dir, ReadMode { live, with_archive: false }, watch)?;
         let found = "the archive is damaged, so only the log itself is read".to_owned();
         let fault = Fault::new(Code::MISSING_FILES, FaultKind::Note { found });
         log.faults.push(fault.as_severity(Severity::Warning));
@@ -105,88 +105,73 @@ impl LogView {
         Ok(log)
     }
 
+    /// The errors that were found in archived segments, each converted to a warning.
+    fn archive_damage_as_warnings(&self) -> Vec<Fault> {
+        let mut damage = Vec::new();
+        for fault in self.faults.iter().filter(|fault| fault.severity == Severity::Error) {
+            let Some(place) = &fault.place else { continue };
+            let is_archived = self.files.archived.values().any(|path| **path == *place.file);
+            if is_archived {
+                damage.push(fault.clone().as_severity(Severity::Warning));
+            }
+        }
+        damage
+    }
+
     /// Reads a store. A live read that failed or found damage is repeated if a writer has purged
     /// segments meanwhile.
     fn read(
         vfs: &Arc<dyn Vfs>,
         dir: &Path,
-        (live, with_archive): (bool, bool),
+        mode: ReadMode,
         watch: &mut OpeningWatch<'_>,
     ) -> Result<LogView, Error> {
         let files = || Files::new(Arc::clone(vfs), dir);
+        // A purge changes the anchor's oldest segment or the place of its base.
         let last_purge = || {
             let slots = AnchorSlots::peek(&files())?;
             Some((slots.newest()?.oldest, slots.base))
         };
         for _ in 1..ATTEMPTS_MAX {
-            let before = if live { last_purge() } else { None };
-            let read = LogView::read_once(files(), (live, with_archive), watch);
+            let before = if mode.live { last_purge() } else { None };
+            let read = LogView::read_once(files(), mode, watch);
             let is_final = match &read {
                 Ok(view) => !view.is_damaged(),
                 Err(error) => matches!(error, Error::Stopped),
             };
-            if !live || is_final || last_purge() == before {
+            if !mode.live || is_final || last_purge() == before {
                 return read;
             }
         }
-        LogView::read_once(files(), (live, with_archive), watch)
+        LogView::read_once(files(), mode, watch)
     }
 
     fn read_once(
         mut files: Files,
-        (live, with_archive): (bool, bool),
+        mode: ReadMode,
         watch: &mut OpeningWatch<'_>,
     ) -> Result<LogView, Error> {
         let anchor = AnchorSlots::open_file(&files, OpenMode::Read)?;
-        let lock = match &anchor {
-            Some(_) if !live => match files.lock(LockMode::Shared) {
-                // Some file systems have no locks.
-                Err(Error::Io(error)) if error.source.kind() == ErrorKind::Unsupported => None,
-                locked => Some(locked?),
-            },
-            _ => None,
-        };
+        let needs_lock = anchor.is_some() && !mode.live;
+        let lock = if needs_lock { lock_shared(&files)? } else { None };
         // Read the anchor only after locking, because until then a writer can still change it.
         let slots = anchor.map(AnchorSlots::read).transpose()?;
         let mut segments = files.segments()?;
         let mut faults = Vec::new();
         let (uid, newest) = identify_log(&files, slots.as_ref(), &segments, &mut faults)?;
         let (mut removed, unread_base) = find_removed(&files, uid, slots.as_ref(), &segments)?;
-        if with_archive {
-            let (archived, fault) = archive::newest_segments(&files, uid, &removed);
-            faults.extend(fault);
-            let found = Vec::from_iter(archived.keys().copied());
-            if !found.is_empty() {
-                segments.retain(|number| !removed.contains(*number));
-                segments.extend(&found);
-                segments.sort_unstable();
-                // A purge may be reusing the file that is open under the same number.
-                found.iter().for_each(|number| files.close(*number));
-                (removed, files.archived) = (removed.without(&found), archived);
-            }
+        if mode.with_archive {
+            faults.extend(add_archived_segments(&mut files, uid, &mut removed, &mut segments));
         }
         let files = Arc::new(files);
         let spares = files.take_spares(&mut segments, newest)?;
-        let mut file_bytes = slots.as_ref().map_or(Ok(0), |slots| slots.file.size())?;
-        for number in segments.iter().chain(&spares) {
-            file_bytes += files.segment(*number)?.size()?;
-        }
+        let file_bytes = total_file_bytes(&files, slots.as_ref(), &segments, &spares)?;
         let mut walk = Walk::new(&files, uid, &removed, &segments, slots.as_ref());
         walk.tables.keeps_history = !files.archived.is_empty();
         walk.tables.may_lack_base = slots.is_none();
         walk.watch = Some((watch, file_bytes));
         let torn = walk.with_threads(|walk| read_past_damage(walk, newest, &mut faults))?;
-        name_lost_entries(&mut walk.tables, &mut faults);
-        if let Some(fault) = unread_base {
-            report_unread_base(fault, &mut faults);
-        }
-        for number in segments.iter().filter(|number| removed.contains(**number)) {
-            let found = "a segment that is no longer needed; the next start removes it";
-            let kind = FaultKind::Note { found: found.to_owned() };
-            faults.push(Fault::new(Code::STRAY_FILES, kind).at(files.place(*number, 0, 0)));
-        }
-        faults.extend(walk.tables.groups.values().filter_map(skipped_history_fault));
-        faults.extend(hidden_history_fault(&walk.tables, &removed));
+        complete_faults(&mut walk, &segments, unread_base, &mut faults);
         let counts = Counts {
             segments: walk.walked.len() as u64,
             spares: spares.len() as u64,
@@ -194,7 +179,6 @@ impl LogView {
             frame_bytes: walk.frame_bytes,
             file_bytes,
         };
-        faults.append(&mut walk.slot_faults);
         let ends = walk.walked.iter().map(|(number, walked)| (*number, walked.end)).collect();
         let head = walk.head;
         let tables = Arc::new(walk.tables);
@@ -214,6 +198,56 @@ impl LogView {
             _lock: lock,
         })
     }
+}
+
+/// Locks out writers. Returns `None` on a file system that has no locks.
+fn lock_shared(files: &Files) -> Result<Option<Box<dyn Held>>, Error> {
+    match files.lock(LockMode::Shared) {
+        Ok(lock) => Ok(Some(lock)),
+        Err(Error::Io(error)) if error.source.kind() == ErrorKind::Unsupported => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+/// Adds the archived copies of `removed` segments to `segments`, and makes `files` open these
+/// copies. Returns a warning if the archive is incomplete.
+fn add_archived_segments(
+    files: &mut Files,
+    uid: LogUid,
+    removed: &mut Removed,
+    segments: &mut Vec<SegmentNo>,
+) -> Option<Fault> {
+    let (archived, warning) = archive::newest_segments(files, uid, removed);
+    if archived.is_empty() {
+        return warning;
+    }
+    let numbers = Vec::from_iter(archived.keys().copied());
+    segments.retain(|number| !removed.contains(*number));
+    segments.extend(&numbers);
+    segments.sort_unstable();
+    // A purge may be reusing the file that is open under the same number.
+    for number in &numbers {
+        files.close(*number);
+    }
+    *removed = removed.clone().without(&numbers);
+    files.archived = archived;
+    warning
+}
+
+fn total_file_bytes(
+    files: &Files,
+    slots: Option<&AnchorSlots>,
+    segments: &[SegmentNo],
+    spares: &[SegmentNo],
+) -> Result<u64, Error> {
+    let mut bytes = match slots {
+        Some(slots) => slots.file.size()?,
+        None => 0,
+    };
+    for number in segments.iter().chain(spares) {
+        bytes += files.segment(*number)?.size()?;
+    }
+    Ok(bytes)
 }
 
 /// The segments that purges have removed. If the base that lists them cannot be read, also returns
@@ -251,27 +285,9 @@ fn identify_log(
         faults.extend(slots.faults().into_iter().map(as_warning));
         return Ok((anchor.uid, anchor.newest));
     }
-    let mut uid = None;
-    for number in segments {
-        let file = files.segment(*number)?;
-        match file.header()? {
-            Ok(header) => {
-                uid = Some(header.uid);
-                break;
-            }
-            Err(error) => refuse_newer(&file.path, &error)?,
-        }
-    }
-    // The log creates its next segments in advance, and fills them with zeros.
-    let mut in_use = segments;
-    while let [earlier @ .., last] = in_use {
-        let file = files.segment(*last)?;
-        if end_of_data(&file, 0)? > 0 {
-            break;
-        }
-        in_use = earlier;
-    }
-    let (Some(uid), Some(last)) = (uid, in_use.last()) else {
+    let uid = first_uid(files, segments)?;
+    let newest = last_segment_with_data(files, segments)?;
+    let (Some(uid), Some(newest)) = (uid, newest) else {
         let reason = "no FastLog anchor or segment files";
         return Err(Error::NotFound { path: files.dir.clone(), reason });
     };
@@ -279,5 +295,32 @@ fn identify_log(
         Some(slots) => slots.invalid_anchor_fault(),
         None => missing_anchor_fault(files),
     });
-    Ok((uid, *last))
+    Ok((uid, newest))
+}
+
+/// The uid in the first valid header of `segments`.
+fn first_uid(files: &Files, segments: &[SegmentNo]) -> Result<Option<LogUid>, Error> {
+    for number in segments {
+        let file = files.segment(*number)?;
+        match file.header()? {
+            Ok(header) => return Ok(Some(header.uid)),
+            Err(error) => refuse_newer(&file.path, &error)?,
+        }
+    }
+    Ok(None)
+}
+
+/// The last of `segments` that is not all zeros. Later segments are not in use: the log creates its
+/// next segments in advance, and fills them with zeros.
+fn last_segment_with_data(
+    files: &Files,
+    segments: &[SegmentNo],
+) -> Result<Option<SegmentNo>, Error> {
+    for number in segments.iter().rev() {
+        let file = files.segment(*number)?;
+        if end_of_data(&file, 0)? > 0 {
+            return Ok(Some(*number));
+        }
+    }
+    Ok(None)
 }
