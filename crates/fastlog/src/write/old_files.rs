@@ -10,8 +10,9 @@ use crate::files::syncs::Syncs;
 use crate::format::{FRAMES_OFFSET, SegmentNo};
 use crate::support::events;
 use crate::write::disk::Disk;
+use crate::write::options::{RotationSync, WriterOptions};
 use crate::write::spare::Spares;
-use crate::write::writer::{RotationSync, Writer, WriterOptions};
+use crate::write::writer::Writer;
 use raftlog_model::IoError;
 use raftlog_vfs::OpenMode;
 

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use crate::files::directory::Files;
 use crate::files::named_file::NamedFile;
 use crate::format::RESERVE_FILE;
-use crate::write::writer::write_zeros;
+use crate::write::zeros::write_zeros;
 use raftlog_model::IoError;
 use raftlog_vfs::OpenMode;
 

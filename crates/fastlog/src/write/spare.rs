@@ -13,7 +13,7 @@ use crate::files::named_file::NamedFile;
 use crate::files::syncs::Syncs;
 use crate::format::{FRAMES_OFFSET, SegmentNo};
 use crate::support::threads::{Mutex, MutexGuard, lock};
-use crate::write::writer::write_zeros;
+use crate::write::zeros::write_zeros;
 use raftlog_model::IoError;
 use raftlog_vfs::OpenMode;
 

@@ -1,0 +1,124 @@
+//! Begins the next segment, which is called a rotation, and requests its file in advance.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::Writer;
+use crate::error::Error;
+use crate::files::syncs::Unsynced;
+use crate::format::{Anchor, ChainHead, FRAMES_OFFSET, SegmentHeader, SegmentNo, Sequence};
+use crate::support::events;
+use crate::write::active::{Active, SMALL_FLUSH_BYTES_MAX};
+use crate::write::options::{RotationSync, WriterOptions};
+use crate::write::spare::Spare;
+use raftlog_model::IoError;
+
+impl Writer {
+    /// Requests a spare file for the next segment once the active segment is full enough. Returns
+    /// whether it made the request.
+    pub(crate) fn request_spare(&mut self) -> bool {
+        let WriterOptions { segment_bytes, fill_step, spares, rotation_sync, .. } = self.options;
+        let is_small = self.average_bytes <= SMALL_FLUSH_BYTES_MAX;
+        let (due_after_quarters, size) = match rotation_sync {
+            RotationSync::Always if fill_step > 0 && is_small => (1, segment_bytes),
+            // The spare will be empty. Such a file is quick to create, but slow to sync while it
+            // grows. So request the spare late, in case a purge first provides a full-size file to
+            // recycle.
+            RotationSync::Always => (3, FRAMES_OFFSET),
+            // A zero-filled spare would have to be synced, which is extra work below level 1. So
+            // the spare is left empty at these levels.
+            _ => (1, FRAMES_OFFSET),
+        };
+        let is_due = self.end().place.offset > segment_bytes / 4 * due_after_quarters;
+        let requests = spares && is_due && !self.has_requested_spare && !self.is_tight();
+        if requests {
+            self.has_requested_spare = true;
+            self.spares.request(size);
+        }
+        requests
+    }
+
+    /// Begins the next segment.
+    #[cold]
+    pub(crate) fn rotate(&mut self, now: Duration) -> Result<(), Error> {
+        let WriterOptions { rotation_sync, unsynced_max, .. } = self.options;
+        if rotation_sync == RotationSync::Always {
+            // This sync is not needed for safety, because every batch is synced before it is
+            // acknowledged, whatever segment it is in. But it lets the next header record that all
+            // of this segment is durable.
+            self.syncs.sync(now)?;
+        } else if self.syncs.unsynced_segments() > unsynced_max {
+            self.syncs.sync_oldest(now, 1)?;
+        }
+        if self.is_tight() {
+            self.active.iter_mut().for_each(Active::trim);
+        }
+        let number = match &self.active {
+            Some(active) => active.number.next(),
+            None => self.syncs.with_anchor(|anchor| anchor.current().newest.next()),
+        };
+        // A log's first segment and its directory entry are synced immediately at every level.
+        let is_synced = match rotation_sync {
+            RotationSync::Always | RotationSync::OnRequest => true,
+            RotationSync::Later => self.active.is_none(),
+            RotationSync::AtTheEnd => false,
+        };
+        let sync_point = self.syncs.durable();
+        let (active, name_synced) = match self.begin_segment(number, sync_point, is_synced) {
+            Ok(begun) => begun,
+            Err(error) => {
+                self.spares.discard(number);
+                return Err(error.into());
+            }
+        };
+        let change = |anchor: &mut Anchor| {
+            anchor.newest = number;
+            anchor.sync_point = sync_point;
+            anchor.clean = false;
+        };
+        match rotation_sync {
+            RotationSync::AtTheEnd => self.syncs.with_anchor(|anchor| anchor.write(change))?,
+            _ if is_synced => self.syncs.update_anchor(change)?,
+            _ => {}
+        }
+        let file = Arc::clone(&active.file);
+        // The bulk writer does not keep full segments open. It opens and syncs them at the end.
+        let keeps_full = rotation_sync != RotationSync::AtTheEnd;
+        // The last frame is not known until the segment is full.
+        let last = Sequence(u64::MAX);
+        let segment = Unsynced { number, file, last, sync_point, slot_counter: 0, name_synced };
+        self.syncs.begin_segment(segment, keeps_full);
+        self.has_requested_spare = false;
+        self.active = Some(active);
+        events::began_segment(&self.files.dir, number);
+        Ok(())
+    }
+
+    /// Creates a segment with its header, and syncs it if `is_synced` is set. Returns the segment,
+    /// and whether its directory entry is durable.
+    fn begin_segment(
+        &mut self,
+        number: SegmentNo,
+        sync_point: Sequence,
+        is_synced: bool,
+    ) -> Result<(Active, bool), IoError> {
+        let spare = self.spares.take(number);
+        self.lacks_file = spare.is_err();
+        let Spare { file, filled, recycled, name_synced } = spare?;
+        let ChainHead { next: first, previous } = self.head;
+        let header = SegmentHeader { uid: self.uid, number, first, sync_point, previous, recycled };
+        let writes_zeros = self.options.fill_step > 0 && !self.is_tight();
+        let (end, written_out) = (FRAMES_OFFSET, 0);
+        let mut active = Active { number, file, end, filled, written_out, writes_zeros };
+        active.fill(FRAMES_OFFSET)?;
+        active.file.write(0, &header.encode())?;
+        active.fill_ahead(self.average_bytes, &self.options);
+        if is_synced {
+            active.file.sync()?;
+            if !name_synced {
+                self.files.sync_dir()?;
+            }
+        }
+        Ok((active, name_synced || is_synced))
+    }
+}
