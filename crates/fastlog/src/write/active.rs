@@ -44,9 +44,11 @@ impl Active {
         end: u64,
         options: &WriterOptions,
     ) -> Result<(), IoError> {
+        let extends_file = end > self.filled;
+        let syncs_each_flush = options.rotation_sync == RotationSync::Always;
         // Unless every batch is synced, write the zeros in the same call, so that the file's page
         // cache is allocated in larger units.
-        if end > self.filled && self.writes_zeros && options.rotation_sync != RotationSync::Always {
+        if extends_file && self.writes_zeros && !syncs_each_flush {
             let target = end.next_multiple_of(PADDING_BYTES).min(options.segment_bytes).max(end);
             if self.write_with_zeros(batches, target - end).is_ok() {
                 self.filled = target;
@@ -55,14 +57,10 @@ impl Active {
             // There may be enough room without the zeros.
             self.writes_zeros = false;
         }
+        let sync_follows = syncs_each_flush || options.rotation_sync == RotationSync::AtTheEnd;
         match batches {
-            [batch]
-                if matches!(
-                    options.rotation_sync,
-                    RotationSync::Always | RotationSync::AtTheEnd
-                ) =>
-            {
-                self.write_before_sync(&batch.bytes, options.rotation_sync)?;
+            [batch] if sync_follows => {
+                self.write_before_sync(&batch.bytes, options.rotation_sync)?
             }
             [batch] => self.file.write(self.end, &batch.bytes)?,
             _ => self.write_with_zeros(batches, 0)?,
@@ -105,10 +103,12 @@ impl Active {
     /// optimization, so errors are ignored.
     #[cold]
     pub(super) fn fill_ahead(&mut self, average_bytes: u64, options: &WriterOptions) {
-        let (from, step) = (self.end, options.fill_step);
-        if self.writes_zeros && step > 0 && average_bytes <= SMALL_FLUSH_BYTES_MAX {
-            let target = from.saturating_add(step).next_multiple_of(step.min(ZEROS_BYTES));
-            self.writes_zeros = self.fill(target.min(options.segment_bytes).max(from)).is_ok();
+        let step = options.fill_step;
+        let has_small_flushes = average_bytes <= SMALL_FLUSH_BYTES_MAX;
+        if self.writes_zeros && step > 0 && has_small_flushes {
+            let aligned = self.end.saturating_add(step).next_multiple_of(step.min(ZEROS_BYTES));
+            let target = aligned.min(options.segment_bytes).max(self.end);
+            self.writes_zeros = self.fill(target).is_ok();
         }
     }
 
@@ -121,10 +121,11 @@ impl Active {
         Ok(())
     }
 
-    /// Gives back the space after the last frame, also what the file system has set aside there.
-    pub(crate) fn trim(&mut self) {
+    /// Frees the space after the last frame, including what the file system has preallocated there.
+    pub(super) fn trim(&mut self) {
         if self.file.trim(self.end) {
-            (self.filled, self.writes_zeros) = (self.end, false);
+            self.filled = self.end;
+            self.writes_zeros = false;
         }
     }
 

@@ -1,4 +1,4 @@
-//! Removes or recycles the files of purged segments. Writers go on meanwhile.
+//! Removes or recycles the files of purged segments. Writers continue meanwhile.
 
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use crate::error::Error;
 use crate::files::directory::Files;
+use crate::files::named_file::NamedFile;
 use crate::files::syncs::Syncs;
 use crate::format::{FRAMES_OFFSET, SegmentNo};
 use crate::support::events;
@@ -18,11 +19,12 @@ use raftlog_vfs::OpenMode;
 
 /// How many spares a single purge leaves: one created in advance, and one more.
 const SPARES: u64 = 2;
-/// How many it leaves at most, if purges often free many segments.
+/// The most spares that a purge leaves, even if purges often free many segments.
 const SPARES_MAX: u64 = 16;
 /// The directory is synced whenever this much was removed.
 const SYNC_AFTER_BYTES: u64 = 32 << 20;
 
+/// The files that purges have taken out of the log.
 pub(crate) struct OldFiles {
     files: Arc<Files>,
     spares: Arc<Spares>,
@@ -52,17 +54,21 @@ impl OldFiles {
         }
     }
 
-    /// Shortens full segments, given with the bytes of their frames, to these frames.
+    /// Frees the space after the last frame of full segments. `full` has the number of each
+    /// segment, in ascending order, and the size of its frames.
     pub(crate) fn trim(&mut self, full: &[(SegmentNo, u64)]) {
-        for (number, bytes) in full {
-            if *number > self.trimmed
-                && let Ok(file) =
-                    self.files.open(&self.files.segment_path(*number), OpenMode::ReadWrite)
+        for &(number, frame_bytes) in full {
+            if number > self.trimmed
+                && let Ok(file) = self.open(number)
             {
-                file.trim(FRAMES_OFFSET + bytes);
-                self.trimmed = *number;
+                file.trim(FRAMES_OFFSET + frame_bytes);
+                self.trimmed = number;
             }
         }
+    }
+
+    fn open(&self, number: SegmentNo) -> Result<NamedFile, IoError> {
+        self.files.open(&self.files.segment_path(number), OpenMode::ReadWrite)
     }
 
     /// Takes over segments that the anchor no longer lists.
@@ -75,27 +81,22 @@ impl OldFiles {
         self.waiting.len() as u64
     }
 
-    /// Removes the waiting files, and keeps some as spares once `wanted_bytes` can be appended. If a
-    /// removal fails, the next purge retries it.
+    /// Removes the waiting files. Once the disk has room to append `wanted_bytes`, recycles some of
+    /// them as spares instead. If a removal fails, the next purge retries it.
     pub(crate) fn remove_all(&mut self, mut disk: Disk, wanted_bytes: u64) -> Result<(), Error> {
         let count = self.waiting();
         self.options.segment_bytes = disk.segment_bytes;
-        // A log that frees many files again and again will fill them again. New files would have to
-        // be zero-filled, which doubles what is written.
         self.freed.rotate_right(1);
         self.freed[0] = count;
-        let mut sorted = self.freed;
-        sorted.sort_unstable();
-        let [.., steady, _largest] = sorted;
-        let can_spare = disk.free_bytes / 8 / disk.segment_bytes;
-        let spares = (SPARES + steady.min(can_spare)).min(SPARES_MAX);
+        let spares_max = self.spares_to_keep(&disk);
         let mut unsynced_bytes = 0;
         while let Some(number) = self.waiting.first().copied() {
             let size = self.files.segment(number).and_then(|file| file.size()).unwrap_or_default();
             // An append is measured against the free space, in which the spares do not count.
             let has_room = disk.lacking_for(wanted_bytes + disk.segment_bytes) == 0;
             let is_wanted = has_room && self.is_worth_recycling(size);
-            if !is_wanted || self.spares.recycle(number, spares).is_none() {
+            let is_recycled = is_wanted && self.spares.recycle(number, spares_max).is_some();
+            if !is_recycled {
                 match self.remove(number, disk.is_nearly_full()) {
                     // `Spares::recycle` failed and has already removed it.
                     Err(error) if error.source.kind() == ErrorKind::NotFound => {}
@@ -115,18 +116,32 @@ impl OldFiles {
         }
         self.files.sync_dir().map_err(|error| self.syncs.poison(error))?;
         self.spares.record_durable_names();
-        events::purged(&self.files.dir, count, self.syncs.with_anchor(|it| it.current().oldest));
+        let oldest = self.syncs.with_anchor(|anchor| anchor.current().oldest);
+        events::purged(&self.files.dir, count, oldest);
         Ok(())
     }
 
-    /// With `at_once`, the space is free when this returns, even if a reader has the file open or the
-    /// file system frees files in the background. Such a reader fails as if the file had been reused.
+    /// How many spares to keep. A log that repeatedly frees many files will fill as many again. New
+    /// files would have to be zero-filled, which doubles what is written.
+    fn spares_to_keep(&self, disk: &Disk) -> u64 {
+        let mut sorted = self.freed;
+        sorted.sort_unstable();
+        // The largest purge is ignored, because it may be an exception.
+        let [.., second_largest, _largest] = sorted;
+        let affordable = disk.free_bytes / 8 / disk.segment_bytes;
+        (SPARES + second_largest.min(affordable)).min(SPARES_MAX)
+    }
+
+    /// Removes a file. With `at_once`, its space is free when this returns, even if a reader has
+    /// the file open or the file system frees files in the background. Such a reader fails as if
+    /// the file had been recycled.
     fn remove(&self, number: SegmentNo, at_once: bool) -> Result<(), IoError> {
-        let path = self.files.segment_path(number);
-        let file = at_once.then(|| self.files.open(&path, OpenMode::ReadWrite).ok()).flatten();
+        let file = if at_once { self.open(number).ok() } else { None };
         self.files.remove(number)?;
-        // Another name may be somebody's backup.
-        if let Some(file) = file.filter(|file| file.file.has_no_name()) {
+        // A file with another hard link must keep its contents, because the link may be a backup.
+        if let Some(file) = file
+            && file.file.has_no_name()
+        {
             file.trim(0);
         }
         Ok(())

@@ -5,6 +5,7 @@
 //! the log recognizes spares by those zeros, and may remove the files.
 
 use std::collections::VecDeque;
+use std::io::ErrorKind;
 use std::sync::Arc;
 
 use crate::error::Error;
@@ -21,14 +22,24 @@ use raftlog_vfs::OpenMode;
 const PIECE_BYTES: u64 = 1 << 20;
 
 /// The file of a future segment.
-pub(crate) struct Spare {
-    pub(crate) file: Arc<NamedFile>,
+pub(super) struct Spare {
+    pub(super) file: Arc<NamedFile>,
     /// Offset up to which the file has been written.
-    pub(crate) filled: u64,
+    pub(super) filled: u64,
     /// Whether the file may still contain frames from an earlier segment.
-    pub(crate) recycled: bool,
+    pub(super) recycled: bool,
     /// Whether its directory entry is known to be durable.
-    pub(crate) name_synced: bool,
+    pub(super) name_synced: bool,
+}
+
+impl Spare {
+    /// Writes zeros from the end of the written part of the file up to `end`, and syncs them.
+    fn fill_and_sync(&mut self, end: u64) -> Result<(), IoError> {
+        write_zeros(&self.file, self.filled, end)?;
+        self.file.sync()?;
+        self.filled = end;
+        Ok(())
+    }
 }
 
 /// The spares that exist, and the one that is being created. A thread must lock `state` before it
@@ -41,21 +52,28 @@ pub(crate) struct Spares {
 }
 
 struct State {
+    /// The number of the next segment that the writer begins.
     next: SegmentNo,
     /// The finished spares, numbered consecutively from `next`.
     ready: VecDeque<Spare>,
     /// The size up to which the requested spare will be filled with zeros; `None` if no request is
     /// waiting.
     requested: Option<u64>,
-    /// A partly written spare, and the size up to which it will be filled. Its number is `next`,
-    /// because a spare is only created when there is no other.
-    unfinished: Option<(Spare, u64)>,
+    /// The number of this spare is `next`, because a spare is only created when there is no other.
+    unfinished: Option<Unfinished>,
+}
+
+/// A partly written spare.
+struct Unfinished {
+    spare: Spare,
+    /// The size up to which the spare will be filled with zeros.
+    size: u64,
 }
 
 impl Spares {
     /// Starts with no spares; `next` is the next segment number. Spares are written in pieces of
     /// `piece_bytes`, capped at [`PIECE_BYTES`]; 0 means [`PIECE_BYTES`].
-    pub(crate) fn new(files: Arc<Files>, next: SegmentNo, piece_bytes: u64) -> Spares {
+    pub(super) fn new(files: Arc<Files>, next: SegmentNo, piece_bytes: u64) -> Spares {
         let piece_bytes = if piece_bytes == 0 { PIECE_BYTES } else { piece_bytes.min(PIECE_BYTES) };
         let state = State { next, ready: VecDeque::new(), requested: None, unfinished: None };
         Spares { files, piece_bytes, state: Mutex::new(state) }
@@ -66,7 +84,7 @@ impl Spares {
     }
 
     /// Requests a spare that is filled with zeros up to `size`.
-    pub(crate) fn request(&self, size: u64) {
+    pub(super) fn request(&self, size: u64) {
         let mut state = self.state();
         if state.ready.is_empty() && state.unfinished.is_none() {
             state.requested = Some(size);
@@ -87,20 +105,19 @@ impl Spares {
         syncs.check()?;
         let mut state = self.state();
         if let Some(size) = state.requested.take() {
-            state.unfinished = self.create(state.next).ok().map(|spare| (spare, size));
+            state.unfinished = self.create(state.next).ok().map(|spare| Unfinished { spare, size });
         }
-        let Some((mut spare, size)) = state.unfinished.take() else { return Ok(()) };
+        let Some(Unfinished { mut spare, size }) = state.unfinished.take() else { return Ok(()) };
         let end = spare.filled.saturating_add(self.piece_bytes).min(size);
         // Another program may have taken the space since the spare was requested.
-        let can_spare = self.files.measure_free_bytes().is_none_or(|free| free / 2 > size);
-        let write = || write_zeros(&spare.file, spare.filled, end).and_then(|()| spare.file.sync());
-        if !can_spare || write().is_err() {
+        let has_room = self.files.measure_free_bytes().is_none_or(|free| free / 2 > size);
+        let is_written = has_room && spare.fill_and_sync(end).is_ok();
+        if !is_written {
             self.remove(state.next);
             return Ok(());
         }
-        spare.filled = end;
         if end < size {
-            state.unfinished = Some((spare, size));
+            state.unfinished = Some(Unfinished { spare, size });
             return Ok(());
         }
         // If this sync fails, other new names in the directory may be lost, too. So the log must
@@ -122,18 +139,20 @@ impl Spares {
 
     /// Returns the file for the next segment, `number`: a finished spare, a partly written spare,
     /// or a new file.
-    pub(crate) fn take(&self, number: SegmentNo) -> Result<Spare, IoError> {
+    pub(super) fn take(&self, number: SegmentNo) -> Result<Spare, IoError> {
         // If another thread is writing a piece of a spare, this waits until the piece is written.
         // After that, no other thread writes to the file.
         let mut state = self.state();
-        (state.next, state.requested) = (number.next(), None);
-        let begun = state.unfinished.take().map(|(spare, _)| spare);
-        if let Some(spare) = state.ready.pop_front().or(begun).and_then(|it| self.by_name(it)) {
+        state.next = number.next();
+        state.requested = None;
+        let begun = state.unfinished.take().map(|unfinished| unfinished.spare);
+        let prepared = state.ready.pop_front().or(begun);
+        if let Some(spare) = prepared.and_then(|spare| self.reopen(spare)) {
             return Ok(spare);
         }
         match self.create(number) {
             // The existing file is a spare that could not be removed earlier, or that was changed.
-            Err(error) if error.source.kind() == std::io::ErrorKind::AlreadyExists => {
+            Err(error) if error.source.kind() == ErrorKind::AlreadyExists => {
                 self.files.remove(number)?;
                 self.create(number)
             }
@@ -141,23 +160,25 @@ impl Spares {
         }
     }
 
-    /// The spare as its name finds it; `None` if somebody who needed space has removed or cut it,
-    /// or if it has been given a second name.
-    fn by_name(&self, spare: Spare) -> Option<Spare> {
-        match self.files.open(&spare.file.path, OpenMode::ReadWrite) {
-            Ok(file) if file.file.has_other_names() => None,
-            Ok(file) => {
-                (file.size().ok()? == spare.filled).then(|| Spare { file: Arc::new(file), ..spare })
-            }
-            Err(error) if error.source.kind() == std::io::ErrorKind::NotFound => None,
-            // For example, the process has no file descriptor left. The check of the active segment follows.
-            Err(_) => Some(spare),
+    /// Opens a spare again by its path. Returns `None` if the file was removed or truncated, for
+    /// example by an operator who needed space, or if it has been given a second hard link.
+    fn reopen(&self, spare: Spare) -> Option<Spare> {
+        let file = match self.files.open(&spare.file.path, OpenMode::ReadWrite) {
+            Ok(file) => file,
+            Err(error) if error.source.kind() == ErrorKind::NotFound => return None,
+            // For example, the process has no file descriptor left. The open file is used, because
+            // the log later checks the path of its active segment anyway.
+            Err(_) => return Some(spare),
+        };
+        if file.file.has_other_names() || file.size().ok()? != spare.filled {
+            return None;
         }
+        Some(Spare { file: Arc::new(file), ..spare })
     }
 
     /// Removes all spares and the segment `number`, after an error in starting that segment. The
     /// next segment reuses the number.
-    pub(crate) fn discard(&self, number: SegmentNo) {
+    pub(super) fn discard(&self, number: SegmentNo) {
         // A purge may add a spare at any time, so the lock is held throughout.
         let mut state = self.state();
         self.remove_all(&mut state);
@@ -169,26 +190,15 @@ impl Spares {
     /// with zeros, then renames it. Returns the new number. The caller must then sync the directory
     /// and call [`Spares::record_durable_names`].
     ///
-    /// Returns `None` if there are `count_max` spares, if the file has a second name, or if this failed.
-    /// Then the segment either still has its old name or was removed.
-    pub(crate) fn recycle(&self, purged: SegmentNo, count_max: u64) -> Option<SegmentNo> {
+    /// Returns `None` if there are `count_max` spares, if the file has a second hard link, or if
+    /// this failed. Then the segment either still has its old name or was removed.
+    pub(super) fn recycle(&self, purged: SegmentNo, count_max: u64) -> Option<SegmentNo> {
         let mut state = self.state();
         if state.ready.len() as u64 >= count_max {
             return None;
         }
         let number = SegmentNo(state.next.0.checked_add(state.ready.len() as u64)?);
-        let file = self.files.open(&self.files.segment_path(purged), OpenMode::ReadWrite).ok()?;
-        // Another name may be somebody's backup.
-        if file.file.has_other_names() {
-            return None;
-        }
-        let filled = file.size().ok()?;
-        write_zeros(&file, 0, FRAMES_OFFSET).ok()?;
-        // This sync is not needed for safety: if a crash brought the old header back, recovery
-        // would remove the file. But tools that only read the log run no recovery, and they
-        // recognize the file as a spare only if the zeros are durable.
-        file.sync().ok()?;
-        drop(file);
+        let filled = self.erase_header(purged)?;
         // The recycled spare is ready for use, so it replaces any unfinished spare.
         if state.unfinished.take().is_some() {
             self.remove(number);
@@ -212,13 +222,33 @@ impl Spares {
         Some(number)
     }
 
+    /// Overwrites the first pages of the segment `purged` with zeros. Returns the size of the file,
+    /// or `None` if the file cannot be recycled.
+    fn erase_header(&self, purged: SegmentNo) -> Option<u64> {
+        let file = self.files.open(&self.files.segment_path(purged), OpenMode::ReadWrite).ok()?;
+        // A file with another hard link must keep its contents, because the link may be a backup.
+        if file.file.has_other_names() {
+            return None;
+        }
+        let size = file.size().ok()?;
+        write_zeros(&file, 0, FRAMES_OFFSET).ok()?;
+        // This sync is not needed for safety: if a crash brought the old header back, recovery
+        // would remove the file. But tools that only read the log run no recovery, and they
+        // recognize the file as a spare only if the zeros are durable.
+        file.sync().ok()?;
+        Some(size)
+    }
+
     /// The space in the finished spares.
     pub(crate) fn bytes(&self) -> u64 {
         self.state().ready.iter().map(|spare| spare.filled).sum()
     }
 
-    pub(crate) fn record_durable_names(&self) {
-        self.state().ready.iter_mut().for_each(|spare| spare.name_synced = true);
+    /// Records that the directory was synced after the finished spares got their names.
+    pub(super) fn record_durable_names(&self) {
+        for spare in &mut self.state().ready {
+            spare.name_synced = true;
+        }
     }
 
     /// Removes all spares; returns whether there were any.
@@ -228,9 +258,13 @@ impl Spares {
 
     fn remove_all(&self, state: &mut State) -> bool {
         state.requested = None;
-        let count = state.ready.drain(..).count() + state.unfinished.take().iter().count();
+        let count = state.ready.len() + usize::from(state.unfinished.is_some());
+        state.ready.clear();
+        state.unfinished = None;
         let end = state.next.0.saturating_add(count as u64);
-        (state.next.0..end).rev().for_each(|number| self.remove(SegmentNo(number)));
+        for number in (state.next.0..end).rev() {
+            self.remove(SegmentNo(number));
+        }
         count > 0
     }
 }

@@ -46,7 +46,7 @@ pub(crate) struct Tail {
 
 impl Tail {
     /// The tail of the log `uid`, which ends at `end`.
-    pub(crate) fn new(uid: LogUid, end: Point, segment_bytes: u64) -> Tail {
+    pub(super) fn new(uid: LogUid, end: Point, segment_bytes: u64) -> Tail {
         let salt = Salt::new(uid, end.place.segment);
         Tail { end, salt, segment_bytes }
     }
@@ -69,22 +69,24 @@ impl Tail {
         (op, ack): (OpNo, Ack),
         flushed: Option<Accepted>,
     ) -> Accepted {
-        let (mut place, ChainHead { next, previous }) = (self.end.place, self.end.head);
         let len = payload.bytes().len() as u64;
-        if place.offset > FRAMES_OFFSET && place.offset.saturating_add(len) > self.segment_bytes {
-            place = FramePlace { segment: place.segment.next(), offset: FRAMES_OFFSET };
-            self.salt = Salt::new(syncs.uid, place.segment);
+        let offset = self.end.place.offset;
+        let has_frames = offset > FRAMES_OFFSET;
+        if has_frames && offset.saturating_add(len) > self.segment_bytes {
+            self.end_segment(syncs);
         }
+        let place = self.end.place;
+        let ChainHead { next, previous } = self.end.head;
         let chain = Chain { next, previous, sync_point: syncs.durable() };
         let Chain { next, previous, .. } = payload.seal(chain, self.salt);
         let end = FramePlace { offset: place.offset.saturating_add(len), ..place };
         self.end = Point { place: end, head: ChainHead { next, previous } };
-        let (bytes, later_starts) = payload.into_parts();
+        let (bytes, later_frame_offsets) = payload.into_parts();
         let bytes = into_arc(bytes, flushed.map(|flushed| flushed.bytes));
         Accepted {
             place,
             bytes,
-            later_frame_offsets: later_starts,
+            later_frame_offsets,
             end: self.end,
             op,
             ack,

@@ -1,6 +1,9 @@
 //! Writes frames to the active segment, and begins the next segment when the active one is full.
 //! Each batch arrives with its segment and offset already assigned. The writer also updates the
 //! anchor, the small file that lists the segments in use and records whether the log was closed.
+//!
+//! This file has the path of an ordinary write. [`rotation`] begins segments, and [`room`] handles
+//! a disk that fills up.
 
 mod room;
 mod rotation;
@@ -28,7 +31,7 @@ pub(crate) struct Writer {
     pub(crate) uid: LogUid,
     pub(crate) spares: Arc<Spares>,
     pub(crate) syncs: Arc<Syncs>,
-    pub(crate) options: WriterOptions,
+    pub(super) options: WriterOptions,
     pub(crate) active: Option<Active>,
     /// The sequence and the previous checksum for the next frame.
     head: ChainHead,
@@ -55,9 +58,9 @@ impl Writer {
         options: WriterOptions,
     ) -> Writer {
         let anchor = syncs.with_anchor(|anchor| anchor.current().clone());
-        let next = active.as_ref().map_or(anchor.newest, |active| active.number).next();
+        let newest = active.as_ref().map_or(anchor.newest, |active| active.number);
         Writer {
-            spares: Arc::new(Spares::new(Arc::clone(&files), next, options.fill_step)),
+            spares: Arc::new(Spares::new(Arc::clone(&files), newest.next(), options.fill_step)),
             files,
             uid: anchor.uid,
             syncs,
@@ -82,13 +85,18 @@ impl Writer {
         Point { place, head: self.head }
     }
 
+    /// The size at which a segment is full.
+    pub(crate) fn segment_bytes(&self) -> u64 {
+        self.options.segment_bytes
+    }
+
     /// A tail that places the next batch after the last frame that was written.
     pub(crate) fn tail(&self) -> Tail {
         Tail::new(self.uid, self.end(), self.options.segment_bytes)
     }
 
-    /// Writes batches in order, and syncs them if `durably` is set. Returns how many of them made
-    /// it into the log, and the error that stopped the rest.
+    /// Writes batches in order, and syncs them if `durably` is set. Returns how many of them are
+    /// now in the log, and the error that stopped the rest.
     pub(crate) fn write(
         &mut self,
         now: Duration,
@@ -103,16 +111,19 @@ impl Writer {
         self.average_bytes = (7 * self.average_bytes + flush_bytes) / 8;
         let mut written = self.write_all(now, batches, durably, &mut done);
         if written.is_err() {
-            written = self.write_into_reserve(now, (batches, &mut done), written);
+            written = self.write_into_reserve(now, batches, &mut done, written);
         }
-        match if durably && done > 0 { self.syncs.sync(now) } else { self.syncs.check() } {
+        let needs_sync = durably && done > 0;
+        let synced = if needs_sync { self.syncs.sync(now) } else { self.syncs.check() };
+        match synced {
             Ok(()) => (done, written),
             Err(poisoned) => (0, Err(poisoned)),
         }
     }
 
-    /// Writes the batches after the first `done`, and counts them there.
-    pub(crate) fn write_all(
+    /// Writes the batches after the first `done`, and adds each written batch to `done`. The caller
+    /// must sync afterwards: `durably` only permits a write that bypasses the page cache.
+    fn write_all(
         &mut self,
         now: Duration,
         batches: &[Accepted],
@@ -149,8 +160,10 @@ impl Writer {
 
     /// Writes consecutive batches in the active segment.
     fn write_run(&mut self, batches: &[Accepted]) -> Result<(), Error> {
-        let (Some(active), Some(last)) = (&mut self.active, batches.last()) else { return Ok(()) };
-        let (from, end) = (active.end, last.end.place.offset);
+        let Some(active) = &mut self.active else { return Ok(()) };
+        let Some(last) = batches.last() else { return Ok(()) };
+        let from = active.end;
+        let end = last.end.place.offset;
         if let Err(error) = active.write(batches, end, &self.options) {
             // The write failed, so whatever part of it reached the file is overwritten with zeros.
             // Syncing these zeros is not needed for safety: nobody was told that the batches are in
@@ -161,7 +174,8 @@ impl Writer {
             };
         }
         active.end = end;
-        if active.filled == end && self.options.rotation_sync == RotationSync::Always {
+        let has_used_all_zeros = active.filled == end;
+        if has_used_all_zeros && self.options.rotation_sync == RotationSync::Always {
             active.fill_ahead(self.average_bytes, &self.options);
         }
         self.head = last.end.head;
@@ -173,13 +187,15 @@ impl Writer {
     /// possible and faster. Returns whether it did.
     #[inline(never)]
     fn write_past_cache(&mut self, now: Duration, batches: &[Accepted]) -> Result<bool, Error> {
-        let (Some(active), Some(last)) = (&mut self.active, batches.last()) else {
-            return Ok(false);
-        };
-        let (from, end) = (active.end, last.end.place.offset);
+        let Some(active) = &mut self.active else { return Ok(false) };
+        let Some(last) = batches.last() else { return Ok(false) };
+        let from = active.end;
+        let end = last.end.place.offset;
         let padded = end.next_multiple_of(PAGE_BYTES);
         let fits = last.place.segment == active.number && padded <= active.filled;
-        if !fits || !self.syncs.is_all_synced() || !self.bypass.should_bypass(end - from) {
+        // The call makes only its own bytes durable, so all earlier frames must be synced already.
+        let is_possible = fits && self.syncs.is_all_synced();
+        if !is_possible || !self.bypass.should_bypass(end - from) {
             return Ok(false);
         }
         // The rest of the last page is unused. It is overwritten with zeros, so that the page does
@@ -190,7 +206,8 @@ impl Writer {
             self.bypass.disable();
             return Ok(false);
         }
-        (active.end, self.head) = (end, last.end.head);
+        active.end = end;
+        self.head = last.end.head;
         Ok(true)
     }
 
@@ -200,20 +217,13 @@ impl Writer {
         self.bypass.record_time(time);
     }
 
-    pub(crate) fn is_tight(&self) -> bool {
-        self.space.as_ref().is_some_and(Space::is_tight)
-    }
-
-    pub(crate) fn is_full(&self) -> bool {
-        self.space.as_ref().is_some_and(Space::is_full)
-    }
-
     /// Before the first write, records in the anchor that the log is not closed.
     fn mark_dirty(&mut self) -> Result<(), Error> {
         if self.dirty || self.options.rotation_sync == RotationSync::AtTheEnd {
             return Ok(());
         }
-        if self.syncs.with_anchor(|anchor| !anchor.is_durable() || anchor.current().clean) {
+        let is_recorded = |anchor: &mut AnchorFile| anchor.is_durable() && !anchor.current().clean;
+        if !self.syncs.with_anchor(is_recorded) {
             self.syncs.update_anchor(|anchor| anchor.clean = false)?;
         }
         self.dirty = true;
@@ -236,11 +246,12 @@ impl Writer {
         if written <= self.syncs.durable() && self.syncs.with_anchor(is_recorded) {
             return Ok(());
         }
-        if let (true, Some(active)) = (trim, &mut self.active) {
+        if trim && let Some(active) = &mut self.active {
             active.file.shorten(active.end)?;
             active.filled = active.end;
         }
         if self.options.rotation_sync == RotationSync::AtTheEnd {
+            // The bulk writer has closed its full segments without a sync.
             for number in 1..self.end().place.segment.0 {
                 self.files.segment(SegmentNo(number))?.sync()?;
             }

@@ -8,6 +8,7 @@ use raftlog_model::IoError;
 pub(super) const ZEROS_BYTES: u64 = 64 << 10;
 static ZEROS: [u8; 64 << 10] = [0; 64 << 10];
 
+/// Writes zeros at `from..to`. No call crosses a multiple of [`ZEROS_BYTES`].
 pub(super) fn write_zeros(file: &NamedFile, from: u64, to: u64) -> Result<(), IoError> {
     let mut at = from;
     while at < to {

@@ -13,27 +13,45 @@ use crate::write::options::{RotationSync, WriterOptions};
 use crate::write::spare::Spare;
 use raftlog_model::IoError;
 
+/// When to request a spare, and how large to make it.
+struct SparePlan {
+    /// The offset in the active segment after which the spare is requested.
+    due_after: u64,
+    /// The size up to which the spare is zero-filled.
+    size: u64,
+}
+
+/// A segment that has a header and no frames yet.
+struct NewSegment {
+    active: Active,
+    /// Whether its directory entry is durable.
+    name_synced: bool,
+}
+
 impl Writer {
     /// Requests a spare file for the next segment once the active segment is full enough. Returns
     /// whether it made the request.
     pub(crate) fn request_spare(&mut self) -> bool {
         let WriterOptions { segment_bytes, fill_step, spares, rotation_sync, .. } = self.options;
-        let is_small = self.average_bytes <= SMALL_FLUSH_BYTES_MAX;
-        let (due_after_quarters, size) = match rotation_sync {
-            RotationSync::Always if fill_step > 0 && is_small => (1, segment_bytes),
+        let has_small_flushes = self.average_bytes <= SMALL_FLUSH_BYTES_MAX;
+        let quarter = segment_bytes / 4;
+        let plan = match rotation_sync {
+            RotationSync::Always if fill_step > 0 && has_small_flushes => {
+                SparePlan { due_after: quarter, size: segment_bytes }
+            }
             // The spare will be empty. Such a file is quick to create, but slow to sync while it
             // grows. So request the spare late, in case a purge first provides a full-size file to
             // recycle.
-            RotationSync::Always => (3, FRAMES_OFFSET),
+            RotationSync::Always => SparePlan { due_after: 3 * quarter, size: FRAMES_OFFSET },
             // A zero-filled spare would have to be synced, which is extra work below level 1. So
             // the spare is left empty at these levels.
-            _ => (1, FRAMES_OFFSET),
+            _ => SparePlan { due_after: quarter, size: FRAMES_OFFSET },
         };
-        let is_due = self.end().place.offset > segment_bytes / 4 * due_after_quarters;
+        let is_due = self.end().place.offset > plan.due_after;
         let requests = spares && is_due && !self.has_requested_spare && !self.is_tight();
         if requests {
             self.has_requested_spare = true;
-            self.spares.request(size);
+            self.spares.request(plan.size);
         }
         requests
     }
@@ -41,18 +59,8 @@ impl Writer {
     /// Begins the next segment.
     #[cold]
     pub(crate) fn rotate(&mut self, now: Duration) -> Result<(), Error> {
-        let WriterOptions { rotation_sync, unsynced_max, .. } = self.options;
-        if rotation_sync == RotationSync::Always {
-            // This sync is not needed for safety, because every batch is synced before it is
-            // acknowledged, whatever segment it is in. But it lets the next header record that all
-            // of this segment is durable.
-            self.syncs.sync(now)?;
-        } else if self.syncs.unsynced_segments() > unsynced_max {
-            self.syncs.sync_oldest(now, 1)?;
-        }
-        if self.is_tight() {
-            self.active.iter_mut().for_each(Active::trim);
-        }
+        self.finish_segment(now)?;
+        let rotation_sync = self.options.rotation_sync;
         let number = match &self.active {
             Some(active) => active.number.next(),
             None => self.syncs.with_anchor(|anchor| anchor.current().newest.next()),
@@ -64,13 +72,11 @@ impl Writer {
             RotationSync::AtTheEnd => false,
         };
         let sync_point = self.syncs.durable();
-        let (active, name_synced) = match self.begin_segment(number, sync_point, is_synced) {
-            Ok(begun) => begun,
-            Err(error) => {
-                self.spares.discard(number);
-                return Err(error.into());
-            }
-        };
+        let created = self.create_segment(number, sync_point, is_synced);
+        if created.is_err() {
+            self.spares.discard(number);
+        }
+        let NewSegment { active, name_synced } = created?;
         let change = |anchor: &mut Anchor| {
             anchor.newest = number;
             anchor.sync_point = sync_point;
@@ -79,6 +85,7 @@ impl Writer {
         match rotation_sync {
             RotationSync::AtTheEnd => self.syncs.with_anchor(|anchor| anchor.write(change))?,
             _ if is_synced => self.syncs.update_anchor(change)?,
+            // The next sync lists the segment in the anchor, once its header is durable.
             _ => {}
         }
         let file = Arc::clone(&active.file);
@@ -94,22 +101,41 @@ impl Writer {
         Ok(())
     }
 
-    /// Creates a segment with its header, and syncs it if `is_synced` is set. Returns the segment,
-    /// and whether its directory entry is durable.
-    fn begin_segment(
+    /// Syncs what must be synced before the next segment begins. If space is tight, also frees the
+    /// space after the last frame.
+    fn finish_segment(&mut self, now: Duration) -> Result<(), Error> {
+        if self.options.rotation_sync == RotationSync::Always {
+            // This sync is not needed for safety, because every batch is synced before it is
+            // acknowledged, whatever segment it is in. But it lets the next header record that all
+            // of this segment is durable.
+            self.syncs.sync(now)?;
+        } else if self.syncs.unsynced_segments() > self.options.unsynced_max {
+            self.syncs.sync_oldest(now, 1)?;
+        }
+        if self.is_tight()
+            && let Some(active) = &mut self.active
+        {
+            active.trim();
+        }
+        Ok(())
+    }
+
+    /// Creates a segment with its header. If `is_synced` is set, syncs the file and its directory
+    /// entry.
+    fn create_segment(
         &mut self,
         number: SegmentNo,
         sync_point: Sequence,
         is_synced: bool,
-    ) -> Result<(Active, bool), IoError> {
+    ) -> Result<NewSegment, IoError> {
         let spare = self.spares.take(number);
         self.lacks_file = spare.is_err();
         let Spare { file, filled, recycled, name_synced } = spare?;
         let ChainHead { next: first, previous } = self.head;
         let header = SegmentHeader { uid: self.uid, number, first, sync_point, previous, recycled };
         let writes_zeros = self.options.fill_step > 0 && !self.is_tight();
-        let (end, written_out) = (FRAMES_OFFSET, 0);
-        let mut active = Active { number, file, end, filled, written_out, writes_zeros };
+        let mut active =
+            Active { number, file, end: FRAMES_OFFSET, filled, written_out: 0, writes_zeros };
         active.fill(FRAMES_OFFSET)?;
         active.file.write(0, &header.encode())?;
         active.fill_ahead(self.average_bytes, &self.options);
@@ -119,6 +145,6 @@ impl Writer {
                 self.files.sync_dir()?;
             }
         }
-        Ok((active, name_synced || is_synced))
+        Ok(NewSegment { active, name_synced: name_synced || is_synced })
     }
 }
