@@ -3,6 +3,9 @@
 //!
 //! A copy must not be more fragile than its source, so one bad sector costs only a few entries, and
 //! no state. "A copied log" in FORMAT.md describes the result.
+//!
+//! The weight of an entry estimates its size in the source: its contents plus [`ENTRY_WEIGHT`]. The
+//! writer limits the weight that depends on one sector, and pads sectors with filler frames.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -34,10 +37,11 @@ const FRAME_WEIGHT_MAX: usize = SECTOR_WEIGHT_MAX / 2;
 const ENTRY_WEIGHT: usize = 128;
 /// Frames are collected up to this size, so that small frames do not mean many write calls.
 const WRITE_BYTES: u64 = 256 << 10;
-/// A segment is full at one part in so many of what was written before it, but not below
-/// [`SEGMENT_BYTES_MIN`]. The log may later run on a disk that it nearly fills, where a purge has no
-/// room to copy a large segment. Smaller segments would make the log slower to open.
-const LOG_PARTS: u64 = 10;
+/// A segment is full at `written / SEGMENT_DIVISOR` bytes, where `written` is the size of the log
+/// so far, but not below [`SEGMENT_BYTES_MIN`]. The log may later run on a disk that it nearly
+/// fills, where a purge has no room to copy a large segment. Smaller segments would make the log
+/// slower to open.
+const SEGMENT_DIVISOR: u64 = 10;
 const SEGMENT_BYTES_MIN: u64 = 2 << 20;
 
 /// Writes a new store. The store is complete once [`BulkWriter::seal`] has returned.
@@ -53,7 +57,8 @@ pub struct BulkWriter {
     /// The state of each group, in the order of their numbers, with the bounds of the entries that
     /// were appended. The last group is the current one.
     states: Vec<LogState>,
-    /// A write that failed took the frames of earlier calls with it, so nothing may follow it.
+    /// The error of a failed write. That write also lost the pending frames of earlier calls, so
+    /// every later write fails too.
     failure: Option<Error>,
     /// Keeps other processes from opening the store.
     _lock: Box<dyn Held>,
@@ -134,7 +139,8 @@ impl BulkWriter {
         if let Some(&group) = self.names.get(id) {
             return Err(Refusal::GroupExists { group }.into());
         }
-        let (group, mut payload) = (GroupNo(self.group().0.saturating_add(1)), Payload::default());
+        let group = GroupNo(self.group().0.saturating_add(1));
+        let mut payload = Payload::default();
         payload.state(group, id, state, &state.stable)?;
         check_size(&payload)?;
         let start = self.pending.bytes().len();
@@ -159,49 +165,50 @@ impl BulkWriter {
     pub fn append_borrowed(&mut self, entries: &[EntryRef<'_>]) -> Result<(), Error> {
         let group = self.group();
         let state = self.states.last().ok_or(Refusal::UnknownGroup { group })?;
-        let mut previous =
-            state.bounds.map(IndexRange::last).or(state.compacted.map(|id| id.index));
-        for found in entries.iter().map(|entry| entry.index) {
-            if let Some(before) = previous.replace(found)
-                && before.next() != Some(found)
-            {
-                return Err(Refusal::NotConsecutive { before, found }.into());
-            }
-        }
+        check_consecutive(state, entries)?;
         let mut rest = entries;
         while !rest.is_empty() {
-            let (count, weight) = next_frame(rest);
-            let (now, later) = rest.split_at(count);
-            if self.sector_weight > 0
-                && self.sector_weight.saturating_add(weight) > SECTOR_WEIGHT_MAX
-            {
+            let FrameSize { count, weight } = next_frame(rest);
+            let (in_frame, later) = rest.split_at(count);
+            let shares_sector = self.sector_weight > 0;
+            if shares_sector && self.sector_weight.saturating_add(weight) > SECTOR_WEIGHT_MAX {
                 self.fill_sector();
             }
             let start = self.pending.bytes().len();
-            self.pending.lone_entries(group, now)?;
-            if let (Some(state), Some(first), Some(last)) =
-                (self.states.last_mut(), now.first(), now.last())
-            {
-                let first = state.bounds.map_or(first.index, IndexRange::first);
-                state.bounds = IndexRange::new(first, last.index);
-            }
+            self.pending.lone_entries(group, in_frame)?;
+            self.extend_bounds(in_frame);
             self.end_frame(start, weight)?;
             rest = later;
         }
         Ok(())
     }
 
-    /// Accounts for what was added to the pending frames at `start`, and writes them if they are
-    /// enough.
+    /// Extends the bounds of the current group to the last of `entries`.
+    fn extend_bounds(&mut self, entries: &[EntryRef<'_>]) {
+        if let Some(state) = self.states.last_mut()
+            && let Some(first) = entries.first()
+            && let Some(last) = entries.last()
+        {
+            let first_index = state.bounds.map_or(first.index, IndexRange::first);
+            state.bounds = IndexRange::new(first_index, last.index);
+        }
+    }
+
+    /// Records the `weight` of what was added to the pending frames at offset `start`. Writes the
+    /// pending frames once they are large enough.
     fn end_frame(&mut self, start: usize, weight: usize) -> Result<(), Error> {
         let end = self.pending.bytes().len();
-        self.sector_weight = match end % SECTOR_BYTES {
-            0 => 0,
-            used if used >= end - start => self.sector_weight + weight,
-            _ => weight,
+        let used_in_sector = end % SECTOR_BYTES;
+        let is_within_sector = used_in_sector >= end - start;
+        self.sector_weight = if used_in_sector == 0 {
+            0
+        } else if is_within_sector {
+            self.sector_weight + weight
+        } else {
+            weight
         };
         // One write goes into one segment, so small segments need smaller writes to fill up.
-        let enough = WRITE_BYTES.min(self.writer.options.segment_bytes / 4);
+        let enough = WRITE_BYTES.min(self.writer.segment_bytes() / 4);
         if end as u64 >= enough { self.write_pending() } else { Ok(()) }
     }
 
@@ -231,13 +238,21 @@ impl BulkWriter {
 
     /// Writes frames with one call, and returns their buffer.
     fn write(&mut self, payload: Payload) -> Result<Vec<u8>, Error> {
-        self.failure.clone().map_or(Ok(()), Err)?;
-        let (mut tail, bytes) = (self.writer.tail(), payload.bytes().len() as u64);
-        let fitting = (self.written_bytes / LOG_PARTS).max(SEGMENT_BYTES_MIN);
-        let (offset, limit) = (tail.end.place.offset, tail.segment_bytes.min(fitting));
-        (tail.segment_bytes, self.written_bytes) = (u64::MAX, self.written_bytes + bytes);
-        if offset > FRAMES_OFFSET && offset + bytes > limit {
-            // A filler tells a reader that it may give many frames of this segment one span.
+        if let Some(failure) = &self.failure {
+            return Err(failure.clone());
+        }
+        let bytes = payload.bytes().len() as u64;
+        let fitting = (self.written_bytes / SEGMENT_DIVISOR).max(SEGMENT_BYTES_MIN);
+        let limit = self.writer.segment_bytes().min(fitting);
+        self.written_bytes += bytes;
+        let mut tail = self.writer.tail();
+        // The tail must not begin a segment by itself, because a filler has to come first.
+        tail.segment_bytes = u64::MAX;
+        let offset = tail.end.place.offset;
+        let has_frames = offset > FRAMES_OFFSET;
+        if has_frames && offset + bytes > limit {
+            // A filler at the start of a segment tells a reader that one span of its index may
+            // cover many frames of this segment.
             let mut filler = Payload::of_lone_frames(Vec::new());
             filler.filler(SECTOR_BYTES - FRAME_HEADER_BYTES);
             tail.end_segment(&self.writer.syncs);
@@ -246,24 +261,31 @@ impl BulkWriter {
         self.write_at(&mut tail, payload)
     }
 
+    /// Writes frames at `tail`, and returns their buffer.
     fn write_at(&mut self, tail: &mut Tail, payload: Payload) -> Result<Vec<u8>, Error> {
         // Nobody waits for this batch, so it needs no operation number.
         let batch = tail.add(payload, &self.writer.syncs, (OpNo(0), Ack::Written), None);
-        let written = self.writer.write(Duration::ZERO, std::slice::from_ref(&batch), false).1;
+        let (_, written) = self.writer.write(Duration::ZERO, std::slice::from_ref(&batch), false);
         let written = written.and_then(|()| self.sync_early(batch.bytes.len() as u64));
-        written.inspect_err(|error| self.failure = Some(error.clone()))?;
+        if let Err(error) = written {
+            self.failure = Some(error.clone());
+            return Err(error);
+        }
         Ok(Arc::into_inner(batch.bytes).unwrap_or_default())
     }
 
+    /// Starts a background sync from time to time, so that [`BulkWriter::seal`] has less to sync.
     fn sync_early(&mut self, written_bytes: u64) -> Result<(), Error> {
         let Some(active) = &self.writer.active else { return Ok(()) };
         let file = Arc::clone(&active.file);
-        // This sync is not needed for safety, because `seal` syncs every segment. Its error is needed.
+        // This sync is not needed for safety, because `seal` syncs every segment. But its error
+        // must be reported, because a later sync may succeed although pages were lost.
         self.early_sync.after_write(written_bytes, move || Ok(file.sync()?))
     }
 
     /// Repeats the state of all groups in a base. Term and vote then survive the loss of either
-    /// record, and after damage a reader knows that they are the newest, and which entries it lacks.
+    /// record. After damage, the base also tells a reader that its term and vote are the newest,
+    /// and which entries are missing.
     fn write_base(&mut self) -> Result<(), Error> {
         let mut base = Payload::default();
         base.base(SegmentNo(1), self.group().0);
@@ -273,11 +295,11 @@ impl BulkWriter {
             base.state(*group, id, &state, &state.stable)?;
             base.bounds(*group, state.bounds);
         }
-        // The log is complete without a base that the format cannot hold.
+        // A base that is too large for the format is left out. The log is complete without it.
         if check_size(&base).is_ok() {
             self.write(base)?;
         }
-        // The filler marks the end of the copy. Earlier releases need it too: they give up a base
+        // The filler marks the end of the copy. Earlier releases need it too: they discard a base
         // whose entries are damaged, and keep its other groups only if a frame follows.
         let mut end = Payload::of_lone_frames(Vec::new());
         end.filler(0);
@@ -307,15 +329,36 @@ impl BulkWriter {
     }
 }
 
-/// How many of `entries` go into the next frame, and their weight. A heavy entry gets its own.
-fn next_frame(entries: &[EntryRef<'_>]) -> (usize, usize) {
-    let (mut count, mut weight) = (0, 0usize);
+/// Refuses `entries` unless their indexes are consecutive and continue the group that has `state`.
+fn check_consecutive(state: &LogState, entries: &[EntryRef<'_>]) -> Result<(), Refusal> {
+    let last_compacted = state.compacted.map(|id| id.index);
+    let mut previous = state.bounds.map(IndexRange::last).or(last_compacted);
     for entry in entries {
-        let with_entry = weight.saturating_add(content_len(entry)).saturating_add(ENTRY_WEIGHT);
-        if count > 0 && with_entry > FRAME_WEIGHT_MAX {
+        if let Some(before) = previous
+            && before.next() != Some(entry.index)
+        {
+            return Err(Refusal::NotConsecutive { before, found: entry.index });
+        }
+        previous = Some(entry.index);
+    }
+    Ok(())
+}
+
+/// The number of entries in a frame, and their weight.
+struct FrameSize {
+    count: usize,
+    weight: usize,
+}
+
+/// How many of `entries` go into the next frame. A heavy entry gets a frame of its own.
+fn next_frame(entries: &[EntryRef<'_>]) -> FrameSize {
+    let mut frame = FrameSize { count: 0, weight: 0 };
+    for entry in entries {
+        let weight = frame.weight.saturating_add(content_len(entry)).saturating_add(ENTRY_WEIGHT);
+        if frame.count > 0 && weight > FRAME_WEIGHT_MAX {
             break;
         }
-        (count, weight) = (count + 1, with_entry);
+        frame = FrameSize { count: frame.count + 1, weight };
     }
-    (count, weight)
+    frame
 }
