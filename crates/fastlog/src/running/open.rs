@@ -2,6 +2,9 @@
 //!
 //! A log consists of segment files and an anchor file. The anchor lists the segments in use, and
 //! records a sync point (the last frame known to be durable).
+//!
+//! [`Opener::open_once`] has the steps of a recovery. They change no file until the log is known to
+//! be undamaged. Then [`mod@repair`] erases a torn tail and makes the rest durable.
 
 mod repair;
 
@@ -11,6 +14,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use self::repair::{Unneeded, repair};
 use crate::counters::SyncMeter;
 use crate::error::Error;
 use crate::files::anchor::{AnchorFile, AnchorSlots, missing_anchor_fault};
@@ -19,11 +23,12 @@ use crate::files::named_file::NamedFile;
 use crate::files::removed::Removed;
 use crate::files::syncs::Syncs;
 use crate::format::{
-    Anchor, ChainHead, FRAMES_OFFSET, LogUid, Masked, SectorError, SegmentNo, Sequence, Settings,
+    Anchor, ChainHead, FRAMES_OFFSET, FramePlace, LogUid, Masked, SectorError, SegmentNo, Sequence,
+    Settings,
 };
 use crate::options::Options;
 use crate::policy::Durability;
-use crate::replay::recovery::{Case, judge};
+use crate::replay::recovery::{Case, Verdict, judge};
 use crate::replay::walk::Walk;
 use crate::reports::RecoveryReport;
 use crate::running::state::Extent;
@@ -38,6 +43,7 @@ use raftlog_vfs::{Clock, Held, LockMode, OpenMode, Vfs, has_file_system_name, pa
 /// Maximum number of bytes that are zero-filled in advance at levels that do not sync each flush.
 const UNSYNCED_FILL_STEP_MAX: u64 = 64 << 10;
 
+/// A log that is locked and ready for writing.
 pub(crate) struct Opened {
     pub(crate) writer: Writer,
     pub(crate) tables: Tables,
@@ -47,6 +53,7 @@ pub(crate) struct Opened {
     pub(crate) lock: Box<dyn Held>,
 }
 
+/// The arguments for creating or opening a log.
 pub(crate) struct Opener<'a> {
     pub(crate) vfs: Arc<dyn Vfs>,
     pub(crate) clock: &'a dyn Clock,
@@ -94,10 +101,11 @@ impl Opener<'_> {
         let mut files = Files::new(Arc::clone(&self.vfs), self.dir);
         files.open_max = self.half_of_file_limit();
         files.meter = self.meter.clone();
+        let is_missing = |kind| matches!(kind, ErrorKind::NotFound | ErrorKind::NotADirectory);
         files.open_dir = match self.vfs.open_dir(self.dir) {
             Ok(dir) => dir,
-            // Opening the anchor reports these.
-            Err(e) if matches!(e.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => None,
+            // This error is reported later, when the anchor is opened.
+            Err(error) if is_missing(error.kind()) => None,
             Err(error) => return Err(IoError::new("open", self.dir, error)),
         };
         if let Some(bytes) = self.size_limit {
@@ -119,6 +127,7 @@ impl Opener<'_> {
         }
     }
 
+    /// Creates a log. The directory must be missing or empty.
     pub(crate) fn create(&self) -> Result<Opened, Error> {
         match self.paths()? {
             Some(paths) if paths.is_empty() => {}
@@ -184,6 +193,8 @@ impl Opener<'_> {
         Ok(Opened { writer, tables, segments: BTreeMap::new(), settings, report, lock })
     }
 
+    /// Opens an existing log. If the disk is too full for the recovery, frees the reserve and tries
+    /// once more.
     pub(crate) fn open(self) -> Result<Opened, Error> {
         let opened = self.open_once();
         if opened.as_ref().is_err_and(Error::is_full) {
@@ -198,24 +209,17 @@ impl Opener<'_> {
         opened
     }
 
+    /// Locks and recovers the log.
     fn open_once(&self) -> Result<Opened, Error> {
+        // 1. Read the anchor, and list the segments.
         let started = self.clock.monotonic();
         let files = self.files()?;
-        let Some(file) = AnchorSlots::open_file(&files, OpenMode::ReadWrite)? else {
-            let reason = match self.paths()? {
-                None => "no such directory",
-                Some(_) if files.segments()?.is_empty() => "no FastLog anchor or segment files",
-                Some(_) => return Err(missing_anchor_fault(&files).into()),
-            };
-            return Err(Error::NotFound { path: self.dir.to_owned(), reason });
-        };
+        let file = self.open_anchor(&files)?;
         let lock = files.lock(LockMode::Exclusive)?;
         let slots = AnchorSlots::read(file)?;
         let mut segments = files.segments()?;
         let Some(anchor) = slots.newest().cloned() else {
-            // An interrupted creation leaves a blank anchor and no segments. Anything else is
-            // damage.
-            if !segments.is_empty() || !slots.slots.contains(&Err(SectorError::Blank)) {
+            if !is_interrupted_creation(&slots, &segments) {
                 return Err(slots.invalid_anchor_fault().into());
             }
             return self.write_first_files(files, slots.file, lock);
@@ -224,61 +228,62 @@ impl Opener<'_> {
         let recorded = anchor.settings;
         let settings = self.options.settings(Some(recorded));
         let looked = self.clock.monotonic();
-        let removed = match slots.base {
-            Some(base) => Removed::read(&files, anchor.uid, anchor.oldest, base)?,
-            None => Removed::before(anchor.oldest),
-        };
+
+        // 2. Replay the segments in use, until a frame is missing or invalid.
+        let removed = purged_segments(&files, &anchor, slots.base)?;
         let mut walk = Walk::new(&files, anchor.uid, &removed, &segments, Some(&slots));
         let stop = walk.with_threads(Walk::run)?;
         let replayed = self.clock.monotonic();
+
+        // 3. Decide whether the replay stopped at the end, at a torn tail or at damage.
         let verdict = judge(&mut walk, stop, anchor.newest)?;
-        if !verdict.case.may_end_here() {
-            return Err(verdict.fault(&files).into());
-        }
-        if !walk.tables.is_complete && !walk.walked.is_empty() {
-            // Segments were purged. A purge first writes a base (a batch with the state
-            // of every group), so a log without one is damaged.
-            let kind = FaultKind::Missing { what: "record", name: "base".to_owned() };
-            return Err(Fault::new(Code::DAMAGE, kind).into());
-        }
+        refuse_damage(&walk, &verdict)?;
         let judged = self.clock.monotonic();
-        let mut report = RecoveryReport {
-            clean: anchor.clean
-                && verdict.case == Case::End
-                && walk.head.last() == anchor.sync_point,
-            torn: verdict.torn_tail(&walk),
-            frames: walk.frames,
-            frame_bytes: walk.frame_bytes,
-            look: looked.saturating_sub(started),
-            replay: replayed.saturating_sub(looked),
-            judge: judged.saturating_sub(replayed),
-            ..RecoveryReport::default()
-        };
+
+        // 4. Repair the files, so that a writer can continue where the replay stopped.
         segments.retain(|number| removed.contains(*number));
-        report.leftovers_removed = segments.len() as u64;
-        report.spares_removed = spares.len() as u64;
+        let unneeded = Unneeded { leftovers: segments, spares };
+        let mut report = report_of(&anchor, &walk, &verdict, &unneeded);
+        let extents = extents_of(&walk);
         let anchor = AnchorFile::new(slots.file, anchor, slots.base);
         let options = self.writer_options(&settings);
-        let sizes = walk.walked.iter().map(|(number, it)| {
-            let begin = it.header.as_ref().map(ChainHead::before).unwrap_or_default();
-            (*number, Extent { bytes: it.end - FRAMES_OFFSET, begin, end: it.head })
-        });
-        let sizes = sizes.collect();
-        let (mut writer, tables) =
-            repair::repair(&files, anchor, &segments, &spares, walk, &verdict, options)?;
+        let mut writer = repair(&files, anchor, &unneeded, &walk, &verdict, options)?;
         if writer.active.is_none() {
-            // The log's creation was interrupted, so the anchor may not be durable yet. A power cut
-            // must not leave the first segment without the anchor.
-            writer.syncs.update_anchor(|_| {})?;
-            writer.files.sync_dir()?;
-            writer.rotate(self.clock.monotonic())?;
+            self.finish_creation(&mut writer)?;
         }
         if settings != recorded {
             // Record the settings for the next open, and for tools to display.
             writer.syncs.update_anchor(|anchor| anchor.settings = settings)?;
         }
+
+        report.look = looked.saturating_sub(started);
+        report.replay = replayed.saturating_sub(looked);
+        report.judge = judged.saturating_sub(replayed);
         report.repair = self.clock.monotonic().saturating_sub(judged);
-        Ok(Opened { writer, tables, segments: sizes, settings, report, lock })
+        Ok(Opened { writer, tables: walk.tables, segments: extents, settings, report, lock })
+    }
+
+    /// Opens the anchor file. A missing anchor is damage if there are segments. Otherwise there is
+    /// no log, and the error is `NotFound`.
+    fn open_anchor(&self, files: &Files) -> Result<NamedFile, Error> {
+        if let Some(file) = AnchorSlots::open_file(files, OpenMode::ReadWrite)? {
+            return Ok(file);
+        }
+        let reason = match self.paths()? {
+            None => "no such directory",
+            Some(_) if files.segments()?.is_empty() => "no FastLog anchor or segment files",
+            Some(_) => return Err(missing_anchor_fault(files).into()),
+        };
+        Err(Error::NotFound { path: self.dir.to_owned(), reason })
+    }
+
+    /// Begins the first segment of a log whose creation was interrupted.
+    fn finish_creation(&self, writer: &mut Writer) -> Result<(), Error> {
+        // The anchor may not be durable yet. A power cut must not leave the first segment without
+        // the anchor.
+        writer.syncs.update_anchor(|_| {})?;
+        writer.files.sync_dir()?;
+        writer.rotate(self.clock.monotonic())
     }
 
     /// Opens the log, or creates it if there is none. If two processes race, one creates the log
@@ -290,6 +295,67 @@ impl Opener<'_> {
             created => created,
         }
     }
+}
+
+/// Whether a log without a valid anchor slot is the result of an interrupted creation, which leaves
+/// a blank slot and no segments. Anything else is damage.
+fn is_interrupted_creation(slots: &AnchorSlots, segments: &[SegmentNo]) -> bool {
+    segments.is_empty() && slots.slots.contains(&Err(SectorError::Blank))
+}
+
+/// The segments that purges have taken out of the log: those before the anchor's oldest segment,
+/// and those in the gaps that the base at `base` lists.
+fn purged_segments(
+    files: &Files,
+    anchor: &Anchor,
+    base: Option<FramePlace>,
+) -> Result<Removed, Error> {
+    match base {
+        Some(base) => Removed::read(files, anchor.uid, anchor.oldest, base),
+        None => Ok(Removed::before(anchor.oldest)),
+    }
+}
+
+/// Fails if the replay has stopped at damage, or has not found the complete state.
+fn refuse_damage(walk: &Walk<'_>, verdict: &Verdict) -> Result<(), Error> {
+    if !verdict.case.may_end_here() {
+        return Err(verdict.fault(walk.files).into());
+    }
+    if !walk.tables.is_complete && !walk.walked.is_empty() {
+        // Segments were purged. A purge first writes a base (a batch with the state of every
+        // group), so a log without a base is damaged.
+        let kind = FaultKind::Missing { what: "record", name: "base".to_owned() };
+        return Err(Fault::new(Code::DAMAGE, kind).into());
+    }
+    Ok(())
+}
+
+/// What the recovery has found, without the times of its steps.
+fn report_of(
+    anchor: &Anchor,
+    walk: &Walk<'_>,
+    verdict: &Verdict,
+    unneeded: &Unneeded,
+) -> RecoveryReport {
+    let ends_at_sync_point = verdict.case == Case::End && walk.head.last() == anchor.sync_point;
+    RecoveryReport {
+        clean: anchor.clean && ends_at_sync_point,
+        torn: verdict.torn_tail(walk),
+        frames: walk.frames,
+        frame_bytes: walk.frame_bytes,
+        leftovers_removed: unneeded.leftovers.len() as u64,
+        spares_removed: unneeded.spares.len() as u64,
+        ..RecoveryReport::default()
+    }
+}
+
+/// The extent of the batches in each replayed segment.
+fn extents_of(walk: &Walk<'_>) -> BTreeMap<SegmentNo, Extent> {
+    let extents = walk.walked.iter().map(|(number, walked)| {
+        let begin = walked.header.as_ref().map(ChainHead::before).unwrap_or_default();
+        (*number, Extent { bytes: walked.end - FRAMES_OFFSET, begin, end: walked.head })
+    });
+    extents.collect()
 }
 
 /// A random uid, computed from the time and from the random keys that the standard library uses for

@@ -8,10 +8,9 @@ use crate::files::anchor::AnchorFile;
 use crate::files::directory::Files;
 use crate::files::named_file::NamedFile;
 use crate::files::syncs::{Syncs, Unsynced};
-use crate::format::{FRAMES_OFFSET, SegmentNo, Sequence};
+use crate::format::{FRAMES_OFFSET, FramePlace, SegmentNo, Sequence};
 use crate::replay::recovery::{Case, Verdict};
 use crate::replay::walk::Walk;
-use crate::tables::groups::Tables;
 use crate::write::active::Active;
 use crate::write::options::WriterOptions;
 use crate::write::writer::Writer;
@@ -21,75 +20,144 @@ use raftlog_vfs::OpenMode;
 /// Maximum number of bytes that [`rewrite`] reads and writes at once.
 const REWRITE_BYTES: usize = 1 << 20;
 
-/// Repairs the files as `verdict` requires. Also removes `leftovers` (segments left behind by an
-/// interrupted purge) and `spares` (empty segments created in advance). Returns a writer positioned
-/// at the new end of the log.
+/// Segment files that are not part of the log.
+pub(super) struct Unneeded {
+    /// Segments that an interrupted purge has left behind.
+    pub(super) leftovers: Vec<SegmentNo>,
+    /// Empty segments that were created in advance.
+    pub(super) spares: Vec<SegmentNo>,
+}
+
+/// Repairs the files as `verdict` requires, and removes the `unneeded` files. Returns a writer
+/// positioned at the new end of the log. The writer has no active segment if none was replayed.
 pub(super) fn repair(
     files: &Arc<Files>,
     mut anchor: AnchorFile,
-    leftovers: &[SegmentNo],
-    spares: &[SegmentNo],
-    walk: Walk<'_>,
+    unneeded: &Unneeded,
+    walk: &Walk<'_>,
     verdict: &Verdict,
     options: WriterOptions,
-) -> Result<(Writer, Tables), Error> {
-    if !leftovers.is_empty() {
-        // The anchor update that made these segments obsolete may not be durable, so repeat it.
-        anchor.update(|_| {})?;
-        leftovers.iter().try_for_each(|number| files.remove(*number))?;
-        // This sync is not needed for safety: if a removed segment comes back after a crash, the
-        // log still knows it as removed, and it is removed again.
-        files.sync_dir()?;
-    }
-    // `newest` is the newest segment that is kept. If none is kept, `newest` is one less than the
-    // anchor's `oldest`, so that the next segment to be created gets the number `oldest`.
-    let (mut active, mut newest) = (None, SegmentNo(anchor.current().oldest.0 - 1));
-    if let Some((number, walked)) = walk.walked.last_key_value() {
-        newest = *number;
-        let file = files.open(&files.segment_path(newest), OpenMode::ReadWrite)?;
-        active = Some(Active {
-            number: newest,
-            end: walked.end,
-            filled: file.size()?.max(walked.end),
-            written_out: walked.end,
-            file: Arc::new(file),
-            writes_zeros: options.fill_step > 0,
-        });
-    }
+) -> Result<Writer, Error> {
+    remove_leftovers(files, &mut anchor, &unneeded.leftovers)?;
+    let active = open_last_segment(files, walk, &options)?;
     if let Some(active) = &active {
-        if verdict.bytes > 0 && verdict.case != Case::End {
-            active.erase(active.end, active.end + verdict.bytes)?;
-            active.file.sync()?;
-        }
-        rewrite_unsynced(files, &walk, active, anchor.current().newest)?;
+        erase_torn_tail(active, verdict)?;
+        rewrite_unsynced(files, walk, active, anchor.current().newest)?;
     }
-    if newest != anchor.current().newest {
-        files.sync_dir()?;
-        anchor.update(|anchor| {
-            anchor.newest = newest;
-            anchor.clean = false;
-        })?;
-    }
-    let mut unneeded = [walk.unread.as_slice(), spares].concat();
-    unneeded.sort_unstable();
-    unneeded.iter().rev().try_for_each(|number| files.remove(*number))?;
-    if !unneeded.is_empty() {
-        files.sync_dir()?;
-    }
+    record_newest_segment(files, &mut anchor, active.as_ref())?;
+    remove_later_segments(files, &walk.unread, &unneeded.spares)?;
     let syncs = Arc::new(Syncs::new(Arc::clone(files), anchor, walk.head.last()));
-    if let (Some(active), Some(walked)) = (&active, walk.walked.values().next_back()) {
-        let segment = Unsynced {
-            number: active.number,
-            file: Arc::clone(&active.file),
-            last: Sequence(u64::MAX),
-            sync_point: verdict.sync_point_before,
-            slot_counter: walked.sync_counter,
-            name_synced: true,
-        };
-        syncs.begin_segment(segment, false);
-        syncs.write_sync_point()?;
+    if let Some(active) = &active {
+        record_sync_point(&syncs, active, walk, verdict)?;
     }
-    Ok((Writer::new(Arc::clone(files), syncs, walk.head, active, options), walk.tables))
+    Ok(Writer::new(Arc::clone(files), syncs, walk.head, active, options))
+}
+
+/// Finishes an interrupted purge.
+fn remove_leftovers(
+    files: &Files,
+    anchor: &mut AnchorFile,
+    leftovers: &[SegmentNo],
+) -> Result<(), IoError> {
+    if leftovers.is_empty() {
+        return Ok(());
+    }
+    // The anchor update that made these segments obsolete may not be durable, so repeat it.
+    anchor.update(|_| {})?;
+    for number in leftovers {
+        files.remove(*number)?;
+    }
+    // This sync is not needed for safety: if a removed segment comes back after a crash, the log
+    // still knows it as removed, and it is removed again.
+    files.sync_dir()
+}
+
+/// Opens the last replayed segment for appending after its last complete batch.
+fn open_last_segment(
+    files: &Files,
+    walk: &Walk<'_>,
+    options: &WriterOptions,
+) -> Result<Option<Active>, IoError> {
+    let Some((&number, walked)) = walk.walked.last_key_value() else { return Ok(None) };
+    let file = files.open(&files.segment_path(number), OpenMode::ReadWrite)?;
+    Ok(Some(Active {
+        number,
+        end: walked.end,
+        filled: file.size()?.max(walked.end),
+        written_out: walked.end,
+        file: Arc::new(file),
+        writes_zeros: options.fill_step > 0,
+    }))
+}
+
+/// Durably overwrites a torn tail with zeros, so that no part of it can follow the new frames.
+fn erase_torn_tail(active: &Active, verdict: &Verdict) -> Result<(), IoError> {
+    // At the end of a log, any bytes that follow are the old contents of a recycled file.
+    let has_torn_bytes = verdict.bytes > 0 && verdict.case != Case::End;
+    if has_torn_bytes {
+        active.erase(active.end, active.end + verdict.bytes)?;
+        active.file.sync()?;
+    }
+    Ok(())
+}
+
+/// Makes the anchor list `active` as the newest segment in use.
+fn record_newest_segment(
+    files: &Files,
+    anchor: &mut AnchorFile,
+    active: Option<&Active>,
+) -> Result<(), IoError> {
+    // If no segment is kept, `newest` is one less than the anchor's `oldest`, so that the next
+    // segment to be created gets the number `oldest`.
+    let before_oldest = SegmentNo(anchor.current().oldest.0 - 1);
+    let newest = active.map_or(before_oldest, |active| active.number);
+    if newest == anchor.current().newest {
+        return Ok(());
+    }
+    // The anchor may only list segments whose directory entries are durable.
+    files.sync_dir()?;
+    anchor.update(|anchor| {
+        anchor.newest = newest;
+        anchor.clean = false;
+    })
+}
+
+/// Removes the files after the end of the log, newest first: the `unread` segments, which do not
+/// continue the log, and the `spares`.
+fn remove_later_segments(
+    files: &Files,
+    unread: &[SegmentNo],
+    spares: &[SegmentNo],
+) -> Result<(), IoError> {
+    let mut later = [unread, spares].concat();
+    later.sort_unstable();
+    for number in later.iter().rev() {
+        files.remove(*number)?;
+    }
+    if !later.is_empty() {
+        files.sync_dir()?;
+    }
+    Ok(())
+}
+
+/// Registers `active` with `syncs`, and records that all replayed frames are now durable.
+fn record_sync_point(
+    syncs: &Syncs,
+    active: &Active,
+    walk: &Walk<'_>,
+    verdict: &Verdict,
+) -> Result<(), Error> {
+    let Some(walked) = walk.walked.values().next_back() else { return Ok(()) };
+    let segment = Unsynced {
+        number: active.number,
+        file: Arc::clone(&active.file),
+        last: Sequence(u64::MAX),
+        sync_point: verdict.sync_point_before,
+        slot_counter: walked.sync_counter,
+        name_synced: true,
+    };
+    syncs.begin_segment(segment, false);
+    syncs.write_sync_point()
 }
 
 /// Makes all frames after the highest sync point durable, because new frames will build on them. If
@@ -105,19 +173,16 @@ fn rewrite_unsynced(
     active: &Active,
     newest_named: SegmentNo,
 ) -> Result<(), IoError> {
-    let first_unsynced = Sequence(walk.sync_point.0 + 1);
-    // Only some frame offsets are recorded, so the rewrite may begin a little earlier than
-    // necessary.
-    let known = walk.known_frames.iter().rev().find(|(frame, _)| *frame <= first_unsynced);
-    let begin = known.or(walk.known_frames.first()).map(|(_, place)| *place);
-    let written = walk.head.last();
+    let begin = start_of_rewrite(walk);
     for (number, walked) in &walk.walked {
         let from = match begin {
-            Some(place) if written > walk.sync_point && place.segment < *number => FRAMES_OFFSET,
-            Some(place) if written > walk.sync_point && place.segment == *number => place.offset,
+            Some(place) if place.segment < *number => FRAMES_OFFSET,
+            Some(place) if place.segment == *number => place.offset,
             _ => walked.end,
         };
-        if from >= walked.end && *number <= newest_named {
+        let has_unsynced_frames = from < walked.end;
+        let is_in_anchor = *number <= newest_named;
+        if !has_unsynced_frames && is_in_anchor {
             continue;
         }
         let older;
@@ -128,12 +193,24 @@ fn rewrite_unsynced(
             &older
         };
         rewrite(file, from, walked.end)?;
-        if let Some(header) = walked.header.filter(|_| *number > newest_named) {
+        if !is_in_anchor && let Some(header) = walked.header {
             file.write(0, &header.encode())?;
         }
         file.sync()?;
     }
     Ok(())
+}
+
+/// The place of the first frame after the highest sync point; `None` if there is no such frame.
+/// Only some frame offsets are recorded, so the place may be a little earlier than necessary.
+fn start_of_rewrite(walk: &Walk<'_>) -> Option<FramePlace> {
+    let first_unsynced = Sequence(walk.sync_point.0 + 1);
+    if walk.head.last() <= walk.sync_point {
+        return None;
+    }
+    let nearest = walk.known_frames.iter().rev().find(|(frame, _)| *frame <= first_unsynced);
+    let (_, place) = nearest.or(walk.known_frames.first())?;
+    Some(*place)
 }
 
 /// Reads the bytes from offset `from` to offset `to`, and writes them again unchanged.
