@@ -16,7 +16,8 @@ use crate::format::{
     ChainHead, FRAMES_OFFSET, FramePlace, LogUid, Masked, Point, SECTOR_BYTES, SectorError,
     SegmentHeader, SegmentNo, Sequence,
 };
-use crate::replay::scan::{ReadAhead, Scan, Section, StepOp, read_ahead};
+use crate::replay::read_ahead::{ReadAhead, read_ahead};
+use crate::replay::scan::{Scan, Section, StepOp};
 use crate::tables::groups::Tables;
 use raftlog_model::{Code, Fault, FaultKind, Severity};
 

@@ -1,6 +1,7 @@
 //! What each group has, and where its entries are in the files.
 
+mod base_bytes;
 pub(crate) mod batch;
 pub(crate) mod groups;
 pub(crate) mod index;
-pub(crate) mod live_bytes;
+mod live_bytes;

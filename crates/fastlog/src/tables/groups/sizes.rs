@@ -2,30 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use super::{ApplyError, Group, Tables};
+use super::{Group, Tables};
+use crate::error::ApplyError;
 use crate::format::{EntriesRecord, FramePlace, GroupNo, SegmentNo};
+use crate::tables::base_bytes::{key_bytes, name_bytes, snapshot_bytes};
 use crate::tables::batch::{Batch, Change, Effect, StatePart};
 use crate::tables::index::spans_of;
 use crate::tables::live_bytes::LiveBytes;
-use raftlog_model::{GroupId, IndexRange, LogIndex, SnapshotNote, StableValue};
-
-/// What a base needs for a group besides its names, notes and keys, with room for large numbers.
-const GROUP_BYTES: u64 = 96;
-/// What a base needs for a stable key besides the key and its value.
-const KEY_BYTES: u64 = 16;
-
-/// About what a group takes in a base, without its snapshot note and its keys.
-pub(crate) fn name_bytes(id: &GroupId, schema: Option<&str>, note: &[u8]) -> u64 {
-    GROUP_BYTES + (id.name().map_or(0, str::len) + schema.map_or(0, str::len) + note.len()) as u64
-}
-
-pub(crate) fn snapshot_bytes(snapshot: &SnapshotNote) -> u64 {
-    (snapshot.id.as_deref().map_or(0, str::len) + snapshot.note.len()) as u64
-}
-
-pub(crate) fn key_bytes(key: &[u8], value: &StableValue) -> u64 {
-    KEY_BYTES + (key.len() + value.bytes.len()) as u64
-}
+use raftlog_model::{IndexRange, LogIndex};
 
 impl Group {
     /// About how many bytes the group takes in a base.

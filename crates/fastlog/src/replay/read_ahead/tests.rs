@@ -4,6 +4,7 @@ use std::path::Path;
 
 use super::*;
 use crate::files::anchor::AnchorSlots;
+use crate::format::Sequence;
 use crate::replay::walk::{Walk, WalkedSegment};
 use crate::tables::index::Span;
 use crate::{AppliedAndSynced, Batch, FastLog, Options, Stepping};

@@ -1,0 +1,231 @@
+//! Applies records to the tables. [`Tables::apply`] takes the records of one frame. A replay has
+//! already decoded the entries, so it passes them to [`Tables::append`] and [`Tables::relocate`].
+
+use std::mem::take;
+
+use super::base::BaseProgress;
+use super::{Edit, Group, Tables};
+use crate::error::ApplyError;
+use crate::format::{
+    AnyRecord, FramePlace, GroupNo, Malformed, Op, Record, Records, VERSION_WITH_GAPS,
+};
+use crate::tables::index::{EntryIndex, Span, spans_of};
+use raftlog_model::{GroupId, IndexRange, LogIndex, SharedBytes};
+
+impl Tables {
+    /// Applies the records of one frame of a complete batch.
+    pub(crate) fn apply(&mut self, place: FramePlace, payload: &[u8]) -> Result<(), ApplyError> {
+        let mut records = Records::new(payload);
+        while let Some(record) = records.next_any()? {
+            let record = match record {
+                AnyRecord::Plain(record) => record,
+                AnyRecord::Copy { group, entries, .. } => {
+                    let mut spans = Vec::new();
+                    spans_of(place, &entries, |span| spans.push(span))?;
+                    let range = entries.range;
+                    self.recounting(group, Some(range), |it| it.relocate(group, range, &spans))?;
+                    continue;
+                }
+                AnyRecord::BasePart { part, .. } => {
+                    self.begin_base_part(part);
+                    continue;
+                }
+                AnyRecord::Gaps { gaps, .. } => {
+                    self.format = VERSION_WITH_GAPS;
+                    self.check_base(gaps);
+                    continue;
+                }
+            };
+            if self.edits.is_some() {
+                self.note_edits(&record);
+            }
+            let number = record.group;
+            match &record.op {
+                Op::Entries(entries) => self.append_record(place, number, entries)?,
+                // These are frequent, and do not change the size of a base.
+                Op::HardState(_) => self.change_state(place, record)?,
+                Op::Compaction(_) => {
+                    self.change_and_recount(place, record)?;
+                }
+                _ => {
+                    let bytes =
+                        |tables: &Tables| tables.group(number).map_or(0, Group::state_bytes);
+                    let others = self.state_bytes.saturating_sub(bytes(self));
+                    self.change_and_recount(place, record)?;
+                    self.state_bytes = others.saturating_add(bytes(self));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    #[inline(never)]
+    fn change_and_recount(
+        &mut self,
+        place: FramePlace,
+        record: Record<'_>,
+    ) -> Result<(), ApplyError> {
+        self.recounting(record.group, removed_by(&record.op), |it| it.change_state(place, record))
+    }
+
+    /// Notes what `record` is about to do. A running log applies no base.
+    fn note_edits(&mut self, record: &Record<'_>) {
+        let (group, removed) = (record.group, removed_by(&record.op));
+        let bounds = self.group(group).and_then(|group| group.bounds);
+        let edits = self.edits.get_or_insert_default();
+        let removed =
+            removed.zip(bounds).and_then(|(removed, bounds)| removed.intersection(bounds));
+        edits.extend(removed.map(|range| Edit::Removed(group, range)));
+        if let Op::Entries(entries) = &record.op {
+            edits.push(Edit::Appended(group, entries.range));
+        }
+    }
+
+    /// Applies a record without entries.
+    #[inline(never)]
+    fn change_state(&mut self, place: FramePlace, record: Record<'_>) -> Result<(), ApplyError> {
+        if matches!(self.base, BaseProgress::Skipping) {
+            return Ok(());
+        }
+        let (number, keeps) =
+            (record.group, self.keeps_history && matches!(self.base, BaseProgress::None));
+        match record.op {
+            Op::Base { oldest_needed, .. } => self.begin_base(oldest_needed),
+            Op::Group { id, schema, note } => self.name_group(number, id, schema, note),
+            Op::GroupRemoval => self.remove_group(number),
+            Op::Bounds(bounds) => self.apply_bounds(number, bounds)?,
+            Op::Compaction(through) if self.base_keeps_history() => {
+                self.base_compaction = Some((number, through));
+            }
+            Op::Entries(_) => {}
+            Op::Truncation(first) => self.group_mut(number)?.truncate(place, first),
+            Op::Compaction(through) => self.group_mut(number)?.compact(through, keeps),
+            Op::SnapshotMarker(snapshot) => {
+                let group = self.group_mut(number)?;
+                group.compact(snapshot.last, keeps);
+                group.snapshot = Some(snapshot.to_note());
+                if let Some(commit) = &mut group.hard.commit {
+                    *commit = (*commit).max(snapshot.last.index);
+                }
+            }
+            Op::SnapshotNote(snapshot) => {
+                self.group_mut(number)?.snapshot = Some(snapshot.to_note());
+            }
+            Op::HardState(hard) => self.group_mut(number)?.hard = hard,
+            Op::StablePut { key, value } => self.group_mut(number)?.set_stable(key, Some(value)),
+            Op::StableDelete { key } => self.group_mut(number)?.set_stable(key, None),
+        }
+        Ok(())
+    }
+
+    /// The group that a record refers to.
+    #[inline]
+    fn group_mut(&mut self, number: GroupNo) -> Result<&mut Group, ApplyError> {
+        if !self.is_complete && self.groups.get(number).is_none() {
+            // The group's first records are missing, so its name is unknown. Give it a placeholder
+            // name, so that readers can find its entries.
+            self.name_lost_group(number);
+        }
+        self.groups.get_mut(number).ok_or(ApplyError::UnknownGroup(number))
+    }
+
+    #[cold]
+    fn name_lost_group(&mut self, number: GroupNo) {
+        let id = GroupId::named(&format!("lost-{}", number.0));
+        self.names.entry(id.clone()).or_insert(number);
+        self.groups.get_or_default(number).id = id;
+    }
+
+    /// Appends the entries in `range` to a group. It first removes any existing entries from the
+    /// start of `range` on. Then it calls `push`, which inserts the new entries into the index.
+    pub(crate) fn append(
+        &mut self,
+        frame: FramePlace,
+        number: GroupNo,
+        range: IndexRange,
+        push: impl FnOnce(&mut EntryIndex) -> Result<(), Malformed>,
+    ) -> Result<(), ApplyError> {
+        if matches!(self.base, BaseProgress::Skipping) {
+            return Ok(());
+        }
+        let (is_complete, found) = (self.is_complete, range.first());
+        let group = self.group_mut(number)?;
+        let expected = match (group.bounds, group.compacted) {
+            (Some(bounds), _) => bounds.last().next(),
+            (None, Some(compacted)) => compacted.index.next(),
+            (None, None) => None,
+        };
+        if let Some(expected) = expected.filter(|expected| is_complete && found > *expected) {
+            return Err(ApplyError::Hole { group: number, expected, found });
+        }
+        group.truncate(frame, found);
+        push(&mut group.entries)?;
+        let first = group.bounds.map_or(found, IndexRange::first);
+        group.bounds = IndexRange::new(first, range.last());
+        Ok(())
+    }
+
+    /// Applies a copy: the entries in `range` are now in `spans`. If the replay began after their
+    /// first records, this is where the group gets them.
+    pub(crate) fn relocate(
+        &mut self,
+        number: GroupNo,
+        range: IndexRange,
+        spans: &[Span],
+    ) -> Result<(), ApplyError> {
+        self.format = self.format.max(2);
+        let is_complete = self.is_complete;
+        let group = self.group_mut(number)?;
+        let present = group.bounds.and_then(|bounds| bounds.intersection(range));
+        if is_complete && present != Some(range) {
+            let present = present.map_or(0, IndexRange::count);
+            return Err(ApplyError::Base { group: number, bounds: range, present });
+        }
+        group.entries.relocate(range, spans);
+        let known = group.bounds.unwrap_or(range);
+        group.bounds =
+            IndexRange::new(known.first().min(range.first()), known.last().max(range.last()));
+        group.has_copies = true;
+        Ok(())
+    }
+
+    /// Creates a group, or changes its name, schema and note.
+    fn name_group(&mut self, number: GroupNo, id: GroupId, schema: Option<&str>, note: &[u8]) {
+        self.highest_group = self.highest_group.max(number);
+        let group = self.groups.get_or_default(number);
+        if matches!(self.base, BaseProgress::Adding { .. }) && self.unconfirmed.remove(&number) {
+            // The parts only add, and the records that removed keys may have been in a gap.
+            let (hard, stable) = (take(&mut group.hard), take(&mut group.stable));
+            (self.cleared, group.stable_bytes) = (Some((number, hard, stable)), 0);
+        }
+        if self.names.get(&group.id) == Some(&number) {
+            self.names.remove(&group.id);
+        }
+        group.id = id.clone();
+        group.schema = schema.map(str::to_owned);
+        group.note = SharedBytes::from(note);
+        self.names.insert(id, number);
+    }
+
+    pub(super) fn remove_group(&mut self, number: GroupNo) {
+        self.highest_group = self.highest_group.max(number);
+        if let Some(group) = self.groups.remove(number)
+            && self.names.get(&group.id) == Some(&number)
+        {
+            self.names.remove(&group.id);
+        }
+    }
+}
+
+/// The indexes at which `op` removes entries, if its group has any there.
+#[inline]
+fn removed_by(op: &Op<'_>) -> Option<IndexRange> {
+    match op {
+        Op::Entries(entries) => IndexRange::new(entries.range.first(), LogIndex(u64::MAX)),
+        Op::Truncation(first) => IndexRange::new(*first, LogIndex(u64::MAX)),
+        Op::Compaction(through) => IndexRange::new(LogIndex(0), through.index),
+        Op::SnapshotMarker(snapshot) => IndexRange::new(LogIndex(0), snapshot.last.index),
+        Op::GroupRemoval => Some(IndexRange::ALL),
+        _ => None,
+    }
+}
