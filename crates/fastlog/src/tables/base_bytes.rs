@@ -9,7 +9,9 @@ const KEY_BYTES: u64 = 16;
 
 /// About what a group takes in a base, without its snapshot note and its keys.
 pub(super) fn name_bytes(id: &GroupId, schema: Option<&str>, note: &[u8]) -> u64 {
-    GROUP_BYTES + (id.name().map_or(0, str::len) + schema.map_or(0, str::len) + note.len()) as u64
+    let name_len = id.name().map_or(0, str::len);
+    let schema_len = schema.map_or(0, str::len);
+    GROUP_BYTES + (name_len + schema_len + note.len()) as u64
 }
 
 pub(super) fn snapshot_bytes(snapshot: &SnapshotNote) -> u64 {

@@ -33,6 +33,7 @@ impl AppliedAndSynced {
     }
 }
 
+/// One operation of a batch, in the form that the log checks.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Effect {
     pub(crate) group: GroupNo,
@@ -150,13 +151,13 @@ impl Batch {
     /// `NotConsecutive`, or `TooLarge` for an entry that the format cannot hold. The batch is left
     /// unchanged.
     pub fn append(&mut self, group: GroupNo, entries: &[Entry]) -> Result<(), Refusal> {
-        let (Some(first), Some(last)) = (entries.first(), entries.last()) else { return Ok(()) };
+        let Some(first) = entries.first() else { return Ok(()) };
+        let last = entries.last().unwrap_or(first);
         for pair in entries.windows(2) {
             if let [before, after] = pair
                 && before.index.next() != Some(after.index)
             {
-                let (before, found) = (before.index, after.index);
-                return Err(Refusal::NotConsecutive { before, found });
+                return Err(Refusal::NotConsecutive { before: before.index, found: after.index });
             }
         }
         self.payload.entries(group, entries)?;
@@ -165,8 +166,8 @@ impl Batch {
         if let Some(range) = IndexRange::new(first.index, last.index) {
             self.effects.push(group, Change::Append(range));
         }
-        self.entries =
-            self.entries.saturating_add(u32::try_from(entries.len()).unwrap_or(u32::MAX));
+        let count = u32::try_from(entries.len()).unwrap_or(u32::MAX);
+        self.entries = self.entries.saturating_add(count);
         Ok(())
     }
 

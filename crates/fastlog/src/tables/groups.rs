@@ -1,5 +1,13 @@
 //! The state of every Raft group, and the locations of its entries, as of the last applied record.
 //! A running log and a replay apply records with the same code, so both arrive at the same state.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `group` | the state of one group |
+//! | `records` | applies records |
+//! | `base` | applies a base, the batch with the complete state of all groups |
+//! | `sizes` | counts the bytes of the live entries and of a base, for a running log |
+//! | `history` | keeps compacted entries, for a log that is read together with its archive |
 
 mod base;
 mod group;
@@ -7,18 +15,20 @@ mod history;
 mod records;
 mod sizes;
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::collections::BTreeMap;
 
 use crate::files::removed::Removed;
-use crate::format::{GroupNo, SegmentNo};
+use crate::format::GroupNo;
 use crate::support::group_map::GroupMap;
 use crate::tables::batch::GroupExtent;
-use crate::tables::groups::base::BaseProgress;
+use crate::tables::groups::base::LatestBase;
 pub(crate) use crate::tables::groups::group::Group;
 use crate::tables::index::Span;
 use crate::tables::live_bytes::LiveBytes;
-use raftlog_model::{Fault, GroupId, HardState, IndexRange, LogId, LogIndex, StableMap};
+use raftlog_model::{Fault, GroupId, IndexRange, LogIndex};
+
+/// The format that introduced copies of entries, and bases in parts.
+const VERSION_WITH_COPIES_AND_PARTS: u32 = 2;
 
 /// What a record did to the entries of a group.
 pub(crate) enum Edit {
@@ -26,8 +36,9 @@ pub(crate) enum Edit {
     Removed(GroupNo, IndexRange),
 }
 
+/// The state of all groups.
 pub(crate) struct Tables {
-    /// The edits that the frame cache has not seen yet. `None` until it wants to see them.
+    /// The edits that the frame cache has not seen yet. `None` until the cache asks for edits.
     pub(crate) edits: Option<Vec<Edit>>,
     pub(crate) groups: GroupMap<Group>,
     pub(crate) names: BTreeMap<GroupId, GroupNo>,
@@ -36,19 +47,19 @@ pub(crate) struct Tables {
     /// Whether the state is complete, that is, replayed from the first record or from a base. If
     /// not, earlier records are missing, so holes and unknown groups are accepted.
     pub(crate) is_complete: bool,
-    /// Whether the replay has skipped damage, which explains entries that a later base misses.
+    /// Whether the replay has skipped damage, which explains why entries within the bounds of a
+    /// later base may be missing.
     has_skipped_damage: bool,
-    /// The damage that explains a gap, by the group and the entry after the gap, if there is one.
+    /// The damage that explains a run of missing entries. The key is the group and the entry after
+    /// the run, which is `None` if the run is at the end of the group.
     pub(crate) causes_of_gaps: BTreeMap<(GroupNo, Option<LogIndex>), Fault>,
     /// Whether compacted entries are retained as history, so that a log can be shown together with
     /// its archive.
     pub(crate) keeps_history: bool,
     /// How many entries of each group are not shown because files of the archive are missing.
     pub(crate) hidden_history: BTreeMap<GroupNo, u64>,
-    /// The compaction in a base, until the bounds of its group follow.
-    base_compaction: Option<(GroupNo, LogId)>,
-    /// Whether the files may end before their valid base, as those of an archive do. An older base is
-    /// then the best source of names and keys.
+    /// Whether the files may end before their valid base, as those of an archive do. An older base
+    /// is then the best source of names and keys.
     pub(crate) may_lack_base: bool,
     /// The highest number that was ever assigned to a group.
     pub(crate) highest_group: GroupNo,
@@ -59,18 +70,7 @@ pub(crate) struct Tables {
     is_counting: bool,
     /// The lowest format that has all the records that were applied.
     pub(crate) format: u32,
-    base: BaseProgress,
-    /// How many parts of the latest base were applied without a gap.
-    base_parts: u64,
-    /// The oldest segment that the latest base needs.
-    base_oldest: SegmentNo,
-    /// Whether the latest base needs none of the removed segments. Otherwise its state is true at its
-    /// place, but some of its entries are missing.
-    is_base_valid: bool,
-    /// The groups from before a gap that the parts of the latest base have not named yet.
-    unconfirmed: BTreeSet<GroupNo>,
-    /// The group that these parts have named last, with its earlier hard state and keys.
-    cleared: Option<(GroupNo, HardState, Arc<StableMap>)>,
+    base: LatestBase,
 }
 
 impl Tables {
@@ -86,19 +86,13 @@ impl Tables {
             causes_of_gaps: BTreeMap::new(),
             keeps_history: false,
             hidden_history: BTreeMap::new(),
-            base_compaction: None,
             may_lack_base: false,
             highest_group: GroupNo(0),
             state_bytes: 0,
             live: LiveBytes::default(),
             is_counting: false,
             format: 1,
-            base: BaseProgress::None,
-            base_parts: 0,
-            base_oldest: SegmentNo(0),
-            is_base_valid: true,
-            unconfirmed: BTreeSet::new(),
-            cleared: None,
+            base: LatestBase::new(),
         }
     }
 
@@ -107,11 +101,9 @@ impl Tables {
     }
 
     pub(crate) fn extent(&self, group: GroupNo) -> GroupExtent {
-        self.groups.get(group).map_or(GroupExtent::default(), |known| GroupExtent {
-            exists: true,
-            bounds: known.bounds,
-            compacted: known.compacted.map(|id| id.index),
-        })
+        let Some(known) = self.groups.get(group) else { return GroupExtent::default() };
+        let compacted = known.compacted.map(|id| id.index);
+        GroupExtent { exists: true, bounds: known.bounds, compacted }
     }
 
     pub(crate) fn span(&self, group: GroupNo, index: LogIndex) -> Option<Span> {

@@ -21,69 +21,86 @@ pub(crate) use crate::tables::index::chunk::{BETWEEN_SPANS_BYTES, Chunk, Stretch
 pub(crate) use crate::tables::index::span::{Shape, Span, spans_of};
 use raftlog_model::{IndexRange, LogIndex};
 
-/// The index of one group: chunks, each with its first index.
+/// The index of one group.
 #[derive(Default)]
-pub(crate) struct EntryIndex(VecDeque<(LogIndex, Arc<Chunk>)>);
+pub(crate) struct EntryIndex {
+    /// In the order of their entries. After damage, there may be holes between the chunks.
+    chunks: VecDeque<ListedChunk>,
+}
+
+struct ListedChunk {
+    /// A copy of the chunk's first index, so that a search need not follow the pointer.
+    first: LogIndex,
+    chunk: Arc<Chunk>,
+}
 
 impl EntryIndex {
     /// Adds entries whose indexes are higher than all existing ones.
     pub(crate) fn push(&mut self, span: &Span) {
-        match self.0.back_mut() {
-            Some((_, chunk)) if chunk.has_room(span) => Arc::make_mut(chunk).push(span),
+        match self.chunks.back_mut() {
+            Some(last) if last.chunk.has_room(span) => Arc::make_mut(&mut last.chunk).push(span),
             _ => {
                 let first = span.range.first();
                 let mut chunk = Chunk::starting(first);
                 chunk.push(span);
-                self.0.push_back((first, Arc::new(chunk)));
+                self.chunks.push_back(ListedChunk { first, chunk: Arc::new(chunk) });
             }
         }
     }
 
     /// Like [`EntryIndex::push`]. Returns what the span adds to [`EntryIndex::live_bytes`].
     #[inline]
-    pub(crate) fn push_and_measure(&mut self, span: &Span) -> u64 {
+    pub(super) fn push_and_measure(&mut self, span: &Span) -> u64 {
         self.push(span);
-        let slot = self.0.back().and_then(|(first, chunk)| Some(chunk.slots.last()?.bytes(*first)));
-        slot.map_or(0, u64::from)
+        let Some(last) = self.chunks.back() else { return 0 };
+        last.chunk.slots.last().map_or(0, |slot| slot.bytes(last.first).into())
     }
 
     /// Removes all entries from `first_removed` on.
     pub(crate) fn truncate(&mut self, first_removed: LogIndex) {
-        let kept_chunks = self.0.partition_point(|(first, _)| *first < first_removed);
-        self.0.truncate(kept_chunks);
-        if let Some((_, chunk)) = self.0.back_mut()
-            && chunk.last >= first_removed
+        let kept_chunks = self.chunks.partition_point(|listed| listed.first < first_removed);
+        self.chunks.truncate(kept_chunks);
+        if let Some(last) = self.chunks.back_mut()
+            && last.chunk.last >= first_removed
         {
-            Arc::make_mut(chunk).truncate(first_removed);
+            Arc::make_mut(&mut last.chunk).truncate(first_removed);
         }
     }
 
     /// Puts `spans`, which hold the entries of `range`, in the place of the spans that held them.
     /// A copy ends where a span ends, or within a wide span, which the writer of the copy may have
-    /// seen in parts. If it ends elsewhere, the rest of that span is missing until the next record of
-    /// the same batch brings it.
+    /// seen in parts. If it ends elsewhere, the rest of that span is missing until the next record
+    /// of the same batch brings it.
     pub(crate) fn relocate(&mut self, range: IndexRange, spans: &[Span]) {
-        // The chunk before the copy takes its spans, or each copy would get a chunk of its own.
+        // The chunk before the copy is rebuilt too, or each copy would get a chunk of its own.
         let before = range.first().previous().unwrap_or(range.first());
-        let begin = self.0.partition_point(|(_, chunk)| chunk.last < before);
-        let end = self.0.partition_point(|(first, _)| *first <= range.last()).max(begin);
-        let mut new = EntryIndex(self.0.drain(begin..end).collect());
-        let last_chunk =
-            new.0.back().map(|(_, chunk)| chunk).filter(|it| it.last > range.last()).cloned();
-        new.truncate(range.first());
-        spans.iter().for_each(|span| new.push(span));
-        let later = last_chunk.iter().flat_map(|chunk| chunk.spans());
-        let rest_of = |span: Span| {
-            if span.range.first() > range.last() {
-                return Some(span);
-            }
-            let rest = IndexRange::new(range.last().next()?, span.range.last())?;
-            span.is_wide().then_some(Span { range: rest, lengths: None, ..span })
+        let begin = self.position_reaching(before);
+        let end = self.chunks.partition_point(|listed| listed.first <= range.last()).max(begin);
+        let mut rebuilt = EntryIndex { chunks: self.chunks.drain(begin..end).collect() };
+        let chunk_with_later_entries = match rebuilt.chunks.back() {
+            Some(last) if last.chunk.last > range.last() => Some(Arc::clone(&last.chunk)),
+            _ => None,
         };
-        later.filter_map(rest_of).for_each(|span| new.push(&span));
-        for (position, chunk) in (begin..).zip(new.0) {
-            self.0.insert(position, chunk);
+        rebuilt.truncate(range.first());
+        for span in spans {
+            rebuilt.push(span);
         }
+        if let Some(chunk) = &chunk_with_later_entries {
+            for span in chunk.spans() {
+                if let Some(rest) = part_after(span, range.last()) {
+                    rebuilt.push(&rest);
+                }
+            }
+        }
+        for (position, listed) in (begin..).zip(rebuilt.chunks) {
+            self.chunks.insert(position, listed);
+        }
+    }
+
+    /// The position of the first chunk that ends at or after `index`.
+    #[inline]
+    fn position_reaching(&self, index: LogIndex) -> usize {
+        self.chunks.partition_point(|listed| listed.chunk.last < index)
     }
 
     /// Calls `visit` with segments and the bytes that the entries from `first` on take in them. A
@@ -94,13 +111,16 @@ impl EntryIndex {
         window: IndexRange,
         mut visit: impl FnMut(SegmentNo, u64),
     ) {
-        let begin = self.0.partition_point(|(_, chunk)| chunk.last < window.first());
-        let chunks = self.0.range(begin..).take_while(|(start, _)| *start <= window.last());
-        chunks.for_each(|(_, chunk)| chunk.live_bytes(first, &mut visit));
+        for listed in self.chunks.range(self.position_reaching(window.first())..) {
+            if listed.first > window.last() {
+                break;
+            }
+            listed.chunk.live_bytes(first, &mut visit);
+        }
     }
 
     /// `range`, extended by the chunks that a change of its entries may rebuild.
-    pub(crate) fn chunks_around(&self, range: IndexRange) -> IndexRange {
+    pub(super) fn chunks_around(&self, range: IndexRange) -> IndexRange {
         let before = range.first().previous().and_then(|index| self.chunk(index));
         let first = before.map_or(range.first(), |chunk| chunk.first);
         let last = self.chunk(range.last()).map_or(range.last(), |chunk| chunk.last);
@@ -113,26 +133,16 @@ impl EntryIndex {
         segments: &'i BTreeSet<SegmentNo>,
         from: LogIndex,
     ) -> impl Iterator<Item = Span> + 'i {
-        let begin = self.0.partition_point(|(_, chunk)| chunk.last < from);
-        let chunks = self.0.range(begin..).filter(|(_, chunk)| chunk.touches(segments));
-        chunks.flat_map(move |(_, chunk)| {
-            let is_wanted = move |number: &usize| {
-                let shared = chunk
-                    .slots
-                    .get(*number)
-                    .and_then(|it| chunk.shared.get(usize::from(it.shared)));
-                shared.is_some_and(|shared| segments.contains(&shared.segment))
-            };
-            let numbers = chunk.slot_of(from).unwrap_or(0)..chunk.slots.len();
-            numbers.filter(is_wanted).filter_map(|number| chunk.span_at(number))
-        })
+        let later = self.chunks.range(self.position_reaching(from)..);
+        let candidates = later.filter(|listed| listed.chunk.touches(segments));
+        candidates.flat_map(move |listed| listed.chunk.spans_in(segments, from))
     }
 
     /// Removes the chunks in which all entries are compacted. `last` is the last compacted index.
     /// The first of the remaining chunks may still contain compacted entries.
     pub(crate) fn compact(&mut self, last: LogIndex) {
-        while self.0.front().is_some_and(|(_, chunk)| chunk.last <= last) {
-            self.0.pop_front();
+        while self.chunks.front().is_some_and(|oldest| oldest.chunk.last <= last) {
+            self.chunks.pop_front();
         }
     }
 
@@ -140,13 +150,17 @@ impl EntryIndex {
     pub(crate) fn chunk(&self, index: LogIndex) -> Option<&Arc<Chunk>> {
         // First guess the chunk's position by assuming that each span has one entry. If the guess
         // is wrong, use a binary search.
-        let (first, _) = self.0.front()?;
+        let first = self.chunks.front()?.first;
         let guess = usize::try_from(index.0.checked_sub(first.0)?).ok()? / CHUNK_SPANS;
-        let holds = |chunk: &&Arc<Chunk>| chunk.first <= index && index <= chunk.last;
-        self.0.get(guess).map(|(_, chunk)| chunk).filter(holds).or_else(|| {
-            let next = self.0.partition_point(|(first, _)| *first <= index);
-            self.0.get(next.checked_sub(1)?).map(|(_, chunk)| chunk).filter(holds)
-        })
+        let has_index = |chunk: &Chunk| chunk.first <= index && index <= chunk.last;
+        if let Some(guessed) = self.chunks.get(guess)
+            && has_index(&guessed.chunk)
+        {
+            return Some(&guessed.chunk);
+        }
+        let next = self.chunks.partition_point(|listed| listed.first <= index);
+        let found = self.chunks.get(next.checked_sub(1)?)?;
+        if has_index(&found.chunk) { Some(&found.chunk) } else { None }
     }
 
     /// The span that contains the entry `index`.
@@ -156,21 +170,35 @@ impl EntryIndex {
 
     /// The lowest index at or above `from` that has an entry.
     pub(crate) fn first_at_or_after(&self, from: LogIndex) -> Option<LogIndex> {
-        let chunk = self.0.partition_point(|(_, chunk)| chunk.last < from);
-        self.0.get(chunk).map(|(first, _)| from.max(*first))
+        let listed = self.chunks.get(self.position_reaching(from))?;
+        Some(from.max(listed.first))
     }
 
     /// How many entries exist in `range`.
     pub(crate) fn count(&self, range: IndexRange) -> u64 {
-        let in_chunk = |(first, chunk): &(LogIndex, Arc<Chunk>)| {
-            IndexRange::new(*first, chunk.last)?.intersection(range)
+        let in_chunk = |listed: &ListedChunk| {
+            IndexRange::new(listed.first, listed.chunk.last)?.intersection(range)
         };
-        self.0.iter().filter_map(in_chunk).map(IndexRange::count).sum()
+        self.chunks.iter().filter_map(in_chunk).map(IndexRange::count).sum()
     }
 
     pub(crate) fn spans(&self) -> impl Iterator<Item = Span> + '_ {
-        self.0.iter().flat_map(|(_, chunk)| chunk.spans())
+        self.chunks.iter().flat_map(|listed| listed.chunk.spans())
     }
+}
+
+/// What remains of `span` after a copy that ends with the entry `last_copied`. Only a wide span can
+/// remain in part, because a reader finds its entries in the frames. Any other span would need the
+/// offset of its new first entry, which is unknown.
+fn part_after(span: Span, last_copied: LogIndex) -> Option<Span> {
+    if span.range.first() > last_copied {
+        return Some(span);
+    }
+    if !span.is_wide() {
+        return None;
+    }
+    let range = IndexRange::new(last_copied.next()?, span.range.last())?;
+    Some(Span { range, lengths: None, ..span })
 }
 
 #[cfg(test)]
@@ -207,7 +235,9 @@ mod tests {
 
     fn index_of(spans: &[Span]) -> EntryIndex {
         let mut index = EntryIndex::default();
-        spans.iter().for_each(|span| index.push(span));
+        for span in spans {
+            index.push(span);
+        }
         index
     }
 
@@ -248,12 +278,12 @@ mod tests {
         let index = index_of(&single_spans(1, 100_000));
         // An estimate of what the `Arc` and the allocator need for each chunk.
         let overhead = 32;
-        let of = |(_, chunk): &(LogIndex, Arc<Chunk>)| {
+        let of = |ListedChunk { chunk, .. }: &ListedChunk| {
             let slots = chunk.slots.capacity() * size_of::<Slot>();
             size_of::<Chunk>() + overhead + slots + chunk.shared.capacity() * size_of::<Shared>()
         };
-        let list = index.0.capacity() * size_of::<(LogIndex, Arc<Chunk>)>();
-        let bytes = index.0.iter().map(of).sum::<usize>() + list;
+        let list = index.chunks.capacity() * size_of::<ListedChunk>();
+        let bytes = index.chunks.iter().map(of).sum::<usize>() + list;
         assert!(bytes < 22 * 100_000, "{bytes}");
     }
 
@@ -276,7 +306,8 @@ mod tests {
     #[test]
     fn a_copy_of_some_frames_keeps_the_rest_of_a_wide_span() {
         let wide = Span { at: 0, wide_bytes: 9_000, ..span(1, 60, 1) };
-        let (mut index, copy) = (index_of(&[wide, span(61, 70, 2)]), span(1, 20, 900));
+        let mut index = index_of(&[wide, span(61, 70, 2)]);
+        let copy = span(1, 20, 900);
         index.relocate(copy.range, &[copy]);
         let rest = Span { range: span(21, 60, 0).range, lengths: None, ..wide };
         assert_eq!(index.spans().collect::<Vec<_>>(), [copy, rest, span(61, 70, 2)]);

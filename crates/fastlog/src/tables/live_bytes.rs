@@ -1,5 +1,5 @@
-//! What the live entries take in each segment and in each group. A running log updates these figures
-//! with each record, so that a purge can plan without visiting the groups.
+//! How many bytes the live entries take in each segment and in each group. A running log updates
+//! these figures with each record, so that a purge can plan without visiting the groups.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -7,13 +7,16 @@ use std::collections::BTreeMap;
 use crate::format::{GroupNo, SegmentNo};
 use crate::support::group_map::{PAGE_GROUPS, place_of};
 
-/// The figures are those of [`EntryIndex::live_bytes`](crate::tables::index::EntryIndex::live_bytes).
+/// The sums of what [`EntryIndex::live_bytes`] reports.
+///
+/// [`EntryIndex::live_bytes`]: crate::tables::index::EntryIndex::live_bytes
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct LiveBytes {
     pub(crate) total: u64,
     /// Only the segments that have live entries.
     segments: BTreeMap<SegmentNo, u64>,
-    /// Pages of consecutive groups, in which the largest is quick to find. No page has only zeros.
+    /// The bytes of each group, in pages of consecutive groups, so that the largest group is quick
+    /// to find. No page has only zeros.
     groups: BTreeMap<u32, Box<[u64; PAGE_GROUPS as usize]>>,
 }
 
@@ -21,6 +24,7 @@ impl LiveBytes {
     #[inline]
     pub(crate) fn add(&mut self, group: GroupNo, segment: SegmentNo, bytes: u64) {
         self.total += bytes;
+        // Most entries go to the newest segment, which needs no search.
         match self.segments.last_entry() {
             Some(mut last) if *last.key() == segment => *last.get_mut() += bytes,
             _ => *self.segments.entry(segment).or_default() += bytes,

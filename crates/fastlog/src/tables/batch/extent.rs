@@ -20,16 +20,17 @@ impl GroupExtent {
     /// of the entry at an index, if readers can see an entry there.
     pub(crate) fn after(
         self,
-        Effect { group, change }: &Effect,
+        effect: &Effect,
         term_at: impl Fn(LogIndex) -> Option<Term>,
     ) -> Result<GroupExtent, Refusal> {
-        match change {
+        match &effect.change {
             Change::Append(range) => self.after_append(*range),
             Change::Truncate(first) => self.after_truncation(*first),
             Change::Compact { through, applied, may_pass_end } => {
                 // A log without entries ends where its compaction ended.
                 let last = self.bounds.map(IndexRange::last).or(self.compacted);
-                if !may_pass_end && last.is_none_or(|last| through.index > last) {
+                let passes_end = last.is_none_or(|last| through.index > last);
+                if passes_end && !may_pass_end {
                     let last = last.unwrap_or(LogIndex(0));
                     return Err(Refusal::BeyondEnd { index: through.index, last });
                 }
@@ -37,7 +38,7 @@ impl GroupExtent {
             }
             Change::StartAfter(last_dropped) => {
                 if self.bounds.is_some() || self.compacted.is_some() {
-                    return Err(Refusal::GroupNotEmpty { group: *group });
+                    return Err(Refusal::GroupNotEmpty { group: effect.group });
                 }
                 Ok(GroupExtent { compacted: Some(last_dropped.index), ..self })
             }
@@ -58,7 +59,8 @@ impl GroupExtent {
             (None, None) => Some(found),
         };
         let next = self.bounds.map_or(lowest, |bounds| bounds.last().next());
-        let (Some(lowest), Some(next)) = (lowest, next) else { return Err(Refusal::NoIndexLeft) };
+        let Some(lowest) = lowest else { return Err(Refusal::NoIndexLeft) };
+        let Some(next) = next else { return Err(Refusal::NoIndexLeft) };
         if found < lowest || found > next {
             return Err(Refusal::OutOfPlace { found, lowest, next });
         }
@@ -94,7 +96,9 @@ impl GroupExtent {
         {
             return Err(Refusal::Compacted { index, compacted });
         }
-        if let Some(found) = stored_term.filter(|stored| *stored != through.term) {
+        if let Some(found) = stored_term
+            && found != through.term
+        {
             return Err(Refusal::OtherTerm { expected: through, found });
         }
         let kept = |bounds: IndexRange| {

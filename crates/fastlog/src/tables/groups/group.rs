@@ -19,24 +19,36 @@ pub(crate) struct Group {
     /// The stable keys. They are in an `Arc`, so that a reader can copy them after it has released
     /// the lock, and does not block writers meanwhile.
     pub(super) stable: Arc<StableMap>,
+    /// The last compacted entry; the log starts after it.
     pub(crate) compacted: Option<LogId>,
     pub(super) snapshot: Option<SnapshotNote>,
+    /// The index range of the group's entries; `None` if there are none.
     pub(crate) bounds: Option<IndexRange>,
+    /// The locations of the entries. The index may also have compacted entries before `bounds`.
     pub(crate) entries: EntryIndex,
     /// The last compacted entry that is retained as history; see [`Tables::keeps_history`].
+    ///
+    /// [`Tables::keeps_history`]: super::Tables::keeps_history
     pub(crate) history_end: Option<LogIndex>,
     /// Compacted entries that could not be kept as history, because the group had no entry with the
     /// index and term at which the compaction ended.
     pub(crate) skipped_history: Option<IndexRange>,
     /// How many entries were read, but could not be kept as history.
     pub(super) hidden_entries: u64,
-    /// What the stable keys take in a base.
+    /// About how many bytes the stable keys take in a base.
     pub(super) stable_bytes: u64,
-    /// The frames that removed entries from the end, each with the first index that it removed. Both
-    /// ascend: a cut makes earlier cuts at higher indexes irrelevant.
-    cuts: Vec<(FramePlace, LogIndex)>,
+    /// The truncations so far, from which a reader learns that its entries were replaced. Both the
+    /// frames and the indexes ascend, because a truncation supersedes earlier ones at higher
+    /// indexes.
+    truncations: Vec<Truncation>,
     /// Whether entries of this group were copied forward.
     pub(super) has_copies: bool,
+}
+
+/// A record that removed entries from the end of a group, or replaced them.
+struct Truncation {
+    frame: FramePlace,
+    first_removed: LogIndex,
 }
 
 impl Group {
@@ -60,22 +72,35 @@ impl Group {
         self.stable.contains_key(key)
     }
 
-    /// The entries within the bounds that damage has cost. Each gap comes with the frames of the
-    /// entries before and after it.
+    /// The runs of entries within the bounds that are missing because of damage. Each run comes
+    /// with the frame of the entry before it and the frame of the entry after it, if they exist.
     pub(crate) fn gaps(&self) -> Vec<(IndexRange, Option<FramePlace>, Option<FramePlace>)> {
         let Some(bounds) = self.bounds else { return Vec::new() };
-        let (mut gaps, mut next, mut before) = (Vec::new(), Some(bounds.first()), None);
-        for span in self.entries.spans().filter(|span| span.range.intersection(bounds).is_some()) {
-            let gap = next.zip(span.range.first().previous());
-            let gap = gap.and_then(|(first, last)| IndexRange::new(first, last));
-            gaps.extend(gap.map(|gap| (gap, before, Some(span.frame))));
-            (next, before) = (span.range.last().next(), Some(span.frame));
+        let mut gaps = Vec::new();
+        let mut expected = Some(bounds.first());
+        let mut frame_before = None;
+        for span in self.entries.spans() {
+            if span.range.intersection(bounds).is_none() {
+                continue;
+            }
+            if let Some(first) = expected
+                && let Some(last) = span.range.first().previous()
+                && let Some(gap) = IndexRange::new(first, last)
+            {
+                gaps.push((gap, frame_before, Some(span.frame)));
+            }
+            expected = span.range.last().next();
+            frame_before = Some(span.frame);
         }
-        let end = next.and_then(|first| IndexRange::new(first, bounds.last()));
-        gaps.extend(end.map(|gap| (gap, before, None)));
+        if let Some(first) = expected
+            && let Some(gap) = IndexRange::new(first, bounds.last())
+        {
+            gaps.push((gap, frame_before, None));
+        }
         gaps
     }
 
+    /// Sets a stable key, or removes it if `value` is `None`.
     pub(super) fn set_stable(&mut self, key: &[u8], value: Option<StableValue>) {
         let bytes = |value: &StableValue| key_bytes(key, value);
         self.stable_bytes += value.as_ref().map_or(0, bytes);
@@ -90,29 +115,36 @@ impl Group {
     /// Whether the entry `index` is still the one that was stored in the frame `old`, given that it
     /// is in another frame now.
     pub(crate) fn was_only_moved(&self, index: LogIndex, old: FramePlace) -> bool {
-        self.has_copies && !self.was_cut(index, old)
+        self.has_copies && !self.was_truncated(index, old)
     }
 
     /// Whether a later entry or a snapshot has taken the place of the entry `index` of `old`.
     pub(crate) fn was_replaced(&self, index: LogIndex, old: &Span) -> bool {
-        let in_snapshot = self.compacted.filter(|last| last.index == index);
-        self.was_cut(index, old.frame) || in_snapshot.is_some_and(|it| it.term != old.shape.term)
+        let snapshot_has_other_term =
+            self.compacted.is_some_and(|last| last.index == index && last.term != old.shape.term);
+        self.was_truncated(index, old.frame) || snapshot_has_other_term
     }
 
     /// Whether a frame after `old` has removed the entry `index` from the end.
-    fn was_cut(&self, index: LogIndex, old: FramePlace) -> bool {
-        let later_cut = self.cuts.get(self.cuts.partition_point(|(frame, _)| *frame <= old));
-        later_cut.is_some_and(|(_, first)| index >= *first)
+    fn was_truncated(&self, index: LogIndex, old: FramePlace) -> bool {
+        // The indexes ascend, so the first truncation after `old` has removed the most.
+        let position = self.truncations.partition_point(|truncation| truncation.frame <= old);
+        self.truncations.get(position).is_some_and(|truncation| index >= truncation.first_removed)
     }
 
     /// Removes the entries from `first` on, for a record in `frame`.
     pub(super) fn truncate(&mut self, frame: FramePlace, first: LogIndex) {
-        let Some(bounds) = self.bounds.filter(|bounds| first <= bounds.last()) else { return };
-        while self.cuts.pop_if(|(_, known)| *known >= first).is_some() {}
-        self.cuts.push((frame, first));
+        let Some(bounds) = self.bounds else { return };
+        if first > bounds.last() {
+            return;
+        }
+        while self.truncations.pop_if(|earlier| earlier.first_removed >= first).is_some() {}
+        self.truncations.push(Truncation { frame, first_removed: first });
         self.bounds = first.previous().and_then(|last| IndexRange::new(bounds.first(), last));
-        // The index may have entries before the bounds, and the next entry may come before those.
-        self.entries.truncate(if self.bounds.is_some() { first } else { LogIndex(0) });
+        // If no entry is left, the index is emptied: it may still have entries before the bounds,
+        // and the next entry that is appended may come before those.
+        let first_unindexed = if self.bounds.is_some() { first } else { LogIndex(0) };
+        self.entries.truncate(first_unindexed);
     }
 
     /// Sets the bounds, and removes the entries outside them.
@@ -138,23 +170,17 @@ impl Group {
         if self.compacted.is_some_and(|known| known.index > through.index) {
             return;
         }
-        let span = self.entries.span(through.index).filter(|_| keeps_history);
-        if span.is_some_and(|span| span.shape.term == through.term) {
+        if keeps_history && self.has_entry(through) {
             self.history_end = self.history_end.max(Some(through.index));
             return;
         }
         self.history_end = None;
         self.compacted = Some(through);
-        // The last cut within the compacted entries may still concern later ones. It also stands for
-        // the cuts before it, because a slow reader may still be among these entries.
-        let passed = self.cuts.partition_point(|(_, first)| *first <= through.index);
-        let lowest = self.cuts.drain(..passed.saturating_sub(1)).next();
-        if let (Some((_, lowest)), Some((_, first))) = (lowest, self.cuts.first_mut()) {
-            *first = lowest;
-        }
-        let Some(bounds) = self.bounds.filter(|bounds| through.index >= bounds.first()) else {
+        self.merge_truncations_through(through.index);
+        let Some(bounds) = self.bounds else { return };
+        if through.index < bounds.first() {
             return;
-        };
+        }
         if keeps_history {
             self.count_hidden(through.index);
             self.skipped_history =
@@ -165,6 +191,24 @@ impl Group {
         self.bounds = first.and_then(|first| IndexRange::new(first, bounds.last()));
         if self.bounds.is_none() {
             self.entries = EntryIndex::default();
+        }
+    }
+
+    /// Whether the index has an entry with the index and the term of `id`.
+    fn has_entry(&self, id: LogId) -> bool {
+        self.entries.span(id.index).is_some_and(|span| span.shape.term == id.term)
+    }
+
+    /// Merges the truncations that began within the compacted entries into the last of them. That
+    /// truncation is kept, because it may also have removed entries after `last_compacted`. It gets
+    /// the lowest index of all, because a slow reader may still be among the compacted entries.
+    fn merge_truncations_through(&mut self, last_compacted: LogIndex) {
+        let count = self.truncations.partition_point(|known| known.first_removed <= last_compacted);
+        let oldest = self.truncations.drain(..count.saturating_sub(1)).next();
+        if let Some(oldest) = oldest
+            && let Some(kept) = self.truncations.first_mut()
+        {
+            kept.first_removed = oldest.first_removed;
         }
     }
 }

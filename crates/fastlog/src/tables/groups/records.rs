@@ -1,13 +1,11 @@
 //! Applies records to the tables. [`Tables::apply`] takes the records of one frame. A replay has
 //! already decoded the entries, so it passes them to [`Tables::append`] and [`Tables::relocate`].
 
-use std::mem::take;
-
-use super::base::BaseProgress;
-use super::{Edit, Group, Tables};
+use super::{Edit, Group, Tables, VERSION_WITH_COPIES_AND_PARTS};
 use crate::error::ApplyError;
 use crate::format::{
-    AnyRecord, FramePlace, GroupNo, Malformed, Op, Record, Records, VERSION_WITH_GAPS,
+    AnyRecord, EntriesRecord, FramePlace, GroupNo, Malformed, Op, Record, Records,
+    VERSION_WITH_GAPS,
 };
 use crate::tables::index::{EntryIndex, Span, spans_of};
 use raftlog_model::{GroupId, IndexRange, LogIndex, SharedBytes};
@@ -17,92 +15,106 @@ impl Tables {
     pub(crate) fn apply(&mut self, place: FramePlace, payload: &[u8]) -> Result<(), ApplyError> {
         let mut records = Records::new(payload);
         while let Some(record) = records.next_any()? {
-            let record = match record {
-                AnyRecord::Plain(record) => record,
+            match record {
+                AnyRecord::Plain(record) => self.apply_record(place, record)?,
                 AnyRecord::Copy { group, entries, .. } => {
-                    let mut spans = Vec::new();
-                    spans_of(place, &entries, |span| spans.push(span))?;
-                    let range = entries.range;
-                    self.recounting(group, Some(range), |it| it.relocate(group, range, &spans))?;
-                    continue;
+                    self.apply_copy(place, group, &entries)?
                 }
-                AnyRecord::BasePart { part, .. } => {
-                    self.begin_base_part(part);
-                    continue;
-                }
+                AnyRecord::BasePart { part, .. } => self.begin_base_part(part),
                 AnyRecord::Gaps { gaps, .. } => {
                     self.format = VERSION_WITH_GAPS;
                     self.check_base(gaps);
-                    continue;
-                }
-            };
-            if self.edits.is_some() {
-                self.note_edits(&record);
-            }
-            let number = record.group;
-            match &record.op {
-                Op::Entries(entries) => self.append_record(place, number, entries)?,
-                // These are frequent, and do not change the size of a base.
-                Op::HardState(_) => self.change_state(place, record)?,
-                Op::Compaction(_) => {
-                    self.change_and_recount(place, record)?;
-                }
-                _ => {
-                    let bytes =
-                        |tables: &Tables| tables.group(number).map_or(0, Group::state_bytes);
-                    let others = self.state_bytes.saturating_sub(bytes(self));
-                    self.change_and_recount(place, record)?;
-                    self.state_bytes = others.saturating_add(bytes(self));
                 }
             }
         }
         Ok(())
     }
 
+    /// Applies a record, and updates those sizes that a record of its type can change.
+    #[inline]
+    fn apply_record(&mut self, place: FramePlace, record: Record<'_>) -> Result<(), ApplyError> {
+        if self.edits.is_some() {
+            self.note_edits(&record);
+        }
+        let number = record.group;
+        match &record.op {
+            Op::Entries(entries) => self.append_record(place, number, entries),
+            // These two are frequent, and do not change the size of a base.
+            Op::HardState(_) => self.change_state(place, record),
+            Op::Compaction(_) => self.change_and_recount(place, record),
+            _ => {
+                let of_other_groups = self.state_bytes.saturating_sub(self.state_bytes_of(number));
+                self.change_and_recount(place, record)?;
+                self.state_bytes = of_other_groups.saturating_add(self.state_bytes_of(number));
+                Ok(())
+            }
+        }
+    }
+
+    /// Applies a record of entries that were copied forward, and updates the live bytes.
+    fn apply_copy(
+        &mut self,
+        place: FramePlace,
+        number: GroupNo,
+        entries: &EntriesRecord<'_>,
+    ) -> Result<(), ApplyError> {
+        let mut spans = Vec::new();
+        spans_of(place, entries, |span| spans.push(span))?;
+        let range = entries.range;
+        self.recounting(number, Some(range), |tables| tables.relocate(number, range, &spans))
+    }
+
+    /// Like [`Tables::change_state`], and subtracts the removed entries from the live bytes.
     #[inline(never)]
     fn change_and_recount(
         &mut self,
         place: FramePlace,
         record: Record<'_>,
     ) -> Result<(), ApplyError> {
-        self.recounting(record.group, removed_by(&record.op), |it| it.change_state(place, record))
+        let removed = removed_by(&record.op);
+        self.recounting(record.group, removed, |tables| tables.change_state(place, record))
     }
 
-    /// Notes what `record` is about to do. A running log applies no base.
+    /// Adds to `edits` what `record` is about to do. The records of a base need no edits, because a
+    /// running log applies no base.
     fn note_edits(&mut self, record: &Record<'_>) {
-        let (group, removed) = (record.group, removed_by(&record.op));
-        let bounds = self.group(group).and_then(|group| group.bounds);
+        let number = record.group;
+        let bounds = self.group(number).and_then(|group| group.bounds);
         let edits = self.edits.get_or_insert_default();
-        let removed =
-            removed.zip(bounds).and_then(|(removed, bounds)| removed.intersection(bounds));
-        edits.extend(removed.map(|range| Edit::Removed(group, range)));
+        if let Some(affected) = removed_by(&record.op)
+            && let Some(bounds) = bounds
+            && let Some(removed) = affected.intersection(bounds)
+        {
+            edits.push(Edit::Removed(number, removed));
+        }
         if let Op::Entries(entries) = &record.op {
-            edits.push(Edit::Appended(group, entries.range));
+            edits.push(Edit::Appended(number, entries.range));
         }
     }
 
     /// Applies a record without entries.
     #[inline(never)]
     fn change_state(&mut self, place: FramePlace, record: Record<'_>) -> Result<(), ApplyError> {
-        if matches!(self.base, BaseProgress::Skipping) {
+        if self.base.is_skipped() {
             return Ok(());
         }
-        let (number, keeps) =
-            (record.group, self.keeps_history && matches!(self.base, BaseProgress::None));
+        let number = record.group;
+        // A compaction in a base retains history only through `Tables::keep_history`.
+        let keeps_history = self.keeps_history && !self.base.is_in_batch();
         match record.op {
             Op::Base { oldest_needed, .. } => self.begin_base(oldest_needed),
             Op::Group { id, schema, note } => self.name_group(number, id, schema, note),
             Op::GroupRemoval => self.remove_group(number),
             Op::Bounds(bounds) => self.apply_bounds(number, bounds)?,
             Op::Compaction(through) if self.base_keeps_history() => {
-                self.base_compaction = Some((number, through));
+                self.base.defer_compaction(number, through);
             }
             Op::Entries(_) => {}
             Op::Truncation(first) => self.group_mut(number)?.truncate(place, first),
-            Op::Compaction(through) => self.group_mut(number)?.compact(through, keeps),
+            Op::Compaction(through) => self.group_mut(number)?.compact(through, keeps_history),
             Op::SnapshotMarker(snapshot) => {
                 let group = self.group_mut(number)?;
-                group.compact(snapshot.last, keeps);
+                group.compact(snapshot.last, keeps_history);
                 group.snapshot = Some(snapshot.to_note());
                 if let Some(commit) = &mut group.hard.commit {
                     *commit = (*commit).max(snapshot.last.index);
@@ -145,17 +157,21 @@ impl Tables {
         range: IndexRange,
         push: impl FnOnce(&mut EntryIndex) -> Result<(), Malformed>,
     ) -> Result<(), ApplyError> {
-        if matches!(self.base, BaseProgress::Skipping) {
+        if self.base.is_skipped() {
             return Ok(());
         }
-        let (is_complete, found) = (self.is_complete, range.first());
+        let is_complete = self.is_complete;
+        let found = range.first();
         let group = self.group_mut(number)?;
         let expected = match (group.bounds, group.compacted) {
             (Some(bounds), _) => bounds.last().next(),
             (None, Some(compacted)) => compacted.index.next(),
             (None, None) => None,
         };
-        if let Some(expected) = expected.filter(|expected| is_complete && found > *expected) {
+        if is_complete
+            && let Some(expected) = expected
+            && found > expected
+        {
             return Err(ApplyError::Hole { group: number, expected, found });
         }
         group.truncate(frame, found);
@@ -165,15 +181,15 @@ impl Tables {
         Ok(())
     }
 
-    /// Applies a copy: the entries in `range` are now in `spans`. If the replay began after their
-    /// first records, this is where the group gets them.
+    /// Applies a copy: the entries in `range` are now in `spans`. If the replay has not read
+    /// their original records, the copy adds the entries to the group.
     pub(crate) fn relocate(
         &mut self,
         number: GroupNo,
         range: IndexRange,
         spans: &[Span],
     ) -> Result<(), ApplyError> {
-        self.format = self.format.max(2);
+        self.format = self.format.max(VERSION_WITH_COPIES_AND_PARTS);
         let is_complete = self.is_complete;
         let group = self.group_mut(number)?;
         let present = group.bounds.and_then(|bounds| bounds.intersection(range));
@@ -183,8 +199,9 @@ impl Tables {
         }
         group.entries.relocate(range, spans);
         let known = group.bounds.unwrap_or(range);
-        group.bounds =
-            IndexRange::new(known.first().min(range.first()), known.last().max(range.last()));
+        let first = known.first().min(range.first());
+        let last = known.last().max(range.last());
+        group.bounds = IndexRange::new(first, last);
         group.has_copies = true;
         Ok(())
     }
@@ -193,11 +210,7 @@ impl Tables {
     fn name_group(&mut self, number: GroupNo, id: GroupId, schema: Option<&str>, note: &[u8]) {
         self.highest_group = self.highest_group.max(number);
         let group = self.groups.get_or_default(number);
-        if matches!(self.base, BaseProgress::Adding { .. }) && self.unconfirmed.remove(&number) {
-            // The parts only add, and the records that removed keys may have been in a gap.
-            let (hard, stable) = (take(&mut group.hard), take(&mut group.stable));
-            (self.cleared, group.stable_bytes) = (Some((number, hard, stable)), 0);
-        }
+        self.base.confirm_group(number, group);
         if self.names.get(&group.id) == Some(&number) {
             self.names.remove(&group.id);
         }

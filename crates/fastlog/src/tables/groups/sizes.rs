@@ -1,4 +1,4 @@
-//! The sizes that a running log keeps up to date: those of its live entries, and that of its base.
+//! The sizes that a running log keeps up to date: the bytes of its live entries, and of its base.
 
 use std::collections::BTreeMap;
 
@@ -36,7 +36,13 @@ impl Tables {
     /// Counts the sizes after a replay. From now on, each record updates them.
     pub(crate) fn begin_counting(&mut self) {
         self.state_bytes = self.groups.values().map(Group::state_bytes).sum();
-        (self.live, self.is_counting) = (self.count_live_bytes(), true);
+        self.live = self.count_live_bytes();
+        self.is_counting = true;
+    }
+
+    /// About how many bytes a group takes in a base; 0 if it does not exist.
+    pub(super) fn state_bytes_of(&self, number: GroupNo) -> u64 {
+        self.group(number).map_or(0, Group::state_bytes)
     }
 
     pub(crate) fn count_live_bytes(&self) -> LiveBytes {
@@ -47,8 +53,8 @@ impl Tables {
         live
     }
 
-    /// Runs `change`, which adds, removes or moves only entries in `range`, and counts the chunks of the
-    /// index around that range again.
+    /// Runs `change`, which adds, removes or moves only entries in `range`, and updates the live
+    /// bytes. It subtracts the chunks of the index around `range` before, and adds them afterwards.
     #[inline(never)]
     pub(super) fn recounting(
         &mut self,
@@ -59,7 +65,8 @@ impl Tables {
         if !self.is_counting {
             return change(self);
         }
-        let Some((range, group)) = range.zip(self.groups.get(number)) else { return change(self) };
+        let Some(range) = range else { return change(self) };
+        let Some(group) = self.groups.get(number) else { return change(self) };
         let window = group.entries.chunks_around(range);
         group.live_bytes(window, |segment, bytes| self.live.subtract(number, segment, bytes));
         let changed = change(self);
@@ -81,7 +88,8 @@ impl Tables {
         // Most records continue their group, so nothing has to be counted again.
         if self.is_counting
             && let Some(group) = self.groups.get_mut(number)
-            && let Some(bounds) = group.bounds.filter(|it| it.last().next() == Some(range.first()))
+            && let Some(bounds) = group.bounds
+            && bounds.last().next() == Some(range.first())
         {
             let mut bytes = 0;
             spans_of(frame, entries, |span| bytes += group.entries.push_and_measure(&span))?;
@@ -89,7 +97,8 @@ impl Tables {
             self.live.add(number, frame.segment, bytes);
             return Ok(());
         }
-        self.recounting(number, IndexRange::new(range.first(), LogIndex(u64::MAX)), |tables| {
+        let replaced = IndexRange::new(range.first(), LogIndex(u64::MAX));
+        self.recounting(number, replaced, |tables| {
             tables.append(frame, number, range, |index| {
                 spans_of(frame, entries, |span| index.push(&span))
             })
@@ -99,19 +108,29 @@ impl Tables {
     /// What [`Tables::state_bytes`] would be after `batch`.
     pub(crate) fn state_bytes_after(&self, batch: &Batch) -> u64 {
         // A batch may set a part several times, and only the last time counts.
-        let mut sizes = BTreeMap::new();
-        let mut removed = BTreeMap::new();
+        let mut new_sizes = BTreeMap::new();
+        let mut removed_groups = BTreeMap::new();
         for Effect { group, change } in batch.effects.as_slice() {
             match change {
-                Change::State { part, bytes } => _ = sizes.insert((*group, part), *bytes),
-                Change::Remove => _ = removed.insert(*group, self.group(*group)),
+                Change::State { part, bytes } => {
+                    new_sizes.insert((*group, part), *bytes);
+                }
+                Change::Remove => {
+                    removed_groups.insert(*group, self.group(*group));
+                }
                 _ => {}
             }
         }
-        let added: u64 = sizes.values().sum();
-        let kept = sizes.keys().filter(|(group, _)| !removed.contains_key(group));
-        let replaced = kept.filter_map(|(group, part)| Some(self.group(*group)?.bytes_of(part)));
-        let dropped = removed.values().flatten().map(|group| group.state_bytes());
-        (self.state_bytes + added).saturating_sub(replaced.chain(dropped).sum())
+        let added: u64 = new_sizes.values().sum();
+        let mut freed: u64 =
+            removed_groups.values().flatten().map(|group| group.state_bytes()).sum();
+        for (number, part) in new_sizes.keys() {
+            if !removed_groups.contains_key(number)
+                && let Some(group) = self.group(*number)
+            {
+                freed += group.bytes_of(part);
+            }
+        }
+        (self.state_bytes + added).saturating_sub(freed)
     }
 }

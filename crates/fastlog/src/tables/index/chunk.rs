@@ -12,11 +12,13 @@ pub(super) const CHUNK_SPANS: usize = 256;
 /// The value of [`Slot::payload`] for a span whose lengths are unknown, because some of its entries
 /// were removed.
 const UNKNOWN: u32 = u32::MAX;
-/// What a record takes before its first index: type, length, group and count.
+/// About how many bytes a record has besides its first index and its entries: type, length, group
+/// and count.
 const RECORD_HEAD_BYTES: u32 = 8;
 /// An entry has at least its flags and its kind.
 const ENTRY_BYTES_MIN: u64 = 2;
-/// What may lie between two appends of a group that has the log to itself: headers and a hard state.
+/// The usual distance between two appends of a group that is alone in its log. Headers and a hard
+/// state lie between them.
 pub(crate) const BETWEEN_SPANS_BYTES: u64 = 96;
 /// Set in [`Slot::at`] if its other bits are [`Span::wide_bytes`]. No payload is that long.
 const WIDE: u32 = 1 << 31;
@@ -32,24 +34,43 @@ pub(super) struct Slot {
     index_in_chunk: u16,
     /// Position in [`Chunk::shared`] of the span's remaining fields, which it shares with other
     /// spans.
-    pub(super) shared: u16,
+    shared: u16,
 }
 
 impl Slot {
-    /// About the size of a record that copies the span, in a chunk that begins with `first`. Never 0,
-    /// so that its segment counts as needed.
+    /// About the size of a record that copies the span, in a chunk that begins with `first`. It is
+    /// never 0, so that the span's segment counts as needed.
     pub(super) fn bytes(&self, first: LogIndex) -> u32 {
         record_bytes(first, self.encoded)
     }
 
-    /// How much may be read for the sake of this span.
+    /// How many bytes may be read to get this span: `spread` for each of its own bytes, and at
+    /// least enough to reach the next append.
     fn readable_bytes(&self, spread: u64) -> u64 {
-        (spread * u64::from(self.encoded)).max(u64::from(self.encoded) + BETWEEN_SPANS_BYTES)
+        let encoded = u64::from(self.encoded);
+        (spread * encoded).max(encoded + BETWEEN_SPANS_BYTES)
+    }
+
+    #[inline]
+    fn is_wide(&self) -> bool {
+        self.at & WIDE != 0
+    }
+
+    /// The offset in the segment at which the span ends.
+    #[inline]
+    fn end_offset(&self) -> u64 {
+        let from_frame_start = if self.is_wide() {
+            u64::from(self.at & !WIDE)
+        } else {
+            FRAME_HEADER_BYTES as u64 + u64::from(self.at) + u64::from(self.encoded)
+        };
+        u64::from(self.frame_offset) + from_frame_start
     }
 }
 
 /// About the size of a record whose entries begin near `first`, and take `encoded` bytes.
 pub(crate) fn record_bytes(first: LogIndex, encoded: u32) -> u32 {
+    // The index is a varint, with 7 bits in each byte.
     let index_bytes = first.0.max(1).ilog2() / 7 + 1;
     encoded.saturating_add(RECORD_HEAD_BYTES + index_bytes)
 }
@@ -57,7 +78,7 @@ pub(crate) fn record_bytes(first: LogIndex, encoded: u32) -> u32 {
 /// The fields that many spans of a chunk have in common. Each combination is stored once.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Shared {
-    pub(super) segment: SegmentNo,
+    segment: SegmentNo,
     shape: Shape,
     /// The longest payload in a span of several entries. 0 for a single entry, because its length
     /// is in the slot.
@@ -72,7 +93,7 @@ pub(crate) struct Stretch {
     /// From the beginning of the first span's frame to the end of the last span.
     pub(crate) bytes: u64,
     pub(crate) spans: usize,
-    /// Whether the next span is far away.
+    /// Whether the stretch ends because the next span is too far away.
     pub(crate) ends_at_gap: bool,
 }
 
@@ -104,11 +125,11 @@ impl Chunk {
         let lengths =
             span.lengths.unwrap_or(Lengths { encoded: 0, payload: UNKNOWN, payload_max: 0 });
         let payload_max = if is_single { 0 } else { lengths.payload_max };
-        let (segment, shape) = (span.frame.segment, span.shape);
-        let is_same = |it: &Shared| {
-            it.segment == segment && it.shape == shape && it.payload_max == payload_max
-        };
-        let known = self.shared.iter().rposition(is_same);
+        let segment = span.frame.segment;
+        let shape = span.shape;
+        let known = self.shared.iter().rposition(|shared| {
+            shared.segment == segment && shared.shape == shape && shared.payload_max == payload_max
+        });
         let number = known.unwrap_or_else(|| {
             self.shared.push(Shared { segment, shape, payload_max, bytes: 0 });
             self.shared.len() - 1
@@ -129,22 +150,29 @@ impl Chunk {
     }
 
     /// Position of the slot that contains the entry `index`.
-    pub(super) fn slot_of(&self, index: LogIndex) -> Option<usize> {
-        let skip = index.0.checked_sub(self.first.0).filter(|_| index <= self.last)?;
-        // If each slot has one entry, the position of the slot is `skip`.
-        let guess = usize::try_from(skip).ok()?;
-        match self.slots.get(guess) {
-            Some(slot) if u64::from(slot.index_in_chunk) == skip => Some(guess),
-            _ => self
-                .slots
-                .partition_point(|slot| u64::from(slot.index_in_chunk) <= skip)
-                .checked_sub(1),
+    fn slot_of(&self, index: LogIndex) -> Option<usize> {
+        if index > self.last {
+            return None;
         }
+        let in_chunk = index.0.checked_sub(self.first.0)?;
+        // If each slot has one entry, the position of the slot is `in_chunk`.
+        let guess = usize::try_from(in_chunk).ok()?;
+        if self.slots.get(guess).is_some_and(|slot| u64::from(slot.index_in_chunk) == in_chunk) {
+            return Some(guess);
+        }
+        let next = self.slots.partition_point(|slot| u64::from(slot.index_in_chunk) <= in_chunk);
+        next.checked_sub(1)
     }
 
-    pub(super) fn span_at(&self, number: usize) -> Option<Span> {
+    #[inline]
+    fn shared_of(&self, slot: &Slot) -> Option<&Shared> {
+        self.shared.get(usize::from(slot.shared))
+    }
+
+    /// The span in the slot at the position `number`.
+    fn span_at(&self, number: usize) -> Option<Span> {
         let slot = self.slots.get(number)?;
-        let shared = self.shared.get(usize::from(slot.shared))?;
+        let shared = self.shared_of(slot)?;
         let index = |slot: &Slot| LogIndex(self.first.0.saturating_add(slot.index_in_chunk.into()));
         let last = match self.slots.get(number + 1) {
             Some(next) => index(next).previous()?,
@@ -153,15 +181,13 @@ impl Chunk {
         let range = IndexRange::new(index(slot), last)?;
         let payload_max = if range.count() == 1 { slot.payload } else { shared.payload_max };
         let lengths = Lengths { encoded: slot.encoded, payload: slot.payload, payload_max };
-        let (at, wide_bytes) =
-            if slot.at & WIDE == 0 { (slot.at, 0) } else { (0, slot.at & !WIDE) };
         Some(Span {
             range,
             frame: FramePlace { segment: shared.segment, offset: slot.frame_offset.into() },
-            at,
-            wide_bytes,
+            at: if slot.is_wide() { 0 } else { slot.at },
+            wide_bytes: if slot.is_wide() { slot.at & !WIDE } else { 0 },
             shape: shared.shape,
-            lengths: (slot.payload != UNKNOWN).then_some(lengths),
+            lengths: if slot.payload == UNKNOWN { None } else { Some(lengths) },
         })
     }
 
@@ -175,27 +201,42 @@ impl Chunk {
         (0..self.slots.len()).filter_map(|number| self.span_at(number))
     }
 
-    /// The stretch that begins with the entry `first`, and ends with `last` at the latest. It is at most
-    /// `spread` times as long as its entries, apart from their headers.
+    /// The spans in `segments` that have entries at or after `from`.
+    pub(super) fn spans_in<'c>(
+        &'c self,
+        segments: &'c BTreeSet<SegmentNo>,
+        from: LogIndex,
+    ) -> impl Iterator<Item = Span> + 'c {
+        let is_wanted = move |number: &usize| {
+            let shared = self.slots.get(*number).and_then(|slot| self.shared_of(slot));
+            shared.is_some_and(|shared| segments.contains(&shared.segment))
+        };
+        let numbers = self.slot_of(from).unwrap_or(0)..self.slots.len();
+        numbers.filter(is_wanted).filter_map(|number| self.span_at(number))
+    }
+
+    /// The stretch that begins with the entry `first`, and ends with `last` at the latest. It is at
+    /// most `spread` times as long as its entries, apart from their headers.
     pub(crate) fn stretch(&self, first: LogIndex, last: LogIndex, spread: u64) -> Option<Stretch> {
-        let slots = self.slots.get(self.slot_of(first)?..=self.slot_of(last.min(self.last))?)?;
-        let (begin, mut stretch, mut allowed) = (slots.first()?, Stretch::default(), 0);
+        let first_number = self.slot_of(first)?;
+        let last_number = self.slot_of(last.min(self.last))?;
+        let slots = self.slots.get(first_number..=last_number)?;
+        let begin = slots.first()?;
+        let mut stretch = Stretch::default();
+        let mut allowed = 0;
         for slot in slots {
-            let end = if slot.at & WIDE == 0 {
-                FRAME_HEADER_BYTES as u64 + u64::from(slot.at) + u64::from(slot.encoded)
-            } else {
-                u64::from(slot.at & !WIDE)
-            };
-            let bytes =
-                (u64::from(slot.frame_offset) + end).saturating_sub(begin.frame_offset.into());
+            let bytes = slot.end_offset().saturating_sub(begin.frame_offset.into());
             allowed += slot.readable_bytes(spread);
-            let is_near =
-                self.are_in_one_segment(begin, slot) && bytes > stretch.bytes && bytes <= allowed;
-            if stretch.spans > 0 && (!is_near || bytes > READ_BYTES as u64) {
+            let follows_in_file = self.are_in_one_segment(begin, slot) && bytes > stretch.bytes;
+            let is_near = follows_in_file && bytes <= allowed;
+            let fits = is_near && bytes <= READ_BYTES as u64;
+            // The first span is included whatever its size.
+            if stretch.spans > 0 && !fits {
                 stretch.ends_at_gap = !is_near;
                 break;
             }
-            (stretch.bytes, stretch.spans) = (bytes, stretch.spans + 1);
+            stretch.bytes = bytes;
+            stretch.spans += 1;
         }
         Some(stretch)
     }
@@ -204,25 +245,31 @@ impl Chunk {
     /// spans as far as `spread` allows. `None` if its end is unknown.
     pub(crate) fn part_of_frame(&self, first: LogIndex, spread: u64) -> Option<Range<usize>> {
         let (begin, later) = self.slots.get(self.slot_of(first)?..)?.split_first()?;
-        if begin.at & WIDE != 0 {
+        if begin.is_wide() {
             return None;
         }
-        let (mut last, mut allowed) = (begin, u64::from(begin.at));
+        let mut last = begin;
+        let mut allowed_offset = u64::from(begin.at);
         for slot in later {
-            allowed += last.readable_bytes(spread);
+            allowed_offset += last.readable_bytes(spread);
             let is_in_frame =
                 slot.frame_offset == begin.frame_offset && self.are_in_one_segment(begin, slot);
-            if !is_in_frame || slot.at < last.at || u64::from(slot.at) > allowed {
+            let follows_closely = slot.at >= last.at && u64::from(slot.at) <= allowed_offset;
+            if !is_in_frame || !follows_closely {
                 break;
             }
             last = slot;
         }
+        if last.payload == UNKNOWN {
+            return None;
+        }
+        let start = usize::try_from(begin.at).ok()?;
         let end = usize::try_from(last.at.checked_add(last.encoded)?).ok()?;
-        (last.payload != UNKNOWN).then_some(usize::try_from(begin.at).ok()?..end)
+        Some(start..end)
     }
 
     fn are_in_one_segment(&self, one: &Slot, other: &Slot) -> bool {
-        let segment = |slot: &Slot| self.shared.get(usize::from(slot.shared)).map(|it| it.segment);
+        let segment = |slot: &Slot| self.shared_of(slot).map(|shared| shared.segment);
         one.shared == other.shared || segment(one) == segment(other)
     }
 
@@ -236,7 +283,11 @@ impl Chunk {
         let mut summaries = (first..self.slots.len())
             .map_while(|number| self.span_at(number).filter(is_inside)?.summary());
         let mut summary = summaries.next()?;
-        while summaries.next().is_some_and(|next| summary.join(&next)) {}
+        for next in summaries {
+            if !summary.join(&next) {
+                break;
+            }
+        }
         Some(summary)
     }
 
@@ -245,37 +296,44 @@ impl Chunk {
         self.shared.iter().any(|shared| segments.contains(&shared.segment))
     }
 
-    /// The most that `count` of the entries of `slot`, which has `range`, may take. If that is too much,
-    /// a purge finds out when it measures the rest. Too little would keep dead entries for ever. The
-    /// result grows with each removed entry, so that the purge knows when to measure again.
+    /// Estimates the bytes of `count` removed entries of `slot`, whose span has `range`.
+    ///
+    /// The estimate errs on the high side. A purge corrects a high estimate when it measures the
+    /// remaining entries, but a low one would keep dead entries for ever. The result grows with
+    /// each removed entry, so that the purge knows when to measure again.
     fn bytes_of_removed(&self, slot: &Slot, range: IndexRange, count: u64) -> u32 {
-        let largest = self.shared.get(usize::from(slot.shared)).map_or(0, |it| it.payload_max);
-        let each = (u64::from(slot.encoded) / range.count()).max(largest.into());
-        let least_kept = (range.count() - count).saturating_mul(ENTRY_BYTES_MIN);
-        let most = u64::from(slot.encoded).saturating_sub(least_kept);
-        u32::try_from(each.saturating_mul(count).min(most)).unwrap_or(slot.encoded)
+        let encoded = u64::from(slot.encoded);
+        let largest_payload = self.shared_of(slot).map_or(0, |shared| shared.payload_max);
+        let per_entry = (encoded / range.count()).max(largest_payload.into());
+        let kept_min = (range.count() - count).saturating_mul(ENTRY_BYTES_MIN);
+        let removed_max = encoded.saturating_sub(kept_min);
+        u32::try_from(per_entry.saturating_mul(count).min(removed_max)).unwrap_or(slot.encoded)
     }
 
     /// Calls `visit` with a segment and the bytes that entries from `first` on take there.
     pub(super) fn live_bytes(&self, first: LogIndex, visit: &mut impl FnMut(SegmentNo, u64)) {
-        if self.first >= first {
-            let used = self.shared.iter().filter(|shared| shared.bytes > 0);
-            return used.for_each(|shared| visit(shared.segment, shared.bytes.into()));
+        let is_all_live = self.first >= first;
+        if is_all_live {
+            for shared in &self.shared {
+                if shared.bytes > 0 {
+                    visit(shared.segment, shared.bytes.into());
+                }
+            }
+            return;
         }
+        // The span with the entry `first` may begin with compacted entries.
         let Some(begin) = self.slot_of(first) else { return };
-        if let Some((span, slot)) = self.span_at(begin).zip(self.slots.get(begin)) {
+        if let Some(span) = self.span_at(begin)
+            && let Some(slot) = self.slots.get(begin)
+        {
             let dead = self.bytes_of_removed(slot, span.range, first.0 - span.range.first().0);
             visit(span.frame.segment, (slot.bytes(self.first) - dead).into());
         }
         let later = self.slots.get(begin + 1..).unwrap_or_default();
         for slots in later.chunk_by(|one, next| one.shared == next.shared) {
-            if let Some(shared) =
-                slots.first().and_then(|it| self.shared.get(usize::from(it.shared)))
-            {
-                visit(
-                    shared.segment,
-                    slots.iter().map(|slot| u64::from(slot.bytes(self.first))).sum(),
-                );
+            if let Some(shared) = slots.first().and_then(|slot| self.shared_of(slot)) {
+                let bytes = slots.iter().map(|slot| u64::from(slot.bytes(self.first))).sum();
+                visit(shared.segment, bytes);
             }
         }
     }
@@ -284,23 +342,33 @@ impl Chunk {
     pub(super) fn truncate(&mut self, first_removed: LogIndex) {
         let Some(last) = first_removed.previous() else { return };
         let Some(number) = self.slot_of(last) else { return };
-        let cut = self.span_at(number).map(|span| span.range).filter(|range| range.last() > last);
+        let last_kept_span = self.span_at(number);
         for slot in self.slots.drain(number + 1..) {
             if let Some(shared) = self.shared.get_mut(usize::from(slot.shared)) {
                 shared.bytes = shared.bytes.saturating_sub(slot.bytes(self.first));
             }
         }
-        let removed = self.slots.last().zip(cut);
-        let removed =
-            removed.map(|(slot, it)| self.bytes_of_removed(slot, it, it.last().0 - last.0));
-        if let (Some(slot), Some(removed)) = (self.slots.last_mut(), removed) {
-            (slot.encoded, slot.payload) = (slot.encoded - removed, UNKNOWN);
-            if let Some(shared) = self.shared.get_mut(usize::from(slot.shared)) {
-                shared.bytes = shared.bytes.saturating_sub(removed);
-            }
+        if let Some(span) = last_kept_span
+            && span.range.last() > last
+        {
+            self.shorten_last_slot(span.range, span.range.last().0 - last.0);
         }
-        // Otherwise a chunk would gain one each time its entries are copied.
+        // Drop unused shared fields. Otherwise `shared` would grow each time that the chunk's
+        // entries are copied to another segment.
         while self.shared.pop_if(|shared| shared.bytes == 0).is_some() {}
         self.last = last;
+    }
+
+    /// Subtracts the last `count` entries from the lengths of the last slot, whose span has
+    /// `range`.
+    fn shorten_last_slot(&mut self, range: IndexRange, count: u64) {
+        let Some(slot) = self.slots.last() else { return };
+        let removed = self.bytes_of_removed(slot, range, count);
+        let Some(slot) = self.slots.last_mut() else { return };
+        slot.encoded -= removed;
+        slot.payload = UNKNOWN;
+        if let Some(shared) = self.shared.get_mut(usize::from(slot.shared)) {
+            shared.bytes = shared.bytes.saturating_sub(removed);
+        }
     }
 }

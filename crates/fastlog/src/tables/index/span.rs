@@ -5,8 +5,8 @@ use std::ops::Range;
 use crate::format::{EntriesRecord, EntryView, FramePlace, Malformed, Op, Records};
 use raftlog_model::{AppendTime, EntryKind, HeadRun, IndexRange, Term};
 
-/// The most that the frames of a wide span take. To read one entry, all of them are read, which at
-/// this size costs little more than the call. The index of 1 GB then has 32,768 spans.
+/// The maximum length of the frames of a wide span. To read one entry, all of them are read, which
+/// at this size costs little more than the system call. The index of 1 GB then has 32,768 spans.
 const WIDE_BYTES_MAX: u64 = 32 << 10;
 
 /// What the entries of a span have in common.
@@ -82,16 +82,16 @@ impl Span {
 
     /// Whether the span is wide, and `place` is among its frames.
     pub(crate) fn covers(&self, place: FramePlace) -> bool {
-        let skip = place.offset.checked_sub(self.frame.offset);
-        place.segment == self.frame.segment
-            && skip.is_some_and(|skip| skip < self.wide_bytes.into())
+        let Some(distance) = place.offset.checked_sub(self.frame.offset) else { return false };
+        place.segment == self.frame.segment && distance < self.wide_bytes.into()
     }
 
     /// This span and `next` as one wide span, if they are alike and close enough. `next` must have
     /// the next entries, in the next frame with records, which ends at the offset `end`.
     pub(crate) fn joined(&self, next: &Span, end: u64) -> Option<Span> {
         let bytes = end.checked_sub(self.frame.offset)?;
-        let (ours, theirs) = self.lengths.zip(next.lengths)?;
+        let own_lengths = self.lengths?;
+        let next_lengths = next.lengths?;
         if bytes > WIDE_BYTES_MAX || self.shape != next.shape {
             return None;
         }
@@ -99,38 +99,41 @@ impl Span {
             range: IndexRange::new(self.range.first(), next.range.last())?,
             at: 0,
             wide_bytes: u32::try_from(bytes).ok()?,
-            lengths: Some(ours.plus(theirs)),
+            lengths: Some(own_lengths.plus(next_lengths)),
             ..*self
         })
     }
 
     /// The part of a wide span that is in `records`, the payload of its frame at `frame`.
     pub(crate) fn part_in(&self, frame: FramePlace, records: &[u8]) -> Option<Span> {
-        let Op::Entries(entries) = Records::new(records).next_record().ok()??.op else {
-            return None;
-        };
-        let (range, mut walk) = (entries.range.intersection(self.range)?, entries.walk());
+        let record = Records::new(records).next_record().ok()??;
+        let Op::Entries(entries) = record.op else { return None };
+        let range = entries.range.intersection(self.range)?;
+        let mut walk = entries.walk();
         let mut views = std::iter::from_fn(|| walk.next_entry().ok()?);
-        let at = to_u32(views.find(|view| view.index == range.first())?.span.start);
+        let first_entry = views.find(|view| view.index == range.first())?;
+        let at = to_u32(first_entry.span.start);
         Some(Span { range, frame, at, wide_bytes: 0, shape: self.shape, lengths: None })
     }
 
     /// The byte range of the entry's payload within the frame's payload. `None` unless the span is
     /// a single plain entry with known lengths.
     pub(crate) fn payload(&self) -> Option<Range<usize>> {
-        let lengths = self.lengths.filter(|_| self.shape.is_plain && self.range.count() == 1)?;
+        let is_single_plain_entry = self.shape.is_plain && self.range.count() == 1;
+        if !is_single_plain_entry {
+            return None;
+        }
+        let lengths = self.lengths?;
         let end = usize::try_from(self.at.checked_add(lengths.encoded)?).ok()?;
-        Some(end.checked_sub(usize::try_from(lengths.payload).ok()?)?..end)
+        let start = end.checked_sub(usize::try_from(lengths.payload).ok()?)?;
+        Some(start..end)
     }
 
     /// Adds the next entry of the same record if it has the same shape. Returns whether it did.
     #[inline]
     fn try_extend(&mut self, view: &EntryView) -> bool {
-        let (Some(lengths), Some(range)) =
-            (&mut self.lengths, IndexRange::new(self.range.first(), view.index))
-        else {
-            return false;
-        };
+        let Some(lengths) = &mut self.lengths else { return false };
+        let Some(range) = IndexRange::new(self.range.first(), view.index) else { return false };
         if self.shape != Shape::of(view) {
             return false;
         }
@@ -188,10 +191,13 @@ pub(crate) fn spans_of(
     let mut walk = entries.walk();
     let mut current: Option<Span> = None;
     while let Some(view) = walk.next_entry()? {
-        if !current.as_mut().is_some_and(|span| span.try_extend(&view)) {
-            current.replace(Span::of(frame, &view)).into_iter().for_each(&mut visit);
+        let is_extended = current.as_mut().is_some_and(|span| span.try_extend(&view));
+        if !is_extended && let Some(finished) = current.replace(Span::of(frame, &view)) {
+            visit(finished);
         }
     }
-    current.into_iter().for_each(visit);
+    if let Some(last) = current {
+        visit(last);
+    }
     Ok(())
 }
