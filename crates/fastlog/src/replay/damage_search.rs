@@ -1,7 +1,7 @@
 //! Searches for valid frames after the offset at which the replay of a log stopped. Any such frames
 //! help tell a torn tail from damage, and show where reading can resume.
 
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, RangeInclusive};
 
 use crate::error::Error;
 use crate::files::named_file::NamedFile;
@@ -14,33 +14,46 @@ use crate::replay::walk::{Stop, Walk, WalkedSegment};
 use raftlog_model::{FaultKind, IoError};
 
 /// A search stops when it has checksummed too many bytes that only looked like frames. The limit is
-/// this number plus four times the size of the searched range.
+/// this number plus [`ONE_SEARCH_FACTOR`] times the size of the searched range.
 const SEARCH_EXTRA_BYTES: u64 = 64 << 20;
+const ONE_SEARCH_FACTOR: u64 = 4;
+/// The same factor for all searches of a walk together, applied to the range of the first search.
+const ALL_SEARCHES_FACTOR: u64 = 64;
 /// Number of bytes that [`end_of_data`] reads at once.
 const READ_CHUNK_BYTES: usize = 256 << 10;
 
+/// The valid frames that a search has found.
+pub(super) struct FoundFrames {
+    pub(super) count: u64,
+    pub(super) first: Option<FramePlace>,
+}
+
 impl Walk<'_> {
-    /// Counts the valid frames from `place` onward, including those in unread segments. Also
-    /// returns the position of the first one. Raises `sync_point` if the search finds a higher one.
-    pub(crate) fn count_frames_after(
+    /// Counts the valid frames from `place` onward, including those in unread segments. Raises
+    /// `sync_point` if these frames, or the headers or sync slots of these segments, have a higher
+    /// one.
+    pub(super) fn count_frames_after(
         &mut self,
         place: Option<FramePlace>,
-    ) -> Result<(u64, Option<FramePlace>), Error> {
+    ) -> Result<FoundFrames, Error> {
         for number in self.unread.clone() {
             if let Ok(header) = self.header_of(number)? {
                 self.sync_point = self.sync_point.max(header.sync_point);
             }
             self.read_sync_slots(number)?;
         }
-        let (mut frames, mut first_frame, mut sync_point) = (0, None, self.sync_point);
+        let mut found = FoundFrames { count: 0, first: None };
+        let mut sync_point = self.sync_point;
         self.search(place, &mut |at, frame| {
-            frames += 1;
-            first_frame.get_or_insert(at);
-            sync_point = frame.map_or(sync_point, |frame| sync_point.max(frame.sync_point));
+            found.count += 1;
+            found.first.get_or_insert(at);
+            if let Some(frame) = frame {
+                sync_point = sync_point.max(frame.sync_point);
+            }
             ControlFlow::Continue(())
         })?;
         self.sync_point = sync_point;
-        Ok((frames, first_frame))
+        Ok(found)
     }
 
     /// Checks the segments after `stop`, the place where the replay stopped, up to `newest`.
@@ -51,9 +64,11 @@ impl Walk<'_> {
         stop: &Stop,
         newest: SegmentNo,
     ) -> Result<Option<(SegmentNo, FaultKind)>, Error> {
-        let after = |number: &SegmentNo| Some(self.removed.next_kept(number.next()));
-        let first = stop.place.map_or(Some(self.removed.oldest), |place| after(&place.segment));
-        for number in std::iter::successors(first, after).take_while(|number| *number <= newest) {
+        let mut number = match stop.place {
+            Some(place) => self.removed.next_kept(place.segment.next()),
+            None => self.removed.oldest,
+        };
+        while number <= newest {
             let reason = if self.unread.contains(&number) {
                 self.header_of(number)?.err()
             } else {
@@ -63,12 +78,13 @@ impl Walk<'_> {
             if let Some(reason) = reason {
                 return Ok(Some((number, reason)));
             }
+            number = self.removed.next_kept(number.next());
         }
         Ok(None)
     }
 
     /// Number of bytes from `place` through the last nonzero byte in its segment.
-    pub(crate) fn bytes_after(&mut self, place: FramePlace) -> Result<u64, Error> {
+    pub(super) fn bytes_after(&mut self, place: FramePlace) -> Result<u64, Error> {
         let end = match self.data_ends.get(&place.segment) {
             Some(end) => *end,
             None => {
@@ -83,7 +99,7 @@ impl Walk<'_> {
 
     /// Whether the invalid bytes at `place` begin like the header of the expected frame. If not,
     /// they may be stale data in a recycled file.
-    pub(crate) fn has_next_header_at(&self, place: FramePlace) -> Result<bool, Error> {
+    pub(super) fn has_next_header_at(&self, place: FramePlace) -> Result<bool, Error> {
         Ok(self.files.segment(place.segment)?.has_frame_header(place.offset, self.head.next)?)
     }
 
@@ -97,10 +113,10 @@ impl Walk<'_> {
     ) -> Result<(), Error> {
         let first_frame =
             |number: &SegmentNo| FramePlace { segment: *number, offset: FRAMES_OFFSET };
-        let places =
-            place.into_iter().chain(self.unread.iter().map(first_frame)).collect::<Vec<_>>();
+        let mut starts = Vec::from_iter(place);
+        starts.extend(self.unread.iter().map(first_frame));
         let mut searched_bytes = 0u64;
-        for place in &places {
+        for place in &starts {
             let size = self.files.segment(place.segment)?.size()?;
             searched_bytes = searched_bytes.saturating_add(size.saturating_sub(place.offset));
         }
@@ -108,23 +124,19 @@ impl Walk<'_> {
         // region starts a new search, so the total over all searches is limited too. Without these
         // limits, a crafted file could take hours.
         let limit =
-            |times: u64| searched_bytes.saturating_mul(times).saturating_add(SEARCH_EXTRA_BYTES);
-        let total_budget = self.search_budget.unwrap_or_else(|| limit(64));
-        let granted = limit(4).min(total_budget);
+            |factor: u64| searched_bytes.saturating_mul(factor).saturating_add(SEARCH_EXTRA_BYTES);
+        let total_budget = self.search_budget.unwrap_or_else(|| limit(ALL_SEARCHES_FACTOR));
+        let granted = limit(ONE_SEARCH_FACTOR).min(total_budget);
         let mut budget = granted;
-        // The most frames that the searched bytes could hold. A gap may have held any number.
-        let has_gaps = !self.removed.gaps.is_empty();
-        let frames_max =
-            if has_gaps { u64::MAX } else { searched_bytes / FRAME_HEADER_BYTES as u64 };
-        let range = self.head.next..=Sequence(self.head.next.0.saturating_add(frames_max));
-        'places: for place in places {
+        let sequences = self.possible_sequences(searched_bytes);
+        'segments: for place in starts {
             let file = self.files.segment(place.segment)?;
             let mut reader = SegmentReader::new(file, self.uid, place)?;
-            while let Some(found) = reader.find_valid(range.clone(), &mut budget)? {
+            while let Some(found) = reader.find_valid(sequences.clone(), &mut budget)? {
                 let at = reader.place();
                 let frame = if let Found::Frame(frame) = &found { Some(frame) } else { None };
                 if visit(at, frame).is_break() {
-                    break 'places;
+                    break 'segments;
                 }
                 match frame {
                     Some(frame) => reader.step(frame),
@@ -132,8 +144,17 @@ impl Walk<'_> {
                 }
             }
         }
-        self.search_budget = Some(total_budget - (granted - budget));
+        let spent = granted - budget;
+        self.search_budget = Some(total_budget - spent);
         Ok(())
+    }
+
+    /// The sequence numbers that a frame of this log can have within the next `bytes` bytes.
+    fn possible_sequences(&self, bytes: u64) -> RangeInclusive<Sequence> {
+        // A gap may have held any number of frames.
+        let has_gaps = !self.removed.gaps.is_empty();
+        let frames_max = if has_gaps { u64::MAX } else { bytes / FRAME_HEADER_BYTES as u64 };
+        self.head.next..=Sequence(self.head.next.0.saturating_add(frames_max))
     }
 
     /// Searches after `stop`, the place where the replay stopped, for the first valid frame that
@@ -174,7 +195,8 @@ impl Walk<'_> {
 pub(crate) fn end_of_data(file: &NamedFile, from: u64) -> Result<u64, IoError> {
     let len = usize::try_from(file.size()?.saturating_sub(from)).unwrap_or(usize::MAX);
     let mut buffer = vec![0; len.clamp(1, READ_CHUNK_BYTES)];
-    let (mut at, mut end) = (from, from);
+    let mut at = from;
+    let mut end = from;
     loop {
         let read = file.read(at, &mut buffer)?;
         let bytes = buffer.get(..read).unwrap_or_default();

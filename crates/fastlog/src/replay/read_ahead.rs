@@ -19,21 +19,21 @@ const QUEUED_SECTIONS_MAX: usize = 48;
 
 /// The sections that threads read in advance. Dropping this value stops the threads.
 #[derive(Default)]
-pub(crate) struct ReadAhead {
+pub(super) struct ReadAhead {
     sections: BTreeMap<SegmentNo, Receiver<Section>>,
     stop: Arc<AtomicBool>,
 }
 
 impl ReadAhead {
     /// The next section of a segment, or `None` if the threads have no more sections for it.
-    pub(crate) fn next_section(&self, number: SegmentNo) -> Option<Section> {
+    pub(super) fn next_section(&self, number: SegmentNo) -> Option<Section> {
         self.sections.get(&number)?.recv().ok()
     }
 
     /// Stops reading the segments before `number`. Must be called when the walk skips segments:
     /// threads take segments in order and block until the walk consumes their sections, so they
     /// would never reach `number`, and the walk would wait forever.
-    pub(crate) fn skip_before(&mut self, number: SegmentNo) {
+    pub(super) fn skip_before(&mut self, number: SegmentNo) {
         self.sections = self.sections.split_off(&number);
     }
 }
@@ -44,12 +44,18 @@ impl Drop for ReadAhead {
     }
 }
 
-/// The segments that no thread has begun to read, each with the channel for its sections.
-type Queue = Mutex<std::vec::IntoIter<(SegmentNo, SyncSender<Section>)>>;
+/// A segment to read, with the channel for its sections.
+struct Job {
+    number: SegmentNo,
+    sender: SyncSender<Section>,
+}
+
+/// The segments that no thread has begun to read.
+type Queue = Mutex<std::vec::IntoIter<Job>>;
 
 /// Runs `work` while threads read `segments` in advance. If there is little to read, starts no
 /// threads.
-pub(crate) fn read_ahead<T>(
+pub(super) fn read_ahead<T>(
     files: &Files,
     uid: LogUid,
     segments: &[SegmentNo],
@@ -76,33 +82,43 @@ fn read_ahead_with<T>(
     work: impl FnOnce(ReadAhead) -> T,
 ) -> T {
     let stop = Arc::new(AtomicBool::new(false));
-    let (mut sections, mut senders) = (BTreeMap::new(), Vec::new());
-    for number in segments {
+    let mut sections = BTreeMap::new();
+    let mut jobs = Vec::new();
+    for &number in segments {
         let (sender, receiver) = sync_channel(QUEUED_SECTIONS_MAX);
-        sections.insert(*number, receiver);
-        senders.push((*number, sender));
+        sections.insert(number, receiver);
+        jobs.push(Job { number, sender });
     }
-    let queue: Queue = Mutex::new(senders.into_iter());
-    let read = || loop {
-        let next = queue.lock().unwrap_or_else(PoisonError::into_inner).next();
-        let Some((number, sender)) = next else { return };
-        let Some(mut scan) = scan_of(files, uid, number) else { continue };
-        // An error only ends this scan. The walk then reads the rest of the segment itself, hits
-        // the same error and reports it.
-        while !stop.load(Ordering::Relaxed)
-            && let Ok(Some(section)) = scan.next_section()
-            && sender.send(section).is_ok()
-        {}
-    };
+    let queue: Queue = Mutex::new(jobs.into_iter());
+    let read = || read_queued_segments(files, uid, &queue, &stop);
     thread::scope(|scope| {
-        let spawned = (0..threads)
-            .filter(|_| thread::Builder::new().spawn_scoped(scope, read).is_ok())
-            .count();
-        // If no thread could be started, drop the channels. Otherwise the walk would wait forever
-        // for sections that nobody sends.
-        sections.retain(|_, _| spawned > 0);
+        let mut has_thread = false;
+        for _ in 0..threads {
+            has_thread |= thread::Builder::new().spawn_scoped(scope, read).is_ok();
+        }
+        if !has_thread {
+            // Drop the channels, or the walk would wait forever for sections that nobody sends.
+            sections.clear();
+        }
         work(ReadAhead { sections, stop: stop.clone() })
     })
+}
+
+/// The work of one thread: scans one segment after the other, until `queue` is empty.
+fn read_queued_segments(files: &Files, uid: LogUid, queue: &Queue, stop: &AtomicBool) {
+    loop {
+        let next = queue.lock().unwrap_or_else(PoisonError::into_inner).next();
+        let Some(job) = next else { return };
+        let Some(mut scan) = scan_of(files, uid, job.number) else { continue };
+        while !stop.load(Ordering::Relaxed) {
+            // An error only ends this scan. The walk then reads the rest of the segment itself,
+            // hits the same error and reports it.
+            let Ok(Some(section)) = scan.next_section() else { break };
+            if job.sender.send(section).is_err() {
+                break;
+            }
+        }
+    }
 }
 
 /// A scan from the first frame of a segment; `None` if the header is invalid or belongs to another

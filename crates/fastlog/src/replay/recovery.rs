@@ -114,19 +114,29 @@ pub(crate) fn judge(walk: &mut Walk<'_>, stop: Stop, newest: SegmentNo) -> Resul
     let sync_point_before = walk.sync_point;
     let lost_header = walk.first_segment_without_header(&stop, newest)?;
     let bytes = stop.place.map_or(Ok(0), |place| walk.bytes_after(place))?;
-    let (frames, first_frame) = walk.count_frames_after(stop.place.filter(|_| bytes > 0))?;
+    // If only zeros follow in this segment, the search begins with the next one.
+    let search_from = if bytes > 0 { stop.place } else { None };
+    let found = walk.count_frames_after(search_from)?;
     let bytes_follow = match stop.place {
         // In a recycled file, nonzero bytes may be stale data. Only a later frame or the header of
         // the expected frame counts as part of this log.
         Some(place) if is_recycled(walk) => {
-            first_frame.is_some_and(|frame| frame.segment == place.segment)
+            found.first.is_some_and(|frame| frame.segment == place.segment)
                 || walk.has_next_header_at(place)?
         }
         _ => bytes > 0,
     };
     let case = Case::of(&Evidence::of(walk, &stop, bytes_follow, lost_header.is_some()));
-    let (sync_point, expected) = (walk.sync_point, walk.head.next);
-    Ok(Verdict { case, stop, bytes, frames, lost_header, sync_point, sync_point_before, expected })
+    Ok(Verdict {
+        case,
+        stop,
+        bytes,
+        frames: found.count,
+        lost_header,
+        sync_point: walk.sync_point,
+        sync_point_before,
+        expected: walk.head.next,
+    })
 }
 
 /// Like [`judge`], but for a log that is known to be damaged and has already been searched past the
@@ -139,10 +149,8 @@ pub(crate) fn judge_damage(
     next_batch: Option<&(FramePlace, Frame)>,
 ) -> Result<Verdict, Error> {
     let next = next_batch.map(|(place, _)| *place);
-    let lost_header = walk.first_segment_without_header(
-        &stop,
-        next.map_or(newest, |next| next.segment.min(newest)),
-    )?;
+    let last_checked = next.map_or(newest, |next| next.segment.min(newest));
+    let lost_header = walk.first_segment_without_header(&stop, last_checked)?;
     let bytes = match (stop.place, next) {
         (Some(at), Some(next)) if next.segment == at.segment => {
             next.offset.saturating_sub(at.offset)
@@ -156,7 +164,8 @@ pub(crate) fn judge_damage(
         // Treating the expected frame as synced makes `Case::of` report damage.
         evidence.sync_point = walk.head.next;
     }
-    let (case, expected) = (Case::of(&evidence), walk.head.next);
+    let case = Case::of(&evidence);
+    let expected = walk.head.next;
     // `Verdict::fault` names the last lost frame, which is the one before `next_batch`.
     let last_lost = next_batch.map(|(_, frame)| Sequence(frame.sequence.0.saturating_sub(1)));
     // The frames of a gap were removed, not lost.
@@ -192,11 +201,8 @@ impl Verdict {
                 // If `lost_header` is `None`, reading stopped at the first segment's header.
                 let first = || (SegmentNo(1), self.stop.reason.clone());
                 let (number, reason) = self.lost_header.clone().unwrap_or_else(first);
-                Fault::new(Code::MISSING_FILES, reason).at(files.place(
-                    number,
-                    0,
-                    SECTOR_BYTES as u64,
-                ))
+                let header = files.place(number, 0, SECTOR_BYTES as u64);
+                Fault::new(Code::MISSING_FILES, reason).at(header)
             }
             Case::Missing => {
                 let name = format!("{} to {}", self.expected.0, self.sync_point.0);
@@ -206,9 +212,7 @@ impl Verdict {
             _ => Fault::new(Code::DAMAGE, self.stop.reason.clone()).at(here(self.bytes)),
         }
     }
-}
 
-impl Verdict {
     /// What a writer would cut off here, if anything.
     pub(crate) fn torn_tail(&self, walk: &Walk<'_>) -> Option<TornTail> {
         if self.case == Case::End {

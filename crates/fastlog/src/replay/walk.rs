@@ -4,9 +4,9 @@
 //! write or at damage.
 
 use std::collections::BTreeMap;
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, Range};
 
-use crate::error::Error;
+use crate::error::{ApplyError, Error};
 use crate::files::anchor::AnchorSlots;
 use crate::files::directory::Files;
 use crate::files::fault::{apply_error, refuse_newer, sector_fault};
@@ -17,8 +17,9 @@ use crate::format::{
     SegmentHeader, SegmentNo, Sequence,
 };
 use crate::replay::read_ahead::{ReadAhead, read_ahead};
-use crate::replay::scan::{Scan, Section, StepOp};
+use crate::replay::scan::{Scan, ScanEnd, Section, Step, StepOp};
 use crate::tables::groups::Tables;
+use crate::tables::index::Span;
 use raftlog_model::{Code, Fault, FaultKind, Severity};
 
 /// A progress callback, called periodically with the bytes read so far and the total. Returning
@@ -55,26 +56,29 @@ pub(crate) struct Walk<'f> {
     pub(crate) uid: LogUid,
     pub(crate) removed: &'f Removed,
     pub(crate) tables: Tables,
+    /// The sequence and the previous checksum that the next frame must have.
     pub(crate) head: ChainHead,
     /// The highest sync point found so far. All frames up to this one are known to be durable.
     pub(crate) sync_point: Sequence,
+    /// The segments that the walk has entered. The last of them is the current segment.
     pub(crate) walked: BTreeMap<SegmentNo, WalkedSegment>,
     /// Segments that exist but have not been read yet.
     pub(crate) unread: Vec<SegmentNo>,
     pub(crate) frame_bytes: u64,
     pub(crate) frames: u64,
+    /// Warnings about invalid sync slots.
     pub(crate) slot_faults: Vec<Fault>,
     /// Sequence number and location of the first frame of every segment, and of some later frames.
     pub(crate) known_frames: Vec<(Sequence, FramePlace)>,
     /// Caches, for some segments, the offset after the last nonzero byte.
-    pub(crate) data_ends: BTreeMap<SegmentNo, u64>,
+    pub(super) data_ends: BTreeMap<SegmentNo, u64>,
     /// Whether the next [`Walk::run`] resumes in the middle of a segment.
-    pub(crate) resumes: bool,
+    pub(super) resumes: bool,
     /// After a stop, the walk searches for valid frames. This is how many more bytes these searches
     /// may checksum without finding a frame; `None` before the first search.
-    pub(crate) search_budget: Option<u64>,
+    pub(super) search_budget: Option<u64>,
     /// Sections of later segments that the read-ahead threads have already read.
-    pub(crate) read_ahead: ReadAhead,
+    pub(super) read_ahead: ReadAhead,
     /// The progress callback, and the total number of bytes.
     pub(crate) watch: Option<(&'f mut OpeningWatch<'f>, u64)>,
 }
@@ -126,47 +130,63 @@ impl<'f> Walk<'f> {
     /// Replays batches until the next frame is missing or invalid.
     pub(crate) fn run(&mut self) -> Result<Stop, Error> {
         loop {
-            if !std::mem::take(&mut self.resumes) {
-                // Without gaps, a missing oldest segment shows in the base if the log needs it.
-                let may_begin = |number: &SegmentNo| {
-                    let is_checked = self.walked.is_empty() && !self.removed.gaps.is_empty();
-                    !is_checked || *number == self.removed.oldest
-                };
-                let Some(number) = self.unread.first().copied().filter(may_begin) else {
-                    let name = "with the beginning of the log".to_owned();
-                    return Ok(self.stop(FaultKind::Missing { what: "segment", name }));
-                };
-                match self.header_of(number)? {
-                    Ok(header) => self.begin_segment(number, header)?,
-                    Err(reason) => return Ok(self.stop(reason)),
-                }
+            let is_in_segment = std::mem::take(&mut self.resumes);
+            if !is_in_segment && let Err(reason) = self.enter_next_segment()? {
+                return Ok(self.stop(reason));
             }
-            let (reason, unfinished) = self.walk_batches()?;
+            let ScanEnd { reason, unfinished } = self.walk_batches()?;
             if unfinished || !self.next_segment_continues()? {
                 return Ok(Stop { unfinished, ..self.stop(reason) });
             }
         }
     }
 
+    /// Enters the first unread segment. The inner error says why the walk must stop instead.
+    fn enter_next_segment(&mut self) -> Result<Result<(), FaultKind>, Error> {
+        // A log with gaps must begin with its oldest segment. Without gaps this needs no check: if
+        // the log needs a missing oldest segment, the base finds that entries are missing.
+        let must_be_oldest = self.walked.is_empty() && !self.removed.gaps.is_empty();
+        let number = match self.unread.first() {
+            Some(&number) if !must_be_oldest || number == self.removed.oldest => number,
+            _ => {
+                let name = "with the beginning of the log".to_owned();
+                return Ok(Err(FaultKind::Missing { what: "segment", name }));
+            }
+        };
+        let header = match self.header_of(number)? {
+            Ok(header) => header,
+            Err(reason) => return Ok(Err(reason)),
+        };
+        self.begin_segment(number, header)?;
+        Ok(Ok(()))
+    }
+
     /// Makes segment `number` the current one. The segment must be the first of the walk, or must
     /// continue the previous segment.
     fn begin_segment(&mut self, number: SegmentNo, header: SegmentHeader) -> Result<(), Error> {
         if self.walked.is_empty() {
-            self.tables.is_complete |= header.first == Sequence(1) && self.removed.gaps.is_empty();
+            let reads_every_record = header.first == Sequence(1) && self.removed.gaps.is_empty();
+            self.tables.is_complete |= reads_every_record;
         }
         self.head = ChainHead::before(&header);
         self.sync_point = self.sync_point.max(header.sync_point);
         let sync_counter = self.read_sync_slots(number)?;
-        let (header, end, head) = (Some(header), FRAMES_OFFSET, self.head);
-        self.walked.insert(number, WalkedSegment { header, end, head, sync_counter });
+        let walked = WalkedSegment {
+            header: Some(header),
+            end: FRAMES_OFFSET,
+            head: self.head,
+            sync_counter,
+        };
+        self.walked.insert(number, walked);
         self.unread.retain(|unread| *unread != number);
         Ok(())
     }
 
     /// Reads a segment's sync slots, and raises `sync_point` to the highest sync point they record.
     /// Returns the highest slot counter.
-    pub(crate) fn read_sync_slots(&mut self, number: SegmentNo) -> Result<u64, Error> {
-        let (file, mut counter) = (self.files.segment(number)?, 0);
+    pub(super) fn read_sync_slots(&mut self, number: SegmentNo) -> Result<u64, Error> {
+        let file = self.files.segment(number)?;
+        let mut counter = 0;
         for (slot, offset) in file.sync_slots()?.into_iter().zip(SYNC_SLOT_OFFSETS) {
             let kind = match slot {
                 Ok(slot) if slot.uid == self.uid && slot.number == number => {
@@ -198,7 +218,7 @@ impl<'f> Walk<'f> {
     }
 
     /// The header of a segment of this log, or what is wrong with it.
-    pub(crate) fn header_of(
+    pub(super) fn header_of(
         &self,
         number: SegmentNo,
     ) -> Result<Result<SegmentHeader, FaultKind>, Error> {
@@ -209,13 +229,12 @@ impl<'f> Walk<'f> {
             }
             Ok(header) => {
                 let expected = format!("segment {} of this log", number.0);
-                let found = match header.uid == self.uid {
-                    true => "from another segment",
-                    false => {
-                        "from another log. This file or anchor.fastlog was replaced: put the \
-                         correct file back. If only anchor.fastlog is wrong, move it out of the \
-                         directory: a repair then recreates it"
-                    }
+                let found = if header.uid == self.uid {
+                    "from another segment"
+                } else {
+                    "from another log. This file or anchor.fastlog was replaced: put the correct \
+                     file back. If only anchor.fastlog is wrong, move it out of the directory: a \
+                     repair then recreates it"
                 };
                 FaultKind::field("segment header", expected, found)
             }
@@ -227,93 +246,119 @@ impl<'f> Walk<'f> {
         Ok(Err(reason))
     }
 
+    /// Whether the first unread segment has the next number that is not removed, and begins where
+    /// the current segment ends. If a gap lies between the two, each must fit its side of the gap.
     fn next_segment_continues(&self) -> Result<bool, Error> {
-        let (Some(last), Some(next)) = (self.walked.keys().next_back(), self.unread.first()) else {
-            return Ok(false);
-        };
-        let expected = match self.removed.gap_with(last.next()) {
+        let Some(current) = self.walked.keys().next_back() else { return Ok(false) };
+        let Some(&next) = self.unread.first() else { return Ok(false) };
+        let expected = match self.removed.gap_with(current.next()) {
             // The last frames before the gap are missing.
             Some(gap) if gap.before.is_some_and(|before| before != self.head) => return Ok(false),
             Some(gap) => gap.after,
             None => Some(self.head),
         };
-        let begins_there = |header| expected.is_none_or(|head| ChainHead::before(&header) == head);
-        Ok(*next == self.removed.next_kept(last.next())
-            && self.header_of(*next)?.is_ok_and(begins_there))
+        if next != self.removed.next_kept(current.next()) {
+            return Ok(false);
+        }
+        let Ok(header) = self.header_of(next)? else { return Ok(false) };
+        Ok(expected.is_none_or(|head| ChainHead::before(&header) == head))
     }
 
-    /// Reads the batches of the current segment. Returns what was found instead of the next frame,
-    /// and whether the last batch is incomplete.
-    fn walk_batches(&mut self) -> Result<(FaultKind, bool), Error> {
+    /// Applies the batches of the current segment: first those that a thread has read in advance,
+    /// and then the rest. The walk always scans the rest itself, to learn why the frames end.
+    fn walk_batches(&mut self) -> Result<ScanEnd, Error> {
         let number = self.walked.keys().next_back().copied().unwrap_or(self.removed.oldest);
         self.read_ahead.skip_before(number);
         while let Some(section) = self.read_ahead.next_section(number) {
-            if section.from != self.point(number) {
+            // A thread begins at the first frame, but the walk may have resumed after damage.
+            if section.from != self.point_in(number) {
                 break;
             }
-            self.apply(number, section)?;
+            self.apply_section(number, section)?;
         }
         self.read_ahead.skip_before(number.next());
-        let mut scan = Scan::starting(self.files.segment(number)?, self.uid, self.point(number))?;
+        let file = self.files.segment(number)?;
+        let mut scan = Scan::starting(file, self.uid, self.point_in(number))?;
         while let Some(section) = scan.next_section()? {
-            self.apply(number, section)?;
+            self.apply_section(number, section)?;
         }
         Ok(scan.into_end())
     }
 
-    fn point(&self, number: SegmentNo) -> Point {
+    /// Where the next batch must begin in the current segment, whose number is `number`.
+    fn point_in(&self, number: SegmentNo) -> Point {
         let offset = self.walked.get(&number).map_or(FRAMES_OFFSET, |walked| walked.end);
         Point { place: FramePlace { segment: number, offset }, head: self.head }
     }
 
     /// Applies batches. After an error, the walk is positioned before the batch that cannot be
     /// applied.
-    fn apply(&mut self, number: SegmentNo, section: Section) -> Result<(), Error> {
+    fn apply_section(&mut self, number: SegmentNo, section: Section) -> Result<(), Error> {
         self.sync_point = self.sync_point.max(section.sync_point);
         self.known_frames.extend(section.known_frames);
-        let (mut reached, mut failed) = (section.to, Ok(()));
-        let spans_at = |positions| section.spans.get(positions).unwrap_or_default();
+        let mut reached = section.to;
+        let mut failure = None;
         for step in section.steps {
-            let applied = match step.op {
-                StepOp::Entries(group, range, spans) => {
-                    self.tables.append(step.frame, group, range, |entries| {
-                        spans_at(spans).iter().for_each(|span| entries.push(span));
-                        Ok(())
-                    })
-                }
-                StepOp::Copy(group, range, spans) => {
-                    self.tables.relocate(group, range, spans_at(spans))
-                }
-                StepOp::Record(bytes) => self.tables.apply(step.frame, &bytes),
-                StepOp::BaseEnd => {
-                    self.tables.end_batch();
-                    Ok(())
-                }
-            };
-            if let Err(error) = applied {
+            if let Err(error) = self.apply_step(&step, &section.spans) {
                 reached = step.from;
                 let file = self.files.segment(number)?;
                 let place = file.place(step.frame.offset, step.frame_len as u64);
-                failed = Err(apply_error(&place, step.at, error));
+                failure = Some(apply_error(&place, step.at, error));
                 break;
             }
         }
         self.head = reached.head;
         if let Some(walked) = self.walked.get_mut(&number) {
-            (walked.end, walked.head) = (reached.place.offset, reached.head);
+            walked.end = reached.place.offset;
+            walked.head = reached.head;
         }
         self.frames += section.frames;
         self.frame_bytes += section.frame_bytes;
-        failed?;
-        let bytes = self.frame_bytes;
-        let flow = self.watch.as_mut().map(|(watch, total)| watch(bytes.min(*total), *total));
-        if flow == Some(ControlFlow::Break(())) { Err(Error::Stopped) } else { Ok(()) }
+        match failure {
+            Some(error) => Err(error),
+            None => self.report_progress(),
+        }
+    }
+
+    /// Applies one step of a section that has the spans `spans`.
+    #[inline]
+    fn apply_step(&mut self, step: &Step, spans: &[Span]) -> Result<(), ApplyError> {
+        let spans_at = |positions: &Range<usize>| {
+            spans.get(positions.start..positions.end).unwrap_or_default()
+        };
+        match &step.op {
+            StepOp::Entries(group, range, positions) => {
+                self.tables.append(step.frame, *group, *range, |entries| {
+                    for span in spans_at(positions) {
+                        entries.push(span);
+                    }
+                    Ok(())
+                })
+            }
+            StepOp::Copy(group, range, positions) => {
+                self.tables.relocate(*group, *range, spans_at(positions))
+            }
+            StepOp::Record(bytes) => self.tables.apply(step.frame, bytes),
+            StepOp::BaseEnd => {
+                self.tables.end_batch();
+                Ok(())
+            }
+        }
+    }
+
+    /// Calls the progress callback, which may abort the walk.
+    fn report_progress(&mut self) -> Result<(), Error> {
+        let Some((watch, total)) = &mut self.watch else { return Ok(()) };
+        match watch(self.frame_bytes.min(*total), *total) {
+            ControlFlow::Continue(()) => Ok(()),
+            ControlFlow::Break(()) => Err(Error::Stopped),
+        }
     }
 
     /// A stop after the last batch that was applied.
     pub(crate) fn stop(&self, reason: FaultKind) -> Stop {
-        let place = self.walked.iter().next_back();
-        let place = place.map(|(number, w)| FramePlace { segment: *number, offset: w.end });
+        let current = self.walked.last_key_value();
+        let place = current.map(|(&segment, walked)| FramePlace { segment, offset: walked.end });
         Stop { place, reason, unfinished: false }
     }
 }

@@ -1,17 +1,22 @@
-//! Decodes the records of frames into steps, and collects the steps of complete batches in a section.
+//! Decodes records into steps, and collects the steps of complete batches in a section.
 
 use std::ops::Range;
 
 use crate::format::{
     AnyRecord, ChainHead, EntriesRecord, Frame, FramePlace, FrameType, GroupNo, Malformed, Op,
-    Point, Records, Sequence,
+    Point, Record, Records, Sequence,
 };
 use crate::tables::index::{Span, spans_of};
 use raftlog_model::IndexRange;
 
+/// A section ends when its steps use this much memory, in bytes.
+const SECTION_BYTES: usize = 256 << 10;
+/// A section also ends when its frames total this many bytes.
+const SECTION_FRAME_BYTES: u64 = 8 << 20;
 /// Minimum distance between two frames in [`Section::known_frames`], in bytes.
 const KNOWN_FRAME_BYTES: u64 = 256 << 10;
 
+/// What a step does to the tables.
 pub(crate) enum StepOp {
     /// Consecutive entries of a group, from one or many records, with the positions of their spans
     /// in [`Section::spans`].
@@ -53,29 +58,58 @@ pub(crate) struct Section {
     /// frame about every [`KNOWN_FRAME_BYTES`] bytes.
     pub(crate) known_frames: Vec<(Sequence, FramePlace)>,
     /// Memory used by the steps, in bytes.
-    pub(super) memory_bytes: usize,
+    memory_bytes: usize,
 }
 
 /// Collects frames into batches, and batches into a section.
 #[derive(Default)]
-pub(super) struct Batches {
+pub(super) struct SectionBuilder {
     /// The sequence and the previous checksum that the next frame must have.
     pub(super) head: ChainHead,
     /// Number of frames of the incomplete batch that were read so far.
-    pub(super) frames: u16,
-    pub(super) frame_bytes: u64,
+    batch_frames: u16,
+    /// The total length of these frames.
+    batch_bytes: u64,
     /// How many steps of the section belong to complete batches.
-    pub(super) complete_steps: usize,
+    complete_steps: usize,
     /// Whether the incomplete batch contains a base.
-    pub(super) has_base: bool,
+    has_base: bool,
     /// Whether a filler was read. Only the bulk writer writes them.
-    pub(super) has_filler: bool,
-    /// Whether the last frame with records held nothing but one span of the bulk writer.
-    pub(super) may_widen: bool,
-    pub(super) section: Section,
+    has_filler: bool,
+    /// Whether the last frame with records held nothing but one span of the bulk writer. The spans
+    /// of consecutive such frames are joined into a wide span.
+    ends_with_bulk_span: bool,
+    section: Section,
 }
 
-impl Batches {
+impl SectionBuilder {
+    pub(super) fn starting(from: Point) -> SectionBuilder {
+        let section = Section { from, to: from, ..Section::default() };
+        SectionBuilder { head: from.head, section, ..SectionBuilder::default() }
+    }
+
+    /// Whether `frame` continues the frames that were added so far.
+    #[inline]
+    pub(super) fn is_next(&self, frame: &Frame) -> bool {
+        self.head.fits(frame, self.batch_frames)
+    }
+
+    /// Whether a batch has begun, and its last frame was not added yet.
+    #[inline]
+    pub(super) fn is_in_batch(&self) -> bool {
+        self.batch_frames > 0
+    }
+
+    #[inline]
+    pub(super) fn is_full(&self) -> bool {
+        self.section.memory_bytes >= SECTION_BYTES
+            || self.section.frame_bytes >= SECTION_FRAME_BYTES
+    }
+
+    pub(super) fn has_complete_batches(&self) -> bool {
+        self.section.to != self.section.from
+    }
+
     /// Adds a frame. If it is the last one of its batch, the batch is complete.
     pub(super) fn add_frame(
         &mut self,
@@ -85,106 +119,127 @@ impl Batches {
     ) -> Result<(), Malformed> {
         let section = &mut self.section;
         section.sync_point = section.sync_point.max(frame.sync_point);
-        let is_near =
-            |(_, last): &(Sequence, FramePlace)| place.offset < last.offset + KNOWN_FRAME_BYTES;
-        if !section.known_frames.last().is_some_and(is_near) {
+        let is_near_known_frame = match section.known_frames.last() {
+            Some((_, known)) => place.offset < known.offset + KNOWN_FRAME_BYTES,
+            None => false,
+        };
+        if !is_near_known_frame {
             section.known_frames.push((frame.sequence, place));
         }
         if frame.kind == FrameType::Filler {
             self.has_filler = true;
         } else {
             self.add_records(place, frame, payload)?;
-            self.frames = frame.part;
+            self.batch_frames = frame.part;
         }
-        self.frame_bytes += frame.len_bytes() as u64;
+        self.batch_bytes += frame.len_bytes() as u64;
         self.head = ChainHead { next: frame.sequence.next(), previous: frame.checksum };
-        if frame.kind == FrameType::Part {
-            return Ok(());
+        if frame.kind != FrameType::Part {
+            self.complete_batch(place, frame);
         }
-        if std::mem::take(&mut self.has_base) {
-            self.add_step(place, frame, 0, StepOp::BaseEnd);
-        }
-        self.section.to.place.offset += self.frame_bytes;
-        self.section.to.head = self.head;
-        // `self.frames` is 0 for a filler, a frame that has no records and belongs to no batch.
-        self.section.frames += u64::from(self.frames.max(1));
-        self.section.frame_bytes += self.frame_bytes;
-        (self.frames, self.frame_bytes, self.complete_steps) = (0, 0, self.section.steps.len());
         Ok(())
     }
 
+    /// Extends the section to the end of `last_frame`, which is at `place`.
+    #[inline]
+    fn complete_batch(&mut self, place: FramePlace, last_frame: &Frame) {
+        if std::mem::take(&mut self.has_base) {
+            self.add_step(place, last_frame, 0, StepOp::BaseEnd);
+        }
+        self.section.to.place.offset += self.batch_bytes;
+        self.section.to.head = self.head;
+        // `batch_frames` is 0 for a filler, a frame that has no records and belongs to no batch.
+        self.section.frames += u64::from(self.batch_frames.max(1));
+        self.section.frame_bytes += self.batch_bytes;
+        self.complete_steps = self.section.steps.len();
+        self.batch_frames = 0;
+        self.batch_bytes = 0;
+    }
+
+    /// Adds the steps for the records in `payload`.
     fn add_records(
         &mut self,
         place: FramePlace,
         frame: &Frame,
         payload: &[u8],
     ) -> Result<(), Malformed> {
+        let stored =
+            |span: Range<usize>| StepOp::Record(payload.get(span).unwrap_or_default().into());
+        let is_whole_batch = !self.is_in_batch() && frame.kind == FrameType::Batch;
+        // The bulk writer syncs nothing before its end. The frames of a running log get a span
+        // each, so that reading one entry reads only its own frame.
+        let is_bulk_batch = is_whole_batch && self.has_filler && frame.sync_point == Sequence(0);
+        let follows_bulk_span = std::mem::take(&mut self.ends_with_bulk_span);
+        let frame_end = place.offset + frame.len_bytes() as u64;
         let mut records = Records::new(payload);
-        let may_widen = std::mem::take(&mut self.may_widen);
         while let Some(record) = records.next_any()? {
-            let record = match record {
-                AnyRecord::Plain(record) => record,
+            match record {
+                AnyRecord::Plain(Record { group, span, op: Op::Entries(ref entries) }) => {
+                    let range = entries.range;
+                    let added = self.add_spans(place, entries)?;
+                    let is_only_span = added.len() == 1 && span.len() == payload.len();
+                    self.ends_with_bulk_span = is_bulk_batch && is_only_span;
+                    let may_widen = follows_bulk_span && self.ends_with_bulk_span;
+                    // Only a complete batch is merged into the previous step. An incomplete batch
+                    // may have to be discarded, and merged entries cannot be separated again.
+                    let is_merged =
+                        is_whole_batch && self.try_merge(group, range, may_widen, frame_end);
+                    if !is_merged {
+                        let op = StepOp::Entries(group, range, added);
+                        self.add_step(place, frame, span.start, op);
+                    }
+                }
+                AnyRecord::Plain(Record { span, op, .. }) => {
+                    self.has_base |= matches!(op, Op::Base { .. });
+                    self.add_step(place, frame, span.start, stored(span));
+                }
                 AnyRecord::Copy { group, span, entries } => {
-                    let spans = self.add_spans(place, &entries)?;
-                    self.add_step(
-                        place,
-                        frame,
-                        span.start,
-                        StepOp::Copy(group, entries.range, spans),
-                    );
-                    continue;
+                    let added = self.add_spans(place, &entries)?;
+                    let op = StepOp::Copy(group, entries.range, added);
+                    self.add_step(place, frame, span.start, op);
                 }
                 AnyRecord::BasePart { span, .. } | AnyRecord::Gaps { span, .. } => {
                     self.has_base = true;
-                    let (at, bytes) = (span.start, payload.get(span).unwrap_or_default());
-                    self.add_step(place, frame, at, StepOp::Record(Box::from(bytes)));
-                    continue;
+                    self.add_step(place, frame, span.start, stored(span));
                 }
-            };
-            let at = record.span.start;
-            let Op::Entries(entries) = &record.op else {
-                self.has_base |= matches!(record.op, Op::Base { .. });
-                let bytes = Box::from(payload.get(record.span).unwrap_or_default());
-                self.add_step(place, frame, at, StepOp::Record(bytes));
-                continue;
-            };
-            // Merge consecutive entries into the previous step, but only if this frame is a
-            // complete batch. An incomplete batch may have to be discarded, and merged entries
-            // cannot be separated again.
-            let (group, range) = (record.group, entries.range);
-            let is_whole_batch = self.frames == 0 && frame.kind == FrameType::Batch;
-            let added = self.add_spans(place, entries)?;
-            // The bulk writer syncs nothing before its end. The frames of a running log get a span
-            // each, so that reading one entry reads only its own frame.
-            self.may_widen = self.has_filler
-                && frame.sync_point == Sequence(0)
-                && is_whole_batch
-                && added.len() == 1
-                && record.span.len() == payload.len();
-            match self.section.steps.last_mut() {
-                Some(Step { op: StepOp::Entries(before, known, spans), .. })
-                    if is_whole_batch
-                        && *before == group
-                        && known.last().next() == Some(range.first()) =>
-                {
-                    *known = IndexRange::new(known.first(), range.last()).unwrap_or(*known);
-                    let end = place.offset + frame.len_bytes() as u64;
-                    if may_widen
-                        && self.may_widen
-                        && let [.., earlier, last] = self.section.spans.as_mut_slice()
-                        && let Some(wide) = earlier.joined(last, end)
-                    {
-                        *earlier = wide;
-                        self.section.spans.pop();
-                        self.section.memory_bytes -= size_of::<Span>();
-                    } else {
-                        spans.end = added.end;
-                    }
-                }
-                _ => self.add_step(place, frame, at, StepOp::Entries(group, range, added)),
             }
         }
         Ok(())
+    }
+
+    /// Merges the entries in `range`, whose spans were just added, into the last step if they
+    /// continue it. Returns whether they do. With `may_widen`, this also tries to join their span
+    /// with the span before it, into a wide span that ends at the offset `frame_end`.
+    #[inline(always)]
+    fn try_merge(
+        &mut self,
+        group: GroupNo,
+        range: IndexRange,
+        may_widen: bool,
+        frame_end: u64,
+    ) -> bool {
+        let Section { steps, spans, memory_bytes, .. } = &mut self.section;
+        let Some(last_step) = steps.last_mut() else { return false };
+        let StepOp::Entries(step_group, step_range, positions) = &mut last_step.op else {
+            return false;
+        };
+        let continues_step =
+            *step_group == group && step_range.last().next() == Some(range.first());
+        if !continues_step {
+            return false;
+        }
+        *step_range = IndexRange::new(step_range.first(), range.last()).unwrap_or(*step_range);
+        if may_widen
+            && let [.., earlier, last] = spans.as_mut_slice()
+            && let Some(wide) = earlier.joined(last, frame_end)
+        {
+            *earlier = wide;
+            spans.pop();
+            *memory_bytes -= size_of::<Span>();
+        } else {
+            positions.end = spans.len();
+        }
+        true
     }
 
     /// Adds the spans of a record to the section, and returns their positions.
@@ -204,10 +259,12 @@ impl Batches {
     fn add_step(&mut self, place: FramePlace, frame: &Frame, at: usize, op: StepOp) {
         let copied = if let StepOp::Record(bytes) = &op { bytes.len() } else { 0 };
         self.section.memory_bytes += size_of::<Step>() + copied;
-        let (from, frame_len) = (self.section.to, frame.len_bytes());
+        let from = self.section.to;
+        let frame_len = frame.len_bytes();
         self.section.steps.push(Step { from, frame: place, frame_len, at, op });
     }
 
+    /// Returns the complete batches, discards an incomplete one, and begins the next section.
     pub(super) fn take_section(&mut self) -> Section {
         self.section.steps.truncate(self.complete_steps);
         self.complete_steps = 0;
