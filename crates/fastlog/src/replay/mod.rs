@@ -7,7 +7,7 @@
 //!
 //! # A recovery, step by step
 //!
-//! `running/open.rs` drives these steps. Steps 2 to 8 are in this layer.
+//! `Opener::open_once` in `running/open.rs` drives these steps. Steps 2 to 8 are in this layer.
 //!
 //! 1. **Read the anchor.** `AnchorSlots::read` yields the oldest and the newest segment in use, and
 //!    a sync point. If purges have left gaps between the segments, `Removed::read` lists them.
@@ -28,10 +28,11 @@
 //! 8. **Decide.** `Case::of` finds damage if a sync point covers the frame that was expected, or if
 //!    a segment in use has no valid header. The open then fails with `Verdict::fault`. Otherwise
 //!    the log ends at the stop, and `Verdict::torn_tail` describes what follows, if anything does.
-//! 9. **Remove the torn tail.** `repair` in `running/open.rs` erases it, makes the frames after the
-//!    highest sync point durable, and removes the segments after the stop.
+//! 9. **Remove the torn tail.** In `running/open/repair.rs`, `erase_torn_tail` erases it,
+//!    `rewrite_unsynced` makes the frames after the highest sync point durable, and
+//!    `remove_later_segments` removes the segments after the stop.
 //!
-//! A log that is only read (`read/view.rs`) omits step 9, and continues after damage:
+//! A log that is only read omits step 9, and continues after damage (`read_past_damage`):
 //! `Walk::find_next_batch` finds the next intact batch, `recovery::judge_damage` describes what was
 //! lost before it, and `Walk::resume_at` makes the next `Walk::run` start there.
 //!
