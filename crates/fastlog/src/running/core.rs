@@ -22,15 +22,10 @@
 //! 5. The same thread locks the state again and makes the entries visible to readers
 //!    (`State::record_flush`). It then releases the writer and wakes the other threads.
 
-mod base;
 mod chores;
-mod copy;
 mod memory;
 mod presence;
 mod purge;
-mod room;
-mod rounds;
-mod survey;
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError};

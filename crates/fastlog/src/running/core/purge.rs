@@ -1,12 +1,18 @@
 //! A purge as its caller and the writers see it: whose turn it is, whether it has freed enough, and how
-//! it writes between their batches. Its work is done in [rounds](super::rounds).
+//! it writes between their batches. Its work is done in [rounds](rounds).
 //!
 //! Writers wait only while one batch of copies or of the base is written.
+
+mod base;
+mod copy;
+mod room;
+mod rounds;
+mod survey;
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::survey::{Goal, Measurements};
+use self::survey::{Goal, Measurements};
 use super::{Chore, Core};
 use crate::error::{Advice, Error, group_words};
 use crate::files::archive::{self, Archive};
@@ -32,8 +38,8 @@ const NEW_PLANS_MAX: u32 = 8;
 
 /// What one purge leaves for the next.
 pub(super) struct Purges {
-    pub(super) old_files: OldFiles,
-    pub(super) measurements: Measurements,
+    old_files: OldFiles,
+    measurements: Measurements,
     /// The last operation that the previous purge saw. `None` if it left work undone.
     finished: Option<OpNo>,
 }
@@ -110,7 +116,7 @@ impl Core {
     }
 
     /// Purges, and fails if the disk is still full afterwards.
-    pub(super) fn purge_for(
+    fn purge_for(
         self: &Arc<Self>,
         _turn: &Turn<'_>,
         goal: Goal,

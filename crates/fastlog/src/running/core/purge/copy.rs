@@ -8,11 +8,11 @@ use std::iter::Peekable;
 use std::num::NonZeroU32;
 use std::sync::Arc;
 
-use super::Core;
 use crate::error::Error;
 use crate::format::{FramePlace, GroupNo, Payload, SegmentNo, content_len};
 use crate::read::block::Block;
 use crate::read::range::{Lookup, RangeReader, Source};
+use crate::running::core::Core;
 use crate::tables::groups::Tables;
 use crate::tables::index::{Chunk, Span, record_bytes};
 use crate::write::reserve::Claim;

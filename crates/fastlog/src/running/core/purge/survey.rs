@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Core;
 use crate::format::{GroupNo, SegmentNo};
+use crate::running::core::Core;
 use crate::running::state::Extent;
 use crate::write::disk::{Disk, copy_bytes};
 use crate::write::reserve::Claim;

@@ -4,10 +4,10 @@
 
 use std::ops::Bound::{Included, Unbounded};
 
-use super::Core;
 use crate::error::Error;
 use crate::files::removed::Removed;
 use crate::format::{BasePart, FramePlace, GroupNo, Payload, TooLarge};
+use crate::running::core::Core;
 use crate::tables::groups::Tables;
 use crate::write::reserve::Claim;
 

@@ -6,15 +6,15 @@ use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::sync::Arc;
 
-use super::Core;
+use super::Purges;
 use super::copy::{Copied, Listed};
-use super::purge::Purges;
 use super::survey::{Goal, Round, Survey};
 use crate::error::Error;
 use crate::files::archive::{Archive, PurgedSegment};
 use crate::files::fault::missing_segment_fault;
 use crate::files::removed::Removed;
 use crate::format::{FramePlace, Payload, SegmentNo};
+use crate::running::core::Core;
 use crate::write::reserve::Claim;
 use crate::write::space::Proof;
 

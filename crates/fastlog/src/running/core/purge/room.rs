@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use super::Core;
 use super::survey::Goal;
 use crate::error::Error;
+use crate::running::core::Core;
 use crate::running::state::State;
 use crate::running::state::admission::Demand;
 use crate::support::threads::current;
@@ -18,14 +18,14 @@ const LARGE_BATCH_BYTES: usize = 120 << 10;
 
 impl Core {
     #[inline(always)]
-    pub(super) fn measure_before(&self, batch: &Batch) {
+    pub(crate) fn measure_before(&self, batch: &Batch) {
         if batch.payload.bytes().len() >= LARGE_BATCH_BYTES {
             self.follow_free_space();
         }
     }
 
     /// Takes away the room that other programs have used.
-    pub(super) fn follow_free_space(&self) {
+    pub(crate) fn follow_free_space(&self) {
         if let Some(free) = self.files.measure_free_bytes() {
             let room = &mut self.state().room;
             room.bytes = room.bytes.min(free);
@@ -37,7 +37,7 @@ impl Core {
     /// # Errors
     /// `Io` if the disk is full; `Poisoned`, `Closed`.
     #[cold]
-    pub(super) fn find_room(self: &Arc<Self>, demand: Demand) -> Result<(), Error> {
+    pub(crate) fn find_room(self: &Arc<Self>, demand: Demand) -> Result<(), Error> {
         let found = self.search_room(demand);
         self.state().record_search(demand.room_bytes(), found.is_ok());
         found
