@@ -19,9 +19,7 @@ use crate::format::{
     SegmentNo, content_len,
 };
 use crate::options::{Fill, Options, Stepping};
-use crate::policy::Ack;
 use crate::running::open::{Opened, Opener};
-use crate::support::watermarks::OpNo;
 use crate::write::tail::{Tail, check_size};
 use crate::write::writer::Writer;
 use raftlog_model::{AsEntryRef, Entry, EntryRef, GroupId, IndexRange, LogState};
@@ -264,7 +262,7 @@ impl BulkWriter {
     /// Writes frames at `tail`, and returns their buffer.
     fn write_at(&mut self, tail: &mut Tail, payload: Payload) -> Result<Vec<u8>, Error> {
         // Nobody waits for this batch, so it needs no operation number.
-        let batch = tail.add(payload, &self.writer.syncs, (OpNo(0), Ack::Written), None);
+        let batch = tail.add(payload, &self.writer.syncs, None);
         let (_, written) = self.writer.write(Duration::ZERO, std::slice::from_ref(&batch), false);
         let written = written.and_then(|()| self.sync_early(batch.bytes.len() as u64));
         if let Err(error) = written {

@@ -7,7 +7,6 @@ mod opening;
 
 pub use opening::REDB_LAYOUT_KEY;
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,8 +16,7 @@ use crate::format::{GroupNo, Settings};
 use crate::policy::{Ack, Promise};
 use crate::read::range::PlacedEntry;
 use crate::reports::{Purged, RecoveryReport};
-use crate::running::core::{Core, Threads};
-use crate::running::state::Failure;
+use crate::running::core::{Closing, Core, Threads, Wait};
 use crate::running::ticket::Ticket;
 use crate::running::watchers::Watcher;
 use crate::support::threads::{Mutex, lock};
@@ -68,11 +66,7 @@ impl FastLog {
     /// All groups with their numbers, sorted by name.
     pub fn groups(&self) -> Vec<(GroupId, GroupNo)> {
         let mut groups = Vec::new();
-        let visited = self.core.each_group(|number, group| {
-            groups.push((group.id.clone(), number));
-            Ok::<(), Infallible>(())
-        });
-        let Ok(()) = visited;
+        self.core.each_group(|number, group| groups.push((group.id.clone(), number)));
         groups.sort_unstable();
         groups
     }
@@ -97,8 +91,10 @@ impl FastLog {
         schema: Option<&str>,
         note: &[u8],
     ) -> Result<GroupNo, Error> {
-        let (number, ticket) = self.core.create_group(id, schema, note)?;
-        ticket.wait()?;
+        let number = self.core.reserve_group(id)?;
+        let mut batch = Batch::new();
+        batch.name_group(number, id, schema, note)?;
+        self.submit(batch)?.wait()?;
         Ok(number)
     }
 
@@ -136,7 +132,8 @@ impl FastLog {
     /// flushing it failed;
     /// `Poisoned`.
     pub fn submit(&self, batch: Batch) -> Result<Ticket, Error> {
-        self.core.submit(batch)
+        let receipt = self.core.submit(batch)?;
+        Ok(Ticket::new(&self.core, receipt))
     }
 
     /// Like [`FastLog::submit`], but never waits for the disk, a purge or room in the queue. Where
@@ -147,7 +144,8 @@ impl FastLog {
     /// `Refused` (nothing was changed); `Io` if the disk was full when the log last looked, and the log
     /// then looks again; `Poisoned`.
     pub fn try_submit(&self, batch: Batch) -> Result<Result<Ticket, Batch>, Error> {
-        self.core.try_submit(batch)
+        let accepted = self.core.try_submit(batch)?;
+        Ok(accepted.map(|receipt| Ticket::new(&self.core, receipt)))
     }
 
     /// Calls [`FastLog::submit`], then waits for the acknowledgement that the mode promises.
@@ -166,12 +164,8 @@ impl FastLog {
     /// `Io`, `Poisoned`. `Io` may also come from an earlier batch whose [`Ticket`] was dropped
     /// before it could report the error. A live ticket reports its own error.
     pub fn sync(&self) -> Result<Watermarks, Error> {
-        self.core.sync().and(self.take_unreported())?;
+        self.core.sync().and(self.core.take_unreported())?;
         Ok(self.watermarks())
-    }
-
-    fn take_unreported(&self) -> Result<(), Error> {
-        self.core.state().unreported.take().map_or(Ok(()), Err)
     }
 
     /// Bytes of entries that are kept in memory; see [`Options::memory`].
@@ -187,14 +181,14 @@ impl FastLog {
     /// The progress of the log: the numbers of the newest accepted, written and durable operation.
     /// Operations are numbered in the order in which they were accepted.
     pub fn watermarks(&self) -> Watermarks {
-        self.core.state().marks
+        self.core.state().progress.marks
     }
 
     /// The progress of one group: the numbers of its newest accepted, written and durable
     /// operation. All three are 0 if the group has been removed, or has had no operation since the
     /// log was opened.
     pub fn group_watermarks(&self, group: GroupNo) -> Watermarks {
-        self.core.state().group_marks(group)
+        self.core.state().group_watermarks(group)
     }
 
     /// Waits until all operations up to `op` have reached the stage `mark`: accepted, written or
@@ -206,7 +200,7 @@ impl FastLog {
     /// # Errors
     /// `Poisoned`, `Closed`.
     pub fn wait_until(&self, op: OpNo, mark: Ack, deadline: Duration) -> Option<Result<(), Error>> {
-        self.core.wait(None, op, mark, &Arc::default(), Some(deadline))
+        self.core.wait(None, Wait { op, mark, failure: &Arc::default(), deadline: Some(deadline) })
     }
 
     /// Calls `callback` once all operations up to `op` have reached `mark`, as [`Ticket::when`]
@@ -217,8 +211,12 @@ impl FastLog {
         mark: Ack,
         callback: impl FnOnce(Result<(), Error>) + Send + 'static,
     ) {
-        let (failure, callback) = (Arc::<Failure>::default(), Box::new(callback));
-        self.core.watch(Watcher { op, mark, failure, callback });
+        self.core.watch(Watcher {
+            op,
+            mark,
+            failure: Arc::default(),
+            callback: Box::new(callback),
+        });
     }
 
     /// The current time on the clock that deadlines use. It never goes backwards, even if the
@@ -250,8 +248,11 @@ impl FastLog {
             return Ok(Some(entry));
         }
         let reader = self.core.range_reader(group, IndexRange::single(index));
-        let found = reader.and_then(|mut reader| reader.next_entry()).transpose();
-        Ok(found.map_err(|error| self.core.with_group(group, error))?.map(|placed| placed.entry))
+        match reader.and_then(|mut reader| reader.next_entry()) {
+            Some(Ok(placed)) => Ok(Some(placed.entry)),
+            Some(Err(error)) => Err(self.core.with_group(group, error)),
+            None => Ok(None),
+        }
     }
 
     /// The term of an entry, or of the last compacted one; `None` for every other index. Never
@@ -281,15 +282,16 @@ impl FastLog {
         group: GroupNo,
         range: IndexRange,
     ) -> impl Iterator<Item = Result<PlacedEntry, Error>> + use<> {
-        let (mut reader, core) = (self.core.range_reader(group, range), Arc::clone(&self.core));
+        let mut reader = self.core.range_reader(group, range);
+        let core = Arc::clone(&self.core);
         let entries = std::iter::from_fn(move || reader.as_mut()?.next_entry());
         entries.map(move |entry| entry.map_err(|error| core.with_group(group, error)))
     }
 
-    /// Removes the segments that are mostly dead, after copying their live entries forward. If the log has an archive,
-    /// the segments are copied there first. Before any segment is removed, the state of every group is
-    /// written and synced, because the segments may hold the only record of that state. A purge that
-    /// would free little more than it writes does nothing.
+    /// Removes the segments that are mostly dead, after copying their live entries forward. If the
+    /// log has an archive, the segments are copied there first. Before any segment is removed, the
+    /// state of every group is written and synced, because the segments may hold the only record of
+    /// that state. A purge that would free little more than it writes does nothing.
     ///
     /// # Errors
     /// `Io`, `Poisoned`; `Fault`, with group, index and file, if an entry to copy cannot be read.
@@ -311,7 +313,7 @@ impl FastLog {
 
     /// The error of the last purge, whichever thread ran it; `None` if it succeeded.
     pub fn purge_error(&self) -> Option<Error> {
-        self.core.state().purge_error.clone()
+        self.core.purge_error()
     }
 
     /// Purges only as much as a small append needs, and nothing if the disk has room.
@@ -349,7 +351,7 @@ impl FastLog {
     #[doc(hidden)]
     pub fn close_shared(&self) -> Result<(), Error> {
         self.stop_threads();
-        self.core.close(true).and(self.take_unreported())
+        self.core.close(Closing::Seal).and(self.core.take_unreported())
     }
 
     fn stop_threads(&self) {
@@ -362,6 +364,6 @@ impl FastLog {
 impl Drop for FastLog {
     fn drop(&mut self) {
         self.stop_threads();
-        let _waiting_callers_get_the_error = self.core.close(false);
+        let _waiting_callers_get_the_error = self.core.close(Closing::Drop);
     }
 }

@@ -201,6 +201,11 @@ impl fmt::Display for Promise {
 }
 
 impl Promise {
+    /// Whether readers see a batch as soon as it is accepted.
+    pub(crate) fn is_memory_first(&self) -> bool {
+        self.visible == Ack::Accepted
+    }
+
     /// The promise of a combination. `queue_entries` is the number of entries that may wait with
     /// [`Flush::Immediate`].
     pub fn of(level: Durability, strategy: Strategy, flush: Flush, queue_entries: u32) -> Promise {

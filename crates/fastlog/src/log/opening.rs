@@ -63,7 +63,8 @@ impl FastLog {
         redb_layout: Option<&str>,
         options: &Options,
     ) -> Result<(FastLog, GroupNo), Error> {
-        let (dir, old) = (dir.as_ref(), old.as_ref());
+        let dir = dir.as_ref();
+        let old = old.as_ref();
         let is_new = match OsFs.symlink_metadata(old) {
             Ok(_) => false,
             Err(error) if error.kind() == ErrorKind::NotFound => true,
@@ -93,14 +94,22 @@ impl FastLog {
                 return Err(Error::Unsupported { path: dir.to_owned(), what });
             }
         };
-        let stored = log.state(group).and_then(|mut state| state.stable.remove(REDB_LAYOUT_KEY));
-        let given = redb_layout.map(|text| StableValue::bytes(text.as_bytes()));
-        if let Some(layout) = given.filter(|given| Some(given) != stored.as_ref()) {
-            let mut batch = Batch::new();
-            batch.set_stable(group, REDB_LAYOUT_KEY, &layout)?;
-            log.write(batch)?;
+        if let Some(layout) = redb_layout {
+            log.store_redb_layout(group, layout)?;
         }
         Ok((log, group))
+    }
+
+    /// Stores the text of a layout file, unless the group already has the same text.
+    fn store_redb_layout(&self, group: GroupNo, layout: &str) -> Result<(), Error> {
+        let layout = StableValue::bytes(layout.as_bytes());
+        let stored = self.state(group).and_then(|mut state| state.stable.remove(REDB_LAYOUT_KEY));
+        if stored.as_ref() == Some(&layout) {
+            return Ok(());
+        }
+        let mut batch = Batch::new();
+        batch.set_stable(group, REDB_LAYOUT_KEY, &layout)?;
+        self.write(batch)
     }
 
     /// Opens the log in the directory `dir`, and recovers it if it was not closed.
@@ -134,10 +143,10 @@ impl FastLog {
         vfs: Arc<dyn Vfs>,
         clock: Arc<dyn Clock>,
         dir: &Path,
-        ExtendedOptions { options, archive, size_limit }: &ExtendedOptions,
+        extended: &ExtendedOptions,
         open: fn(Opener<'_>) -> Result<Opened, Error>,
     ) -> Result<FastLog, Error> {
-        let (options, size_limit) = (&options.limited(), *size_limit);
+        let options = &extended.options.limited();
         // An absolute path stays valid when the process changes its working directory.
         let dir = &std::path::absolute(dir).unwrap_or_else(|_| dir.to_owned());
         let meter = Some(Arc::new(SyncMeter::new(Arc::clone(&clock))));
@@ -148,13 +157,13 @@ impl FastLog {
             options,
             bulk: false,
             meter,
-            size_limit,
+            size_limit: extended.size_limit,
         })?;
-        let (mut report, settings) = (opened.report.clone(), opened.settings);
-        let (core, loaded_bytes, load) = Core::new(opened, clock, options);
-        (report.loaded_bytes, report.load) = (loaded_bytes, load);
+        let settings = opened.settings;
+        let mut report = opened.report.clone();
+        let core = Core::new(opened, clock, options, &mut report);
         events::opened(dir, &settings, &report);
-        lock(&core.archive).clone_from(archive);
+        lock(&core.archive).clone_from(&extended.archive);
         let core = Arc::new(core);
         let threads = match options.stepping {
             Stepping::Thread => Some(Threads::start(&core, options)?),

@@ -47,7 +47,9 @@ impl GroupCommit {
 
     /// Records a synced flush for which `threads` threads waited.
     pub(crate) fn record_flush(&mut self, threads: usize, ended: Duration, took: Duration) {
-        (self.threads, self.ended, self.took) = (threads, ended, took);
+        self.threads = threads;
+        self.ended = ended;
+        self.took = took;
     }
 
     /// The time until which a flush that has `batches` batches waits for more. It waits at most as
@@ -55,7 +57,10 @@ impl GroupCommit {
     /// previous flush. Returns `None` if that many batches have arrived, so a thread that writes
     /// alone never waits.
     pub(crate) fn wait_for_batches_until(&self, batches: usize) -> Option<Duration> {
-        (batches < self.threads).then(|| self.ended.saturating_add(self.took))
+        if batches >= self.threads {
+            return None;
+        }
+        Some(self.ended.saturating_add(self.took))
     }
 
     /// The time until which a waiting thread polls before it sleeps: long enough to collect and
@@ -63,8 +68,11 @@ impl GroupCommit {
     /// too few threads wait, or the previous flush was too slow.
     pub(crate) fn polls_until(&self) -> Option<Duration> {
         let are_many = self.min_threads_for_polling.is_some_and(|from| self.threads >= from);
-        let polls = are_many && self.took <= POLLED_FLUSH_MAX && self.ended >= self.paused_until;
-        polls.then(|| self.ended.saturating_add(3 * self.took))
+        let is_paused = self.ended < self.paused_until;
+        if !are_many || is_paused || self.took > POLLED_FLUSH_MAX {
+            return None;
+        }
+        Some(self.ended.saturating_add(3 * self.took))
     }
 
     /// Records a poll that began at `begun`, should have ended by `until`, and ended at `now`.
@@ -72,7 +80,11 @@ impl GroupCommit {
         // A slow flush may also keep the thread from running. But the thread has to wait for the
         // flush anyway, so the flush time does not count as a delay.
         let delay = now.saturating_sub(until).saturating_sub(self.took);
-        if delay >= LATE && self.ended > begun && begun >= self.delayed_until {
+        let flush_has_ended = self.ended > begun;
+        let is_counted_already = begun < self.delayed_until;
+        if delay >= LATE && flush_has_ended && !is_counted_already {
+            // Each delay moves the end of the pause by `DELAY_SHARE_DIVISOR` times its length, starting
+            // at most one period ago. So the pause reaches the present only if delays exceed their share.
             let from = self.paused_until.max(now.saturating_sub(DELAY_PERIOD));
             let until = from.saturating_add(delay.saturating_mul(DELAY_SHARE_DIVISOR));
             self.paused_until = until.min(now.saturating_add(DELAY_PERIOD));

@@ -31,7 +31,7 @@ use crate::policy::Durability;
 use crate::replay::recovery::{Case, Verdict, judge};
 use crate::replay::walk::Walk;
 use crate::reports::RecoveryReport;
-use crate::running::state::Extent;
+use crate::running::segments::Extent;
 use crate::tables::groups::Tables;
 use crate::write::disk::segment_bytes_on;
 use crate::write::options::{RotationSync, WriterOptions};

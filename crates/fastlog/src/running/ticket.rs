@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use crate::error::Error;
 use crate::policy::Ack;
-use crate::running::core::Core;
-use crate::running::state::Failure;
+use crate::running::core::{Core, Wait};
+use crate::running::state::Receipt;
 use crate::running::watchers::Watcher;
 use crate::support::watermarks::OpNo;
 
@@ -28,37 +28,38 @@ use crate::support::watermarks::OpNo;
 /// blocks until a deadline, [`Ticket::when`] calls a callback, and [`Ticket::reaching`] returns a
 /// future that works with any executor.
 pub struct Ticket {
-    pub(crate) core: Arc<Core>,
-    pub(crate) op: OpNo,
-    pub(crate) ack: Ack,
-    pub(crate) failure: Arc<Failure>,
-    /// Whether the batch only moves commit indexes, so that the log must learn of each waiter.
-    pub(crate) rides: bool,
+    core: Arc<Core>,
+    receipt: Receipt,
     /// Whether the ticket has returned the batch's error, or has a callback that will receive it.
-    pub(crate) reports_error: AtomicBool,
+    reports_error: AtomicBool,
 }
 
 impl Ticket {
+    pub(crate) fn new(core: &Arc<Core>, receipt: Receipt) -> Ticket {
+        Ticket { core: Arc::clone(core), receipt, reports_error: AtomicBool::new(false) }
+    }
+
     /// The operation number. Operations are numbered in the order in which they are accepted.
     pub fn op(&self) -> OpNo {
-        self.op
+        self.receipt.op
     }
 
     /// The stage at which the batch is acknowledged.
     pub fn ack(&self) -> Ack {
-        self.ack
+        self.receipt.ack
     }
 
     /// `Ok` if the batch is acknowledged, its error if it failed, or `None` while it is pending.
     /// With [`Ack::Accepted`] it is already acknowledged, so the result is always `Some(Ok(()))`.
     pub fn outcome(&self) -> Option<Result<(), Error>> {
-        if self.ack == Ack::Accepted {
-            if self.rides {
-                self.core.outcome(self.op, self.ack, &self.failure);
+        if self.ack() == Ack::Accepted {
+            if self.receipt.rides {
+                // Asking makes a rider an ordinary batch.
+                self.core.outcome(&self.receipt);
             }
             return Some(Ok(()));
         }
-        self.report(self.core.outcome(self.op, self.ack, &self.failure))
+        self.report(self.core.outcome(&self.receipt))
     }
 
     /// Waits for the acknowledgement. The first thread to wait flushes on behalf of all waiters.
@@ -66,10 +67,13 @@ impl Ticket {
     /// # Errors
     /// As [`FastLog::write`](crate::FastLog::write).
     pub fn wait(&self) -> Result<(), Error> {
-        match self.failure.of(self.op) {
-            None if self.ack == Ack::Accepted && !self.rides => Ok(()),
-            _ => self.wait_for(self.ack),
+        let Receipt { op, ack, ref failure, rides } = self.receipt;
+        let is_acknowledged = ack == Ack::Accepted && failure.of(op).is_none();
+        // The log must learn that somebody waits for a rider.
+        if is_acknowledged && !rides {
+            return Ok(());
         }
+        self.wait_for(ack)
     }
 
     /// Waits until the operation has reached `mark`, regardless of when it is acknowledged.
@@ -77,8 +81,8 @@ impl Ticket {
     /// # Errors
     /// As [`Ticket::wait`].
     pub fn wait_for(&self, mark: Ack) -> Result<(), Error> {
-        self.report(self.core.wait(None, self.op, mark, &self.failure, None))
-            .unwrap_or(Err(Error::Closed))
+        // Without a deadline, the result is never `None`.
+        self.report(self.core.wait(None, self.wait_at(mark, None))).unwrap_or(Err(Error::Closed))
     }
 
     /// Like [`Ticket::wait_for`], but returns `None` if [`FastLog::now`](crate::FastLog::now)
@@ -87,9 +91,14 @@ impl Ticket {
     /// # Errors
     /// As [`Ticket::wait`].
     pub fn wait_until(&self, mark: Ack, deadline: Duration) -> Option<Result<(), Error>> {
-        self.report(self.core.wait(None, self.op, mark, &self.failure, Some(deadline)))
+        self.report(self.core.wait(None, self.wait_at(mark, Some(deadline))))
     }
 
+    fn wait_at(&self, mark: Ack, deadline: Option<Duration>) -> Wait<'_> {
+        Wait { op: self.op(), mark, failure: &self.receipt.failure, deadline }
+    }
+
+    /// Returns `result`, and records if the caller thereby learns of an error.
     fn report(&self, result: Option<Result<(), Error>>) -> Option<Result<(), Error>> {
         if matches!(result, Some(Err(_))) {
             self.reports_error.store(true, Ordering::Relaxed);
@@ -101,18 +110,18 @@ impl Ticket {
     /// immediately, or later on a background thread or a waiting thread. It should be short and
     /// must not panic. It may use the log.
     pub fn when(&self, mark: Ack, callback: impl FnOnce(Result<(), Error>) + Send + 'static) {
-        let (op, failure) = (self.op, Arc::clone(&self.failure));
+        // A callback for `Accepted` is called before the batch can fail.
         self.reports_error.fetch_or(mark > Ack::Accepted, Ordering::Relaxed);
-        self.core.watch(Watcher { op, mark, failure, callback: Box::new(callback) });
+        let failure = Arc::clone(&self.receipt.failure);
+        self.core.watch(Watcher { op: self.op(), mark, failure, callback: Box::new(callback) });
     }
 
     /// [`Ticket::when`] as a future. It counts as another ticket: if it is dropped without having
     /// reported the batch's error, the next `sync` or `close` returns that error.
     pub fn reaching(&self, mark: Ack) -> Reaching {
-        let (core, failure) = (Arc::clone(&self.core), Arc::clone(&self.failure));
-        let reports_error = AtomicBool::new(mark == Ack::Accepted);
-        let ticket =
-            Ticket { core, op: self.op, ack: self.ack, failure, rides: self.rides, reports_error };
+        let ticket = Ticket::new(&self.core, self.receipt.clone());
+        // For `Accepted`, the original ticket stays responsible for the error.
+        ticket.reports_error.store(mark == Ack::Accepted, Ordering::Relaxed);
         let future = Reaching { shared: Arc::default(), ticket };
         let shared = Arc::clone(&future.shared);
         self.when(mark, move |result| {
@@ -133,8 +142,8 @@ impl Drop for Ticket {
     fn drop(&mut self) {
         // A background thread must write the batch now, because no caller will wait for it. With
         // `Ack::Accepted`, `submit` already woke that thread.
-        if self.ack != Ack::Accepted {
-            self.core.abandon(self.op, &self.failure, *self.reports_error.get_mut());
+        if self.ack() != Ack::Accepted {
+            self.core.abandon(&self.receipt, *self.reports_error.get_mut());
         }
     }
 }

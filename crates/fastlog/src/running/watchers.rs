@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::error::Error;
 use crate::policy::Ack;
-use crate::running::state::Failure;
+use crate::running::progress::Failure;
 use crate::support::watermarks::{OpNo, Watermarks};
 
 pub(crate) type Callback = Box<dyn FnOnce(Result<(), Error>) + Send>;
@@ -20,16 +20,27 @@ pub(crate) struct Watcher {
 }
 
 impl Watcher {
-    fn outcome(&self, marks: &Watermarks) -> Option<Result<(), Error>> {
+    pub(super) fn outcome(&self, marks: &Watermarks) -> Option<Result<(), Error>> {
         self.failure.outcome(self.op, marks.at(self.mark))
     }
 }
 
-pub(crate) type Notification = (Callback, Result<(), Error>);
+/// A watcher whose operation is finished, with the result.
+pub(super) struct Notification {
+    watcher: Watcher,
+    result: Result<(), Error>,
+}
+
+impl Notification {
+    /// Calls the callback. The caller must not hold the lock, because the callback may use the log.
+    pub(super) fn deliver(self) {
+        (self.watcher.callback)(self.result);
+    }
+}
 
 /// A list for each mark, ascending by operation.
 #[derive(Default)]
-pub(crate) struct Watchers {
+pub(super) struct Watchers {
     accepted: VecDeque<Watcher>,
     written: VecDeque<Watcher>,
     durable: VecDeque<Watcher>,
@@ -46,11 +57,11 @@ impl Watchers {
         }
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
+    pub(super) fn is_empty(&self) -> bool {
         self.accepted.is_empty() && self.written.is_empty() && self.durable.is_empty()
     }
 
-    pub(crate) fn add(&mut self, watcher: Watcher) {
+    pub(super) fn add(&mut self, watcher: Watcher) {
         self.has_failures |= watcher.failure.of(watcher.op).is_some();
         let list = match watcher.mark {
             Ack::Accepted => &mut self.accepted,
@@ -61,42 +72,47 @@ impl Watchers {
     }
 
     /// Whether a watcher waits for `op` to reach `mark`.
-    pub(crate) fn has(&self, op: OpNo, mark: Ack) -> bool {
+    pub(super) fn has(&self, op: OpNo, mark: Ack) -> bool {
         let list = self.of(mark);
         list.back().is_some_and(|last| op <= last.op)
             && list.binary_search_by_key(&op, |known| known.op).is_ok()
     }
 
     /// The latest mark for which a watcher of `op` waits.
-    pub(crate) fn mark_of(&self, op: OpNo) -> Option<Ack> {
+    #[inline]
+    pub(super) fn mark_of(&self, op: OpNo) -> Option<Ack> {
+        if self.is_empty() {
+            return None;
+        }
         [Ack::Durable, Ack::Written, Ack::Accepted].into_iter().find(|mark| self.has(op, *mark))
     }
 
     /// The oldest operation that is awaited at `mark`.
-    pub(crate) fn first(&self, mark: Ack) -> Option<OpNo> {
+    pub(super) fn first(&self, mark: Ack) -> Option<OpNo> {
         self.of(mark).front().map(|watcher| watcher.op)
     }
 
     /// Must be called when operations have failed.
-    pub(crate) fn record_failure(&mut self) {
+    pub(super) fn record_failure(&mut self) {
         self.has_failures = true;
     }
 
-    /// Removes the watchers of finished operations, and returns their callbacks with the results,
-    /// in log order. If the log is closed or poisoned, all other watchers get the error `broken`.
-    pub(crate) fn take_finished(
+    /// Removes the watchers of finished operations, and returns them with the results, in log order.
+    /// If the log is closed or poisoned, all other watchers get the error `broken`.
+    pub(super) fn take_finished(
         &mut self,
         marks: &Watermarks,
         broken: Option<&Error>,
     ) -> Vec<Notification> {
+        // Usually the finished watchers are at the front of each list.
         let visits_all = std::mem::take(&mut self.has_failures) || broken.is_some();
         let mut finished = Vec::new();
         for list in [&mut self.accepted, &mut self.written, &mut self.durable] {
             for _ in 0..list.len() {
                 let Some(watcher) = list.pop_front() else { break };
                 match watcher.outcome(marks).or_else(|| broken.cloned().map(Err)) {
-                    Some(result) => finished.push((watcher, result)),
-                    // After a full round, the list is in order again.
+                    Some(result) => finished.push(Notification { watcher, result }),
+                    // Once every watcher has been visited, the list is in order again.
                     None if visits_all => list.push_back(watcher),
                     None => {
                         list.push_front(watcher);
@@ -105,7 +121,7 @@ impl Watchers {
                 }
             }
         }
-        finished.sort_by_key(|(watcher, _)| watcher.op);
-        finished.into_iter().map(|(watcher, result)| (watcher.callback, result)).collect()
+        finished.sort_by_key(|notification| notification.watcher.op);
+        finished
     }
 }

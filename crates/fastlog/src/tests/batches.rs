@@ -102,7 +102,7 @@ fn a_removed_group_takes_no_memory() {
         batch.remove_group(group);
         log.write(batch).expect("removed");
     }
-    assert_eq!(log.core.state().groups.len(), 1);
+    assert_eq!(log.core.state().pending.groups.len(), 1);
 }
 
 #[test]

@@ -29,7 +29,7 @@ fn run(fs: &SimFs, dir: &str, model: &mut Model, dice: &mut Dice, batches: u64) 
         let group = log.group_or_create(&id).expect("a group");
         let (batch, entries) = live_bytes::random_batch(&log, group, dice);
         log.write(batch).expect("written");
-        let (known, segment) = (model.entry(id).or_default(), log.core.state().active_segment);
+        let (known, segment) = (model.entry(id).or_default(), log.core.state().segments.active);
         known.truncate(full_disk::last_index(&log, group) as usize - entries.len());
         known.extend(entries.into_iter().map(|entry| (entry, segment)));
         log.purge().expect("purged");

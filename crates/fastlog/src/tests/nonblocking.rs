@@ -27,9 +27,9 @@ fn try_submit_hands_the_batch_back_until_a_flush_has_made_room() {
     let gap = log.try_submit(append_batch(group, &[entry(9, 1, 1)]));
     assert!(matches!(gap, Err(Error::Refused(Refusal::OutOfPlace { .. }))));
     // This is what a purge does while it runs.
-    log.core.state().pauses += 1;
+    log.core.state().waiters.pauses += 1;
     assert!(log.try_submit(append_batch(group, &[entry(5, 1, 1)])).expect("valid").is_err());
-    log.core.state().pauses -= 1;
+    log.core.state().waiters.pauses -= 1;
 }
 
 #[test]

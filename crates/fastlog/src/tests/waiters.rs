@@ -176,7 +176,7 @@ fn riders_leave_the_queue_to_entries_and_cannot_fill_the_memory() {
 fn a_rider_is_not_one_of_the_writers_that_a_flush_waits_for() {
     let (_, _, log, group) = voted(&mode(Durability::High, Strategy::DiskFirst, Flush::Immediate));
     let (now, took) = (log.now(), Duration::from_millis(1));
-    log.core.state().group_commit.record_flush(2, now, took);
+    log.core.state().waiters.group_commit.record_flush(2, now, took);
     drop(commit(&log, group, 1));
     let _first = log.submit(append_batch(group, &[entry(1, 1, 1)])).expect("accepted");
     assert_eq!(log.core.state().batches_deadline(), Some(now + took));

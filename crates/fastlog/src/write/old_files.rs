@@ -1,6 +1,6 @@
 //! Removes or recycles the files of purged segments. Writers continue meanwhile.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::sync::Arc;
 
@@ -41,7 +41,7 @@ pub(crate) struct OldFiles {
 }
 
 impl OldFiles {
-    pub(crate) fn of(writer: &Writer) -> OldFiles {
+    pub(crate) fn new(writer: &Writer) -> OldFiles {
         OldFiles {
             files: Arc::clone(&writer.files),
             spares: Arc::clone(&writer.spares),
@@ -54,10 +54,10 @@ impl OldFiles {
         }
     }
 
-    /// Frees the space after the last frame of full segments. `full` has the number of each
-    /// segment, in ascending order, and the size of its frames.
-    pub(crate) fn trim(&mut self, full: &[(SegmentNo, u64)]) {
-        for &(number, frame_bytes) in full {
+    /// Frees the space after the last frame of full segments. `full` has the size of each
+    /// segment's frames.
+    pub(crate) fn trim(&mut self, full: &BTreeMap<SegmentNo, u64>) {
+        for (&number, &frame_bytes) in full {
             if number > self.trimmed
                 && let Ok(file) = self.open(number)
             {

@@ -66,7 +66,6 @@ impl Tail {
         &mut self,
         mut payload: Payload,
         syncs: &Syncs,
-        (op, ack): (OpNo, Ack),
         flushed: Option<Accepted>,
     ) -> Accepted {
         let len = payload.bytes().len() as u64;
@@ -88,8 +87,8 @@ impl Tail {
             bytes,
             later_frame_offsets,
             end: self.end,
-            op,
-            ack,
+            op: OpNo(0),
+            ack: Ack::Written,
             entries: 0,
             rides: false,
             skips_sync: false,
@@ -111,6 +110,11 @@ fn into_arc(bytes: Vec<u8>, old: Option<Arc<Vec<u8>>>) -> Arc<Vec<u8>> {
 }
 
 impl Accepted {
+    /// Whether a caller has submitted the batch, and not a purge or the bulk writer.
+    pub(crate) fn is_operation(&self) -> bool {
+        self.op > OpNo(0)
+    }
+
     /// Applies the records of all frames to `tables`.
     pub(crate) fn apply(&self, tables: &mut Tables) -> Result<(), ApplyError> {
         let mut start = 0;

@@ -24,8 +24,6 @@ use crate::write::spare::Spares;
 use crate::write::tail::{Accepted, Tail};
 use raftlog_model::IoError;
 
-pub(crate) use crate::write::active::PADDING_BYTES;
-
 pub(crate) struct Writer {
     pub(crate) files: Arc<Files>,
     pub(crate) uid: LogUid,

@@ -1,5 +1,5 @@
-//! Chores: the background work of a log. Each kind of chore has a thread. With [`Stepping::Caller`]
-//! there are no threads, and the caller runs the chores with `FastLog::step`.
+//! Runs the background work of a log. With [`Stepping::Caller`] there are no threads, and the caller
+//! runs the chores with `FastLog::step`.
 
 use std::sync::{Arc, PoisonError};
 use std::thread::JoinHandle;
@@ -9,42 +9,14 @@ use super::Core;
 use crate::error::Error;
 use crate::options::{Memory, Options, Stepping};
 use crate::read::cache::load;
+use crate::running::chore::Chore;
 use crate::running::state::State;
+use crate::running::waiters::Role;
 use crate::support::threads::{Condvar, current};
 use raftlog_model::IoError;
 
 /// The longest that a thread sleeps before it looks for work again.
 const SLEEP_MAX: Duration = Duration::from_millis(100);
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Chore {
-    /// Writes accepted batches.
-    Flush,
-    /// Syncs what is written. This is a separate chore, so that a slow sync does not delay a flush.
-    Sync,
-    /// Creates the next segment in advance; that file is called a spare. Also purges on request, and
-    /// finds room for a batch that `try_submit` has handed back.
-    Space,
-    /// Loads frames that readers did not find in memory.
-    Load,
-}
-
-impl Chore {
-    pub(crate) const ALL: [Chore; 4] = [Chore::Flush, Chore::Sync, Chore::Space, Chore::Load];
-
-    fn thread_name(self) -> &'static str {
-        match self {
-            Chore::Flush => "fastlog",
-            Chore::Sync => "fastlog-sync",
-            Chore::Space => "fastlog-spare",
-            Chore::Load => "fastlog-load",
-        }
-    }
-}
-
-/// One condition variable for the thread of each chore.
-#[derive(Default)]
-pub(super) struct Chores([Condvar; Chore::ALL.len()]);
 
 /// The earlier of two times; `None` means never.
 pub(super) fn earlier(one: Option<Duration>, other: Option<Duration>) -> Option<Duration> {
@@ -52,14 +24,15 @@ pub(super) fn earlier(one: Option<Duration>, other: Option<Duration>) -> Option<
 }
 
 impl Core {
+    /// Runs the chores that are due, and returns when the next one is.
     pub(crate) fn step(self: &Arc<Self>) -> Result<Option<Duration>, Error> {
-        let mut due = None;
-        for chore in Chore::ALL {
-            // If the log has background threads, creating segments and loading frames is left to
-            // those threads.
-            if self.stepping == Stepping::Caller || matches!(chore, Chore::Flush | Chore::Sync) {
-                due = earlier(due, self.work(chore)?);
-            }
+        self.flush_if_due()?;
+        let mut due = self.sync_if_due()?;
+        // If the log has background threads, creating segments and loading frames is left to those
+        // threads.
+        if self.stepping == Stepping::Caller {
+            self.manage_space()?;
+            self.load_missed_frames();
         }
         let mut state = self.state();
         for chore in Chore::ALL {
@@ -70,138 +43,169 @@ impl Core {
     }
 
     /// Runs a chore if it is due.
-    ///
-    /// Once the log is idle, the sync chore also writes a sync point, which is a record of how far
-    /// the log is durable. [`Core::due`] does not take sync points into account. So for the sync
-    /// chore, this function returns the time at which the next sync point is due, or `None` if no
-    /// sync point is waiting to be written. For all other chores it returns `None`.
-    fn work(self: &Arc<Self>, chore: Chore) -> Result<Option<Duration>, Error> {
-        let mut state = self.state();
-        let now = state.clock.now();
-        let is_due = self.due(&state, chore).is_some_and(|due| due <= now);
-        if chore == Chore::Space
-            && let Some(demand) = state.wanted_room.take()
-        {
-            drop(state);
-            let _shows_in_the_state = self.find_room(demand);
-            return Ok(None);
-        }
-        if chore == Chore::Space && std::mem::take(&mut state.is_purge_wanted) {
-            drop(state);
-            let _shows_in_the_state = self.purge();
-            return Ok(None);
-        }
+    fn work(self: &Arc<Self>, chore: Chore) -> Result<(), Error> {
         match chore {
-            Chore::Flush if is_due => match self.flush(state, 0) {
-                Err(error @ Error::Poisoned { .. }) => Err(error),
-                // Other errors do not stop the log. The callers of the failed batches get them.
-                _ => Ok(None),
-            },
-            Chore::Sync => {
-                let has_only_riders = state.has_only_riders();
-                drop(state);
-                self.check_files(now).map_err(|error| self.notify_failure(error))?;
-                if is_due {
-                    self.sync_written()?;
-                }
-                if has_only_riders {
-                    // Their flush would make the sync point outdated at once.
-                    return self.syncs.check().map(|()| None);
-                }
-                self.syncs.sync_point_when_idle(now).map_err(|error| self.notify_failure(error))
+            Chore::Flush => self.flush_if_due(),
+            Chore::Sync => self.sync_if_due().map(drop),
+            Chore::Space => self.manage_space(),
+            Chore::Load => {
+                self.load_missed_frames();
+                Ok(())
             }
-            Chore::Space if is_due => {
-                drop(state);
-                let written = self.spares.write_piece(&self.syncs);
-                written.map(|()| None).map_err(|error| self.notify_failure(error))
-            }
-            Chore::Load if is_due => {
-                let missing = state.cache.next_miss();
-                drop(state);
-                let block =
-                    missing.and_then(|(place, len)| load(&self.files, self.uid, place, len));
-                if let Some(block) = block {
-                    self.state().cache.insert(block);
-                }
-                Ok(None)
-            }
-            _ => Ok(None),
         }
     }
 
-    /// From time to time, looks at what others may have done to the log's files and to its disk.
+    fn flush_if_due(&self) -> Result<(), Error> {
+        let mut state = self.state();
+        let now = state.clock.now();
+        if !self.is_due(&state, Chore::Flush, now) {
+            return Ok(());
+        }
+        match self.flush(state, Role::Other) {
+            Err(error @ Error::Poisoned { .. }) => Err(error),
+            // Other errors do not stop the log. The callers of the failed batches get them.
+            _ => Ok(()),
+        }
+    }
+
+    /// Syncs if that is due. Once the log is idle, also writes a sync point, which is a record of how
+    /// far the log is durable. Returns when the next sync point is due, which [`Core::due`] does not
+    /// take into account.
+    fn sync_if_due(&self) -> Result<Option<Duration>, Error> {
+        let mut state = self.state();
+        let now = state.clock.now();
+        let is_due = self.is_due(&state, Chore::Sync, now);
+        let has_only_riders = state.queue.has_only_riders();
+        drop(state);
+        self.check_files(now).map_err(|error| self.notify_failure(error))?;
+        if is_due {
+            self.sync_written()?;
+        }
+        if has_only_riders {
+            // Their flush would make the sync point outdated at once.
+            self.syncs.check()?;
+            return Ok(None);
+        }
+        self.syncs.sync_point_when_idle(now).map_err(|error| self.notify_failure(error))
+    }
+
+    /// Does the most urgent of these: finds room for a batch, purges, or writes a piece of a spare.
+    fn manage_space(self: &Arc<Self>) -> Result<(), Error> {
+        let mut state = self.state();
+        if let Some(demand) = state.space.wanted.take() {
+            drop(state);
+            let _recorded_in_the_state = self.find_room(demand);
+            return Ok(());
+        }
+        if state.purging.is_wanted {
+            state.purging.is_wanted = false;
+            drop(state);
+            let _recorded_in_the_state = self.purge();
+            return Ok(());
+        }
+        let has_spare_to_write = self.spares.has_work();
+        drop(state);
+        if has_spare_to_write {
+            self.spares.write_piece(&self.syncs).map_err(|error| self.notify_failure(error))?;
+        }
+        Ok(())
+    }
+
+    /// Loads the next frames that a reader did not find in memory.
+    fn load_missed_frames(&self) {
+        let mut state = self.state();
+        if !state.cache.has_misses() {
+            return;
+        }
+        let missed = state.cache.next_miss();
+        drop(state);
+        if let Some((place, len)) = missed
+            && let Some(block) = load(&self.files, self.uid, place, len)
+        {
+            self.state().cache.insert(block);
+        }
+    }
+
+    /// From time to time, checks what other programs have done to the log's files and to its disk.
     fn check_files(&self, now: Duration) -> Result<(), Error> {
-        if !self.syncs.check_directory(now)? {
+        let was_time_to_check = self.syncs.check_directory(now)?;
+        if !was_time_to_check {
             return Ok(());
         }
         self.follow_free_space();
         self.check_segments()
     }
 
+    fn is_due(&self, state: &State, chore: Chore, now: Duration) -> bool {
+        self.due(state, chore).is_some_and(|due| due <= now)
+    }
+
     /// The time at which a chore is due: zero means now, and `None` means that there is no work
     /// until something changes.
     pub(super) fn due(&self, state: &State, chore: Chore) -> Option<Duration> {
-        let now_if = |has_work: bool| has_work.then_some(Duration::ZERO);
-        match chore {
-            Chore::Space if state.wanted_room.is_some() || state.is_purge_wanted => {
-                Some(Duration::ZERO)
+        let has_work = match chore {
+            Chore::Flush if state.writer.is_none() => false,
+            Chore::Flush => return Some(state.queue.flush_due()?.max(state.queue.retry_at)),
+            Chore::Sync => return state.sync_due(),
+            Chore::Space => {
+                state.space.wanted.is_some() || state.purging.is_wanted || self.spares.has_work()
             }
-            Chore::Flush => {
-                let due = state.flush_due().filter(|_| state.writer.is_some());
-                due.map(|due| due.max(state.retry_at))
-            }
-            Chore::Sync => state.sync_due(),
-            Chore::Space => now_if(self.spares.has_work()),
-            Chore::Load => now_if(state.cache.has_misses()),
-        }
+            Chore::Load => state.cache.has_misses(),
+        };
+        if has_work { Some(Duration::ZERO) } else { None }
     }
 
     /// Wakes a chore's thread if the chore is due before the thread's sleep would end.
     pub(super) fn wake_thread(&self, state: &mut State, chore: Chore) {
-        self.thread_to_wake(state, chore).into_iter().for_each(Condvar::notify_one);
+        if let Some(sleeper) = self.thread_to_wake(state, chore) {
+            sleeper.notify_one();
+        }
     }
 
     /// Like [`Core::wake_thread`], but the caller must notify the returned condition variable.
     pub(super) fn thread_to_wake(&self, state: &mut State, chore: Chore) -> Option<&Condvar> {
-        let number = chore as usize;
-        let until = (*state.sleeping_until.get(number)?)?;
-        self.due(state, chore).filter(|due| *due < until)?;
-        *state.sleeping_until.get_mut(number)? = None;
-        self.chores.0.get(number)
+        let sleeps_until = (*state.chore_threads.sleeping_until.get(chore))?;
+        if self.due(state, chore)? >= sleeps_until {
+            return None;
+        }
+        state.chore_threads.sleeping_until.set(chore, None);
+        Some(self.chore_is_due.get(chore))
     }
 
     /// The loop of a chore's thread. It ends when the chore fails or the log is dropped.
     fn serve(self: &Arc<Self>, chore: Chore) {
         while self.work(chore).is_ok() {
             let mut state = self.state();
-            if state.stopping && !(chore == Chore::Space && state.is_purge_wanted) {
+            let has_last_purge = chore == Chore::Space && state.purging.is_wanted;
+            if state.chore_threads.are_stopping && !has_last_purge {
                 return;
             }
             let now = state.clock.now();
-            let due = self.due(&state, chore).map_or(SLEEP_MAX, |due| due.saturating_sub(now));
-            if due.is_zero() {
-                continue;
-            }
-            let sleep = due.min(SLEEP_MAX);
-            let number = chore as usize;
-            if let (Some(until), Some(condvar)) =
-                (state.sleeping_until.get_mut(number), self.chores.0.get(number))
-            {
-                *until = Some(now.saturating_add(sleep));
-                let woken = condvar.wait_timeout(state, sleep);
-                let mut state = woken.unwrap_or_else(PoisonError::into_inner).0;
-                state.sleeping_until.get_mut(number).into_iter().for_each(|until| *until = None);
-            }
+            let timeout = match self.due(&state, chore) {
+                Some(due) if due <= now => continue,
+                Some(due) => (due - now).min(SLEEP_MAX),
+                None => SLEEP_MAX,
+            };
+            state.chore_threads.sleeping_until.set(chore, Some(now.saturating_add(timeout)));
+            let woken = self.chore_is_due.get(chore).wait_timeout(state, timeout);
+            let mut state = woken.unwrap_or_else(PoisonError::into_inner).0;
+            state.chore_threads.sleeping_until.set(chore, None);
         }
     }
 
+    /// Tells the threads of all chores to exit.
     fn stop(&self) {
         let mut state = self.state();
-        state.stopping = true;
-        // A purge's callback may be closing the log, while a thread that it joins waits for the purge.
-        state.purger.take_if(|purger| *purger == current().id());
+        state.chore_threads.are_stopping = true;
+        // This thread may be closing the log from a callback that its own purge has called. It must give
+        // up its turn to purge, because a thread that it is about to join may wait for that turn.
+        if state.purging.thread == Some(current().id()) {
+            state.purging.thread = None;
+        }
         self.wake(state);
-        self.chores.0.iter().for_each(Condvar::notify_all);
+        for chore in Chore::ALL {
+            self.chore_is_due.get(chore).notify_all();
+        }
     }
 }
 
@@ -215,15 +219,16 @@ impl Threads {
     /// Fails with `Io` if the system cannot start a thread.
     pub(crate) fn start(core: &Arc<Core>, options: &Options) -> Result<Threads, Error> {
         let mut threads = Threads { core: Arc::clone(core), running: Vec::new() };
-        let is_needed = |chore: &Chore| match chore {
-            Chore::Flush | Chore::Sync | Chore::Space => true,
-            Chore::Load => matches!(options.memory, Memory::Lazy { .. }),
-        };
-        for chore in Chore::ALL.into_iter().filter(is_needed) {
+        for chore in Chore::ALL {
+            if chore == Chore::Load && !matches!(options.memory, Memory::Lazy { .. }) {
+                continue;
+            }
             let core = Arc::clone(core);
             let thread = std::thread::Builder::new().name(chore.thread_name().to_owned());
             let started = thread.spawn(move || core.serve(chore));
-            threads.running.push(started.map_err(|e| IoError::new("start", "a thread", e))?);
+            threads
+                .running
+                .push(started.map_err(|error| IoError::new("start", "a thread", error))?);
         }
         Ok(threads)
     }

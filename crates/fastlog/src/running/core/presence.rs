@@ -1,5 +1,5 @@
-//! Notices that a segment was removed or cut while the log wrote to it. Writes to such a file succeed,
-//! but the next start does not find them.
+//! Notices that another program has removed or truncated a segment while the log wrote to it. Writes to
+//! such a file succeed, but the next start does not find them.
 
 use std::io::ErrorKind;
 
@@ -10,23 +10,28 @@ use raftlog_model::IoError;
 use raftlog_vfs::OpenMode;
 
 impl Core {
-    /// Looks, by their names, at the segments that were active since the last call.
+    /// Opens the segments that were active since the last call by their names, and checks that they
+    /// still have what was written to them.
     ///
     /// # Errors
-    /// `Poisoned` if one of them lacks what was written to it.
+    /// `Poisoned` if one of them does not.
     pub(super) fn check_segments(&self) -> Result<(), Error> {
         let mut state = self.state();
-        let (newest, end) = (state.newest_header, state.written_end());
-        let checked = std::mem::replace(&mut state.checked_header, newest);
+        let end = state.segments.written_end();
+        let newest_header = state.segments.newest_header;
+        let checked_header = state.segments.checked_header;
+        state.segments.checked_header = newest_header;
         drop(state);
-        for number in (checked.segment.0..=end.segment.0).map(SegmentNo) {
-            // A write after a cut brings the size back, and leaves zeros where these headers were.
-            let has_frames = self.state().segments.get(&number).is_some_and(|it| it.bytes > 0);
-            let at = |offset| FramePlace { segment: number, offset };
-            let headers = [checked, newest, at(if has_frames { FRAMES_OFFSET } else { 0 })];
-            let size = if number == end.segment { end.offset } else { 0 };
-            if let Some(cause) = self.find_loss(number, size, &headers)
-                && !self.files.is_purged(number)
+        for segment in (checked_header.segment.0..=end.segment.0).map(SegmentNo) {
+            let has_frames = self.state().segments.bytes_in(segment) > 0;
+            let first_header =
+                FramePlace { segment, offset: if has_frames { FRAMES_OFFSET } else { 0 } };
+            // The size is not enough to check: a write after a truncation restores it, and leaves
+            // zeros where these headers were.
+            let headers = [checked_header, newest_header, first_header];
+            let size_min = if segment == end.segment { end.offset } else { 0 };
+            if let Some(cause) = self.find_loss(segment, size_min, &headers)
+                && !self.files.is_purged(segment)
             {
                 return Err(self.syncs.poison(cause));
             }
@@ -34,21 +39,32 @@ impl Core {
         Ok(())
     }
 
-    /// `None` also if the file cannot be examined now.
-    fn find_loss(&self, number: SegmentNo, size: u64, headers: &[FramePlace]) -> Option<IoError> {
-        let path = self.files.segment_path(number);
-        let loss = |cause| Some(IoError::new("keep using", &path, cause));
+    /// An error if the segment is missing, is shorter than `size_min`, or has zeros in place of one of
+    /// `headers`. `None` also if the file cannot be examined now.
+    fn find_loss(
+        &self,
+        segment: SegmentNo,
+        size_min: u64,
+        headers: &[FramePlace],
+    ) -> Option<IoError> {
+        let path = self.files.segment_path(segment);
         let file = match self.files.open(&path, OpenMode::Read) {
-            Err(error) if error.source.kind() == ErrorKind::NotFound => return loss(error.source),
+            Err(error) if error.source.kind() == ErrorKind::NotFound => {
+                return Some(IoError::new("keep using", &path, error.source));
+            }
             opened => opened.ok()?,
         };
         let is_blank = |place: &FramePlace| {
             let mut header = [0; FRAME_HEADER_BYTES];
             file.read(place.offset, &mut header).is_ok() && header == [0; FRAME_HEADER_BYTES]
         };
-        let is_cut = file.size().ok()? < size
-            || headers.iter().filter(|place| place.segment == number).any(is_blank);
-        loss(std::io::Error::other("the file was truncated or replaced while the log was open"))
-            .filter(|_| is_cut)
+        let mut own_headers = headers.iter().filter(|place| place.segment == segment);
+        let is_truncated = file.size().ok()? < size_min || own_headers.any(is_blank);
+        if !is_truncated {
+            return None;
+        }
+        let why =
+            std::io::Error::other("the file was truncated or replaced while the log was open");
+        Some(IoError::new("keep using", &path, why))
     }
 }

@@ -1,7 +1,10 @@
-//! A purge as its caller and the writers see it: whose turn it is, whether it has freed enough, and how
-//! it writes between their batches. Its work is done in [rounds](rounds).
+//! A *purge* frees disk space by removing segments. This file decides which thread purges, whether a
+//! purge is needed, and whether it has freed enough.
 //!
-//! Writers wait only while one batch of copies or of the base is written.
+//! The work is done in [rounds]. A [survey] chooses the segments of a round. Their live entries are
+//! [copied](copy) to the end of the log, followed by a [base]: the state of every group. Writers wait
+//! only while one batch of copies or of the base is written. An append that finds the disk full starts
+//! a purge itself ([room]).
 
 mod base;
 mod copy;
@@ -13,13 +16,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use self::survey::{Goal, Measurements};
-use super::{Chore, Core};
+use super::flush::WriterGuard;
+use super::{Core, Locked};
 use crate::error::{Advice, Error, group_words};
 use crate::files::archive::{self, Archive};
 use crate::format::{FramePlace, Payload};
 use crate::policy::Ack;
 use crate::reports::Purged;
+use crate::running::chore::Chore;
 use crate::running::state::State;
+use crate::running::waiters::Role;
 use crate::support::events;
 use crate::support::threads::{current, lock};
 use crate::support::watermarks::OpNo;
@@ -30,8 +36,9 @@ use crate::write::space::Proof;
 use crate::write::writer::Writer;
 use raftlog_model::IoError;
 
-/// How long a purge leaves the log to the writers that it has held up.
+/// How long a purge pauses after one of its batches has made writers wait.
 const WRITERS_TURN: Duration = Duration::from_micros(500);
+/// The limit of [`Core::step_bytes`].
 const STEP_BYTES_MAX: usize = 512 << 10;
 /// How often a purge for room plans again, so that busy writers cannot keep it going for ever.
 const NEW_PLANS_MAX: u32 = 8;
@@ -47,26 +54,29 @@ pub(super) struct Purges {
 impl Purges {
     pub(super) fn new(writer: &Writer) -> Purges {
         Purges {
-            old_files: OldFiles::of(writer),
+            old_files: OldFiles::new(writer),
             measurements: Measurements::default(),
             finished: None,
         }
     }
 }
 
-/// The right to purge.
-pub(super) struct Turn<'c>(&'c Core);
+/// The right to purge. One thread has it at a time.
+pub(super) struct Turn<'c> {
+    core: &'c Core,
+}
 
 impl Drop for Turn<'_> {
     fn drop(&mut self) {
-        let mut state = self.0.state();
-        state.purger = None;
-        self.0.wake(state);
+        let mut state = self.core.state();
+        state.purging.thread = None;
+        self.core.wake(state);
     }
 }
 
 impl Core {
-    /// Waits until no other thread is purging. `None` if this thread is, and runs a callback.
+    /// Waits until no other thread is purging. `None` if this thread is purging already, which happens
+    /// if a purge calls a callback that uses the log.
     pub(super) fn wait_for_purge(&self) -> Option<Turn<'_>> {
         self.wait_for_purge_unless(|_| false)
     }
@@ -76,30 +86,36 @@ impl Core {
         &self,
         is_needless: impl Fn(&State) -> bool,
     ) -> Option<Turn<'_>> {
-        let (mut state, thread) = (self.state(), current().id());
-        while let Some(purger) = state.purger {
+        let thread = current().id();
+        let mut state = self.state();
+        while let Some(purger) = state.purging.thread {
             if purger == thread || is_needless(&state) {
                 return None;
             }
-            state = self.sleep(state, None, false);
+            state = self.sleep(state, None, Role::Other);
         }
-        state.purger = Some(thread);
-        Some(Turn(self))
+        state.purging.thread = Some(thread);
+        Some(Turn { core: self })
     }
 
     /// The size of the batches that a purge writes. Writers wait for one of them at most.
     pub(super) fn step_bytes(&self) -> usize {
-        let quarter = usize::try_from(self.state().room.segment_bytes / 4);
+        let quarter = usize::try_from(self.state().space.room.segment_bytes / 4);
         quarter.unwrap_or(usize::MAX).min(STEP_BYTES_MAX)
     }
 
+    /// Removes all segments that are worth the cost.
     pub(crate) fn purge(self: &Arc<Self>) -> Result<Purged, Error> {
         let has_archive = lock(&self.archive).is_some();
         if has_archive || self.state().purge_must_flush() {
             match self.flush_all() {
                 // The purge may find room for a queue that was put back, and fails if it does not.
                 Err(error @ Error::Io(_)) if error.is_full() => {}
-                flushed => flushed.inspect_err(|error| self.count_failed_purge(error))?,
+                Err(error) => {
+                    self.count_failed_purge(&error);
+                    return Err(error);
+                }
+                Ok(()) => {}
             }
         }
         let Some(turn) = self.wait_for_purge() else { return Ok(Purged::default()) };
@@ -110,39 +126,44 @@ impl Core {
     pub(crate) fn request_purge(&self) -> Result<(), Error> {
         let mut state = self.state();
         self.check_open(&state)?;
-        state.is_purge_wanted |= !state.stopping;
+        if !state.chore_threads.are_stopping {
+            state.purging.is_wanted = true;
+        }
         self.wake_thread(&mut state, Chore::Space);
         Ok(())
     }
 
-    /// Purges, and fails if the disk is still full afterwards.
-    fn purge_for(
-        self: &Arc<Self>,
-        _turn: &Turn<'_>,
-        goal: Goal,
-    ) -> Result<Purged, Error> {
+    /// The error of the last purge, if it has failed.
+    pub(crate) fn purge_error(&self) -> Option<Error> {
+        self.state().purging.error.clone()
+    }
+
+    /// Purges, and records the result. Fails if the disk is still full afterwards.
+    fn purge_for(self: &Arc<Self>, _turn: &Turn<'_>, goal: Goal) -> Result<Purged, Error> {
         let purged = self.purge_with(&mut lock(&self.purges), goal);
         match &purged {
-            Ok(_) => self.state().purge_error = None,
+            Ok(_) => self.state().purging.error = None,
             Err(error) => self.count_failed_purge(error),
         }
         purged
     }
 
     fn count_failed_purge(&self, error: &Error) {
-        // A purge that the close ends has not failed.
-        if !matches!(error, Error::Closed) {
-            let mut state = self.state();
-            state.counted.failed_purges += 1;
-            state.purge_error = Some(error.clone());
-            drop(state);
-            events::purge_failed(&self.files.dir, error);
+        // A purge that ends because the log is closed has not failed.
+        if matches!(error, Error::Closed) {
+            return;
         }
+        let mut state = self.state();
+        state.counted.failed_purges += 1;
+        state.purging.error = Some(error.clone());
+        drop(state);
+        events::purge_failed(&self.files.dir, error);
     }
 
+    /// Like [`Core::check_open`], but also fails if the log is about to be closed.
     pub(super) fn check_running(&self) -> Result<(), Error> {
         let state = self.state();
-        if state.stopping { Err(Error::Closed) } else { self.check_open(&state) }
+        if state.chore_threads.are_stopping { Err(Error::Closed) } else { self.check_open(&state) }
     }
 
     fn purge_with(self: &Arc<Self>, purges: &mut Purges, goal: Goal) -> Result<Purged, Error> {
@@ -155,25 +176,29 @@ impl Core {
         }
         let wanted_bytes = match goal {
             Goal::Room(bytes) => bytes,
-            // With less room than for one of its own batches, a purge has not done what it is called for.
+            // A purge that leaves no room for one more of its own batches has failed.
             Goal::Upkeep => self.step_bytes() as u64,
         };
-        let (disk, state) = (self.disk(), self.state());
-        let lacks_room = state.room.bytes.min(disk.for_appends()) < wanted_bytes;
-        let seen = state.marks.at(self.promise.visible);
-        let has_one_file = state.counters().segments == 1;
-        if !lacks_room && !disk.is_tight() && (has_one_file || purges.finished == Some(seen)) {
-            return Ok(Purged {
-                segments: 0,
-                needed_by: state.counted.needed_by.filter(|_| !has_one_file),
-            });
+        let disk = self.disk();
+        let state = self.state();
+        let lacks_room = state.space.room.bytes.min(disk.for_appends()) < wanted_bytes;
+        let is_short_of_space = lacks_room || disk.is_tight();
+        let seen = state.last_visible();
+        if !is_short_of_space {
+            if state.segments.files() == 1 {
+                return Ok(Purged::default());
+            }
+            // Nothing has changed since the previous purge.
+            if purges.finished == Some(seen) {
+                return Ok(Purged { segments: 0, needed_by: state.counted.needed_by });
+            }
         }
         drop(state);
         purges.finished = None;
         let removed_before = purges.old_files.removed;
         // A previous purge may have failed to remove all of its segments.
         self.remove_old_files(purges, goal)?;
-        if lacks_room || disk.is_tight() {
+        if is_short_of_space {
             self.trim_full_segments(&mut purges.old_files);
         }
         if lacks_room {
@@ -196,15 +221,16 @@ impl Core {
         archive: Option<&dyn Archive>,
         wanted_bytes: u64,
     ) -> Result<(), Error> {
-        self.state().await_room(wanted_bytes);
+        self.state().space.await_room(wanted_bytes);
         let lacks_room = || self.disk().lacking_for(wanted_bytes) > 0;
         if lacks_room() {
             self.spares.clear();
         }
         let mut new_plans = 0;
-        let (purged, found) = loop {
+        let mut purged;
+        let found = loop {
             let surveyed = self.last_surveyed();
-            let purged = self.purge_in_rounds(purges, archive, Goal::Room(wanted_bytes));
+            purged = self.purge_in_rounds(purges, archive, Goal::Room(wanted_bytes));
             // Batches that were written after the plan have taken room, or have removed entries.
             let may_plan_again = purged.is_ok() && new_plans < NEW_PLANS_MAX;
             let needs_new_plan = || may_plan_again && self.has_moved_past(surveyed);
@@ -214,10 +240,10 @@ impl Core {
             }
             let found = self.make_room(0, Proof::Allocation);
             if found.is_ok() || !needs_new_plan() {
-                break (purged, found);
+                break found;
             }
         };
-        self.state().stop_awaiting_room(found.is_ok());
+        self.state().space.stop_awaiting_room(found.is_ok());
         if found.is_err() && purged.is_ok() {
             let mut state = self.state();
             state.counted.needed_by = state.tables.live.largest_group();
@@ -227,10 +253,10 @@ impl Core {
 
     /// The last operation that a survey sees now, both in the segments and in the index.
     fn last_surveyed(&self) -> OpNo {
-        self.state().marks.at(self.promise.visible.max(Ack::Written))
+        self.state().progress.marks.at(self.promise.visible.max(Ack::Written))
     }
 
-    /// Writes the queue of a log that still runs, and tells whether a survey would then see more.
+    /// Flushes the queue, and returns whether a new survey would see operations after `surveyed`.
     fn has_moved_past(&self, surveyed: OpNo) -> bool {
         let flushed = self.check_running().and_then(|()| self.flush_all());
         flushed.is_ok() && self.last_surveyed() > surveyed
@@ -238,19 +264,17 @@ impl Core {
 
     /// Frees the space after the last frame of each full segment.
     fn trim_full_segments(&self, old_files: &mut OldFiles) {
-        let state = self.state();
-        let full = state.segments.range(..state.active_segment);
-        let full: Vec<_> = full.map(|(number, it)| (*number, it.bytes)).collect();
-        drop(state);
-        old_files.trim(&full);
+        let sizes = self.state().segments.sizes_of_full();
+        old_files.trim(&sizes);
     }
 
     /// Adds to the error of a full disk what would free it.
     fn too_little_freed(&self, error: Error) -> Error {
         let state = self.state();
         let Tables { groups, live, state_bytes, .. } = &state.tables;
-        let largest = live.largest_group().and_then(|number| Some((number, groups.get(number)?)));
-        let text = if let Some((number, group)) = largest {
+        let text = if let Some(number) = live.largest_group()
+            && let Some(group) = groups.get(number)
+        {
             format!(
                 "a purge would free too little space: compact {}, which has the most live entries \
                  ({} of {} bytes), or give the log more space",
@@ -272,6 +296,7 @@ impl Core {
         self.with_advice(error, text)
     }
 
+    /// Adds `text` to an I/O error. Other errors are returned unchanged.
     pub(super) fn with_advice(&self, error: Error, text: String) -> Error {
         let Error::Io(cause) = &error else { return error };
         let why =
@@ -282,7 +307,7 @@ impl Core {
     /// Lets a purge go on after the batches of others have found the disk full. Their callers get the
     /// error. With memory first they stay in the queue, so nothing can be written after them.
     fn despite_full_disk(&self, flushed: Result<(), Error>) -> Result<(), Error> {
-        let is_queue_empty = self.promise.visible != Ack::Accepted;
+        let is_queue_empty = !self.promise.is_memory_first();
         match flushed {
             Err(error @ Error::Io(_)) if error.is_full() && is_queue_empty => Ok(()),
             flushed => flushed,
@@ -297,8 +322,11 @@ impl Core {
         make: impl FnOnce(&Tables) -> Result<Payload, Error>,
     ) -> Result<Option<FramePlace>, Error> {
         self.between_batches(|state| {
-            let payload = Some(make(&state.tables)?).filter(|payload| !payload.is_empty());
-            payload.map(|payload| state.accept_from_purge(payload, claim)).transpose()
+            let payload = make(&state.tables)?;
+            if payload.is_empty() {
+                return Ok(None);
+            }
+            state.accept_from_purge(payload, claim).map(Some)
         })
     }
 
@@ -309,23 +337,35 @@ impl Core {
         work: impl FnOnce(&mut State) -> Result<T, Error>,
     ) -> Result<T, Error> {
         let (mut state, mut guard) = self.wait_for_writer();
-        state.pauses += 1;
-        state.let_queue_pass();
-        let open = self.check_open(&state);
-        let (state, flushed) = self.flush_with(state, &mut guard, 0);
-        drop(state);
-        let written = open.and(self.despite_full_disk(flushed)).and_then(|()| {
-            let mut state = self.state();
-            let done = work(&mut state)?;
-            self.flush_with(state, &mut guard, 0).1.map(|()| done)
-        });
+        state.waiters.pauses += 1;
+        let result = self.flush_around(state, &mut guard, work);
         let mut state = self.state();
-        state.pauses -= 1;
-        let held_up = state.waiting_submitters > 0;
+        state.waiters.pauses -= 1;
+        let has_delayed_writers = state.waiters.has_submitters();
         self.return_writer(state, guard);
-        if held_up {
+        if has_delayed_writers {
             self.clock.sleep(WRITERS_TURN);
         }
-        written
+        result
+    }
+
+    /// Flushes, runs `work`, and flushes again. The caller has paused submissions.
+    fn flush_around<'c, T>(
+        &'c self,
+        mut state: Locked<'c>,
+        guard: &mut WriterGuard<'_>,
+        work: impl FnOnce(&mut State) -> Result<T, Error>,
+    ) -> Result<T, Error> {
+        state.lend_reserve_to_short_queue();
+        let is_open = self.check_open(&state);
+        let (state, flushed) = self.flush_with(state, guard, Role::Other);
+        drop(state);
+        is_open?;
+        self.despite_full_disk(flushed)?;
+
+        let mut state = self.state();
+        let result = work(&mut state)?;
+        let (_state, flushed) = self.flush_with(state, guard, Role::Other);
+        flushed.map(|()| result)
     }
 }

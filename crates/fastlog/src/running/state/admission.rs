@@ -1,7 +1,7 @@
-//! Decides whether the disk has room for a batch, by its bytes and by what it adds to the base.
+//! Decides whether the disk has room for a batch, by its bytes and by what it adds to the state.
 //!
 //! Every batch may use the room for appends. Beyond that room, the log purges first. A batch without
-//! entries may then use its part of the reserve, but must leave room for a base, without which no
+//! entries may then use its part of the reserve, but must leave space for a base, without which no
 //! segment could ever be removed.
 
 use std::io::{self, ErrorKind};
@@ -9,166 +9,135 @@ use std::io::{self, ErrorKind};
 use super::State;
 use crate::error::Error;
 use crate::format::FRAMES_OFFSET;
+use crate::running::disk_space::{Demand, SMALL_BYTES};
 use crate::tables::batch::Batch;
 use crate::write::reserve::Claim;
 use raftlog_model::IoError;
 
-/// The reserve holds the state twice: for a base, and for the snapshots that compactions bring.
-pub(super) const RESERVED_STATES: u64 = 2;
-/// The state may take one part in so many of the disk. A value, the value that replaces it, and the
-/// base that frees the first one are all on the disk at once.
-const STATE_PARTS: u64 = 3;
-/// A batch is small if it has at most this size for each operation, and adds no more to the base.
-const SMALL_BYTES: u64 = 256;
-/// Less than any new key or group adds, but enough for a vote in a key that gets a few more digits.
+/// The state may take at most `disk / STATE_DIVISOR` bytes, because a value, the value that replaces
+/// it, and the base that frees the first one are all on the disk at once.
+const STATE_DIVISOR: u64 = 3;
+/// The disk must keep `min(base, disk / ENTRY_ROOM_DIVISOR)` bytes for entries, because a purge must
+/// free more than the base that it writes. A larger share would not fit beside the largest permitted
+/// state and its reserve.
+const ENTRY_ROOM_DIVISOR: u64 = 4;
+/// A small batch may always add this much to the state. It is less than any new key or group adds,
+/// but enough for a vote in a key that gets a few more digits.
 const SLIGHT_GROWTH_BYTES: u64 = 15;
-/// A purge must free more than the base that it writes. So entries need as much room as the base, but
-/// one part in so many of the disk has to do: little more is left beside the largest state and its reserve.
-const ENTRY_PARTS: u64 = 4;
-
-/// What a batch asks of the disk.
-#[derive(Clone, Copy)]
-pub(crate) struct Demand {
-    bytes: u64,
-    /// What it adds to the base.
-    pub(super) growth_bytes: u64,
-    /// What it takes out of the base.
-    freed_bytes: u64,
-    pub(crate) claim: Claim,
-    is_small: bool,
-}
-
-impl Demand {
-    pub(crate) fn of_append(bytes: u64) -> Demand {
-        Demand { bytes, growth_bytes: 0, freed_bytes: 0, claim: Claim::Append, is_small: false }
-    }
-
-    /// What the batch takes of the room for appends.
-    pub(crate) fn room_bytes(&self) -> u64 {
-        self.bytes + RESERVED_STATES * self.growth_bytes
-    }
-}
-
-/// How far batches without entries may exceed the room for appends before the next purge.
-#[derive(Default)]
-pub(super) struct Overdraft {
-    /// What they have taken since the last search for room. A vote should not always wait for a purge.
-    used_bytes: u64,
-    /// The most room that a search did not find. One batch of that size need not search again.
-    missed_bytes: u64,
-    /// The size of the log before its first batch since it was opened.
-    opened_bytes: Option<u64>,
-}
 
 impl State {
     #[inline(always)]
-    pub(crate) fn demand(&self, batch: &Batch) -> Demand {
-        let (bytes, before) = (batch.payload.bytes().len() as u64, self.tables.state_bytes);
-        let after = if batch.changes_base { self.tables.state_bytes_after(batch) } else { before };
-        let (growth_bytes, freed_bytes) =
-            (after.saturating_sub(before), before.saturating_sub(after));
-        let claim = if batch.entries > 0 {
-            Claim::Append
-        } else if batch.removes_entries() || freed_bytes > bytes {
-            Claim::Compaction
-        } else {
-            Claim::Vote
-        };
-        let operations = batch.effects.as_slice().len() as u64;
-        let is_small = bytes <= SMALL_BYTES * operations && growth_bytes <= SMALL_BYTES;
-        Demand { bytes, growth_bytes, freed_bytes, claim, is_small }
+    pub(in crate::running) fn demand(&self, batch: &Batch) -> Demand {
+        Demand::of(batch, &self.tables)
     }
 
     /// Whether the disk has room for `batch` without a purge, as far as is known.
     #[inline]
-    pub(crate) fn fits_on_disk(&self, batch: &Batch) -> bool {
-        let bytes = batch.payload.bytes().len() as u64;
-        if !batch.changes_base && bytes <= self.room.bytes {
+    pub(in crate::running) fn fits_on_disk(&self, batch: &Batch) -> bool {
+        let room_bytes = self.space.room.bytes;
+        // The usual case needs no `Demand`.
+        if !batch.changes_base && batch.payload.bytes().len() as u64 <= room_bytes {
             return true;
         }
         let demand = self.demand(batch);
-        let (wanted, Overdraft { used_bytes, missed_bytes, .. }) =
-            (demand.room_bytes(), &self.overdraft);
-        let may_overdraw = used_bytes + wanted <= self.margin / 2 || wanted <= *missed_bytes;
-        wanted <= self.room.bytes || (may_overdraw && self.fits_in_reserve(demand))
+        if demand.room_bytes() <= room_bytes {
+            return true;
+        }
+        self.space.may_overdraw(demand.room_bytes()) && self.fits_in_reserve(demand)
     }
 
     /// Whether a batch may be written although the room for appends is too small for it.
     #[cold]
-    pub(crate) fn fits_in_reserve(&self, demand: Demand) -> bool {
-        match demand.claim {
-            Claim::Append => false,
-            // This is the way out of a full disk, so only the write itself may fail.
-            Claim::Compaction if demand.is_small => true,
-            _ if self.files.is_limit_lifted() => self.fits_beyond_limit(demand),
-            _ => self.fits_in_own_share(demand) && self.leaves_way_out(demand),
+    pub(in crate::running) fn fits_in_reserve(&self, demand: Demand) -> bool {
+        if demand.claim == Claim::Append {
+            return false;
         }
+        // Only a compaction lets a purge free a full disk, so a small one is never refused. Its
+        // write may still fail.
+        if demand.claim == Claim::Compaction && demand.is_small {
+            return true;
+        }
+        if self.files.is_limit_lifted() {
+            return self.fits_beyond_size_limit(demand);
+        }
+        self.fits_in_own_share(demand) && self.leaves_space_to_purge(demand)
     }
 
     /// What is still to be written once the batch is accepted. It may begin a segment.
     fn unwritten_bytes_with(&self, demand: Demand) -> u64 {
-        self.queued.plus(self.in_flight).bytes + demand.bytes + FRAMES_OFFSET
+        self.queue.unwritten().bytes + demand.bytes + FRAMES_OFFSET
     }
 
-    /// A log above its size limit must not fill the disk while its purges fail. Votes stop last.
-    fn fits_beyond_limit(&self, demand: Demand) -> bool {
-        let opened_bytes = self.overdraft.opened_bytes.unwrap_or(self.log_bytes);
-        let log_bytes = self.log_bytes + self.unwritten_bytes_with(demand);
-        let excess_bytes = log_bytes.saturating_sub(opened_bytes.max(self.disk_bytes));
-        let limits = if demand.is_small { 2 } else { 1 };
-        excess_bytes <= self.disk_bytes.saturating_mul(limits)
+    /// A log that is above its size limit must not fill the disk while its purges fail. So it may
+    /// grow only to `max(initial size, limit) + limit`. Small batches, such as votes, may add another
+    /// `limit`, so that they are the last to be refused.
+    fn fits_beyond_size_limit(&self, demand: Demand) -> bool {
+        let limit_bytes = self.space.sizes.disk_bytes;
+        let initial_bytes = self.space.initial_log_bytes.unwrap_or(self.segments.total_bytes);
+        let log_bytes = self.segments.total_bytes + self.unwritten_bytes_with(demand);
+        let excess_bytes = log_bytes.saturating_sub(initial_bytes.max(limit_bytes));
+        let excess_max = if demand.is_small { limit_bytes.saturating_mul(2) } else { limit_bytes };
+        excess_bytes <= excess_max
     }
 
-    /// Whether the batch can be written with the part of the reserve that its claim allows.
+    /// Checks that `unwritten <= free space + share`, where the share is the part of the reserve that
+    /// the batch's claim allows it to use.
     fn fits_in_own_share(&self, demand: Demand) -> bool {
         let kept_bytes = match demand.claim {
-            Claim::Vote => self.room.kept_from_votes,
+            Claim::Vote => self.space.room.kept_from_votes,
             claim => self.needs().shares.kept_from(claim),
         };
-        let share_bytes = self.room.reserve_bytes.saturating_sub(kept_bytes);
+        let share_bytes = self.space.room.reserve_bytes.saturating_sub(kept_bytes);
         let free_bytes = self.files.free_bytes().unwrap_or_default();
         self.unwritten_bytes_with(demand) <= free_bytes.saturating_add(share_bytes)
     }
 
-    /// Whether compactions and a purge can still free the disk after the batch.
-    fn leaves_way_out(&self, demand: Demand) -> bool {
-        let Demand { growth_bytes, freed_bytes, claim, is_small, .. } = demand;
-        let (needs, queue) = (self.needs(), self.queued.plus(self.in_flight));
+    /// Whether compactions and a purge can still free the disk after the batch. With
+    /// `left = free space + reserve - unwritten`, this requires:
+    ///
+    /// - after a small batch, `left >= base + margin`;
+    /// - after a large batch, `left >= the reserve for a base and for small batches + copies`.
+    fn leaves_space_to_purge(&self, demand: Demand) -> bool {
+        let needs = self.needs();
+        let margin = self.space.sizes.margin;
         let free_bytes = self.files.free_bytes().unwrap_or_default();
-        let unused_bytes = free_bytes.saturating_add(self.room.reserve_bytes);
+        let unused_bytes = free_bytes.saturating_add(self.space.room.reserve_bytes);
         let left_bytes = unused_bytes.saturating_sub(self.unwritten_bytes_with(demand));
-        let base_bytes =
-            (needs.base_bytes + queue.growth_bytes + growth_bytes).saturating_sub(freed_bytes);
-        if is_small {
-            // If the base has no room anyway, refusing a vote gains nothing.
-            return left_bytes >= base_bytes + self.margin || unused_bytes < needs.base_bytes;
+        let growth_bytes = self.queue.unwritten().growth_bytes + demand.growth_bytes;
+        let base_bytes = (needs.base_bytes + growth_bytes).saturating_sub(demand.freed_bytes);
+        if demand.is_small {
+            // If a base does not fit anyway, refusing a vote gains nothing.
+            let base_fits_now = unused_bytes >= needs.base_bytes;
+            return !base_fits_now || left_bytes >= base_bytes + margin;
         }
-        // The files of others may leave the log only a part of the disk.
-        let own_bytes = unused_bytes.saturating_add(needs.log_bytes);
-        if growth_bytes > self.margin && self.crowds_out_entries(base_bytes, own_bytes) {
+        // The files of other programs may leave the log only a part of the disk.
+        let usable_bytes = unused_bytes.saturating_add(needs.log_bytes);
+        if demand.growth_bytes > margin && self.crowds_out_entries(base_bytes, usable_bytes) {
             return false;
         }
-        let for_copies = growth_bytes.min(self.room.segment_bytes + self.margin);
-        left_bytes >= self.shares_for(base_bytes).kept_from_large(claim) + for_copies
+        let copy_bytes = demand.growth_bytes.min(self.space.room.segment_bytes + margin);
+        left_bytes >= self.shares_for(base_bytes).kept_from_large(demand.claim) + copy_bytes
     }
 
-    /// Whether a base and its reserve leave too little of `disk_bytes` for entries.
+    /// Whether `base + reserve + min(base, disk / ENTRY_ROOM_DIVISOR) > disk`.
     fn crowds_out_entries(&self, base_bytes: u64, disk_bytes: u64) -> bool {
-        let empty_log_bytes = base_bytes + self.shares_for(base_bytes).kept_from(Claim::Append);
-        empty_log_bytes + base_bytes.min(disk_bytes / ENTRY_PARTS) > disk_bytes
+        let reserve_bytes = self.shares_for(base_bytes).kept_from(Claim::Append);
+        let entry_bytes = base_bytes.min(disk_bytes / ENTRY_ROOM_DIVISOR);
+        base_bytes + reserve_bytes + entry_bytes > disk_bytes
     }
 
-    /// Queued writes of the same key each count as growth, so a refusal holds only once they are written.
+    /// Whether a batch must wait for a flush before [`State::check_state_size`] can refuse it. Queued
+    /// writes of the same key each count as growth, so the state may be smaller than it seems.
     #[inline]
-    pub(crate) fn must_wait_to_check_size(&self, batch: &Batch) -> bool {
+    pub(in crate::running) fn must_wait_to_check_size(&self, batch: &Batch) -> bool {
         batch.changes_base
-            && self.queued.plus(self.in_flight).growth_bytes > 0
+            && self.queue.unwritten().growth_bytes > 0
             && self.check_state_size(self.demand(batch)).is_err()
     }
 
     /// Refuses a batch that would make the state too large for the disk. No purge can change that.
     #[inline]
-    pub(crate) fn check_state_size(&self, demand: Demand) -> Result<(), Error> {
+    pub(in crate::running) fn check_state_size(&self, demand: Demand) -> Result<(), Error> {
         let exempt_bytes = match demand.claim {
             Claim::Compaction => SMALL_BYTES,
             _ if demand.is_small => SLIGHT_GROWTH_BYTES,
@@ -177,19 +146,20 @@ impl State {
         if demand.growth_bytes <= exempt_bytes { Ok(()) } else { self.check_growth(demand) }
     }
 
+    /// Checks the limits of [`STATE_DIVISOR`] and [`ENTRY_ROOM_DIVISOR`].
     #[cold]
     fn check_growth(&self, demand: Demand) -> Result<(), Error> {
-        let growth_bytes = self.queued.plus(self.in_flight).growth_bytes + demand.growth_bytes;
+        let growth_bytes = self.queue.unwritten().growth_bytes + demand.growth_bytes;
         let state_bytes = self.tables.state_bytes + growth_bytes;
-        // The disk may have been enlarged since the log was opened.
         let free_bytes = self.files.free_bytes().unwrap_or_default();
-        let disk_bytes = self
-            .disk_bytes
-            .max(free_bytes.saturating_add(self.room.reserve_bytes + self.log_bytes));
-        let excess = if demand.growth_bytes > SMALL_BYTES && state_bytes > disk_bytes / STATE_PARTS
-        {
+        let own_bytes = self.space.room.reserve_bytes + self.segments.total_bytes;
+        // The disk may have been enlarged since the log was opened.
+        let disk_bytes = self.space.sizes.disk_bytes.max(free_bytes.saturating_add(own_bytes));
+        let is_large_growth = demand.growth_bytes > SMALL_BYTES;
+        let is_large_state = state_bytes > self.space.sizes.margin;
+        let excess = if is_large_growth && state_bytes > disk_bytes / STATE_DIVISOR {
             "is more than a third of"
-        } else if state_bytes > self.margin && self.crowds_out_entries(state_bytes, disk_bytes) {
+        } else if is_large_state && self.crowds_out_entries(state_bytes, disk_bytes) {
             "with their reserve leaves too little for entries in"
         } else {
             return Ok(());
@@ -200,28 +170,5 @@ impl State {
         );
         let why = io::Error::new(ErrorKind::StorageFull, why);
         Err(IoError::new("write to", &self.files.dir, why).into())
-    }
-
-    /// Takes the room for a batch that was accepted.
-    #[inline]
-    pub(super) fn take_room(&mut self, demand: Demand) {
-        let wanted = demand.room_bytes();
-        self.overdraft.opened_bytes.get_or_insert(self.log_bytes);
-        if wanted > self.room.bytes {
-            self.overdraft.used_bytes += wanted;
-        }
-        // A small batch must not use up the search of a large batch that is about to be accepted.
-        if self.overdraft.used_bytes > self.margin / 2 {
-            self.overdraft.missed_bytes = 0;
-        }
-        self.room.bytes = self.room.bytes.saturating_sub(wanted);
-    }
-
-    /// Records the end of a search for `bytes`. It says nothing about a larger batch that still waits.
-    pub(crate) fn record_search(&mut self, bytes: u64, was_found: bool) {
-        self.overdraft.used_bytes = 0;
-        if bytes >= self.overdraft.missed_bytes {
-            self.overdraft.missed_bytes = if was_found { 0 } else { bytes };
-        }
     }
 }

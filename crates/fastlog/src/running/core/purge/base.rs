@@ -17,6 +17,7 @@ struct Cursor {
     next: Record,
 }
 
+/// The records of a group, in the order in which a base has them.
 enum Record {
     Name,
     RaftState,
@@ -27,7 +28,8 @@ impl Core {
     /// Writes a base after which the log needs none of the `removed` segments. Returns where it begins.
     pub(super) fn write_base(&self, removed: &Removed) -> Result<FramePlace, Error> {
         let mut cursor = Some(Cursor { group: GroupNo(0), next: Record::Name });
-        let (step_bytes, oldest_needed) = (self.step_bytes(), removed.oldest);
+        let step_bytes = self.step_bytes();
+        let oldest_needed = removed.oldest;
         let mut begin = None;
         for number in 1.. {
             let mut is_done = true;
@@ -37,6 +39,7 @@ impl Core {
                     add_whole_base(&mut base, tables, removed)?;
                     return Ok(base);
                 }
+                // The last part follows the parts with the groups, and has none itself.
                 base.base_part(BasePart { oldest_needed, number, is_last: cursor.is_none() });
                 if number == 1 {
                     base.gaps(&removed.gaps);
@@ -85,7 +88,8 @@ fn add_part(
     from: Cursor,
     bytes: usize,
 ) -> Result<Option<Cursor>, TooLarge> {
-    let mut begun = Some(from.next).filter(|_| tables.group(from.group).is_some());
+    // If the group was removed since the previous part, this part begins with the next group.
+    let mut begun = if tables.group(from.group).is_some() { Some(from.next) } else { None };
     for (group, known) in tables.groups.iter_from(from.group) {
         let (state, stable) = known.state();
         let mut next = begun.take().unwrap_or(Record::Name);

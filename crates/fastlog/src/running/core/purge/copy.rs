@@ -3,7 +3,6 @@
 //! are then written in steps.
 
 use std::collections::BTreeSet;
-use std::convert::Infallible;
 use std::iter::Peekable;
 use std::num::NonZeroU32;
 use std::sync::Arc;
@@ -18,13 +17,14 @@ use crate::tables::index::{Chunk, Span, record_bytes};
 use crate::write::reserve::Claim;
 use raftlog_model::{Code, Entry, Fault, FaultKind, IndexRange, LogIndex};
 
-/// So much memory is filled with entries before they are sorted by group. The more entries of a group
+/// Entries are read until they take this much memory, and then sorted by group. The more entries of a group
 /// come together, the fewer records they need.
 const READ_BYTES: usize = 4 << 20;
 /// About what an entry takes in a record besides its contents.
 const ENTRY_HEAD_BYTES: usize = 4;
 
-/// A span that was live, by its frame and its first entry. There may be millions, so it is small.
+/// Identifies a span (a run of entries in one frame) that was live when it was listed. There may be
+/// millions of these, so the struct is small.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Listed {
     frame: FramePlace,
@@ -35,11 +35,21 @@ pub(super) struct Listed {
 }
 
 impl Listed {
+    /// Whether all entries of the span were live.
     pub(super) fn is_whole(&self) -> bool {
         self.encoded_bytes.is_some()
     }
 
-    /// Divides spans that are in the order of the files.
+    /// The span and its first live entry; `None` if all its entries were removed or replaced.
+    fn find_in(&self, tables: &Tables) -> Option<(Span, LogIndex)> {
+        let group = tables.group(self.group)?;
+        let live_from = group.bounds?.first().max(self.first);
+        let span = group.entries.span(live_from)?;
+        let is_same = span.frame == self.frame && span.range.first() == self.first;
+        if is_same { Some((span, live_from)) } else { None }
+    }
+
+    /// Groups `spans`, which must be in the order of the files, by their segment.
     pub(super) fn by_segment(spans: &[Listed]) -> impl Iterator<Item = (SegmentNo, &[Listed])> {
         let runs = spans.chunk_by(|one, next| one.frame.segment == next.frame.segment);
         runs.filter_map(|run| Some((run.first()?.frame.segment, run)))
@@ -62,6 +72,7 @@ struct Read {
 }
 
 impl Read {
+    /// The size of the entries' contents, plus `per_entry` bytes for each.
     fn bytes(&self, per_entry: usize) -> usize {
         self.entries.iter().map(|entry| per_entry + content_len(entry)).sum()
     }
@@ -87,7 +98,8 @@ impl Lookup for CachedFrames {
 
 impl Core {
     fn copy_reader(self: &Arc<Self>) -> RangeReader {
-        let (files, lookup) = (Arc::clone(&self.files), Arc::new(CachedFrames(Arc::clone(self))));
+        let files = Arc::clone(&self.files);
+        let lookup = Arc::new(CachedFrames(Arc::clone(self)));
         let source = Source { files, lookup, uid: self.uid, live: true };
         RangeReader::new(source, GroupNo(0), IndexRange::ALL)
     }
@@ -95,15 +107,24 @@ impl Core {
     /// What copies of the live entries of `spans` would take. Reads the spans that are not whole.
     pub(super) fn measure(self: &Arc<Self>, spans: &[Listed]) -> u64 {
         let mut reader = self.copy_reader();
-        let bytes = spans.iter().map(|listed| {
-            let encoded = listed.encoded_bytes.map(NonZeroU32::get).or_else(|| {
-                // The copy will meet the same error, and report it.
-                let read = self.read_listed(&mut reader, listed).ok()??;
-                u32::try_from(read.bytes(ENTRY_HEAD_BYTES)).ok()
-            });
-            u64::from(record_bytes(listed.first, encoded.unwrap_or_default()))
-        });
-        bytes.sum()
+        let mut total_bytes = 0;
+        for listed in spans {
+            let encoded_bytes = match listed.encoded_bytes {
+                Some(bytes) => bytes.get(),
+                None => self.measure_by_reading(&mut reader, listed),
+            };
+            total_bytes += u64::from(record_bytes(listed.first, encoded_bytes));
+        }
+        total_bytes
+    }
+
+    /// What the live entries of a span take. An unreadable span counts as empty: the copy will meet
+    /// the same error, and report it.
+    fn measure_by_reading(&self, reader: &mut RangeReader, listed: &Listed) -> u32 {
+        match self.read_listed(reader, listed) {
+            Ok(Some(read)) => u32::try_from(read.bytes(ENTRY_HEAD_BYTES)).unwrap_or_default(),
+            Ok(None) | Err(_) => 0,
+        }
     }
 
     /// Copies the live entries of `spans`. An entry that cannot be read ends the copies of its segment.
@@ -111,48 +132,55 @@ impl Core {
     /// # Errors
     /// Those of the writes.
     pub(super) fn copy_forward(self: &Arc<Self>, spans: &[Listed]) -> Result<Copied, Error> {
-        let (mut reader, mut unreadable) = (self.copy_reader(), Ok(()));
-        let (mut read, mut bytes, step_bytes) = (Vec::new(), 0, self.step_bytes());
+        let step_bytes = self.step_bytes();
+        let mut reader = self.copy_reader();
+        let mut first_read_error = None;
+        let mut unwritten = Vec::new();
+        let mut unwritten_bytes = 0;
         for (_, in_segment) in Listed::by_segment(spans) {
             for listed in in_segment {
-                let found = match self.read_listed(&mut reader, listed) {
-                    Ok(found) => found,
+                match self.read_listed(&mut reader, listed) {
+                    Ok(Some(read)) => {
+                        unwritten_bytes += read.bytes(size_of::<Entry>());
+                        unwritten.push(read);
+                    }
+                    Ok(None) => {}
                     Err(error) => {
-                        if unreadable.is_ok() {
+                        if first_read_error.is_none() {
                             self.state().counted.needed_by = Some(listed.group);
+                            first_read_error = Some(error);
                         }
-                        unreadable = unreadable.and(Err(error));
                         break;
                     }
-                };
-                bytes += found.as_ref().map_or(0, |it| it.bytes(size_of::<Entry>()));
-                read.extend(found);
-                if bytes >= READ_BYTES {
-                    self.write_copies(std::mem::take(&mut read))?;
-                    bytes = 0;
+                }
+                if unwritten_bytes >= READ_BYTES {
+                    self.write_copies(std::mem::take(&mut unwritten))?;
+                    unwritten_bytes = 0;
                 }
             }
-            // If the disk fills up later, this segment can still be removed.
-            if bytes >= step_bytes {
-                self.write_copies(std::mem::take(&mut read))?;
-                bytes = 0;
+            // Write at the end of a segment, so that it can be removed even if the disk fills up later.
+            if unwritten_bytes >= step_bytes {
+                self.write_copies(std::mem::take(&mut unwritten))?;
+                unwritten_bytes = 0;
             }
         }
-        self.write_copies(read)?;
-        Ok(unreadable.err().map_or(Copied::All, Copied::Unreadable))
+        self.write_copies(unwritten)?;
+        Ok(first_read_error.map_or(Copied::All, Copied::Unreadable))
     }
 
     /// The live spans in `segments`, in the order of the files.
     pub(super) fn list_spans(&self, segments: &BTreeSet<SegmentNo>) -> Vec<Listed> {
         let mut listed = Vec::new();
-        let Ok(()) = self.each_group(|group, known| {
-            let Some(from) = known.bounds.map(IndexRange::first) else { return Ok(()) };
-            listed.extend(known.entries.spans_in(segments, from).map(|span| {
-                let lengths = span.lengths.filter(|_| span.range.first() >= from);
-                let encoded_bytes = lengths.and_then(|lengths| NonZeroU32::new(lengths.encoded));
-                Listed { frame: span.frame, group, first: span.range.first(), encoded_bytes }
-            }));
-            Ok::<(), Infallible>(())
+        self.each_group(|group, known| {
+            let Some(live_from) = known.bounds.map(IndexRange::first) else { return };
+            for span in known.entries.spans_in(segments, live_from) {
+                let first = span.range.first();
+                let encoded_bytes = match span.lengths {
+                    Some(lengths) if first >= live_from => NonZeroU32::new(lengths.encoded),
+                    _ => None,
+                };
+                listed.push(Listed { frame: span.frame, group, first, encoded_bytes });
+            }
         });
         listed.sort_unstable();
         listed
@@ -164,12 +192,8 @@ impl Core {
         reader: &mut RangeReader,
         listed: &Listed,
     ) -> Result<Option<Read>, Error> {
-        let Listed { frame, group, first, .. } = *listed;
-        let live = self.state().tables.group(group).and_then(|known| {
-            let live_from = known.bounds?.first().max(first);
-            let span = known.entries.span(live_from)?;
-            ((span.frame, span.range.first()) == (frame, first)).then_some((span, live_from))
-        });
+        let Listed { frame, group, .. } = *listed;
+        let live = listed.find_in(&self.state().tables);
         let Some((span, first)) = live else { return Ok(None) };
         match reader.read_span(span, first) {
             Ok(entries) => {
@@ -179,8 +203,8 @@ impl Core {
         }
     }
 
-    /// Bytes that the disk does not return fail every purge, as wrong bytes do. Other errors, such as
-    /// too many open files, pass.
+    /// Reports a failed read as damage, because it will fail every purge, just as wrong bytes do.
+    /// Errors that may pass, such as too many open files, are returned unchanged.
     fn as_damage(&self, error: Error, frame: FramePlace, index: LogIndex) -> Error {
         match &error {
             Error::Io(cause) if cause.offset_bytes.is_some() => {
@@ -195,7 +219,8 @@ impl Core {
 
     fn write_copies(&self, mut read: Vec<Read>) -> Result<(), Error> {
         read.sort_unstable_by_key(|read| (read.group, read.span.range.first()));
-        let (mut read, step_bytes) = (read.into_iter().peekable(), self.step_bytes());
+        let step_bytes = self.step_bytes();
+        let mut read = read.into_iter().peekable();
         while read.peek().is_some() {
             let step = next_step(&mut read, step_bytes);
             let copies = |tables: &Tables| Ok(copies_of(tables, step));
@@ -207,9 +232,10 @@ impl Core {
 
 /// The spans for one batch of about `bytes_max`, and at least one.
 fn next_step(read: &mut Peekable<impl Iterator<Item = Read>>, bytes_max: usize) -> Vec<Read> {
-    let (mut step, mut bytes) = (Vec::new(), 0);
+    let mut step = Vec::new();
+    let mut bytes = 0;
     while let Some(next) =
-        read.next_if(|it| bytes == 0 || bytes + it.bytes(ENTRY_HEAD_BYTES) <= bytes_max)
+        read.next_if(|next| bytes == 0 || bytes + next.bytes(ENTRY_HEAD_BYTES) <= bytes_max)
     {
         bytes += next.bytes(ENTRY_HEAD_BYTES);
         step.push(next);
@@ -217,11 +243,13 @@ fn next_step(read: &mut Peekable<impl Iterator<Item = Read>>, bytes_max: usize) 
     step
 }
 
-/// The entry in memory of its own, so that it does not keep its whole frame there.
+/// A copy of the entry with its own buffers, so that it does not keep its whole frame in memory.
 fn detached(entry: &Entry) -> Entry {
     let mut own = entry.clone();
     let fields = [own.payload.as_mut(), own.extra.extensions.as_mut(), Some(&mut own.extra.note)];
-    fields.into_iter().flatten().for_each(|bytes| *bytes = bytes.detached());
+    for bytes in fields.into_iter().flatten() {
+        *bytes = bytes.detached();
+    }
     own
 }
 
@@ -229,7 +257,9 @@ fn detached(entry: &Entry) -> Entry {
 /// [`EntryIndex::relocate`](crate::tables::index::EntryIndex::relocate) needs it.
 fn copies_of(tables: &Tables, read: Vec<Read>) -> Payload {
     let mut payload = Payload::default();
-    let (mut run_group, mut run) = (GroupNo(0), Vec::<Entry>::new());
+    // Consecutive entries of one group are collected, because they fit into one record.
+    let mut run_group = GroupNo(0);
+    let mut run = Vec::<Entry>::new();
     for Read { group, span, mut entries } in read {
         let Some(live) = still_live(tables, group, &span) else { continue };
         entries.retain(|entry| live.contains(entry.index));
@@ -248,5 +278,6 @@ fn copies_of(tables: &Tables, read: Vec<Read>) -> Payload {
 fn still_live(tables: &Tables, group: GroupNo, span: &Span) -> Option<IndexRange> {
     let inside = tables.group(group)?.bounds?.intersection(span.range)?;
     let now = tables.span(group, inside.first())?;
-    now.range.intersection(inside).filter(|_| (now.frame, now.at) == (span.frame, span.at))
+    let is_same = now.frame == span.frame && now.at == span.at;
+    if is_same { now.range.intersection(inside) } else { None }
 }

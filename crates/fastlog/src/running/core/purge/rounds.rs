@@ -16,10 +16,16 @@ use crate::files::removed::Removed;
 use crate::format::{FramePlace, Payload, SegmentNo};
 use crate::running::core::Core;
 use crate::write::reserve::Claim;
-use crate::write::space::Proof;
 
 type Segments = BTreeSet<SegmentNo>;
 
+/// A round, and the live spans in its segments.
+struct Plan {
+    round: Round,
+    spans: Vec<Listed>,
+}
+
+/// What a round has achieved.
 struct Outcome {
     /// Whether the round has taken any segment out of the log.
     has_released: bool,
@@ -36,40 +42,42 @@ impl Core {
         goal: Goal,
     ) -> Result<(), Error> {
         // Later segments are left to the next purge, so that busy writers cannot keep this one going.
-        let mut candidates: Segments = self.state().segments.keys().copied().collect();
-        let (mut unreadable, mut is_first) = (Ok(()), true);
+        let mut candidates: Segments = self.state().segments.extents.keys().copied().collect();
+        let mut first_read_error = None;
+        let mut is_first_round = true;
         loop {
             let mut survey = self.survey(&mut purges.measurements);
-            if unreadable.is_ok() {
+            if first_read_error.is_none() {
                 self.state().counted.needed_by = survey.needed_by();
             }
-            let Some((round, spans)) = self.next_round(purges, &mut survey, &candidates, goal)
-            else {
-                return unreadable;
+            let Some(plan) = self.plan_round(purges, &mut survey, &candidates, goal) else {
+                return first_read_error.map_or(Ok(()), Err);
             };
-            // A log that is being closed still gets one round, so that a compaction just before frees its space.
-            if !std::mem::take(&mut is_first) {
+            // A log that is being closed still gets one round, so that a compaction just before the
+            // close frees its space.
+            if !is_first_round {
                 self.check_running()?;
             }
-            if round.segments.contains(&survey.active) {
+            is_first_round = false;
+            if plan.round.segments.contains(&survey.active) {
                 // It may get more entries until it has ended, so the round is planned again.
                 self.end_segment(survey.active)?;
                 continue;
             }
             let Outcome { has_released, copied } =
-                self.run_round(purges, archive, (&survey, &round, &spans), goal)?;
+                self.run_round(purges, archive, &survey, &plan, goal)?;
             match copied {
                 Copied::All => {}
-                Copied::Unreadable(error) => unreadable = unreadable.and(Err(error)),
+                Copied::Unreadable(error) => first_read_error = first_read_error.or(Some(error)),
                 // Another program has taken the room, but this round has made some for the next.
                 Copied::Unwritten(error @ Error::Io(_)) if error.is_full() && has_released => {
-                    let _shows_in_the_room = self.make_room(0, Proof::Report);
+                    self.update_room();
                     continue;
                 }
                 Copied::Unwritten(error) => return Err(error),
             }
-            candidates.retain(|number| !round.segments.contains(number));
-            let _shows_in_the_room = self.make_room(0, Proof::Report);
+            candidates.retain(|number| !plan.round.segments.contains(number));
+            self.update_room();
         }
     }
 
@@ -78,45 +86,48 @@ impl Core {
         self: &Arc<Self>,
         purges: &mut Purges,
         archive: Option<&dyn Archive>,
-        (survey, round, spans): (&Survey, &Round, &[Listed]),
+        survey: &Survey,
+        plan: &Plan,
         goal: Goal,
     ) -> Result<Outcome, Error> {
         let (dead, live): (Segments, Segments) =
-            round.segments.iter().partition(|it| survey.is_dead(**it));
-        let (mut released, mut copied) = (Segments::new(), Copied::All);
+            plan.round.segments.iter().partition(|number| survey.is_dead(**number));
+        let mut released = Segments::new();
+        let mut copied = Copied::All;
         // Dead segments go to the archive first. While it refuses them, copies would only fill the disk.
         let mut archived = self.archive_segments(archive, &dead, &mut released);
         if archived.is_ok() && !live.is_empty() {
             if survey.reserve_lacks_base() {
-                let _shows_in_the_room = self.make_room(0, Proof::Report);
+                self.update_room();
             }
-            self.state().begin_round(round.copied_bytes, self.files.free_bytes());
-            copied = self.copy_forward(spans).unwrap_or_else(Copied::Unwritten);
+            self.state().begin_round(plan.round.copied_bytes, self.files.free_bytes());
+            copied = self.copy_forward(&plan.spans).unwrap_or_else(Copied::Unwritten);
             let survey = self.survey(&mut purges.measurements);
             let emptied = live.into_iter().filter(|number| survey.is_dead(*number)).collect();
             archived = self.archive_segments(archive, &emptied, &mut released);
         }
-        // The counts have chosen the segments, but only what the index shows to be free is removed.
+        // The survey relies on counters. As a safeguard, a segment stays if the index still points to it.
         for (needed, _) in Listed::by_segment(&self.list_spans(&released)) {
             released.remove(&needed);
         }
         let recorded = self.release_segments(purges, &released);
-        self.state().end_round();
-        recorded.and(archived).and(self.remove_old_files(purges, goal))?;
+        self.state().space.end_round();
+        let removed = self.remove_old_files(purges, goal);
+        recorded.and(archived).and(removed)?;
         Ok(Outcome { has_released: !released.is_empty(), copied })
     }
 
-    /// The best round, and the live spans in its segments. Before entries are copied, their size is
+    /// Chooses the best round. Before entries are copied, their size is
     /// measured, because the estimate may make a segment look emptier than it is.
-    fn next_round(
+    fn plan_round(
         self: &Arc<Self>,
         purges: &mut Purges,
         survey: &mut Survey,
         candidates: &Segments,
         goal: Goal,
-    ) -> Option<(Round, Vec<Listed>)> {
+    ) -> Option<Plan> {
         loop {
-            let round = survey.round(candidates, goal, self.state().bytes_of_waiters)?;
+            let round = survey.round(candidates, goal, self.state().space.bytes_of_waiters)?;
             let spans =
                 if round.copied_bytes > 0 { self.list_spans(&round.segments) } else { Vec::new() };
             let mut is_measured = true;
@@ -127,7 +138,7 @@ impl Core {
                 }
             }
             if is_measured {
-                return Some((round, spans));
+                return Some(Plan { round, spans });
             }
         }
     }
@@ -149,7 +160,10 @@ impl Core {
         segments: &Segments,
         released: &mut Segments,
     ) -> Result<(), Error> {
-        let Some(archive) = archive.filter(|_| !segments.is_empty()) else {
+        if segments.is_empty() {
+            return Ok(());
+        }
+        let Some(archive) = archive else {
             released.extend(segments);
             return Ok(());
         };
@@ -158,7 +172,7 @@ impl Core {
         self.sync_written()?;
         for number in segments.iter().copied() {
             let segment = match self.files.segment(number) {
-                // The log does not need the file, so this is said once and stops no later purge.
+                // The log does not need the file, so this is reported once, and later purges go on.
                 Err(error) if error.source.kind() == ErrorKind::NotFound => {
                     released.insert(number);
                     return Err(missing_segment_fault(number)
@@ -167,9 +181,10 @@ impl Core {
                 }
                 opened => opened?,
             };
-            // A power cut must not make a shortened segment longer than its copy again.
+            // The segment may have been trimmed. After a power cut it must not be longer than its copy.
             self.syncs.sync_file(&segment).map_err(|error| self.notify_failure(error))?;
-            let (path, file) = (segment.path.as_ref(), segment.file.as_ref());
+            let path = segment.path.as_ref();
+            let file = segment.file.as_ref();
             archive.keep(&PurgedSegment { uid: self.uid, number, path, file })?;
             released.insert(number);
         }
@@ -181,14 +196,14 @@ impl Core {
         if released.is_empty() {
             return Ok(());
         }
-        let removed = self.state().removed_with(released);
+        let removed = self.state().segments.removed_with(released);
         let base = self.write_base(&removed).map_err(|error| self.base_failed(error))?;
         self.record_removal(&removed, base)?;
         self.files.record_purge(removed);
         purges.old_files.add(released);
         let mut state = self.state();
         state.cache.remove_segments(released);
-        state.forget_segments(released);
+        state.segments.release(released);
         Ok(())
     }
 
@@ -210,10 +225,13 @@ impl Core {
     fn record_removal(&self, removed: &Removed, base: FramePlace) -> Result<(), Error> {
         let mut state = self.state();
         self.check_open(&state)?;
-        let ((op, now), newest) = (state.begin_sync(), state.active_segment);
+        let now = state.clock.now();
+        let last_op = state.progress.begin_sync(now);
+        let newest = state.segments.active;
         drop(state);
         let recorded = self.syncs.sync(now).and_then(|()| {
-            let base = Some(base).filter(|_| !removed.gaps.is_empty());
+            // Only the base lists the gaps, so the anchor must point to it if there are any.
+            let base = if removed.gaps.is_empty() { None } else { Some(base) };
             self.syncs.update_anchor_with_base(base, |anchor| {
                 anchor.oldest = removed.oldest;
                 anchor.newest = anchor.newest.max(newest);
@@ -222,7 +240,7 @@ impl Core {
         });
         recorded.map_err(|error| self.notify_failure(error))?;
         let mut state = self.state();
-        state.record_sync(op);
+        state.record_sync(last_op);
         self.notify(state, None);
         Ok(())
     }
@@ -235,9 +253,9 @@ impl Core {
         }
         self.check_open(&self.state())?;
         let own_bytes = if let Goal::Room(bytes) = goal { bytes } else { 0 };
-        let wanted_bytes = own_bytes + self.state().bytes_of_waiters;
+        let wanted_bytes = own_bytes + self.state().space.bytes_of_waiters;
         let removed = old_files.remove_all(self.disk(), wanted_bytes);
-        self.state().old_files = old_files.waiting();
+        self.state().segments.old_files = old_files.waiting();
         removed
     }
 }

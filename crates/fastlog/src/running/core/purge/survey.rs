@@ -1,10 +1,12 @@
 //! Chooses the segments that the next round of a purge removes, by what they cost and what they free.
+//!
+//! A segment is *dead* if it has no live entries. Removing any other costs a copy of those entries.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::format::{GroupNo, SegmentNo};
 use crate::running::core::Core;
-use crate::running::state::Extent;
+use crate::running::segments::Extent;
 use crate::write::disk::{Disk, copy_bytes};
 use crate::write::reserve::Claim;
 
@@ -71,8 +73,9 @@ pub(super) struct Survey {
     segments: BTreeMap<SegmentNo, Segment>,
     pub(super) active: SegmentNo,
     disk: Disk,
+    /// The size of the files that are prepared to become segments.
     spare_bytes: u64,
-    /// How much can be copied.
+    /// How many bytes of copies the disk has room for.
     copy_room_bytes: u64,
     largest_group: Option<GroupNo>,
 }
@@ -101,18 +104,21 @@ impl Core {
         self.state().disk(free)
     }
 
+    /// Takes stock of the segments. Forgets those of the `known` measurements that are outdated.
     pub(super) fn survey(&self, known: &mut Measurements) -> Survey {
-        let (spare_bytes, disk) = (self.spares.bytes(), self.disk());
+        let spare_bytes = self.spares.bytes();
+        let disk = self.disk();
         // A log that was opened above its size limit can only shrink by copying beyond it.
         let copy_room_bytes = self.files.room_beyond_limit().unwrap_or(0).max(disk.for_copies());
         let state = self.state();
         let mut segments = BTreeMap::new();
-        for (&number, &Extent { bytes, .. }) in &state.segments {
+        for (&number, &Extent { bytes, .. }) in &state.segments.extents {
             let estimated_bytes = state.tables.live.in_segment(number);
             segments
                 .insert(number, Segment { number, bytes, estimated_bytes, measured_bytes: None });
         }
-        let (active, largest_group) = (state.active_segment, state.tables.live.largest_group());
+        let active = state.segments.active;
+        let largest_group = state.tables.live.largest_group();
         drop(state);
         known.0.retain(|number, known| match segments.get_mut(number) {
             Some(segment) if segment.estimated_bytes == known.estimated_bytes => {
@@ -130,13 +136,14 @@ impl Survey {
     /// active segment counts too.
     pub(super) fn needed_by(&self) -> Option<GroupNo> {
         let end = if self.disk.is_tight() { self.active.next() } else { self.active };
-        let is_needed = self.segments.range(..end).any(|(_, it)| it.estimated_bytes > 0);
+        let is_needed = self.segments.range(..end).any(|(_, segment)| segment.estimated_bytes > 0);
         if is_needed { self.largest_group } else { None }
     }
 
     /// Whether a full segment has no live entries.
     pub(super) fn is_dead(&self, number: SegmentNo) -> bool {
-        number < self.active && self.segments.get(&number).is_some_and(|it| it.estimated_bytes == 0)
+        number < self.active
+            && self.segments.get(&number).is_some_and(|segment| segment.estimated_bytes == 0)
     }
 
     /// Whether copies could take the room for the base, because the reserve does not hold it.
@@ -166,66 +173,80 @@ impl Survey {
         awaited_bytes: u64,
     ) -> Option<Round> {
         let known = candidates.iter().filter_map(|number| self.segments.get(number));
-        let segments: Vec<&Segment> = known.filter(|it| it.is_worth_copying()).collect();
-        match goal {
-            Goal::Room(bytes) => self.round_for_room(segments, bytes),
-            Goal::Upkeep => Some(awaited_bytes)
-                .filter(|bytes| *bytes > 0)
-                .and_then(|bytes| self.round_for_room(segments.clone(), bytes))
-                .or_else(|| self.cheap_round(&segments))
-                .or_else(|| self.urgent_round(segments)),
+        let segments: Vec<&Segment> = known.filter(|segment| segment.is_worth_copying()).collect();
+        if let Goal::Room(bytes) = goal {
+            return self.round_for_room(segments, bytes);
         }
+        if awaited_bytes > 0
+            && let Some(round) = self.round_for_room(segments.clone(), awaited_bytes)
+        {
+            return Some(round);
+        }
+        self.cheap_round(&segments).or_else(|| self.urgent_round(segments))
     }
 
     /// A round that ends the writer's wait. If the usual order has none, the emptiest segments end it
     /// soonest.
     fn round_for_room(&self, mut segments: Vec<&Segment>, wanted_bytes: u64) -> Option<Round> {
-        let lacking = Some(self.disk.lacking_for(wanted_bytes)).filter(|bytes| *bytes > 0)?;
-        let usual = self.round_by_merit(segments.clone(), lacking);
-        usual.filter(|round| self.freed_bytes(round) >= lacking).or_else(|| {
-            // Ending the active segment must free clearly more than the headers of a new one take.
-            let least = self.disk.segment_bytes.min(self.disk.needs.shares.margin) / 4;
-            segments.retain(|it| it.number < self.active || it.freed_bytes() > least);
-            segments.sort_by(|one, other| other.gain().total_cmp(&one.gain()));
-            Some(self.fill(segments, lacking)).filter(|round| self.is_worth_it(round))
-        })
+        let lacking_bytes = self.disk.lacking_for(wanted_bytes);
+        if lacking_bytes == 0 {
+            return None;
+        }
+        if let Some(round) = self.round_by_merit(segments.clone(), lacking_bytes)
+            && self.freed_bytes(&round) >= lacking_bytes
+        {
+            return Some(round);
+        }
+        // Ending the active segment must free clearly more than the headers of a new one take.
+        let least_bytes = self.disk.segment_bytes.min(self.disk.needs.shares.margin) / 4;
+        segments
+            .retain(|segment| segment.number < self.active || segment.freed_bytes() > least_bytes);
+        segments.sort_by(|one, other| other.gain().total_cmp(&one.gain()));
+        self.if_worth_it(self.fill(segments, lacking_bytes))
     }
 
-    /// Takes the oldest segments first. A log then gets a gap only behind a segment that stays.
+    /// A round of the segments that free [`COPY_GAIN`] times their copies. It takes the oldest first, so
+    /// that a log gets a gap only behind a segment that stays.
     fn cheap_round(&self, segments: &[&Segment]) -> Option<Round> {
         // The entries in the newest full segment will probably be compacted soon.
         let newest = self.segments.range(..self.active).next_back().map(|(number, _)| *number);
-        let is_settled = |it: &Segment| Some(it.number) < newest || self.is_dead(it.number);
-        let cheap = segments.iter().copied().filter(|it| it.is_cheap() && is_settled(it));
+        let is_settled =
+            |segment: &Segment| Some(segment.number) < newest || self.is_dead(segment.number);
+        let cheap =
+            segments.iter().copied().filter(|segment| segment.is_cheap() && is_settled(segment));
         let round = self.fill(cheap, u64::MAX);
         let cost = round.copied_bytes + BASE_GAIN * self.disk.needs.base_bytes;
-        Some(round).filter(|round| !round.segments.is_empty() && round.removed_bytes >= cost)
+        if !round.segments.is_empty() && round.removed_bytes >= cost { Some(round) } else { None }
     }
 
-    /// A round if the room is running out.
+    /// A round if the room is running out: `room < what all segments would free / URGENT_GAIN`.
     fn urgent_round(&self, segments: Vec<&Segment>) -> Option<Round> {
-        let full = || segments.iter().filter(|it| it.number < self.active);
-        let most: u64 = full().map(|it| it.freed_bytes()).sum();
+        let full = || segments.iter().filter(|segment| segment.number < self.active);
+        let freeable_bytes: u64 = full().map(|segment| segment.freed_bytes()).sum();
         // A segment from a time with more space may need more room than appends leave.
-        let after_largest =
-            full().filter_map(|it| self.copy_room_bytes.checked_sub(it.copy_bytes())).min()?;
+        let after_largest = full()
+            .filter_map(|segment| self.copy_room_bytes.checked_sub(segment.copy_bytes()))
+            .min()?;
         let room = self.disk.for_appends().min(after_largest).saturating_add(self.spare_bytes);
-        let lacking = (most / URGENT_GAIN).checked_sub(room).filter(|bytes| *bytes > 0)?;
-        self.round_by_merit(segments, lacking)
+        let lacking_bytes = (freeable_bytes / URGENT_GAIN).saturating_sub(room);
+        if lacking_bytes == 0 {
+            return None;
+        }
+        self.round_by_merit(segments, lacking_bytes)
     }
 
     /// Weighs the gain of each full segment with its age, as the cleaner of a log-structured file
     /// system does. What is still live in an old segment will stay so, whereas a young segment gets
-    /// cheaper by waiting. With the age itself, and not its root, old segments that are nearly full
-    /// came too early, and skewed workloads wrote a sixth more.
+    /// cheaper by waiting. The weight is the root of the age: the age itself would pick old segments
+    /// that are nearly full too early, and skewed workloads would write a sixth more.
     fn round_by_merit(&self, mut segments: Vec<&Segment>, enough_bytes: u64) -> Option<Round> {
-        segments.retain(|it| it.number < self.active);
-        let merit = |it: &Segment| match it.estimated_bytes {
+        segments.retain(|segment| segment.number < self.active);
+        let merit = |segment: &Segment| match segment.estimated_bytes {
             0 => f64::MAX,
-            _ => it.gain() * ((self.active.0 - it.number.0) as f64).sqrt(),
+            _ => segment.gain() * ((self.active.0 - segment.number.0) as f64).sqrt(),
         };
         segments.sort_by(|one, other| merit(other).total_cmp(&merit(one)));
-        Some(self.fill(segments, enough_bytes)).filter(|round| self.is_worth_it(round))
+        self.if_worth_it(self.fill(segments, enough_bytes))
     }
 
     /// Takes segments in their order. Dead ones suffice if they free `enough_bytes`. Once a round
@@ -239,10 +260,12 @@ impl Survey {
         let mut round = Round::default();
         for segment in segments {
             let copied_bytes = round.copied_bytes + segment.copy_bytes();
-            let limit = match round.copied_bytes {
-                _ if self.freed_bytes(&round) < enough_bytes => self.disk.round_bytes(),
-                0 => 0,
-                _ => self.disk.segment_bytes,
+            let limit = if self.freed_bytes(&round) < enough_bytes {
+                self.disk.round_bytes()
+            } else if round.copied_bytes == 0 {
+                0
+            } else {
+                self.disk.segment_bytes
             };
             let is_first_copy = round.copied_bytes == 0 && limit > 0;
             let is_done = segment.copy_bytes() > 0 && copied_bytes > limit && !is_first_copy;
@@ -266,7 +289,9 @@ impl Survey {
         round.removed_bytes.saturating_sub(self.written_bytes(round))
     }
 
-    fn is_worth_it(&self, round: &Round) -> bool {
-        self.freed_bytes(round) > self.written_bytes(round) / COST_MAX
+    /// The round, unless it costs more than [`COST_MAX`] allows.
+    fn if_worth_it(&self, round: Round) -> Option<Round> {
+        let is_worth_it = self.freed_bytes(&round) > self.written_bytes(&round) / COST_MAX;
+        if is_worth_it { Some(round) } else { None }
     }
 }

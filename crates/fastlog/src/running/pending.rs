@@ -1,0 +1,336 @@
+//! The state of each group after all accepted batches. A new batch is checked against this state,
+//! because the tables lack the batches that readers do not see yet.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use crate::error::Refusal;
+use crate::format::{GroupNo, TooLarge};
+use crate::options::Options;
+use crate::support::group_map::GroupMap;
+use crate::support::watermarks::{GroupOps, OpNo, Watermarks};
+use crate::tables::batch::{Batch, Change, Effect, GroupExtent, StatePart};
+use crate::tables::groups::Tables;
+use crate::write::tail::check_size;
+use raftlog_model::{GroupId, HardState, LogIndex};
+
+/// The state of one group after its accepted batches.
+#[derive(Clone, Default)]
+struct Pending {
+    /// Where the group's entries begin and end; `None` if the tables have the current value.
+    extent: Option<GroupExtent>,
+    /// The hard state; `None` if the tables have the current value.
+    hard: Option<Arc<HardState>>,
+    /// The last operation that added, removed or replaced entries.
+    entries_op: OpNo,
+    /// The last operation that changed the group's term, its vote or one of its stable keys.
+    vote_op: OpNo,
+}
+
+impl Pending {
+    /// Records a change that was checked, and that leaves the group with `extent`.
+    fn record(&mut self, change: &Change, extent: GroupExtent, op: OpNo) {
+        self.extent = Some(extent);
+        match change {
+            Change::SetHardState(hard) => self.hard = Some(Arc::clone(hard)),
+            Change::State { .. } | Change::Name(_) => {}
+            Change::Remove => {
+                self.hard = Some(Arc::default());
+                self.entries_op = op;
+            }
+            Change::Append(_)
+            | Change::Truncate(_)
+            | Change::Compact { .. }
+            | Change::StartAfter(_) => self.entries_op = op,
+        }
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct TrackedGroup {
+    pending: Pending,
+    /// The operations that determine the group's watermarks.
+    ops: GroupOps,
+}
+
+/// What a batch is checked against, besides the pending state.
+pub(super) struct Context<'c> {
+    pub(super) tables: &'c Tables,
+    /// The number that the batch gets if it is accepted.
+    pub(super) op: OpNo,
+    /// The last operation that the tables show.
+    pub(super) visible: OpNo,
+    /// The last operation that is durable.
+    pub(super) durable: OpNo,
+}
+
+/// What the check of a batch has found out about it.
+#[derive(Default)]
+pub(super) struct Checked {
+    /// Whether the batch is acknowledged like a vote. True if it changes a term, a vote or a stable
+    /// key, or repeats a term or vote that is not durable yet.
+    pub(super) is_vote: bool,
+    /// Whether the batch does more than move commit indexes.
+    pub(super) changes_more_than_commits: bool,
+    added_groups: u64,
+    removed_groups: u64,
+    /// For each name that the batch assigns or frees: its new owner, or `None` if freed.
+    owners: Option<BTreeMap<GroupId, Option<GroupNo>>>,
+}
+
+impl Checked {
+    /// Records that the batch gives the name `id` to `group`, unless another group has that name.
+    /// `owner_before` had it before the batch.
+    fn assign_name(
+        &mut self,
+        id: &GroupId,
+        group: GroupNo,
+        owner_before: Option<GroupNo>,
+    ) -> Result<(), Refusal> {
+        // Earlier effects of the same batch may have given the name to a group, or freed it.
+        let owners = self.owners.get_or_insert_default();
+        let owner = owners.insert(id.clone(), Some(group)).unwrap_or(owner_before);
+        match owner {
+            Some(owner) if owner != group => Err(Refusal::GroupExists { group: owner }),
+            _ => Ok(()),
+        }
+    }
+}
+
+pub(crate) struct PendingGroups {
+    pub(crate) groups: GroupMap<TrackedGroup>,
+    /// Names of groups whose creation is accepted but not visible yet.
+    names: BTreeMap<GroupId, GroupNo>,
+    /// Groups whose removal may not be durable yet.
+    removed: Vec<GroupNo>,
+    /// Undo log of the batch being checked: the previous pending state of each changed group.
+    undo: Vec<(GroupNo, Pending)>,
+    /// The number for the next new group.
+    next_group: GroupNo,
+    /// How many groups there are after all accepted batches.
+    pub(super) count: u64,
+    groups_max: u64,
+    entry_bytes_max: u64,
+}
+
+impl PendingGroups {
+    pub(super) fn new(tables: &Tables, options: &Options) -> PendingGroups {
+        PendingGroups {
+            groups: GroupMap::default(),
+            names: BTreeMap::new(),
+            removed: Vec::new(),
+            undo: Vec::new(),
+            next_group: GroupNo(tables.highest_group.0.saturating_add(1)),
+            count: tables.groups.len() as u64,
+            groups_max: options.groups_max,
+            entry_bytes_max: options.entry_bytes_max,
+        }
+    }
+
+    /// The watermarks of a group, given those of the log.
+    pub(super) fn watermarks(&self, group: GroupNo, marks: &Watermarks) -> Watermarks {
+        let tracked = self.groups.get(group);
+        tracked.map(|tracked| tracked.ops.watermarks(marks)).unwrap_or_default()
+    }
+
+    /// Assigns a number to the new group `id`.
+    pub(super) fn reserve_number(
+        &mut self,
+        id: &GroupId,
+        tables: &Tables,
+    ) -> Result<GroupNo, Refusal> {
+        if let Some(owner) = tables.names.get(id).or_else(|| self.names.get(id)) {
+            return Err(Refusal::GroupExists { group: *owner });
+        }
+        let group = self.next_group;
+        // The highest number has no successor, so it is never assigned.
+        let Some(next) = group.0.checked_add(1) else {
+            return Err(Refusal::TooManyGroups { limit: u64::from(u32::MAX) - 1 });
+        };
+        self.next_group = GroupNo(next);
+        Ok(group)
+    }
+
+    /// Whether a batch must wait until earlier batches are visible. A compaction names the term of
+    /// an entry, and that term can only be checked once the entry is visible.
+    pub(super) fn must_wait_to_check_term(&self, batch: &Batch, visible: OpNo) -> bool {
+        batch.effects.as_slice().iter().any(|effect| {
+            matches!(effect.change, Change::Compact { .. })
+                && self.last_entries_op(effect.group) > visible
+        })
+    }
+
+    fn last_entries_op(&self, group: GroupNo) -> OpNo {
+        self.groups.get(group).map(|tracked| tracked.pending.entries_op).unwrap_or_default()
+    }
+
+    /// Checks a batch against everything that was accepted before it, and records what it changes.
+    /// A refused batch changes nothing.
+    pub(super) fn check(&mut self, batch: &Batch, context: &Context) -> Result<Checked, Refusal> {
+        check_size(&batch.payload)?;
+        if batch.largest_bytes as u64 > self.entry_bytes_max {
+            let limit = usize::try_from(self.entry_bytes_max).unwrap_or(usize::MAX);
+            return Err(TooLarge { what: "entry", len: batch.largest_bytes, limit }.into());
+        }
+        let mut checked = Checked::default();
+        for effect in batch.effects.as_slice() {
+            if let Err(refusal) = self.check_effect(effect, context, &mut checked) {
+                self.undo();
+                return Err(refusal);
+            }
+        }
+        let count = (self.count + checked.added_groups).saturating_sub(checked.removed_groups);
+        // A log that already has more groups than the limit may keep them, but may not gain more.
+        if count > self.groups_max.max(self.count) {
+            self.undo();
+            return Err(Refusal::TooManyGroups { limit: self.groups_max });
+        }
+        self.count = count;
+        self.undo.clear();
+        Ok(checked)
+    }
+
+    /// Rolls back the changes of a refused batch.
+    #[cold]
+    fn undo(&mut self) {
+        for (group, before) in self.undo.drain(..).rev() {
+            self.groups.get_or_default(group).pending = before;
+        }
+    }
+
+    /// Checks one effect of a batch, and records what it changes.
+    fn check_effect(
+        &mut self,
+        effect: &Effect,
+        context: &Context,
+        checked: &mut Checked,
+    ) -> Result<(), Refusal> {
+        let Effect { group, ref change } = *effect;
+        let tables = context.tables;
+        // The group is looked up only once, unless it has no pending state yet.
+        let slot = self.groups.get_mut(group).map(|tracked| &mut tracked.pending);
+        let known = slot.as_deref();
+        let before = known.and_then(|known| known.extent).unwrap_or_else(|| tables.extent(group));
+        match change {
+            Change::Name(id) => {
+                let owner = tables.names.get(id).or_else(|| self.names.get(id));
+                checked.assign_name(id, group, owner.copied())?;
+                if !before.exists {
+                    checked.added_groups += 1;
+                }
+            }
+            _ if !before.exists => return Err(Refusal::UnknownGroup { group }),
+            Change::Remove => {
+                if let Some(removed) = tables.group(group) {
+                    checked.owners.get_or_insert_default().insert(removed.id.clone(), None);
+                }
+                checked.removed_groups += 1;
+            }
+            _ => {}
+        }
+        let after = extent_after(effect, before, known, context)?;
+
+        let sets_hard_state = matches!(change, Change::SetHardState(_));
+        let changes_vote = changes_vote(effect, known, tables);
+        // A batch that repeats a term or a vote which is not durable yet must be synced too.
+        let repeats_unsynced_vote =
+            sets_hard_state && known.is_some_and(|known| known.vote_op > context.durable);
+        checked.is_vote |= changes_vote || repeats_unsynced_vote;
+        checked.changes_more_than_commits |= changes_vote || !sets_hard_state;
+
+        let pending = match slot {
+            Some(pending) => pending,
+            None => &mut self.groups.get_or_default(group).pending,
+        };
+        self.undo.push((group, pending.clone()));
+        pending.record(change, after, context.op);
+        if changes_vote {
+            pending.vote_op = context.op;
+        }
+        Ok(())
+    }
+
+    /// Records that a batch which passed [`PendingGroups::check`] is accepted as the operation `op`.
+    /// For `watermarks`, see [`GroupOps::push`].
+    pub(super) fn record_accepted(&mut self, batch: &Batch, op: OpNo, watermarks: &[OpNo]) {
+        for Effect { group, change } in batch.effects.as_slice() {
+            if let Some(tracked) = self.groups.get_mut(*group) {
+                tracked.ops.push(op, watermarks);
+            }
+            match change {
+                Change::Name(id) => {
+                    self.names.insert(id.clone(), *group);
+                    self.next_group = self.next_group.max(GroupNo(group.0.saturating_add(1)));
+                }
+                Change::Remove => {
+                    self.names.retain(|_, owner| owner != group);
+                    self.removed.push(*group);
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// Records that the tables show all accepted batches, and so have the names of all groups.
+    pub(super) fn forget_names(&mut self) {
+        if !self.names.is_empty() {
+            self.names.clear();
+        }
+    }
+
+    /// Forgets the groups whose removal is durable.
+    pub(super) fn forget_removed(&mut self, durable: OpNo, tables: &Tables) {
+        self.removed.retain(|group| {
+            let tracked = self.groups.get(*group);
+            let is_durable = tracked.is_none_or(|tracked| tracked.ops.last() <= durable);
+            if is_durable && tables.group(*group).is_none() {
+                self.groups.remove(*group);
+            }
+            !is_durable
+        });
+    }
+
+    /// Forgets the operations after `written`, which have failed.
+    pub(super) fn forget_failed(&mut self, written: OpNo, tables: &Tables) {
+        for tracked in self.groups.values_mut() {
+            // An earlier vote may still wait for its sync.
+            tracked.pending = Pending { vote_op: tracked.pending.vote_op, ..Pending::default() };
+            tracked.ops.remove_after(written);
+        }
+        self.names.clear();
+        self.count = tables.groups.len() as u64;
+    }
+}
+
+/// Where a group's entries begin and end after an effect, or why the effect is refused.
+#[inline(always)]
+fn extent_after(
+    effect: &Effect,
+    before: GroupExtent,
+    known: Option<&Pending>,
+    context: &Context,
+) -> Result<GroupExtent, Refusal> {
+    let tables_have_all_entries = known.is_none_or(|known| known.entries_op <= context.visible);
+    let term_at = |index: LogIndex| {
+        let exists = before.bounds.is_some_and(|bounds| bounds.contains(index));
+        if !exists || !tables_have_all_entries {
+            return None;
+        }
+        context.tables.span(effect.group, index).map(|span| span.shape.term)
+    };
+    before.after(effect, term_at)
+}
+
+/// Whether an effect changes its group's term or vote, or a stable key, which may hold either.
+#[inline(always)]
+fn changes_vote(effect: &Effect, known: Option<&Pending>, tables: &Tables) -> bool {
+    match &effect.change {
+        Change::State { part, .. } => matches!(**part, StatePart::Key(_)),
+        Change::SetHardState(new) => {
+            let pending = known.and_then(|known| known.hard.as_deref());
+            let old = pending.or_else(|| tables.group(effect.group).map(|group| &group.hard));
+            old.is_none_or(|old| old.term != new.term || old.vote != new.vote)
+        }
+        _ => false,
+    }
+}

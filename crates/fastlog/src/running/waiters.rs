@@ -1,0 +1,65 @@
+//! The threads and callbacks that wait for operations.
+
+use crate::running::group_commit::GroupCommit;
+use crate::running::watchers::Watchers;
+
+/// Why a thread waits or flushes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Role {
+    /// It waits for its own batch, and so will probably submit another one soon.
+    Submitter,
+    /// It waits for something else, or flushes only the batches of others.
+    Other,
+}
+
+pub(crate) struct Waiters {
+    pub(super) watchers: Watchers,
+    pub(crate) group_commit: GroupCommit,
+    /// Number of threads that sleep until operations make progress.
+    pub(super) sleepers: usize,
+    /// Number of threads that sleep or poll with [`Role::Submitter`].
+    submitters: usize,
+    /// Number of threads that have paused submissions, because they wait for the writer or need it
+    /// exclusively.
+    pub(crate) pauses: u32,
+}
+
+impl Waiters {
+    pub(super) fn new(group_commit: GroupCommit) -> Waiters {
+        Waiters {
+            watchers: Watchers::default(),
+            group_commit,
+            sleepers: 0,
+            submitters: 0,
+            pauses: 0,
+        }
+    }
+
+    pub(super) fn is_paused(&self) -> bool {
+        self.pauses > 0
+    }
+
+    pub(super) fn has_submitters(&self) -> bool {
+        self.submitters > 0
+    }
+
+    pub(super) fn begin_wait(&mut self, role: Role) {
+        if role == Role::Submitter {
+            self.submitters += 1;
+        }
+    }
+
+    pub(super) fn end_wait(&mut self, role: Role) {
+        if role == Role::Submitter {
+            self.submitters -= 1;
+        }
+    }
+
+    /// How many threads wait for their own batch during a flush, including the thread that flushes.
+    pub(super) fn submitters_with(&self, flusher: Role) -> usize {
+        match flusher {
+            Role::Submitter => self.submitters + 1,
+            Role::Other => self.submitters,
+        }
+    }
+}
