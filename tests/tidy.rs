@@ -1,6 +1,7 @@
 //! Checks the rules of `docs/architecture.md` that Cargo cannot enforce.
 
 mod boundaries;
+mod circles;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -12,7 +13,7 @@ use sha2::{Digest, Sha256};
 /// in no layer: it may use every module, and other modules re-export from it.
 type Layers = &'static [&'static [&'static str]];
 
-const ARCHITECTURE: [(&str, Layers); 4] = [
+const ARCHITECTURE: [(&str, Layers); 5] = [
     (
         "crates/store-core/src",
         &[
@@ -55,6 +56,25 @@ const ARCHITECTURE: [(&str, Layers); 4] = [
         ],
     ),
     ("src", &[&["bench"], &["ui"], &["commands"]]),
+    (
+        "crates/fastlog/src",
+        &[
+            &["policy"],
+            &["format"],
+            &["error", "reports"],
+            &["support"],
+            &["limits"],
+            &["counters", "options"],
+            &["files"],
+            &["tables"],
+            &["replay"],
+            &["read"],
+            &["write"],
+            &["running"],
+            &["extended_options"],
+            &["bulk", "log"],
+        ],
+    ),
 ];
 
 fn root() -> &'static Path {
@@ -138,7 +158,8 @@ fn no_import_runs_upwards() {
             assert_eq!(forbidden_modules(layers, &path, &text), [""; 0], "{dir}/{path}");
         }
     }
-    let [_, (_, store), (_, jobs), _] = ARCHITECTURE;
+    let [_, (_, store), (_, jobs), _, (_, engine)] = ARCHITECTURE;
+    assert_eq!(forbidden_modules(engine, "read/x.rs", "use crate::write::tail;"), ["write"]);
     assert_eq!(forbidden_modules(store, "formats/x.rs", "use crate::servers::all;"), ["servers"]);
     assert_eq!(
         forbidden_modules(jobs, "inspect.rs", "let x = crate::migrate::plan(y);"),
@@ -146,15 +167,22 @@ fn no_import_runs_upwards() {
     );
 }
 
-/// A name from the crate's root could come from any layer.
 #[test]
-fn the_store_has_at_most_a_dozen_modules_and_every_import_names_one() {
+fn the_store_has_at_most_a_dozen_modules() {
     let modules = fs::read_dir(root().join("crates/store/src")).expect("the store").count();
     assert!(modules <= 12, "{modules}");
-    let [_, (dir, layers), ..] = ARCHITECTURE;
-    for (path, text) in code(dir).into_iter().filter(|(path, _)| path != "lib.rs") {
+}
+
+/// A name from the crate's root could come from any layer.
+#[test]
+fn every_import_in_the_store_and_the_engine_names_a_module() {
+    let [_, store, _, _, engine] = ARCHITECTURE;
+    for (dir, layers) in [store, engine] {
         let is_module = |name: &&str| *name == "compat" || layers.concat().contains(name);
-        assert_eq!(used_modules(&text).into_iter().find(|name| !is_module(name)), None, "{path}");
+        for (path, text) in code(dir).into_iter().filter(|(path, _)| path != "lib.rs") {
+            let other = used_modules(&text).into_iter().find(|name| !is_module(name));
+            assert_eq!(other, None, "{dir}/{path}");
+        }
     }
 }
 

@@ -50,7 +50,7 @@ CHANGES = [suite("apply::(?!crashes|properties)|backup::(application|in_place)|m
 # per second come first. The survivors then meet the tests of their format or job.
 TESTS_BY_PLACE = [
     (
-        "crates/fastlog/src/archive",
+        "crates/fastlog/src/files/(archive|copy_format)",
         [suite("fastlog::archive::|cli::simulate::promises::jobs_leave_a_complete_target")],
     ),
     (
@@ -85,7 +85,7 @@ TESTS_BY_PLACE = [
 # A missing sync first meets these few tests, which take seconds. Only if it survives them do those above run.
 SYNC_TESTS_BY_PLACE = [
     (
-        "crates/fastlog/src/archive",
+        "crates/fastlog/src/files/(archive|copy_format)",
         [
             Tests("raftlog_fastlog", "the_copy_of_an_interrupted_purge"),
             suite("cli::simulate::promises::jobs_leave_a_complete_target"),

@@ -18,6 +18,22 @@
     )
 )]
 
+// The map of the crate. Each row uses only the rows below it.
+//
+//   log, bulk          the entry points: a running log, and the writer for conversions
+//   extended_options   options that open a log with an archive or a size limit
+//   running/           a log that many threads share. Its `mod.rs` follows an append to its sync
+//   write/             frames onto the disk, and the space for them
+//   read/              entries from memory or from the files; a log that is only read
+//   replay/            from the files to the tables. Its `mod.rs` follows a recovery
+//   tables/            what each group has, and where; batches
+//   files/             segments, the anchor, syncs and the archive
+//   options, counters  what a caller chooses, and what it can monitor
+//   limits             the permitted range of each option
+//   support/           locks, the clock, watermarks and events
+//   reports, error     what a call returns
+//   format/            the bytes of the files
+//   policy             what a mode promises
 mod bulk;
 mod counters;
 mod error;
