@@ -36,7 +36,8 @@ pub use sector::{Anchor, SectorError, SegmentHeader, Settings, SyncSlot};
 #[doc(hidden)]
 pub use wire::Malformed;
 
-/// The version number in every sector. Format 2 only adds record types, so it uses the same number.
+/// The version number in every sector, except in the anchor slots of a log with gaps. Format 2 only
+/// adds record types, so it uses the same number.
 #[doc(hidden)]
 pub const FORMAT_VERSION: u32 = 1;
 /// The version number in an anchor slot while the log has gaps.

@@ -15,10 +15,10 @@ fn hex(checksum: Masked) -> String {
 }
 
 /// The message for entries that cannot be read because of damage.
-pub(crate) fn unreadable_words(gap: IndexRange) -> String {
-    match gap.count() {
-        1 => format!("entry {} cannot be read", gap.first()),
-        _ => format!("entries {} … {} cannot be read", gap.first(), gap.last()),
+pub(crate) fn unreadable_words(hole: IndexRange) -> String {
+    match hole.count() {
+        1 => format!("entry {} cannot be read", hole.first()),
+        _ => format!("entries {} … {} cannot be read", hole.first(), hole.last()),
     }
 }
 

@@ -7,6 +7,7 @@ use std::ops::Range;
 
 use crate::format::{Gap, SegmentNo};
 
+/// The set of removed segments: all segments before `oldest`, and the segments in `gaps`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Removed {
     /// All segments before this one are removed.
@@ -49,7 +50,7 @@ impl Removed {
     }
 
     /// The gap that `number` is in.
-    pub(crate) fn gap_with(&self, number: SegmentNo) -> Option<&Gap> {
+    pub(crate) fn gap_containing(&self, number: SegmentNo) -> Option<&Gap> {
         let next = self.gaps.partition_point(|gap| gap.segments.end <= number);
         let gap = self.gaps.get(next)?;
         gap.segments.contains(&number).then_some(gap)
@@ -62,12 +63,12 @@ impl Removed {
     }
 
     pub(crate) fn contains(&self, number: SegmentNo) -> bool {
-        number < self.oldest || self.gap_with(number).is_some()
+        number < self.oldest || self.gap_containing(number).is_some()
     }
 
     /// The first segment from `number` on that is not removed.
     pub(crate) fn next_kept(&self, number: SegmentNo) -> SegmentNo {
-        self.gap_with(number).map_or(number.max(self.oldest), |gap| gap.segments.end)
+        self.gap_containing(number).map_or(number.max(self.oldest), |gap| gap.segments.end)
     }
 
     /// All removed segments, as ascending ranges.

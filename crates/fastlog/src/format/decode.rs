@@ -248,7 +248,7 @@ fn take_base_part(mut body: PayloadReader<'_>) -> Result<BasePart, Malformed> {
     Ok(BasePart { oldest_needed, number, is_last })
 }
 
-/// Decodes the body of any record other than an entries record; `None` if the type is unknown.
+/// Decodes the body of a format 1 record other than an entries record; `None` for any other type.
 fn take_op(record_type: u8, mut body: PayloadReader<'_>) -> Result<Option<Op<'_>>, Malformed> {
     let reader = &mut body;
     let op = match record_type {

@@ -1,7 +1,7 @@
 //! Encodes and decodes the three structures that each fill one disk sector:
 //!
 //! - a segment header, at the start of each segment (segments are the files with the entries),
-//! - a sync slot, which records how far a segment was synced,
+//! - a sync slot, in each segment, which records how far the log was synced,
 //! - an anchor slot, which records the segments and the settings of the log.
 //!
 //! Sync slots and anchor slots exist in pairs. Each write goes to the older slot of the pair, so if

@@ -248,8 +248,12 @@ impl Follower {
             StepOp::Record(bytes) => {
                 if let Ok(Some(record)) = Records::new(&bytes).next_record() {
                     match record.op {
-                        Op::Group { id, .. } => drop(self.names.insert(record.group, id)),
-                        Op::GroupRemoval => drop(self.names.remove(&record.group)),
+                        Op::Group { id, .. } => {
+                            self.names.insert(record.group, id);
+                        }
+                        Op::GroupRemoval => {
+                            self.names.remove(&record.group);
+                        }
                         _ => {}
                     }
                 }

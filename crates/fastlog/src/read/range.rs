@@ -41,8 +41,8 @@ pub(crate) trait Lookup: Send + Sync {
     fn first_entry_from(&self, _group: GroupNo, _from: LogIndex) -> Option<LogIndex> {
         None
     }
-    /// The damage that explains the gap before the entry `next`, or at the end of the group.
-    fn cause_of_gap(&self, _group: GroupNo, _next: Option<LogIndex>) -> Option<Fault> {
+    /// The damage that explains the hole before the entry `next`, or at the end of the group.
+    fn cause_of_hole(&self, _group: GroupNo, _next: Option<LogIndex>) -> Option<Fault> {
         None
     }
     /// Whether the entry `index`, which was in the frame `old` and is not there now, was only
@@ -72,7 +72,8 @@ pub(crate) trait Lookup: Send + Sync {
     fn request_load(&self, _place: FramePlace, _len: u64) {}
 }
 
-/// Whether the entry `index` that was in `old` is still part of its group's history.
+/// Whether the entry `index` that was in `old` has not been replaced since. An entry that was only
+/// compacted or copied forward counts as unchanged.
 fn is_unchanged(lookup: &dyn Lookup, group: GroupNo, index: LogIndex, old: &Span) -> bool {
     let current = lookup.chunk(group, index).and_then(|chunk| chunk.span(index));
     let is_elsewhere = current.is_some_and(|span| span.frame != old.frame || span.at != old.at);
@@ -106,7 +107,7 @@ pub(crate) struct RangeReader {
     part: Option<Span>,
     cursor: Cursor,
     /// The frame that was used most recently.
-    frame: Option<Frame>,
+    frame: Option<LoadedFrame>,
     /// The most recently used block of cached frames, or the frames of a wide span.
     block: Option<Block>,
     reader: Option<SegmentReader>,
@@ -137,15 +138,16 @@ struct SegmentPath {
     path: Arc<Path>,
 }
 
-/// A frame that was checked, or that this process wrote.
-struct Frame {
+/// A frame in memory. Its checksum was verified, or this process wrote it.
+struct LoadedFrame {
     place: FramePlace,
+    /// The payload, or a part of it. If the frame is in a block, the later frames follow.
     records: SharedBytes,
     /// Where `records` begin in the payload, if only a part of the frame was read.
     part_at: Option<usize>,
 }
 
-impl Frame {
+impl LoadedFrame {
     /// Whether `records` contain all entries of `span`.
     fn holds(&self, span: &Span) -> bool {
         if self.place != span.frame {
@@ -197,7 +199,7 @@ impl RangeReader {
     }
 
     /// Returns the index of the next entry and the span that contains it; `None` at the end of the
-    /// range. If the next entry is missing, returns a single error for the whole gap.
+    /// range. If the next entry is missing, returns a single error for the whole hole.
     fn next_span(&mut self) -> Result<Option<(LogIndex, Span)>, Error> {
         let Some(wanted) = self.next else { return Ok(None) };
         if wanted > self.last {
@@ -213,18 +215,18 @@ impl RangeReader {
             self.next = None;
             return Err(Error::Gone { index: wanted });
         }
-        Err(self.skip_gap(wanted).into())
+        Err(self.skip_hole(wanted).into())
     }
 
     /// Moves past the missing entries from `wanted` on, and returns the fault that explains them.
-    fn skip_gap(&mut self, wanted: LogIndex) -> Fault {
+    fn skip_hole(&mut self, wanted: LogIndex) -> Fault {
         let next_present = self.source.lookup.first_entry_from(self.group, wanted);
         self.next = next_present.filter(|next| *next <= self.last);
         let missing_last = self.next.and_then(LogIndex::previous).unwrap_or(self.last);
-        let cause = self.source.lookup.cause_of_gap(self.group, next_present);
+        let cause = self.source.lookup.cause_of_hole(self.group, next_present);
         let fault = cause.unwrap_or_else(|| {
-            let gap = IndexRange::new(wanted, missing_last).unwrap_or(IndexRange::single(wanted));
-            Fault::new(Code::DAMAGE, FaultKind::Note { found: unreadable_words(gap) })
+            let hole = IndexRange::new(wanted, missing_last).unwrap_or(IndexRange::single(wanted));
+            Fault::new(Code::DAMAGE, FaultKind::Note { found: unreadable_words(hole) })
         });
         fault.at_index(wanted)
     }
@@ -268,7 +270,7 @@ impl RangeReader {
     /// Builds the entry that `view` describes, from the current frame.
     #[inline]
     fn placed(&mut self, view: &EntryView, span: &Span) -> Result<PlacedEntry, Error> {
-        let place = self.place_of(span, self.records_at() + view.span.start, view.span.len());
+        let place = self.place_of(span, self.records_start() + view.span.start, view.span.len());
         let records = self.frame.as_ref().map(|frame| &frame.records);
         match records.and_then(|records| view.to_entry(records)) {
             Some(entry) => Ok(PlacedEntry { entry, place }),
@@ -285,7 +287,11 @@ impl RangeReader {
             kind_code: view.kind_code,
             payload_len_bytes: view.payload.as_ref().map_or(0, |payload| payload.len() as u64),
             extensions_len_bytes: view.extensions.as_ref().map_or(0, |bytes| bytes.len() as u64),
-            place: Some(self.place_of(&span, self.records_at() + view.span.start, view.span.len())),
+            place: Some(self.place_of(
+                &span,
+                self.records_start() + view.span.start,
+                view.span.len(),
+            )),
         }))
     }
 
@@ -322,13 +328,13 @@ impl RangeReader {
             self.cursor
         } else {
             let at_in_payload = usize::try_from(span.at).unwrap_or(usize::MAX);
-            Cursor { index: span.range.first(), at: at_in_payload - self.records_at() }
+            Cursor { index: span.range.first(), at: at_in_payload - self.records_start() }
         };
         let term = span.shape.term;
         let skip = index.0 - nearest.0;
         let Ok(view) = EntryView::decode_after(records, at, skip, index, term) else {
             let kind = FaultKind::field("entry", "a valid value", "invalid");
-            let place = self.place_of(&span, self.records_at() + at, 0);
+            let place = self.place_of(&span, self.records_start() + at, 0);
             return Err(Fault::new(Code::UNDECODABLE, kind).at(place).at_index(index).into());
         };
         self.continue_after(index, view.span.end, &span);
@@ -336,7 +342,7 @@ impl RangeReader {
     }
 
     /// Where the records of `self.frame` begin in its payload.
-    fn records_at(&self) -> usize {
+    fn records_start(&self) -> usize {
         self.frame.as_ref().and_then(|frame| frame.part_at).unwrap_or_default()
     }
 

@@ -222,7 +222,7 @@ impl Lookup for Tables {
         self.group(group)?.entries.first_at_or_after(from)
     }
 
-    fn cause_of_gap(&self, group: GroupNo, next: Option<LogIndex>) -> Option<Fault> {
-        self.causes_of_gaps.get(&(group, next)).cloned()
+    fn cause_of_hole(&self, group: GroupNo, next: Option<LogIndex>) -> Option<Fault> {
+        self.causes_of_holes.get(&(group, next)).cloned()
     }
 }

@@ -11,6 +11,7 @@
 //!
 //! 1. **Read the anchor.** `AnchorSlots::read` yields the oldest and the newest segment in use, and
 //!    a sync point. If purges have left gaps between the segments, `Removed::read` lists them.
+//!    `Files::take_spares` sets aside the blank segments that were created in advance.
 //! 2. **Start the walk.** `Walk::new` begins with empty tables, the anchor's sync point and the
 //!    segments that are not removed. `Walk::run` then repeats steps 3 to 6 for each segment.
 //! 3. **Enter a segment.** `Walk::enter_next_segment` checks its header, and takes the sync points
@@ -32,9 +33,10 @@
 //!    `rewrite_unsynced` makes the frames after the highest sync point durable, and
 //!    `remove_later_segments` removes the segments after the stop.
 //!
-//! A log that is only read omits step 9, and continues after damage (`read_past_damage`):
-//! `Walk::find_next_batch` finds the next intact batch, `recovery::judge_damage` describes what was
-//! lost before it, and `Walk::resume_at` makes the next `Walk::run` start there.
+//! A log that is only read omits step 9, and continues after damage (`read_past_damage` in
+//! `read/view/faults.rs`): `Walk::find_next_batch` finds the next intact batch,
+//! `recovery::judge_damage` describes what was lost before it, and `Walk::resume_at` makes the next
+//! `Walk::run` start there.
 //!
 //! | module | contents |
 //! |---|---|

@@ -18,9 +18,10 @@ pub(crate) struct Evidence {
     pub(crate) expected: Option<Sequence>,
     /// Highest sync point found, before or after the point where replay stopped.
     pub(crate) sync_point: Sequence,
-    /// Whether anything other than zeros follows in the segment.
+    /// Whether an unfinished batch or other data follows in the segment. Zeros and the old contents
+    /// of a recycled file do not count.
     pub(crate) bytes_follow: bool,
-    /// Whether a segment that the anchor file lists as in use has no valid header.
+    /// Whether a segment that the anchor file lists as in use is missing or has no valid header.
     pub(crate) header_lost: bool,
     /// Whether later segments exist that do not continue the log.
     pub(crate) segments_follow: bool,
@@ -39,7 +40,7 @@ pub(crate) enum Case {
     Damaged,
     /// The log ends before a frame that was synced.
     Missing,
-    /// A segment that is in use has no valid header.
+    /// A segment that is in use is missing or has no valid header.
     HeaderLost,
 }
 
@@ -66,6 +67,8 @@ impl Case {
                 Case::End
             };
         };
+        // A lost header is always damage. It is reported unless this segment has a damaged synced
+        // frame, which comes earlier in the log.
         if evidence.header_lost && !evidence.bytes_follow {
             return Case::HeaderLost;
         }
@@ -102,7 +105,8 @@ pub(crate) struct Verdict {
     /// batch at which the log continues, this is instead the sequence number of the last frame that
     /// is lost before that batch.
     pub(crate) sync_point: Sequence,
-    /// Like `sync_point`, but only from data before the stop, which recovery keeps.
+    /// The highest sync point that the walk had found when it stopped. Unlike `sync_point`, it
+    /// ignores what the search found after the stop, which recovery does not keep.
     pub(crate) sync_point_before: Sequence,
     /// Sequence number of the expected frame.
     pub(crate) expected: Sequence,
@@ -169,7 +173,7 @@ pub(crate) fn judge_damage(
     // `Verdict::fault` names the last lost frame, which is the one before `next_batch`.
     let last_lost = next_batch.map(|(_, frame)| Sequence(frame.sequence.0.saturating_sub(1)));
     // The frames of a gap were removed, not lost.
-    let gap = stop.place.and_then(|at| walk.removed.gap_with(at.segment.next()));
+    let gap = stop.place.and_then(|at| walk.removed.gap_containing(at.segment.next()));
     let before_gap = gap.and_then(|gap| gap.before).map_or(Sequence(u64::MAX), |head| head.last());
     let sync_point = last_lost.unwrap_or(walk.sync_point).min(before_gap).max(expected);
     let sync_point_before = walk.sync_point;

@@ -42,7 +42,8 @@ pub(crate) struct WalkedSegment {
 /// Why a walk stopped.
 #[derive(Clone, Debug)]
 pub(crate) struct Stop {
-    /// Where the next frame, or the unfinished batch, should begin; `None` without a segment.
+    /// The end of the last complete batch, where the next batch should begin; `None` if the walk
+    /// has not entered any segment.
     pub(crate) place: Option<FramePlace>,
     /// What was found instead of the next frame or header.
     pub(crate) reason: FaultKind,
@@ -251,7 +252,7 @@ impl<'f> Walk<'f> {
     fn next_segment_continues(&self) -> Result<bool, Error> {
         let Some(current) = self.walked.keys().next_back() else { return Ok(false) };
         let Some(&next) = self.unread.first() else { return Ok(false) };
-        let expected = match self.removed.gap_with(current.next()) {
+        let expected = match self.removed.gap_containing(current.next()) {
             // The last frames before the gap are missing.
             Some(gap) if gap.before.is_some_and(|before| before != self.head) => return Ok(false),
             Some(gap) => gap.after,
@@ -291,8 +292,8 @@ impl<'f> Walk<'f> {
         Point { place: FramePlace { segment: number, offset }, head: self.head }
     }
 
-    /// Applies batches. After an error, the walk is positioned before the batch that cannot be
-    /// applied.
+    /// Applies the batches of `section`. After an error, the walk is positioned before the batch
+    /// that cannot be applied, but the earlier steps of that batch are not undone.
     fn apply_section(&mut self, number: SegmentNo, section: Section) -> Result<(), Error> {
         self.sync_point = self.sync_point.max(section.sync_point);
         self.known_frames.extend(section.known_frames);

@@ -25,7 +25,7 @@ impl<T> Default for GroupMap<T> {
 }
 
 /// The page of a group, and its position there.
-pub(crate) fn place_of(number: GroupNo) -> (u32, usize) {
+pub(crate) fn page_and_position(number: GroupNo) -> (u32, usize) {
     (number.0 / PAGE_GROUPS, (number.0 % PAGE_GROUPS) as usize)
 }
 
@@ -36,26 +36,26 @@ impl<T: Default> GroupMap<T> {
 
     #[inline]
     pub(crate) fn get(&self, number: GroupNo) -> Option<&T> {
-        let (page, at) = place_of(number);
+        let (page, at) = page_and_position(number);
         self.pages.get(&page)?.get(at)?.as_deref()
     }
 
     #[inline]
     pub(crate) fn get_mut(&mut self, number: GroupNo) -> Option<&mut T> {
-        let (page, at) = place_of(number);
+        let (page, at) = page_and_position(number);
         self.pages.get_mut(&page)?.get_mut(at)?.as_deref_mut()
     }
 
     #[allow(clippy::indexing_slicing, reason = "the position is a remainder of the page's size")]
     pub(crate) fn get_or_default(&mut self, number: GroupNo) -> &mut T {
-        let (page, at) = place_of(number);
+        let (page, at) = page_and_position(number);
         let page = self.pages.entry(page).or_insert_with(|| Box::new([const { None }; _]));
         self.len += usize::from(page[at].is_none());
         page[at].get_or_insert_default()
     }
 
     pub(crate) fn remove(&mut self, number: GroupNo) -> Option<T> {
-        let (key, at) = place_of(number);
+        let (key, at) = page_and_position(number);
         let page = self.pages.get_mut(&key)?;
         let removed = page.get_mut(at)?.take()?;
         if page.iter().all(Option::is_none) {
@@ -67,7 +67,7 @@ impl<T: Default> GroupMap<T> {
 
     /// The groups from `first` on.
     pub(crate) fn iter_from(&self, first: GroupNo) -> impl Iterator<Item = (GroupNo, &T)> {
-        let (first_page, _) = place_of(first);
+        let (first_page, _) = page_and_position(first);
         let slots = self.pages.range(first_page..).flat_map(|(key, page)| {
             page.iter().zip(0..PAGE_GROUPS).map(move |(slot, at)| (key * PAGE_GROUPS + at, slot))
         });

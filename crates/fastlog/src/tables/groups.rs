@@ -50,16 +50,16 @@ pub(crate) struct Tables {
     /// Whether the replay has skipped damage, which explains why entries within the bounds of a
     /// later base may be missing.
     has_skipped_damage: bool,
-    /// The damage that explains a run of missing entries. The key is the group and the entry after
-    /// the run, which is `None` if the run is at the end of the group.
-    pub(crate) causes_of_gaps: BTreeMap<(GroupNo, Option<LogIndex>), Fault>,
+    /// The damage that explains a hole, a range of missing entries. The key is the group and the
+    /// entry after the hole, which is `None` if the hole is at the end of the group.
+    pub(crate) causes_of_holes: BTreeMap<(GroupNo, Option<LogIndex>), Fault>,
     /// Whether compacted entries are retained as history, so that a log can be shown together with
     /// its archive.
     pub(crate) keeps_history: bool,
     /// How many entries of each group are not shown because files of the archive are missing.
     pub(crate) hidden_history: BTreeMap<GroupNo, u64>,
     /// Whether the files may end before their valid base, as those of an archive do. An older base
-    /// is then the best source of names and keys.
+    /// is then the best source of names and keys. Set if the directory has no anchor file.
     pub(crate) may_lack_base: bool,
     /// The highest number that was ever assigned to a group.
     pub(crate) highest_group: GroupNo,
@@ -83,7 +83,7 @@ impl Tables {
             removed,
             is_complete: false,
             has_skipped_damage: false,
-            causes_of_gaps: BTreeMap::new(),
+            causes_of_holes: BTreeMap::new(),
             keeps_history: false,
             hidden_history: BTreeMap::new(),
             may_lack_base: false,

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use crate::format::{GroupNo, SegmentNo};
-use crate::support::group_map::{PAGE_GROUPS, place_of};
+use crate::support::group_map::{PAGE_GROUPS, page_and_position};
 
 /// The sums of what [`EntryIndex::live_bytes`] reports.
 ///
@@ -29,7 +29,7 @@ impl LiveBytes {
             Some(mut last) if *last.key() == segment => *last.get_mut() += bytes,
             _ => *self.segments.entry(segment).or_default() += bytes,
         }
-        let (key, at) = place_of(group);
+        let (key, at) = page_and_position(group);
         let page = self.groups.entry(key).or_insert_with(|| Box::new([0; _]));
         if let Some(of_group) = page.get_mut(at) {
             *of_group += bytes;
@@ -44,7 +44,7 @@ impl LiveBytes {
                 self.segments.remove(&segment);
             }
         }
-        let (key, at) = place_of(group);
+        let (key, at) = page_and_position(group);
         if let Some(page) = self.groups.get_mut(&key)
             && let Some(of_group) = page.get_mut(at)
         {
@@ -60,7 +60,7 @@ impl LiveBytes {
     }
 
     pub(crate) fn of_group(&self, group: GroupNo) -> u64 {
-        let (key, at) = place_of(group);
+        let (key, at) = page_and_position(group);
         self.groups.get(&key).and_then(|page| page.get(at)).copied().unwrap_or_default()
     }
 

@@ -3,7 +3,7 @@
 use std::io::ErrorKind;
 use std::sync::Arc;
 
-use super::{Cursor, DENSE_SPANS, Frame, RangeReader, SegmentPath};
+use super::{Cursor, DENSE_SPANS, LoadedFrame, RangeReader, SegmentPath};
 use crate::error::Error;
 use crate::files::fault::{frame_fault, missing_segment_fault, unreadable_words};
 use crate::files::segment_reader::{READ_BYTES, SegmentReader};
@@ -51,7 +51,7 @@ impl RangeReader {
             if let Some(part) = block.parts(*span, place).find(|part| part.range.contains(index))
                 && let Some(records) = block.records(part.frame)
             {
-                self.frame = Some(Frame { place: part.frame, records, part_at: None });
+                self.frame = Some(LoadedFrame { place: part.frame, records, part_at: None });
                 self.part = Some(part);
                 self.cursor.at = Cursor::UNKNOWN;
                 return Ok(part);
@@ -88,22 +88,24 @@ impl RangeReader {
             in_memory = self.block.as_ref().and_then(|block| block.records(place));
         }
         self.frame = Some(match in_memory {
-            Some(records) => Frame { place, records, part_at: None },
+            Some(records) => LoadedFrame { place, records, part_at: None },
             None => self.frame_from_file(index, span)?,
         });
         Ok(())
     }
 
     /// Reads the frame of `span`: with the following frames, only in part, or as a whole.
-    fn frame_from_file(&mut self, index: LogIndex, span: &Span) -> Result<Frame, Error> {
+    fn frame_from_file(&mut self, index: LogIndex, span: &Span) -> Result<LoadedFrame, Error> {
         let place = span.frame;
         if self.joins_frames
             && let Some(frame) = self.read_with_next_frames(index, span)?
         {
             return Ok(frame);
         }
-        let is_buffered =
-            self.reader.as_ref().is_some_and(|reader| reader.holds(place, least_bytes(span)));
+        let is_buffered = self
+            .reader
+            .as_ref()
+            .is_some_and(|reader| reader.holds(place, bytes_through_span(span)));
         if !is_buffered {
             if let Some(part) = self.read_own_part(index, place) {
                 return Ok(part);
@@ -112,7 +114,7 @@ impl RangeReader {
         }
         let records = self.read_frame(index, span)?;
         self.remember_if_shared(index, span, &records);
-        Ok(Frame { place, records, part_at: None })
+        Ok(LoadedFrame { place, records, part_at: None })
     }
 
     /// Remembers the frame of `span` as shared if most of its `records` belong to other groups.
@@ -132,14 +134,14 @@ impl RangeReader {
     }
 
     /// Reads only this group's entries from `index` on, if the frame is known to be shared.
-    fn read_own_part(&mut self, index: LogIndex, place: FramePlace) -> Option<Frame> {
+    fn read_own_part(&mut self, index: LogIndex, place: FramePlace) -> Option<LoadedFrame> {
         let pieces = self.source.files.shared_frames.get(place)?;
         let own = self.chunk.as_ref()?.part_of_frame(index, self.spread)?;
         let file = self.source.files.segment(place.segment).ok()?;
         self.path = Some(SegmentPath { segment: place.segment, path: Arc::clone(&file.path) });
         let part_at = Some(own.start);
         let records = pieces.read(&file, place.offset, own)?;
-        Some(Frame { place, records, part_at })
+        Some(LoadedFrame { place, records, part_at })
     }
 
     /// The spans from the entry `first` up to at most `last` that one system call should read.
@@ -154,8 +156,8 @@ impl RangeReader {
         if !self.source.lookup.loads_frames() {
             return;
         }
-        let Stretch { bytes, spans, ends_at_gap } = self.stretch(index, LogIndex(u64::MAX));
-        let is_scattered = ends_at_gap && spans < DENSE_SPANS;
+        let Stretch { bytes, spans, next_is_far } = self.stretch(index, LogIndex(u64::MAX));
+        let is_scattered = next_is_far && spans < DENSE_SPANS;
         let range_continues = self.span.is_some_and(|span| span.range.last() < self.last);
         // Waking a thread for each scattered entry of a range would cost more than reading the
         // entry again.
@@ -163,7 +165,7 @@ impl RangeReader {
             return;
         }
         let is_long = spans >= DENSE_SPANS || 2 * bytes >= READ_BYTES as u64;
-        let is_dense = is_long && !ends_at_gap;
+        let is_dense = is_long && !next_is_far;
         // The cache limits the length to its prefetch size.
         let len = if is_dense { u64::MAX } else { bytes };
         self.source.lookup.request_load(place, len);
@@ -225,7 +227,7 @@ impl RangeReader {
             Some(reader) if reader.place().segment == place.segment => reader,
             _ => self.open_segment(span)?,
         };
-        reader.read_bytes = least_bytes(span);
+        reader.read_bytes = bytes_through_span(span);
         if !reader.holds(place, reader.read_bytes) {
             // The last frame may continue after its entries, usually with a hard state.
             let ahead = self.stretch(index, self.last).bytes + BETWEEN_SPANS_BYTES / 2;
@@ -251,7 +253,7 @@ impl RangeReader {
         let file = self.source.files.segment(place.segment)?;
         self.path = Some(SegmentPath { segment: place.segment, path: Arc::clone(&file.path) });
         // Querying the file's size each time would double the system calls for a scattered entry.
-        let size = file.known_size(place.offset + least_bytes(span) as u64)?;
+        let size = file.known_size(place.offset + bytes_through_span(span) as u64)?;
         Ok(SegmentReader::with_size(file, self.source.uid, place, size))
     }
 }
@@ -277,7 +279,7 @@ fn read_frames(
 }
 
 /// The bytes from the beginning of a span's frame to the end of the span, as far as that is known.
-fn least_bytes(span: &Span) -> usize {
+fn bytes_through_span(span: &Span) -> usize {
     let encoded = span.lengths.map_or(0, |lengths| lengths.encoded);
     let end = FRAME_HEADER_BYTES as u64 + u64::from(span.at) + u64::from(encoded);
     usize::try_from(end.max(span.wide_bytes.into())).unwrap_or(usize::MAX)

@@ -3,7 +3,7 @@
 
 use std::ops::ControlFlow;
 
-use super::{DENSE_SPANS, Frame, RangeReader};
+use super::{DENSE_SPANS, LoadedFrame, RangeReader};
 use crate::error::Error;
 use crate::format::EntryView;
 use crate::read::block::Block;
@@ -33,7 +33,7 @@ impl SpanReader {
     pub fn read(&mut self, visitor: &mut impl SpanVisitor) -> Result<bool, Error> {
         let Some(reader) = &mut self.0 else { return Ok(false) };
         let Some((first, part)) = reader.next_view()? else { return Ok(false) };
-        let place = reader.place_of(&part, reader.records_at(), 0);
+        let place = reader.place_of(&part, reader.records_start(), 0);
         if reader.visit_part(first, &part, &place, visitor)?.is_continue() {
             reader.visit_later_parts(&part, place, visitor);
         }
@@ -51,7 +51,7 @@ impl RangeReader {
         place: &Place,
         visitor: &mut impl SpanVisitor,
     ) -> Result<ControlFlow<()>, Error> {
-        let Some(Frame { records, .. }) = &self.frame else {
+        let Some(LoadedFrame { records, .. }) = &self.frame else {
             return Err(Error::Gone { index: view.index });
         };
         let last = part.range.last().min(self.last);
@@ -103,15 +103,16 @@ impl RangeReader {
         &mut self,
         index: LogIndex,
         span: &Span,
-    ) -> Result<Option<Frame>, Error> {
+    ) -> Result<Option<LoadedFrame>, Error> {
         let stretch = self.stretch(index, self.last);
         let Ok(wide_bytes) = u32::try_from(stretch.bytes) else { return Ok(None) };
         if stretch.spans < DENSE_SPANS {
             return Ok(None);
         }
         let place = span.frame;
+        // Passing the stretch as a wide span makes `read_frame` return all its frames.
         let bytes = self.read_frame(index, &Span { wide_bytes, ..*span })?;
         let block = self.block.insert(Block { place, bytes });
-        Ok(block.records(place).map(|records| Frame { place, records, part_at: None }))
+        Ok(block.records(place).map(|records| LoadedFrame { place, records, part_at: None }))
     }
 }

@@ -119,7 +119,7 @@ fn hidden_history_fault(tables: &Tables, removed: &Removed) -> Option<Fault> {
     Some(Fault::new(Code::HOLE, FaultKind::Note { found }).as_severity(Severity::Info))
 }
 
-/// Reports archived entries that a gap separates from the log, because the log continued after a
+/// Reports archived entries that a hole separates from the log, because the log continued after a
 /// snapshot. Returns `None` if the group has no such entries.
 fn skipped_history_fault(group: &Group) -> Option<Fault> {
     let found = format!(
@@ -132,16 +132,16 @@ fn skipped_history_fault(group: &Group) -> Option<Fault> {
 }
 
 /// After the walk, adds the lost entries to the faults that caused their loss, and adds the faults
-/// that do not stop a walk. `unread_base` is the reason why the base could not be read, if any.
+/// that do not stop a walk. `base_fault` is the reason why the base could not be read, if any.
 pub(super) fn complete_faults(
     walk: &mut Walk<'_>,
     segments: &[SegmentNo],
-    unread_base: Option<Fault>,
+    base_fault: Option<Fault>,
     faults: &mut Vec<Fault>,
 ) {
     report_lost_entries(&mut walk.tables, faults);
-    if let Some(fault) = unread_base {
-        report_unread_base(fault, faults);
+    if let Some(fault) = base_fault {
+        report_unreadable_base(fault, faults);
     }
     for number in segments.iter().filter(|number| walk.removed.contains(**number)) {
         let found = "a segment that is no longer needed; the next start removes it";
@@ -153,8 +153,8 @@ pub(super) fn complete_faults(
     faults.append(&mut walk.slot_faults);
 }
 
-/// Adds the entries of a gap to a fault, if that fault is the only damage between the entries
-/// around the gap. Other gaps are reported when they are read.
+/// Adds the entries of a hole to a fault, if that fault is the only damage between the entries
+/// around the hole. Other holes are reported when they are read.
 fn report_lost_entries(tables: &mut Tables, faults: &mut [Fault]) {
     let mut damage = Vec::new();
     for fault in faults {
@@ -167,7 +167,7 @@ fn report_lost_entries(tables: &mut Tables, faults: &mut [Fault]) {
     }
     damage.sort_by_key(|(place, _)| *place);
     for (number, group) in tables.groups.iter() {
-        for (gap, before, after) in group.gaps() {
+        for (hole, before, after) in group.holes() {
             let from = damage.partition_point(|(place, _)| Some(*place) < before);
             let to = damage.partition_point(|(place, _)| after.is_none_or(|after| *place < after));
             let Some([(_, fault)]) = damage.get_mut(from..to) else { continue };
@@ -175,9 +175,9 @@ fn report_lost_entries(tables: &mut Tables, faults: &mut [Fault]) {
                 continue;
             }
             let is_only_group = tables.groups.len() == 1;
-            add_gap_to_fault(fault, gap, &group.id, is_only_group);
-            let next = if after.is_some() { gap.last().next() } else { None };
-            tables.causes_of_gaps.insert((number, next), fault.clone());
+            add_hole_to_fault(fault, hole, &group.id, is_only_group);
+            let next = if after.is_some() { hole.last().next() } else { None };
+            tables.causes_of_holes.insert((number, next), fault.clone());
         }
     }
 }
@@ -192,9 +192,9 @@ fn place_of_error(fault: &Fault) -> Option<FramePlace> {
     Some(FramePlace { segment, offset: place.offset_bytes })
 }
 
-/// Makes `fault` report that the entries `gap` of `group` cannot be read.
-fn add_gap_to_fault(fault: &mut Fault, gap: IndexRange, group: &GroupId, is_only_group: bool) {
-    let mut message = format!("{}: {}", unreadable_words(gap), fault.kind);
+/// Makes `fault` report that the entries `hole` of `group` cannot be read.
+fn add_hole_to_fault(fault: &mut Fault, hole: IndexRange, group: &GroupId, is_only_group: bool) {
+    let mut message = format!("{}: {}", unreadable_words(hole), fault.kind);
     if is_only_group {
         fault.group = Some(group.clone());
     } else {
@@ -208,12 +208,12 @@ fn add_gap_to_fault(fault: &mut Fault, gap: IndexRange, group: &GroupId, is_only
         Some(expected) => FaultKind::Broken { message, expected, found: fault.kind.found() },
         None => FaultKind::Note { found: message },
     };
-    fault.index = Some(gap.first());
+    fault.index = Some(hole.first());
 }
 
 /// Warns that the base cannot be read. Its `cause` is added only if there is no error yet, because
 /// the walk has usually reported the same damage.
-fn report_unread_base(cause: Fault, faults: &mut Vec<Fault>) {
+fn report_unreadable_base(cause: Fault, faults: &mut Vec<Fault>) {
     let found = "the list of removed segments cannot be read, so a missing segment cannot be \
         distinguished from a purged segment";
     let note = Fault::new(Code::MISSING_FILES, FaultKind::Note { found: found.to_owned() });

@@ -159,7 +159,7 @@ impl LogView {
         let mut segments = files.segments()?;
         let mut faults = Vec::new();
         let (uid, newest) = identify_log(&files, slots.as_ref(), &segments, &mut faults)?;
-        let (mut removed, unread_base) = find_removed(&files, uid, slots.as_ref(), &segments)?;
+        let (mut removed, base_fault) = find_removed(&files, uid, slots.as_ref(), &segments)?;
         if mode.with_archive {
             faults.extend(add_archived_segments(&mut files, uid, &mut removed, &mut segments));
         }
@@ -171,7 +171,7 @@ impl LogView {
         walk.tables.may_lack_base = slots.is_none();
         walk.watch = Some((watch, file_bytes));
         let torn = walk.with_threads(|walk| read_past_damage(walk, newest, &mut faults))?;
-        complete_faults(&mut walk, &segments, unread_base, &mut faults);
+        complete_faults(&mut walk, &segments, base_fault, &mut faults);
         let counts = Counts {
             segments: walk.walked.len() as u64,
             spares: spares.len() as u64,

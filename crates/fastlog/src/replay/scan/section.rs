@@ -52,7 +52,7 @@ pub(crate) struct Section {
     pub(crate) frames: u64,
     pub(crate) frame_bytes: u64,
     /// The highest sync point that these frames record. A sync point is the sequence number of the
-    /// last frame known to be synced.
+    /// last frame known to be synced. The frames of a discarded incomplete batch count too.
     pub(crate) sync_point: Sequence,
     /// The sequence numbers and locations of a sample of the frames: the first frame, and then one
     /// frame about every [`KNOWN_FRAME_BYTES`] bytes.
@@ -164,7 +164,7 @@ impl SectionBuilder {
         payload: &[u8],
     ) -> Result<(), Malformed> {
         let stored =
-            |span: Range<usize>| StepOp::Record(payload.get(span).unwrap_or_default().into());
+            |bytes: Range<usize>| StepOp::Record(payload.get(bytes).unwrap_or_default().into());
         let is_whole_batch = !self.is_in_batch() && frame.kind == FrameType::Batch;
         // The bulk writer syncs nothing before its end. The frames of a running log get a span
         // each, so that reading one entry reads only its own frame.
@@ -174,10 +174,10 @@ impl SectionBuilder {
         let mut records = Records::new(payload);
         while let Some(record) = records.next_any()? {
             match record {
-                AnyRecord::Plain(Record { group, span, op: Op::Entries(ref entries) }) => {
+                AnyRecord::Plain(Record { group, span: bytes, op: Op::Entries(ref entries) }) => {
                     let range = entries.range;
                     let added = self.add_spans(place, entries)?;
-                    let is_only_span = added.len() == 1 && span.len() == payload.len();
+                    let is_only_span = added.len() == 1 && bytes.len() == payload.len();
                     self.ends_with_bulk_span = is_bulk_batch && is_only_span;
                     let may_widen = follows_bulk_span && self.ends_with_bulk_span;
                     // Only a complete batch is merged into the previous step. An incomplete batch
@@ -186,21 +186,21 @@ impl SectionBuilder {
                         is_whole_batch && self.try_merge(group, range, may_widen, frame_end);
                     if !is_merged {
                         let op = StepOp::Entries(group, range, added);
-                        self.add_step(place, frame, span.start, op);
+                        self.add_step(place, frame, bytes.start, op);
                     }
                 }
-                AnyRecord::Plain(Record { span, op, .. }) => {
+                AnyRecord::Plain(Record { span: bytes, op, .. }) => {
                     self.has_base |= matches!(op, Op::Base { .. });
-                    self.add_step(place, frame, span.start, stored(span));
+                    self.add_step(place, frame, bytes.start, stored(bytes));
                 }
-                AnyRecord::Copy { group, span, entries } => {
+                AnyRecord::Copy { group, span: bytes, entries } => {
                     let added = self.add_spans(place, &entries)?;
                     let op = StepOp::Copy(group, entries.range, added);
-                    self.add_step(place, frame, span.start, op);
+                    self.add_step(place, frame, bytes.start, op);
                 }
-                AnyRecord::BasePart { span, .. } | AnyRecord::Gaps { span, .. } => {
+                AnyRecord::BasePart { span: bytes, .. } | AnyRecord::Gaps { span: bytes, .. } => {
                     self.has_base = true;
-                    self.add_step(place, frame, span.start, stored(span));
+                    self.add_step(place, frame, bytes.start, stored(bytes));
                 }
             }
         }

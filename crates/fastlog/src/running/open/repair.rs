@@ -92,7 +92,7 @@ fn open_last_segment(
 
 /// Durably overwrites a torn tail with zeros, so that no part of it can follow the new frames.
 fn erase_torn_tail(active: &Active, verdict: &Verdict) -> Result<(), IoError> {
-    // At the end of a log, any bytes that follow are the old contents of a recycled file.
+    // With `Case::End`, any nonzero bytes that follow are the old contents of a recycled file.
     let has_torn_bytes = verdict.bytes > 0 && verdict.case != Case::End;
     if has_torn_bytes {
         active.erase(active.end, active.end + verdict.bytes)?;
@@ -165,13 +165,13 @@ fn record_sync_point(
 /// sync alone is not enough: after a failed sync, the kernel treats the pages as clean and does not
 /// write them again. So the frames are rewritten before they are synced.
 ///
-/// Also rewrites the header of each segment after `newest_named`, the newest segment listed in the
-/// anchor.
+/// Also rewrites the header of each segment after `newest_in_anchor`. The anchor does not list
+/// these segments yet, so their headers may not be durable.
 fn rewrite_unsynced(
     files: &Files,
     walk: &Walk<'_>,
     active: &Active,
-    newest_named: SegmentNo,
+    newest_in_anchor: SegmentNo,
 ) -> Result<(), IoError> {
     let begin = start_of_rewrite(walk);
     for (number, walked) in &walk.walked {
@@ -181,7 +181,7 @@ fn rewrite_unsynced(
             _ => walked.end,
         };
         let has_unsynced_frames = from < walked.end;
-        let is_in_anchor = *number <= newest_named;
+        let is_in_anchor = *number <= newest_in_anchor;
         if !has_unsynced_frames && is_in_anchor {
             continue;
         }

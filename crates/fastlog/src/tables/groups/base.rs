@@ -119,7 +119,7 @@ impl Tables {
         self.names.clear();
         self.base.progress = BaseProgress::Replacing(take(&mut self.groups));
         self.base.oldest_needed = oldest_needed;
-        self.check_base(Vec::new());
+        self.update_base_validity(Vec::new());
     }
 
     /// Begins one batch of a base that has several. Its records change the existing groups.
@@ -137,7 +137,7 @@ impl Tables {
         let begins_other_base = is_first || !is_in_sequence;
         if begins_other_base {
             self.base.oldest_needed = part.oldest_needed;
-            self.check_base(Vec::new());
+            self.update_base_validity(Vec::new());
             let may_have_stale_groups = !self.is_complete && !self.removed.gaps.is_empty();
             self.base.unconfirmed = if is_in_sequence && may_have_stale_groups {
                 self.groups.iter().map(|(number, _)| number).collect()
@@ -159,7 +159,7 @@ impl Tables {
 
     /// Decides whether the current base is valid, given that it lists `gaps`. A base lists none
     /// until its record of gaps is applied.
-    pub(super) fn check_base(&mut self, gaps: Vec<Gap>) {
+    pub(super) fn update_base_validity(&mut self, gaps: Vec<Gap>) {
         let not_needed = Removed { oldest: self.base.oldest_needed, gaps };
         self.base.is_valid = not_needed.covers(&self.removed);
     }

@@ -72,11 +72,11 @@ impl Group {
         self.stable.contains_key(key)
     }
 
-    /// The runs of entries within the bounds that are missing because of damage. Each run comes
+    /// The ranges of entries within the bounds that are missing because of damage. Each hole comes
     /// with the frame of the entry before it and the frame of the entry after it, if they exist.
-    pub(crate) fn gaps(&self) -> Vec<(IndexRange, Option<FramePlace>, Option<FramePlace>)> {
+    pub(crate) fn holes(&self) -> Vec<(IndexRange, Option<FramePlace>, Option<FramePlace>)> {
         let Some(bounds) = self.bounds else { return Vec::new() };
-        let mut gaps = Vec::new();
+        let mut holes = Vec::new();
         let mut expected = Some(bounds.first());
         let mut frame_before = None;
         for span in self.entries.spans() {
@@ -85,19 +85,19 @@ impl Group {
             }
             if let Some(first) = expected
                 && let Some(last) = span.range.first().previous()
-                && let Some(gap) = IndexRange::new(first, last)
+                && let Some(hole) = IndexRange::new(first, last)
             {
-                gaps.push((gap, frame_before, Some(span.frame)));
+                holes.push((hole, frame_before, Some(span.frame)));
             }
             expected = span.range.last().next();
             frame_before = Some(span.frame);
         }
         if let Some(first) = expected
-            && let Some(gap) = IndexRange::new(first, bounds.last())
+            && let Some(hole) = IndexRange::new(first, bounds.last())
         {
-            gaps.push((gap, frame_before, None));
+            holes.push((hole, frame_before, None));
         }
-        gaps
+        holes
     }
 
     /// Sets a stable key, or removes it if `value` is `None`.

@@ -1,4 +1,4 @@
-//! Keeps compacted entries as history although the oldest files of the archive are missing.
+//! Keeps compacted entries as history even if the oldest files of the archive are missing.
 //!
 //! A missing segment may have replaced entries of the segments before it. So an entry is shown only
 //! if it is proven, that is, known not to have been replaced. A valid base proves the live entries.

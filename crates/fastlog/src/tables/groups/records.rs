@@ -23,7 +23,7 @@ impl Tables {
                 AnyRecord::BasePart { part, .. } => self.begin_base_part(part),
                 AnyRecord::Gaps { gaps, .. } => {
                     self.format = VERSION_WITH_GAPS;
-                    self.check_base(gaps);
+                    self.update_base_validity(gaps);
                 }
             }
         }
@@ -109,6 +109,7 @@ impl Tables {
             Op::Compaction(through) if self.base_keeps_history() => {
                 self.base.defer_compaction(number, through);
             }
+            // `apply_record` passes these to `append_record` instead.
             Op::Entries(_) => {}
             Op::Truncation(first) => self.group_mut(number)?.truncate(place, first),
             Op::Compaction(through) => self.group_mut(number)?.compact(through, keeps_history),

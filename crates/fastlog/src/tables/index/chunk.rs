@@ -94,7 +94,7 @@ pub(crate) struct Stretch {
     pub(crate) bytes: u64,
     pub(crate) spans: usize,
     /// Whether the stretch ends because the next span is too far away.
-    pub(crate) ends_at_gap: bool,
+    pub(crate) next_is_far: bool,
 }
 
 /// Spans of consecutive entries. Chunks are copied on write, so a reader that holds one keeps
@@ -232,7 +232,7 @@ impl Chunk {
             let fits = is_near && bytes <= READ_BYTES as u64;
             // The first span is included whatever its size.
             if stretch.spans > 0 && !fits {
-                stretch.ends_at_gap = !is_near;
+                stretch.next_is_far = !is_near;
                 break;
             }
             stretch.bytes = bytes;
