@@ -249,8 +249,8 @@ impl BulkWriter {
         let offset = tail.end.place.offset;
         let has_frames = offset > FRAMES_OFFSET;
         if has_frames && offset + bytes > limit {
-            // A filler at the start of a segment tells a reader that one span of its index may
-            // cover many frames of this segment.
+            // After it has seen a filler in a segment, a replay knows that the bulk writer wrote it,
+            // and indexes many small frames as one span (`SectionBuilder::has_filler`).
             let mut filler = Payload::of_lone_frames(Vec::new());
             filler.filler(SECTOR_BYTES - FRAME_HEADER_BYTES);
             tail.end_segment(&self.writer.syncs);

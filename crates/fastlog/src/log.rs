@@ -164,11 +164,12 @@ impl FastLog {
     /// `Io`, `Poisoned`. `Io` may also come from an earlier batch whose [`Ticket`] was dropped
     /// before it could report the error. A live ticket reports its own error.
     pub fn sync(&self) -> Result<Watermarks, Error> {
+        // The unreported error is taken even if the sync fails, because it is usually the same error.
         self.core.sync().and(self.core.take_unreported())?;
         Ok(self.watermarks())
     }
 
-    /// Bytes of entries that are kept in memory; see [`Options::memory`].
+    /// Bytes of entries that are kept in memory; see [`Options::memory`](crate::Options::memory).
     pub fn kept_bytes(&self) -> u64 {
         self.core.state().cache.held_bytes()
     }
@@ -185,8 +186,8 @@ impl FastLog {
     }
 
     /// The progress of one group: the numbers of its newest accepted, written and durable
-    /// operation. All three are 0 if the group has been removed, or has had no operation since the
-    /// log was opened.
+    /// operation. All three are 0 once the group's removal is durable, or if it has had no operation
+    /// since the log was opened.
     pub fn group_watermarks(&self, group: GroupNo) -> Watermarks {
         self.core.state().group_watermarks(group)
     }
@@ -262,7 +263,7 @@ impl FastLog {
     }
 
     /// The entries of `range` that are visible now, as one consistent view. The result is empty if
-    /// there are none, and `None` if one of them is not in memory (see [`Options::memory`]); use
+    /// there are none, and `None` if one of them is not in memory (see [`Options::memory`](crate::Options::memory)); use
     /// [`FastLog::entries`] then. Never touches a file. Payloads may share memory, as those of
     /// [`FastLog::read`] do.
     pub fn entries_in_memory(&self, group: GroupNo, range: IndexRange) -> Option<Vec<Entry>> {
@@ -302,7 +303,7 @@ impl FastLog {
     }
 
     /// Leaves a [purge](FastLog::purge) to a thread of the log, and returns at once. With
-    /// [`Stepping::Caller`], the next step does it. A log that is closed meanwhile ends it early.
+    /// [`Stepping::Caller`](crate::Stepping::Caller), the next step does it. A log that is closed meanwhile ends it early.
     /// [`FastLog::purge_error`] has its error.
     ///
     /// # Errors
@@ -316,7 +317,8 @@ impl FastLog {
         self.core.purge_error()
     }
 
-    /// Purges only as much as a small append needs, and nothing if the disk has room.
+    /// If less room is left than a quarter of a segment (at most 512 KiB), frees that much. If that
+    /// takes a purge, a full purge follows in the background.
     ///
     /// # Errors
     /// `Io` if the disk stays full; `Poisoned`, `Closed`.
@@ -325,7 +327,7 @@ impl FastLog {
         self.core.purge_if_full()
     }
 
-    /// Does the work that is due in a log opened with [`Stepping::Caller`], such as flushes and
+    /// Does the work that is due in a log opened with [`Stepping::Caller`](crate::Stepping::Caller), such as flushes and
     /// syncs. Returns the time (see [`FastLog::now`]) at which to call this again, or `None` if no
     /// work is waiting. Submitting a batch in the meantime may make work due earlier.
     ///

@@ -4,8 +4,9 @@
 //! in the active segment (the one being appended to) and in the anchor file, which also lists the
 //! segments in use.
 //!
-//! Only one sync runs at a time. After a failed sync every call returns `Poisoned`, because a
-//! second sync may report success for pages that the first one lost.
+//! Only one sync runs at a time. After a failed sync, every later sync of a segment returns
+//! `Poisoned`, because a second sync may report success for pages that the first one lost. The
+//! functions that update the anchor or seal the log leave that check to their callers.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -20,7 +21,8 @@ use crate::support::events;
 use crate::support::threads::{Mutex, lock};
 use raftlog_model::IoError;
 
-/// How long after the last sync an idle log writes a sync point.
+/// After this long, an idle log writes a sync point, flushes commit indexes that nobody waits for,
+/// and syncs a flush that has skipped its sync.
 pub(crate) const IDLE_AFTER: Duration = Duration::from_millis(100);
 /// Interval between checks that the log directory still exists.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -158,8 +160,8 @@ impl Syncs {
     pub(crate) fn sync_file(&self, file: &NamedFile) -> Result<(), Error> {
         let _state = lock(&self.state);
         self.check()?;
-        // This sync is not needed for safety. It makes the zeros over a failed write durable, or
-        // the size of a shortened segment.
+        // Recovery does not depend on this sync. It makes the zeros over a failed write durable, or
+        // the size of a trimmed segment, which must match its copy in the archive.
         file.sync().map_err(|error| self.poison(error))
     }
 

@@ -47,8 +47,8 @@ impl FastLog {
     }
 
     /// Opens the log in `dir` of a program that used to keep it at `old`, and returns it with its only
-    /// group. If nothing is at `old`, the node is new, and the log, its group and missing parent
-    /// directories are created. Otherwise the log must exist, because a node that starts empty beside
+    /// group. If nothing is at `old`, the log, its group and its parent directories are created where
+    /// they are missing. Otherwise the log must exist, because a node that starts empty beside
     /// its unconverted log could vote twice. The contents of `old` are not read.
     ///
     /// `redb_layout` is the text of the program's layout file. It is stored in the group's stable key

@@ -15,7 +15,7 @@ use crate::write::space::Room;
 
 /// The reserve holds the state twice: for a base, and for the snapshots that compactions bring.
 pub(super) const RESERVED_STATES: u64 = 2;
-/// A batch is small if it has at most this size for each operation, and adds no more to the state.
+/// A batch is small if it has at most this size for each of its effects, and adds no more to the state.
 pub(super) const SMALL_BYTES: u64 = 256;
 
 /// What a batch needs of the disk.
@@ -47,8 +47,8 @@ impl Demand {
         } else {
             Claim::Vote
         };
-        let operations = batch.effects.as_slice().len() as u64;
-        let is_small = bytes <= SMALL_BYTES * operations && growth_bytes <= SMALL_BYTES;
+        let effects = batch.effects.as_slice().len() as u64;
+        let is_small = bytes <= SMALL_BYTES * effects && growth_bytes <= SMALL_BYTES;
         Demand { bytes, growth_bytes, freed_bytes, claim, is_small }
     }
 
@@ -86,12 +86,13 @@ pub(super) struct DiskSpace {
     /// The largest batch that `try_submit` has handed back for lack of room. A background thread
     /// searches room for it.
     pub(super) wanted: Option<Demand>,
-    /// The error of the last append, if not even a purge has found room, and nothing was removed since.
-    pub(super) refusal_of_appends: Option<Error>,
+    /// The error of the last search for room, if not even a purge has found any. Cleared by a compaction,
+    /// or by a measurement that does not find the disk full.
+    pub(super) search_error: Option<Error>,
     /// The room that threads wait for while another thread purges.
     pub(super) bytes_of_waiters: u64,
     /// The room that the running purge is to find for its own caller.
-    pub(super) awaited_bytes: u64,
+    pub(super) bytes_of_purger: u64,
     /// The copies of the current round of a purge.
     pub(super) copies: Copies,
 }
@@ -105,9 +106,9 @@ impl DiskSpace {
             missed_bytes: 0,
             initial_log_bytes: None,
             wanted: None,
-            refusal_of_appends: None,
+            search_error: None,
             bytes_of_waiters: 0,
-            awaited_bytes: 0,
+            bytes_of_purger: 0,
             copies: Copies::default(),
         }
     }
@@ -147,7 +148,7 @@ impl DiskSpace {
         self.reduce_room(bytes);
         if demand.claim == Claim::Compaction {
             // The next purge may find room.
-            self.refusal_of_appends = None;
+            self.search_error = None;
         }
     }
 
@@ -169,14 +170,14 @@ impl DiskSpace {
     /// Keeps other appends from the room that a purge finds for `bytes`.
     pub(super) fn await_room(&mut self, bytes: u64) {
         self.reduce_room(bytes);
-        self.awaited_bytes = bytes;
+        self.bytes_of_purger = bytes;
     }
 
     /// Ends [`DiskSpace::await_room`]. If the room was found, appends can now take it.
     pub(super) fn stop_awaiting_room(&mut self, was_found: bool) {
-        let awaited_bytes = std::mem::take(&mut self.awaited_bytes);
+        let bytes_of_purger = std::mem::take(&mut self.bytes_of_purger);
         if was_found {
-            self.room.bytes = self.room.bytes.saturating_add(awaited_bytes);
+            self.room.bytes = self.room.bytes.saturating_add(bytes_of_purger);
         }
     }
 

@@ -114,7 +114,9 @@ mod tests {
     /// `delay` passes before the polling writers get the processor back. Returns the number of
     /// flushes during which they polled.
     fn count_polls(took: Duration, delay: Duration) -> u32 {
-        let (mut group_commit, mut now, mut polls) = (GroupCommit::new(Some(2)), us(5_000_000), 0);
+        let mut group_commit = GroupCommit::new(Some(2));
+        let mut now = us(5_000_000);
+        let mut polls = 0;
         while now < us(15_000_000) {
             group_commit.record_flush(16, now, us(100));
             let begun = now;
@@ -122,8 +124,9 @@ mod tests {
             if group_commit.polls_until().is_some() {
                 group_commit.record_flush(16, now, took);
                 now += delay;
-                (0..16)
-                    .for_each(|_| group_commit.record_poll(begun, begun + took.min(us(100)), now));
+                for _ in 0..16 {
+                    group_commit.record_poll(begun, begun + took.min(us(100)), now);
+                }
                 polls += 1;
             }
         }

@@ -6,7 +6,7 @@
 //! all queued batches. A *watcher* is a callback that runs when an operation reaches a mark, and a
 //! *chore* is background work.
 //!
-//! At level 1 with disk first, an append takes these steps:
+//! At level 1 (`Durability::High`) with disk first, an append takes these steps:
 //!
 //! 1. `Batch::append` encodes the entries in their on-disk form.
 //! 2. `Core::submit` (`core/accept.rs`) locks the state, and calls `State::accept`. That function
@@ -15,7 +15,8 @@
 //! 3. The caller waits for its ticket in `Core::wait` (`core/wait.rs`). One of the waiting threads
 //!    takes the `Writer` out of the state, together with all queued batches. The others sleep.
 //! 4. That thread unlocks the state (`Core::flush_with` in `core/flush.rs`). `Writer::write` writes
-//!    all batches, and `Syncs::sync` then syncs once.
+//!    all batches and calls `Syncs::sync` once. That call has nothing to do if the write has bypassed
+//!    the page cache, because such a write is durable when it returns.
 //! 5. The thread locks the state again, and makes the entries visible to readers
 //!    (`State::record_flush`). It returns the writer, wakes the other threads and calls the watchers.
 //!

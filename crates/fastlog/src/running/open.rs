@@ -34,7 +34,7 @@ use crate::reports::RecoveryReport;
 use crate::running::segments::Extent;
 use crate::tables::groups::Tables;
 use crate::write::disk::segment_bytes_on;
-use crate::write::options::{RotationSync, WriterOptions};
+use crate::write::options::{SyncMode, WriterOptions};
 use crate::write::reserve::Reserve;
 use crate::write::writer::Writer;
 use raftlog_model::{Code, Fault, FaultKind, IoError};
@@ -82,11 +82,11 @@ impl Opener<'_> {
             spares: self.options.spares,
             unsynced_max: self.half_of_file_limit(),
             past_cache: self.options.past_cache(),
-            rotation_sync: match settings.level {
-                _ if self.bulk => RotationSync::AtTheEnd,
-                Durability::High => RotationSync::Always,
-                Durability::Mid => RotationSync::Later,
-                Durability::Low => RotationSync::OnRequest,
+            sync_mode: match settings.level {
+                _ if self.bulk => SyncMode::AtTheEnd,
+                Durability::High => SyncMode::EachFlush,
+                Durability::Mid => SyncMode::Later,
+                Durability::Low => SyncMode::OnRequest,
             },
         }
     }

@@ -221,7 +221,8 @@ impl Queue {
             batch.rides = false;
             self.riders -= 1;
             self.queued.entries += 1;
-            // With disk first, readers would see a batch that is not durable.
+            // Only with memory first may the sync be skipped. With disk first, the flush would show
+            // readers a batch that is not durable.
             if mark == Ack::Written && self.rules.is_memory_first {
                 batch.skips_sync = true;
                 self.without_sync += 1;

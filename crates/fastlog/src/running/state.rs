@@ -266,7 +266,8 @@ impl State {
         if self.promise.is_memory_first() || self.cache.keeps_written() {
             self.cache.push(accepted.place, &accepted.bytes);
         }
-        // A base only repeats the current state.
+        // A base only repeats the current state. An operation gets this claim only with memory first,
+        // and only after it was made visible.
         if accepted.claim == Claim::Base {
             return Ok(());
         }
@@ -286,7 +287,7 @@ impl State {
     }
 
     /// The time until which a due flush should wait for more batches; `None` to flush now.
-    pub(crate) fn batches_deadline(&mut self) -> Option<Duration> {
+    pub(crate) fn group_commit_deadline(&mut self) -> Option<Duration> {
         let batches = self.queue.ordinary_batches();
         let until = self.waiters.group_commit.wait_for_batches_until(batches)?;
         if self.clock.now() < until { Some(until) } else { None }

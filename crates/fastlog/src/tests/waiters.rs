@@ -179,9 +179,9 @@ fn a_rider_is_not_one_of_the_writers_that_a_flush_waits_for() {
     log.core.state().waiters.group_commit.record_flush(2, now, took);
     drop(commit(&log, group, 1));
     let _first = log.submit(append_batch(group, &[entry(1, 1, 1)])).expect("accepted");
-    assert_eq!(log.core.state().batches_deadline(), Some(now + took));
+    assert_eq!(log.core.state().group_commit_deadline(), Some(now + took));
     let _second = log.submit(append_batch(group, &[entry(2, 1, 1)])).expect("accepted");
-    assert_eq!(log.core.state().batches_deadline(), None);
+    assert_eq!(log.core.state().group_commit_deadline(), None);
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::files::named_file::NamedFile;
 use crate::format::{PAGE_BYTES, SegmentNo};
-use crate::write::options::{RotationSync, WriterOptions};
+use crate::write::options::{SyncMode, WriterOptions};
 use crate::write::tail::Accepted;
 use crate::write::zeros::{ZEROS_BYTES, write_zeros, zeros};
 use raftlog_model::IoError;
@@ -35,8 +35,8 @@ pub(crate) struct Active {
 }
 
 impl Active {
-    /// Writes batches that end at `end`. If the file is filled in advance, also writes zeros after
-    /// them.
+    /// Writes batches that end at `end`. Below level 1, a write that extends the file is padded with
+    /// zeros, if the file is filled in advance.
     #[inline(always)]
     pub(super) fn write(
         &mut self,
@@ -45,7 +45,7 @@ impl Active {
         options: &WriterOptions,
     ) -> Result<(), IoError> {
         let extends_file = end > self.filled;
-        let syncs_each_flush = options.rotation_sync == RotationSync::Always;
+        let syncs_each_flush = options.sync_mode == SyncMode::EachFlush;
         // Unless every batch is synced, write the zeros in the same call, so that the file's page
         // cache is allocated in larger units.
         if extends_file && self.writes_zeros && !syncs_each_flush {
@@ -57,11 +57,9 @@ impl Active {
             // There may be enough room without the zeros.
             self.writes_zeros = false;
         }
-        let sync_follows = syncs_each_flush || options.rotation_sync == RotationSync::AtTheEnd;
+        let sync_follows = syncs_each_flush || options.sync_mode == SyncMode::AtTheEnd;
         match batches {
-            [batch] if sync_follows => {
-                self.write_before_sync(&batch.bytes, options.rotation_sync)?
-            }
+            [batch] if sync_follows => self.write_before_sync(&batch.bytes, options.sync_mode)?,
             [batch] => self.file.write(self.end, &batch.bytes)?,
             _ => self.write_with_zeros(batches, 0)?,
         }
@@ -76,13 +74,9 @@ impl Active {
 
     /// Writes `bytes` after the last frame, and starts the writeback of each piece at once, so that
     /// the following sync is shorter.
-    fn write_before_sync(
-        &mut self,
-        bytes: &[u8],
-        rotation_sync: RotationSync,
-    ) -> Result<(), IoError> {
+    fn write_before_sync(&mut self, bytes: &[u8], sync_mode: SyncMode) -> Result<(), IoError> {
         let mut end = self.end;
-        if rotation_sync == RotationSync::Always {
+        if sync_mode == SyncMode::EachFlush {
             // Everything before `end` was synced.
             self.written_out = end;
         }

@@ -3,7 +3,7 @@
 //! To remove a segment, a purge first copies its live entries. So segments must be small compared
 //! with the disk, and appends must leave room for the copies of one round of a purge.
 
-use crate::write::reserve::{Claim, Shares};
+use crate::write::reserve::Shares;
 
 /// Segments are sized so that at least about this many fit on the disk.
 const SEGMENTS_MIN: u64 = 64;
@@ -106,7 +106,7 @@ impl Disk {
     pub(crate) fn kept_free(&self) -> u64 {
         let Needs { shares, copies, .. } = self.needs;
         let reserve = self.reserve_bytes.max(shares.required());
-        let reserve_for_copies = reserve - shares.kept_from(Claim::Compaction);
+        let reserve_for_copies = reserve - shares.for_base();
         let for_copies = self.headroom().saturating_sub(reserve_for_copies).max(self.segment_bytes);
         shares.margin + for_copies.saturating_sub(copies.written_bytes)
     }
@@ -129,7 +129,7 @@ impl Disk {
 
     /// How much a purge can copy, and still write its base.
     pub(crate) fn for_copies(&self) -> u64 {
-        let for_base = self.needs.shares.kept_from(Claim::Compaction) + self.needs.shares.margin;
+        let for_base = self.needs.shares.for_base() + self.needs.shares.margin;
         self.free_bytes.saturating_add(self.reserve_bytes).saturating_sub(for_base)
     }
 }

@@ -11,7 +11,7 @@ use crate::files::syncs::Syncs;
 use crate::format::{FRAMES_OFFSET, SegmentNo};
 use crate::support::events;
 use crate::write::disk::Disk;
-use crate::write::options::{RotationSync, WriterOptions};
+use crate::write::options::{SyncMode, WriterOptions};
 use crate::write::spare::Spares;
 use crate::write::writer::Writer;
 use raftlog_model::IoError;
@@ -36,7 +36,7 @@ pub(crate) struct OldFiles {
     pub(crate) removed: u64,
     /// The newest segment that [`OldFiles::trim`] has shortened.
     trimmed: SegmentNo,
-    /// How many segments each of the latest purges freed.
+    /// How many segments each of the latest rounds of a purge freed.
     freed: [u64; 8],
 }
 
@@ -151,8 +151,8 @@ impl OldFiles {
     /// never recycles: the old data may not be on disk yet, and removing the file saves the kernel
     /// from writing it.
     fn is_worth_recycling(&self, size: u64) -> bool {
-        let WriterOptions { segment_bytes, spares, rotation_sync, .. } = self.options;
+        let WriterOptions { segment_bytes, spares, sync_mode, .. } = self.options;
         let fits = size > segment_bytes / 2 && size <= segment_bytes;
-        spares && rotation_sync != RotationSync::OnRequest && fits
+        spares && sync_mode != SyncMode::OnRequest && fits
     }
 }

@@ -12,18 +12,21 @@ pub(crate) struct WriterOptions {
     /// Maximum number of full segments that may wait for a sync. Each of them is an open file.
     pub(crate) unsynced_max: usize,
     pub(crate) past_cache: PastCache,
-    pub(crate) rotation_sync: RotationSync,
+    pub(crate) sync_mode: SyncMode,
 }
 
-/// What is synced when a new segment begins. This depends on the durability level.
+/// When the writer's files are synced, which follows from the durability level. It also decides how
+/// files are filled with zeros, and whether they are recycled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum RotationSync {
-    /// Level 1: the full segment, the new segment and its directory entry.
-    Always,
-    /// Level 0: nothing; the next sync does it all.
+pub(crate) enum SyncMode {
+    /// Level 1. When a new segment begins, the full segment, the new one and its directory entry are
+    /// synced.
+    EachFlush,
+    /// Level 0. A new segment causes no sync; the next sync does it all.
     Later,
-    /// Level -1: the new segment and its directory entry. The full segment is synced on request.
+    /// Level -1. A new segment and its directory entry are synced, and the full segment on request.
     OnRequest,
-    /// Nothing until [`Writer::seal`]. For the bulk writer, whose log is not used until then.
+    /// Nothing is synced until [`Writer::seal`](super::writer::Writer::seal). For the bulk writer, whose
+    /// log is not used until then.
     AtTheEnd,
 }

@@ -127,6 +127,11 @@ impl Shares {
         self.kept_from(claim).max(self.least_to_free_disk()) + self.votes / 2
     }
 
+    /// The part of the reserve that only a base may use.
+    pub(crate) fn for_base(self) -> u64 {
+        self.base
+    }
+
     /// How much of the reserve must remain after a batch with this claim.
     pub(crate) fn kept_from(self, claim: Claim) -> u64 {
         match claim {

@@ -74,7 +74,7 @@ impl Space {
         let missing = with_extras.saturating_sub(self.reserve.bytes);
         if let Err(full) = self.grow_to(required) {
             // The state may have grown. Other writes must not take the room for its base.
-            let _as_far_as_possible = self.grow_to(self.shares.kept_from(Claim::Compaction));
+            let _as_far_as_possible = self.grow_to(self.shares.for_base());
             return Err(full);
         }
         let has_room_for_extras = free_bytes.is_none_or(|free| free / 4 > missing);

@@ -18,7 +18,7 @@ use crate::files::directory::Files;
 use crate::files::syncs::Syncs;
 use crate::format::{ChainHead, FRAMES_OFFSET, FramePlace, LogUid, PAGE_BYTES, Point, SegmentNo};
 use crate::write::active::{Active, pieces};
-use crate::write::options::{RotationSync, WriterOptions};
+use crate::write::options::{SyncMode, WriterOptions};
 use crate::write::space::Space;
 use crate::write::spare::Spares;
 use crate::write::tail::{Accepted, Tail};
@@ -173,7 +173,7 @@ impl Writer {
         }
         active.end = end;
         let has_used_all_zeros = active.filled == end;
-        if has_used_all_zeros && self.options.rotation_sync == RotationSync::Always {
+        if has_used_all_zeros && self.options.sync_mode == SyncMode::EachFlush {
             active.fill_ahead(self.average_bytes, &self.options);
         }
         self.head = last.end.head;
@@ -217,7 +217,7 @@ impl Writer {
 
     /// Before the first write, records in the anchor that the log is not closed.
     fn mark_dirty(&mut self) -> Result<(), Error> {
-        if self.dirty || self.options.rotation_sync == RotationSync::AtTheEnd {
+        if self.dirty || self.options.sync_mode == SyncMode::AtTheEnd {
             return Ok(());
         }
         let is_recorded = |anchor: &mut AnchorFile| anchor.is_durable() && !anchor.current().clean;
@@ -248,7 +248,7 @@ impl Writer {
             active.file.shorten(active.end)?;
             active.filled = active.end;
         }
-        if self.options.rotation_sync == RotationSync::AtTheEnd {
+        if self.options.sync_mode == SyncMode::AtTheEnd {
             // The bulk writer has closed its full segments without a sync.
             for number in 1..self.end().place.segment.0 {
                 self.files.segment(SegmentNo(number))?.sync()?;

@@ -16,7 +16,7 @@ use raftlog_model::GroupId;
 
 /// What a thread has done to get room in the queue for its batch.
 #[derive(Default)]
-struct QueueClaim<'c> {
+struct QueueHold<'c> {
     /// Whether the thread has paused the submissions of other threads.
     has_paused: bool,
     /// The writer, if the thread has flushed the queue itself.
@@ -78,7 +78,7 @@ impl Core {
         batch: &mut Batch,
         submission: Submission,
     ) -> Result<(Locked<'_>, Receipt), Error> {
-        self.measure_before(batch);
+        self.measure_disk_if_large(batch);
         let mut state = self.state();
         self.check_open(&state)?;
         if !state.waiters.is_paused() && state.is_ready_for(batch) {
@@ -98,7 +98,9 @@ impl Core {
     }
 
     /// Releases the lock after a batch was accepted for which the caller does not wait. With memory
-    /// first, no later wait is to be expected, so a background thread has to flush the batch.
+    /// first, no later wait is to be expected, so a background thread has to flush the batch. With disk
+    /// first, the batch is flushed when its ticket is awaited or dropped, with another flush, or when
+    /// the flush thread's sleep ends.
     #[inline(always)]
     fn leave_to_background(&self, mut state: Locked<'_>) {
         if !self.promise.is_memory_first() {
@@ -126,7 +128,7 @@ impl Core {
         state.check_state_size(demand)?;
         state.space.request_room(demand);
         self.wake_thread(state, Chore::Space);
-        match &state.space.refusal_of_appends {
+        match &state.space.search_error {
             Some(error) if !state.fits_in_reserve(demand) => Err(error.clone()),
             _ => Ok(()),
         }
@@ -169,17 +171,17 @@ impl Core {
         batch: &mut Batch,
         submission: Submission,
     ) -> Result<Option<Receipt>, Error> {
-        let mut claim = QueueClaim::default();
-        let (mut state, made_room) = self.make_room_in_queue(state, batch, &mut claim);
+        let mut hold = QueueHold::default();
+        let (mut state, made_room) = self.make_room_in_queue(state, batch, &mut hold);
         let receipt = match made_room {
             // If the flush of earlier batches has failed, this batch must not follow them.
             Err(error) => Err(error),
             Ok(()) if state.fits_on_disk(batch) => state.accept(batch, submission).map(Some),
             Ok(()) => Ok(None),
         };
-        if claim.has_paused {
+        if hold.has_paused {
             state.waiters.pauses -= 1;
-            match claim.writer {
+            match hold.writer {
                 Some(guard) => self.return_writer(state, guard),
                 None => self.wake(state),
             }
@@ -188,30 +190,30 @@ impl Core {
     }
 
     /// Waits until no other thread has paused submissions. If the log is then not ready for the batch,
-    /// pauses submissions itself, and flushes the queue. The caller must release `claim`.
+    /// pauses submissions itself, and flushes the queue. The caller must release `hold`.
     fn make_room_in_queue<'c>(
         &'c self,
         mut state: Locked<'c>,
         batch: &Batch,
-        claim: &mut QueueClaim<'c>,
+        hold: &mut QueueHold<'c>,
     ) -> (Locked<'c>, Result<(), Error>) {
         loop {
             if let Err(error) = self.check_open(&state) {
                 return (state, Err(error));
             }
-            let own_pauses = u32::from(claim.has_paused);
+            let own_pauses = u32::from(hold.has_paused);
             let others_have_paused = state.waiters.pauses > own_pauses;
             if !others_have_paused {
                 if state.is_ready_for(batch) {
                     return (state, Ok(()));
                 }
-                if !claim.has_paused {
+                if !hold.has_paused {
                     // Without the pause, small batches could overtake a large one forever.
                     state.waiters.pauses += 1;
-                    claim.has_paused = true;
+                    hold.has_paused = true;
                 }
-                claim.writer = self.take_writer(&mut state);
-                if let Some(guard) = &mut claim.writer {
+                hold.writer = self.take_writer(&mut state);
+                if let Some(guard) = &mut hold.writer {
                     return self.flush_with(state, guard, Role::Other);
                 }
             }

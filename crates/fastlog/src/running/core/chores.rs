@@ -15,7 +15,8 @@ use crate::running::waiters::Role;
 use crate::support::threads::{Condvar, current};
 use raftlog_model::IoError;
 
-/// The longest that a thread sleeps before it looks for work again.
+/// The longest that a thread sleeps before it looks for work again. Some work relies on this: the
+/// flush of a ticket that nobody waits for, the sync point of an idle log, and the checks of the files.
 const SLEEP_MAX: Duration = Duration::from_millis(100);
 
 /// The earlier of two times; `None` means never.
@@ -176,8 +177,9 @@ impl Core {
     fn serve(self: &Arc<Self>, chore: Chore) {
         while self.work(chore).is_ok() {
             let mut state = self.state();
-            let has_last_purge = chore == Chore::Space && state.purging.is_wanted;
-            if state.chore_threads.are_stopping && !has_last_purge {
+            // A purge that was requested before the close still runs.
+            let owes_purge = chore == Chore::Space && state.purging.is_wanted;
+            if state.chore_threads.are_stopping && !owes_purge {
                 return;
             }
             let now = state.clock.now();

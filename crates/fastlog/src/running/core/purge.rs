@@ -233,13 +233,14 @@ impl Core {
             purged = self.purge_in_rounds(purges, archive, Goal::Room(wanted_bytes));
             // Batches that were written after the plan have taken room, or have removed entries.
             let may_plan_again = purged.is_ok() && new_plans < NEW_PLANS_MAX;
-            let needs_new_plan = || may_plan_again && self.has_moved_past(surveyed);
+            let flush_shows_new_batches =
+                || may_plan_again && self.flush_and_check_for_batches_after(surveyed);
             new_plans += 1;
-            if lacks_room() && needs_new_plan() {
+            if lacks_room() && flush_shows_new_batches() {
                 continue;
             }
             let found = self.make_room(0, Proof::Allocation);
-            if found.is_ok() || !needs_new_plan() {
+            if found.is_ok() || !flush_shows_new_batches() {
                 break found;
             }
         };
@@ -257,7 +258,7 @@ impl Core {
     }
 
     /// Flushes the queue, and returns whether a new survey would see operations after `surveyed`.
-    fn has_moved_past(&self, surveyed: OpNo) -> bool {
+    fn flush_and_check_for_batches_after(&self, surveyed: OpNo) -> bool {
         let flushed = self.check_running().and_then(|()| self.flush_all());
         flushed.is_ok() && self.last_surveyed() > surveyed
     }
@@ -307,9 +308,9 @@ impl Core {
     /// Lets a purge go on after the batches of others have found the disk full. Their callers get the
     /// error. With memory first they stay in the queue, so nothing can be written after them.
     fn despite_full_disk(&self, flushed: Result<(), Error>) -> Result<(), Error> {
-        let is_queue_empty = !self.promise.is_memory_first();
+        let has_dropped_failed_batches = !self.promise.is_memory_first();
         match flushed {
-            Err(error @ Error::Io(_)) if error.is_full() && is_queue_empty => Ok(()),
+            Err(error @ Error::Io(_)) if error.is_full() && has_dropped_failed_batches => Ok(()),
             flushed => flushed,
         }
     }

@@ -116,7 +116,7 @@ impl Core {
             // The thread that has the writer wakes this one when it returns the writer.
             Some(_) if !is_writer_free => None,
             // Other threads may submit batches in a moment, and then this flush includes them.
-            Some(_) => match state.batches_deadline() {
+            Some(_) => match state.group_commit_deadline() {
                 None => return Action::Flush,
                 until => until,
             },

@@ -54,7 +54,7 @@ impl State {
         queued.bytes
             + new_segments * self.space.segment_overhead_bytes()
             + RESERVED_STATES * queued.growth_bytes
-            + self.space.awaited_bytes
+            + self.space.bytes_of_purger
     }
 
     /// Records a measurement of the room, less [`State::promised_bytes`]. The measurement was made
@@ -66,7 +66,7 @@ impl State {
         self.space.reduce_room(taken_bytes);
         self.tail.segment_bytes = room.segment_bytes;
         if !room.is_full {
-            self.space.refusal_of_appends = None;
+            self.space.search_error = None;
         }
     }
 

@@ -9,7 +9,7 @@ use crate::files::syncs::Unsynced;
 use crate::format::{Anchor, ChainHead, FRAMES_OFFSET, SegmentHeader, SegmentNo, Sequence};
 use crate::support::events;
 use crate::write::active::{Active, SMALL_FLUSH_BYTES_MAX};
-use crate::write::options::{RotationSync, WriterOptions};
+use crate::write::options::{SyncMode, WriterOptions};
 use crate::write::spare::Spare;
 use raftlog_model::IoError;
 
@@ -32,17 +32,17 @@ impl Writer {
     /// Requests a spare file for the next segment once the active segment is full enough. Returns
     /// whether it made the request.
     pub(crate) fn request_spare(&mut self) -> bool {
-        let WriterOptions { segment_bytes, fill_step, spares, rotation_sync, .. } = self.options;
+        let WriterOptions { segment_bytes, fill_step, spares, sync_mode, .. } = self.options;
         let has_small_flushes = self.average_bytes <= SMALL_FLUSH_BYTES_MAX;
         let quarter = segment_bytes / 4;
-        let plan = match rotation_sync {
-            RotationSync::Always if fill_step > 0 && has_small_flushes => {
+        let plan = match sync_mode {
+            SyncMode::EachFlush if fill_step > 0 && has_small_flushes => {
                 SparePlan { due_after: quarter, size: segment_bytes }
             }
             // The spare will be empty. Such a file is quick to create, but slow to sync while it
             // grows. So request the spare late, in case a purge first provides a full-size file to
             // recycle.
-            RotationSync::Always => SparePlan { due_after: 3 * quarter, size: FRAMES_OFFSET },
+            SyncMode::EachFlush => SparePlan { due_after: 3 * quarter, size: FRAMES_OFFSET },
             // A zero-filled spare would have to be synced, which is extra work below level 1. So
             // the spare is left empty at these levels.
             _ => SparePlan { due_after: quarter, size: FRAMES_OFFSET },
@@ -60,16 +60,16 @@ impl Writer {
     #[cold]
     pub(crate) fn rotate(&mut self, now: Duration) -> Result<(), Error> {
         self.finish_segment(now)?;
-        let rotation_sync = self.options.rotation_sync;
+        let sync_mode = self.options.sync_mode;
         let number = match &self.active {
             Some(active) => active.number.next(),
             None => self.syncs.with_anchor(|anchor| anchor.current().newest.next()),
         };
         // A log's first segment and its directory entry are synced immediately at every level.
-        let is_synced = match rotation_sync {
-            RotationSync::Always | RotationSync::OnRequest => true,
-            RotationSync::Later => self.active.is_none(),
-            RotationSync::AtTheEnd => false,
+        let is_synced = match sync_mode {
+            SyncMode::EachFlush | SyncMode::OnRequest => true,
+            SyncMode::Later => self.active.is_none(),
+            SyncMode::AtTheEnd => false,
         };
         let sync_point = self.syncs.durable();
         let created = self.create_segment(number, sync_point, is_synced);
@@ -82,15 +82,15 @@ impl Writer {
             anchor.sync_point = sync_point;
             anchor.clean = false;
         };
-        match rotation_sync {
-            RotationSync::AtTheEnd => self.syncs.with_anchor(|anchor| anchor.write(change))?,
+        match sync_mode {
+            SyncMode::AtTheEnd => self.syncs.with_anchor(|anchor| anchor.write(change))?,
             _ if is_synced => self.syncs.update_anchor(change)?,
             // The next sync lists the segment in the anchor, once its header is durable.
             _ => {}
         }
         let file = Arc::clone(&active.file);
         // The bulk writer does not keep full segments open. It opens and syncs them at the end.
-        let keeps_full = rotation_sync != RotationSync::AtTheEnd;
+        let keeps_full = sync_mode != SyncMode::AtTheEnd;
         // The last frame is not known until the segment is full.
         let last = Sequence(u64::MAX);
         let segment = Unsynced { number, file, last, sync_point, slot_counter: 0, name_synced };
@@ -104,7 +104,7 @@ impl Writer {
     /// Syncs what must be synced before the next segment begins. If space is tight, also frees the
     /// space after the last frame.
     fn finish_segment(&mut self, now: Duration) -> Result<(), Error> {
-        if self.options.rotation_sync == RotationSync::Always {
+        if self.options.sync_mode == SyncMode::EachFlush {
             // This sync is not needed for safety, because every batch is synced before it is
             // acknowledged, whatever segment it is in. But it lets the next header record that all
             // of this segment is durable.

@@ -158,7 +158,8 @@ impl Core {
                     unwritten_bytes = 0;
                 }
             }
-            // Write at the end of a segment, so that it can be removed even if the disk fills up later.
+            // At the end of a segment, write if about a step has been read. The segment can then be
+            // removed even if the disk fills up later.
             if unwritten_bytes >= step_bytes {
                 self.write_copies(std::mem::take(&mut unwritten))?;
                 unwritten_bytes = 0;

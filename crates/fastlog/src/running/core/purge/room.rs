@@ -20,7 +20,7 @@ const LARGE_BATCH_BYTES: usize = 120 << 10;
 impl Core {
     /// See [`LARGE_BATCH_BYTES`].
     #[inline(always)]
-    pub(crate) fn measure_before(&self, batch: &Batch) {
+    pub(crate) fn measure_disk_if_large(&self, batch: &Batch) {
         if batch.payload.bytes().len() >= LARGE_BATCH_BYTES {
             self.follow_free_space();
         }
@@ -77,7 +77,7 @@ impl Core {
             let _recorded_in_the_state =
                 self.make_room(self.step_bytes() as u64, Proof::Allocation);
         }
-        self.state().space.refusal_of_appends = found.clone().err();
+        self.state().space.search_error = found.clone().err();
         found
     }
 
@@ -92,7 +92,8 @@ impl Core {
     }
 
     /// Lets the writer grow the reserve to its required size, and check that `bytes` more are free. The
-    /// room is recorded in the state, even if it is too small.
+    /// room is recorded in the state, even if it is too small. With [`Proof::Report`], `Ok` only means
+    /// that no allocation has failed, so the caller must compare that room with `bytes`.
     pub(super) fn make_room(&self, bytes: u64, proof: Proof) -> Result<(), Error> {
         let (mut state, mut guard) = self.wait_for_writer();
         let mut result = self.check_open(&state);

@@ -17,7 +17,7 @@ use crate::format::{FramePlace, Payload, SegmentNo};
 use crate::running::core::Core;
 use crate::write::reserve::Claim;
 
-type Segments = BTreeSet<SegmentNo>;
+type SegmentSet = BTreeSet<SegmentNo>;
 
 /// A round, and the live spans in its segments.
 struct Plan {
@@ -42,11 +42,12 @@ impl Core {
         goal: Goal,
     ) -> Result<(), Error> {
         // Later segments are left to the next purge, so that busy writers cannot keep this one going.
-        let mut candidates: Segments = self.state().segments.extents.keys().copied().collect();
+        let mut candidates: SegmentSet = self.state().segments.extents.keys().copied().collect();
         let mut first_read_error = None;
         let mut is_first_round = true;
         loop {
             let mut survey = self.survey(&mut purges.measurements);
+            // After a read error, `needed_by` names the group that cannot be read.
             if first_read_error.is_none() {
                 self.state().counted.needed_by = survey.needed_by();
             }
@@ -90,9 +91,9 @@ impl Core {
         plan: &Plan,
         goal: Goal,
     ) -> Result<Outcome, Error> {
-        let (dead, live): (Segments, Segments) =
+        let (dead, live): (SegmentSet, SegmentSet) =
             plan.round.segments.iter().partition(|number| survey.is_dead(**number));
-        let mut released = Segments::new();
+        let mut released = SegmentSet::new();
         let mut copied = Copied::All;
         // Dead segments go to the archive first. While it refuses them, copies would only fill the disk.
         let mut archived = self.archive_segments(archive, &dead, &mut released);
@@ -123,21 +124,22 @@ impl Core {
         self: &Arc<Self>,
         purges: &mut Purges,
         survey: &mut Survey,
-        candidates: &Segments,
+        candidates: &SegmentSet,
         goal: Goal,
     ) -> Option<Plan> {
         loop {
             let round = survey.round(candidates, goal, self.state().space.bytes_of_waiters)?;
             let spans =
                 if round.copied_bytes > 0 { self.list_spans(&round.segments) } else { Vec::new() };
-            let mut is_measured = true;
+            let mut has_new_measurement = false;
             for (number, spans) in Listed::by_segment(&spans) {
                 if !survey.is_measured(number) && !spans.iter().all(Listed::is_whole) {
                     survey.record(&mut purges.measurements, number, self.measure(spans));
-                    is_measured = false;
+                    has_new_measurement = true;
                 }
             }
-            if is_measured {
+            // A new measurement may change which round is best.
+            if !has_new_measurement {
                 return Some(Plan { round, spans });
             }
         }
@@ -149,6 +151,8 @@ impl Core {
             if state.tail.end.place.segment == active {
                 state.tail.end_segment(&self.syncs);
             }
+            // An empty batch at the new place makes the writer begin that segment. With this claim,
+            // its header may use the whole reserve.
             state.accept_from_purge(Payload::default(), Claim::Base).map(drop)
         })
     }
@@ -157,8 +161,8 @@ impl Core {
     fn archive_segments(
         &self,
         archive: Option<&dyn Archive>,
-        segments: &Segments,
-        released: &mut Segments,
+        segments: &SegmentSet,
+        released: &mut SegmentSet,
     ) -> Result<(), Error> {
         if segments.is_empty() {
             return Ok(());
@@ -192,7 +196,7 @@ impl Core {
     }
 
     /// Takes segments that have no live entries out of the log.
-    fn release_segments(&self, purges: &mut Purges, released: &Segments) -> Result<(), Error> {
+    fn release_segments(&self, purges: &mut Purges, released: &SegmentSet) -> Result<(), Error> {
         if released.is_empty() {
             return Ok(());
         }
@@ -212,7 +216,7 @@ impl Core {
         if !error.is_full() {
             return error;
         }
-        let bytes = self.state().needs().shares.kept_from(Claim::Compaction);
+        let bytes = self.state().needs().shares.for_base();
         let text = format!(
             "a purge must first rewrite all keys and snapshots: provide {bytes} bytes of free space, \
              or replace the largest value with a smaller one"

@@ -8,7 +8,6 @@ use crate::format::{GroupNo, SegmentNo};
 use crate::running::core::Core;
 use crate::running::segments::Extent;
 use crate::write::disk::{Disk, copy_bytes};
-use crate::write::reserve::Claim;
 
 /// While there is room, a segment is removed if that frees this many times the size of its live
 /// entries. So copies add at most a seventh to what is written, and old segments take at most this
@@ -148,7 +147,7 @@ impl Survey {
 
     /// Whether copies could take the room for the base, because the reserve does not hold it.
     pub(super) fn reserve_lacks_base(&self) -> bool {
-        self.disk.reserve_bytes < self.disk.needs.shares.kept_from(Claim::Compaction)
+        self.disk.reserve_bytes < self.disk.needs.shares.for_base()
     }
 
     pub(super) fn is_measured(&self, number: SegmentNo) -> bool {
@@ -164,21 +163,21 @@ impl Survey {
         }
     }
 
-    /// The best round among the `candidates`, if any is worth it. `awaited_bytes` is the room that
+    /// The best round among the `candidates`, if any is worth it. `bytes_of_waiters` is the room that
     /// other threads wait for. Only a round for a waiting writer may include the active segment.
     pub(super) fn round(
         &self,
         candidates: &BTreeSet<SegmentNo>,
         goal: Goal,
-        awaited_bytes: u64,
+        bytes_of_waiters: u64,
     ) -> Option<Round> {
         let known = candidates.iter().filter_map(|number| self.segments.get(number));
         let segments: Vec<&Segment> = known.filter(|segment| segment.is_worth_copying()).collect();
         if let Goal::Room(bytes) = goal {
             return self.round_for_room(segments, bytes);
         }
-        if awaited_bytes > 0
-            && let Some(round) = self.round_for_room(segments.clone(), awaited_bytes)
+        if bytes_of_waiters > 0
+            && let Some(round) = self.round_for_room(segments.clone(), bytes_of_waiters)
         {
             return Some(round);
         }
@@ -249,9 +248,11 @@ impl Survey {
         self.if_worth_it(self.fill(segments, enough_bytes))
     }
 
-    /// Takes segments in their order. Dead ones suffice if they free `enough_bytes`. Once a round
-    /// copies, it copies about a segment, so that the cold entries lie together and stay there. With a
-    /// large base it copies more, until it frees enough.
+    /// Takes segments in their order, and skips those whose copies the disk has no room for.
+    ///
+    /// Until the round frees `enough_bytes`, it may copy [`Disk::round_bytes`]. After that, a round
+    /// without copies begins none. A round with copies fills them up to a segment, so that the cold
+    /// entries lie together and stay there. The first copy may exceed the limit.
     fn fill<'s>(
         &self,
         segments: impl IntoIterator<Item = &'s Segment>,
@@ -260,15 +261,15 @@ impl Survey {
         let mut round = Round::default();
         for segment in segments {
             let copied_bytes = round.copied_bytes + segment.copy_bytes();
-            let limit = if self.freed_bytes(&round) < enough_bytes {
+            let copy_limit = if self.freed_bytes(&round) < enough_bytes {
                 self.disk.round_bytes()
             } else if round.copied_bytes == 0 {
                 0
             } else {
                 self.disk.segment_bytes
             };
-            let is_first_copy = round.copied_bytes == 0 && limit > 0;
-            let is_done = segment.copy_bytes() > 0 && copied_bytes > limit && !is_first_copy;
+            let is_first_copy = round.copied_bytes == 0 && copy_limit > 0;
+            let is_done = segment.copy_bytes() > 0 && copied_bytes > copy_limit && !is_first_copy;
             if is_done {
                 break;
             }
