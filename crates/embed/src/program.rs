@@ -12,12 +12,15 @@ use raftlog_store_core::codec::{Encoding, ValueCodec};
 use raftlog_store_core::formats::embedded::{GroupLayout, Record};
 use raftlog_store_core::formats::redb::described::SCHEMA_NAME;
 
-/// The log store that a Raft library takes.
+/// A log store that [`Builder`](crate::Builder) and [`Groups`](crate::Groups) can open.
+///
+/// The `LogStore` of each adapter implements this trait. Do not implement it for other types.
 pub trait Adapter: From<Group> + Send + 'static {
     /// What a call that waits for the disk returns: a result, or a future of one.
     type Outcome<T: Send + 'static>;
 
     /// How the program encodes its log.
+    #[doc(hidden)]
     fn program() -> Program;
 
     /// How the program decodes its records, if the Raft library lets it choose their types.
@@ -34,6 +37,7 @@ pub trait Adapter: From<Group> + Send + 'static {
     }
 
     /// Does work that waits for the disk.
+    #[doc(hidden)]
     fn run<T: Send + 'static>(
         work: impl FnOnce() -> Result<T, Error> + Send + 'static,
     ) -> Self::Outcome<T>;

@@ -19,8 +19,9 @@ mod wire;
 pub(crate) use decode::{AnyRecord, BasePart};
 #[doc(hidden)]
 pub use decode::{EntriesRecord, Op, Record, Records, SnapshotFields};
+pub use encode::TooLarge;
 #[doc(hidden)]
-pub use encode::{Chain, Payload, TooLarge};
+pub use encode::{Chain, Payload};
 pub(crate) use encode::{REUSABLE_BYTES_MAX, keep_for_reuse};
 #[doc(hidden)]
 pub use entry::{EntrySizes, EntryView, EntryWalk};
@@ -31,8 +32,9 @@ pub use frame::{Found, Frame, FrameType, seal_frame};
 pub(crate) use gap::Gap;
 pub(crate) use place::{FramePlace, Point};
 pub(crate) use sector::NewerField;
+pub use sector::Settings;
 #[doc(hidden)]
-pub use sector::{Anchor, SectorError, SegmentHeader, Settings, SyncSlot};
+pub use sector::{Anchor, SectorError, SegmentHeader, SyncSlot};
 #[doc(hidden)]
 pub use wire::Malformed;
 
@@ -123,12 +125,10 @@ const MASK_DELTA: u32 = 0xa282_ead8;
 /// A random number that identifies a log. It is part of every checksum, so that blocks of another
 /// log are detected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[doc(hidden)]
 pub struct LogUid(pub [u8; 16]);
 
 /// Number of a segment; the first is 1.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[doc(hidden)]
 pub struct SegmentNo(pub u64);
 
 impl SegmentNo {
@@ -155,7 +155,6 @@ impl SegmentNo {
 
 /// Number of a frame. Frames are counted across segments, from 1. 0 means no frame.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[doc(hidden)]
 pub struct Sequence(pub u64);
 
 impl Sequence {

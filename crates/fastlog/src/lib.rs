@@ -77,28 +77,21 @@ pub use limits::{FILL_AHEAD_BYTES, QUEUE_BYTES, SEGMENT_BYTES};
 pub use log::FastLog;
 #[doc(hidden)]
 pub use log::REDB_LAYOUT_KEY;
-#[doc(hidden)]
-pub use options::Stepping;
-pub use options::{Fill, Memory, Options, PastCache};
+pub use options::{Fill, Memory, Options, PastCache, Stepping};
 #[doc(hidden)]
 pub use read::follow::{Followed, Follower, Visit};
+pub use read::range::PlacedEntry;
 #[doc(hidden)]
-pub use read::range::{PlacedEntry, SpanReader, SpanVisitor};
+pub use read::range::{SpanReader, SpanVisitor};
 #[doc(hidden)]
 pub use read::records::{RecordView, Standing};
 #[doc(hidden)]
 pub use read::view::{Counts, LogView};
 #[doc(hidden)]
 pub use replay::walk::OpeningWatch;
-#[doc(hidden)]
-pub use reports::TornTail;
-pub use reports::{Purged, RecoveryReport};
-#[doc(hidden)]
-pub use running::ticket::Reaching;
-pub use running::ticket::Ticket;
-#[doc(hidden)]
-pub use support::watermarks::OpNo;
-pub use support::watermarks::Watermarks;
+pub use reports::{Purged, RecoveryReport, TornTail};
+pub use running::ticket::{Reaching, Ticket};
+pub use support::watermarks::{OpNo, Watermarks};
 pub use tables::batch::{AppliedAndSynced, Batch};
 
 /// Makes `cargo test` compile and run the examples in README.md.

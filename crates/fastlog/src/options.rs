@@ -84,7 +84,7 @@ pub enum Stepping {
 /// How a log is created or opened. A log records its `level`, `strategy`, `flush` and
 /// `segment_bytes`. If one of these options is `None`, an existing log uses its recorded value, and
 /// a new log uses the default. Otherwise the given value is recorded for the next open. Numbers are
-/// clamped to their limits ([`crate::limits`]).
+/// clamped to their limits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Options {
     /// Durability level. The default is 1 (high).

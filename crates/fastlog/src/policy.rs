@@ -12,7 +12,6 @@ pub use raftlog_model::Durability;
 
 /// Time between the starts of two syncs at level 0, while there is unsynced data. The actual
 /// interval is longer only if a sync itself takes longer.
-#[doc(hidden)]
 pub const SYNC_INTERVAL: Duration = Duration::from_millis(1000);
 /// Default limit for the number of entries that wait for a flush.
 #[doc(hidden)]
@@ -26,7 +25,6 @@ pub const BATCH_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Whether an operation is written to disk before or after it becomes visible.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-#[doc(hidden)]
 pub enum Strategy {
     /// An operation is written before it is acknowledged or seen by readers.
     #[default]
@@ -69,15 +67,19 @@ impl Flush {
         Flush::Batch { threshold_entries: BATCH_ENTRIES, interval: BATCH_INTERVAL };
 }
 
-/// What an acknowledgement waits for.
+/// The stage that an operation must reach before it is acknowledged. The stages are ordered, and
+/// each includes the earlier stages.
+///
+/// Pass a stage to [`Ticket::wait_for`](crate::Ticket::wait_for) to wait for more or less than the
+/// log's [`Promise`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[doc(hidden)]
 pub enum Ack {
-    /// The operation's position in the log is assigned.
+    /// The operation has its position in the log. It is lost if the process is killed.
     Accepted,
-    /// The operation is written to the file, so the operating system has it.
+    /// The operation is written to the file. It survives a process kill, but may be lost in a power
+    /// cut.
     Written,
-    /// The operation is synced.
+    /// The operation is synced, and survives a power cut.
     Durable,
 }
 
@@ -87,7 +89,6 @@ pub enum Ack {
 /// sync, and W = max([`SYNC_INTERVAL`], S) + S. Then the age is `fixed` + `flushes` * F, plus W if
 /// `sync_window` is set.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Age {
     /// The part that does not depend on the disk.
     pub fixed: Duration,
@@ -107,7 +108,6 @@ impl Age {
 
 /// Which acknowledged entries a failure may lose.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Loss {
     /// Nothing.
     Nothing,
@@ -132,7 +132,6 @@ pub enum Loss {
 /// A batch that only moves commit indexes is acknowledged only to a caller that waits for it. Until
 /// somebody does, no [`Loss`] limits its age: see [`FastLog::submit`](crate::FastLog::submit).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Promise {
     /// What an acknowledgement waits for.
     pub ack: Ack,

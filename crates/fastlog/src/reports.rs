@@ -34,7 +34,7 @@ pub struct RecoveryReport {
     pub loaded_bytes: u64,
 }
 
-/// The end of a log that recovery cuts off.
+/// The incomplete writes at the end of a log, which recovery removes after a crash.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TornTail {
     /// The bytes that are cut off, in the last segment that recovery keeps.

@@ -5,7 +5,6 @@ use std::ops::ControlFlow;
 
 /// What a job is doing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[doc(hidden)]
 pub enum Phase {
     /// Opening a store. For some formats this reads the whole store.
     Opening,

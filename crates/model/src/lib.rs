@@ -31,16 +31,14 @@ mod shared;
 mod state;
 
 pub use code::{Rule, Severity};
-#[doc(hidden)]
 pub use difference::{EntryFields, Field, StateDifference, StateFields};
 pub use durability::Durability;
-#[doc(hidden)]
-pub use entry::{AppendInstant, AppendTime, EntryExtra, EntryHead, HeadRun, TimeForm, Zone};
-pub use entry::{Entry, EntryKind};
+pub use entry::{
+    AppendInstant, AppendTime, Entry, EntryExtra, EntryHead, EntryKind, HeadRun, TimeForm, Zone,
+};
 #[doc(hidden)]
 pub use fault::KnownFaults;
 pub use fault::{Fault, FaultKind, IoError, Place};
-#[doc(hidden)]
 pub use fault_code::Code;
 pub use finding::Finding;
 #[doc(hidden)]
@@ -50,17 +48,15 @@ pub use findings::Findings;
 pub use flat_entry::{AsEntryRef, EntryRanges, EntryRef, FlatEntry};
 pub use ids::{GroupId, IndexRange, LogId, LogIndex, Term};
 #[cfg(feature = "json")]
-#[doc(hidden)]
 pub use json::{HardStateView, SnapshotView, VoteView};
 #[doc(hidden)]
-pub use membership::{Dialect, Memberships, NodeIds, Server, Suffrage};
+pub use membership::{Dialect, Memberships, NodeIds};
+pub use membership::{Server, Suffrage};
 #[doc(hidden)]
 pub use order::Order;
 pub use remedy::Remedy;
-pub use selection::Selection;
-#[doc(hidden)]
-pub use selection::SelectionError;
+pub use selection::{Selection, SelectionError};
 pub use shared::SharedBytes;
-#[doc(hidden)]
-pub use state::{ByteOrder, SnapshotNote, StableMap};
-pub use state::{Candidate, HardState, LogState, StableValue, Vote};
+pub use state::{
+    ByteOrder, Candidate, HardState, LogState, SnapshotNote, StableMap, StableValue, Vote,
+};

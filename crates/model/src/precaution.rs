@@ -3,10 +3,9 @@
 
 use std::path::PathBuf;
 
-/// What to mind before any remedy, or whatever the remedy is.
+/// A precaution that applies before any remedy, or regardless of the remedy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-#[doc(hidden)]
 pub enum Precaution {
     /// Mount a disk. The text is the condition, with the punctuation before it.
     Mount(&'static str),

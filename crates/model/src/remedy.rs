@@ -8,7 +8,6 @@ use crate::{FaultKind, IndexRange, LogIndex, TimeForm};
 #[doc(hidden)]
 pub use crate::compat::Remedies;
 pub use crate::procedure::{Procedure, ProcedureStep};
-#[doc(hidden)]
 pub use crate::{precaution::Precaution, procedure::Word};
 
 /// What to do about a fault.
@@ -119,7 +118,6 @@ pub enum Remedy {
 /// What a repair does about one fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-#[doc(hidden)]
 pub enum RepairEffect {
     /// It saves what can be proven.
     Saves,
@@ -148,7 +146,6 @@ pub enum RepairEffect {
 /// Why files must be rearranged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-#[doc(hidden)]
 pub enum Disorder {
     /// A directory of snapshots was renamed.
     Renamed,
@@ -169,7 +166,6 @@ pub enum Disorder {
 /// A file that keeps its server from starting well, and that the server does not need.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-#[doc(hidden)]
 pub enum Obstacle {
     /// Broken snapshots beside a complete log.
     BrokenSnapshots,
@@ -201,7 +197,6 @@ pub enum Obstacle {
 /// A file that is missing or unusable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-#[doc(hidden)]
 pub enum LostFile {
     /// The key-value store.
     Store,
@@ -212,7 +207,6 @@ pub enum LostFile {
 /// What to do if no backup has a lost file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-#[doc(hidden)]
 pub enum WithoutBackup {
     /// Let the member join again.
     Rejoin,
@@ -224,10 +218,9 @@ pub enum WithoutBackup {
     Nothing,
 }
 
-/// What decides how a node gets a new log.
+/// The facts that decide how a node rejoins its cluster with a new log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
-#[doc(hidden)]
 pub struct Rejoin {
     /// `None` if that is not known.
     pub is_only_voter: Option<bool>,
@@ -247,7 +240,6 @@ impl Rejoin {
 /// One change to files.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-#[doc(hidden)]
 pub enum FileChange {
     /// Rename the first path to the second.
     Move(PathBuf, PathBuf),
@@ -404,7 +396,6 @@ impl Remedy {
 /// Entries that are gone after a remedy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-#[doc(hidden)]
 pub enum Lost {
     /// These.
     Range(IndexRange),
@@ -486,7 +477,6 @@ impl Advice {
 }
 
 /// How a user interface adds a remedy to a message. Jobs take it if their result quotes a finding.
-#[doc(hidden)]
 pub type Wording = fn(&FaultKind, &Advice) -> FaultKind;
 
 /// The [`Wording`] that adds nothing.

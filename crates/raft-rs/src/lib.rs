@@ -13,8 +13,8 @@ use std::sync::Arc;
 use protobuf::Message;
 use raft::eraftpb::{Entry, HardState, Snapshot};
 
-use raftlog_embed::{Adapter, Group, Program};
-pub use raftlog_embed::{Builder, Error, Groups};
+pub use raftlog_embed::{Adapter, Builder, Error, Groups};
+use raftlog_embed::{Group, Program};
 #[doc(no_inline)]
 pub use raftlog_fastlog::policy::{Durability, Flush};
 #[doc(no_inline)]

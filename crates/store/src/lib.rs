@@ -37,15 +37,16 @@ use raftlog_store_core::{api, io};
 #[doc(hidden)]
 pub use raftlog_store_core::{codec, salvage};
 
+pub use api::{
+    Checked, Choice, Entries, Format, GroupSnapshot, HeadPiece, HeadRuns, Heads, Holds, Level,
+    Located, LocatedHead, LogSource, OpenOptions, OpeningStep, OpeningWatch, Profile, Reading,
+    Record, RecordChecksum, RecordRaftState, RecordScan, RecordStatus, RedbFormat, RedbSchema,
+    Space, Store, StoreError, StoreFile, VoteForm, unwatched,
+};
 #[doc(hidden)]
 pub use api::{
-    Checked, Choice, ENCRYPTED_PAYLOADS, Entries, Examined, GroupSnapshot, HASHICORP_MEMBERSHIPS,
-    HeadPiece, HeadRuns, Heads, Holds, LocatedHead, OpeningStep, OpeningWatch, Profile, Reading,
-    Record, RecordChecksum, RecordRaftState, RecordScan, RecordStatus, RedbFormat, RedbOrigin,
-    SUPERSEDED_RECORDS, SinkOptions, Space, StoreFile, Unread, VoteForm,
-};
-pub use api::{
-    Format, Level, Located, LogSource, OpenOptions, RedbSchema, Store, StoreError, unwatched,
+    ENCRYPTED_PAYLOADS, Examined, HASHICORP_MEMBERSHIPS, RedbOrigin, SUPERSEDED_RECORDS,
+    SinkOptions, Unread,
 };
 #[cfg(any(feature = "memory", test))]
 #[doc(hidden)]

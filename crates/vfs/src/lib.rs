@@ -67,7 +67,6 @@ use std::time::Duration;
 
 /// How a file is opened. No mode truncates the file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum OpenMode {
     /// An existing file, for reading only.
     Read,
@@ -79,7 +78,6 @@ pub enum OpenMode {
 
 /// Whether a lock is shared or exclusive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum LockMode {
     /// Other readers are allowed, writers are not.
     Shared,
@@ -89,7 +87,6 @@ pub enum LockMode {
 
 /// Who holds a lock, as far as the system reports it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Holder {
     /// Process id.
     pub pid: Option<u32>,
@@ -98,12 +95,10 @@ pub struct Holder {
 }
 
 /// A lock guard. Dropping it releases the lock.
-#[doc(hidden)]
 pub trait Held: Send + Sync {}
 
 /// Why a lock was not obtained.
 #[derive(Debug)]
-#[doc(hidden)]
 pub enum LockError {
     /// The file is already locked, by another process or by this one.
     Held(Holder),
@@ -166,7 +161,6 @@ pub trait OpenDir: Send + Sync {
 }
 
 /// An open file. There is no cursor: reads and writes take an explicit offset.
-#[doc(hidden)]
 pub trait VfsFile: Send + Sync {
     /// Reads into `buf` at `offset`, and returns the number of bytes read. A read is short only at
     /// the end of the file.
@@ -270,7 +264,6 @@ pub fn have_same_bytes(one: &dyn VfsFile, other: &dyn VfsFile) -> io::Result<boo
 
 /// The type of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum FileKind {
     /// A regular file.
     File,
@@ -284,7 +277,6 @@ pub enum FileKind {
 
 /// The numeric ids of a file's owner.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-#[doc(hidden)]
 pub struct Owner {
     /// The user.
     pub uid: u32,
@@ -301,7 +293,6 @@ impl fmt::Display for Owner {
 
 /// The metadata of a file or directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Metadata {
     /// The type of the file.
     pub kind: FileKind,
@@ -329,7 +320,6 @@ pub struct Birth {
 
 /// Whether a running process has locked a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum LockState {
     /// Nobody holds a lock that excludes readers.
     Free,
@@ -339,7 +329,6 @@ pub enum LockState {
 
 /// Which processes have a file open for writing, as far as the system reports it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Writers {
     /// The process named here, and perhaps others.
     Seen(Holder),

@@ -87,7 +87,7 @@ pub enum Error {
     Rewind(#[from] rewind::Error),
     /// The node is in use, its server could not start on the result, or a file cannot be written.
     #[error(transparent)]
-    Change(gate::Error),
+    Change(#[doc(hidden)] gate::Error),
 }
 
 impl From<gate::Error> for Error {

@@ -45,7 +45,7 @@ pub enum Foreign {
     },
     /// A database written by `etcdctl snapshot save`. The value describes its contents. It is
     /// `None` if the contents are unknown, for example because the database was read from a stream.
-    Etcd(Option<EtcdDatabase>),
+    Etcd(#[doc(hidden)] Option<EtcdDatabase>),
     /// Files that somebody packed with `tar`.
     Tree {
         /// Whether this is a raftlog backup that has lost its manifest.

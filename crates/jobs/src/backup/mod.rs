@@ -126,11 +126,14 @@ pub use error::Failure;
 pub use error::{Error, Stop};
 #[doc(hidden)]
 pub use files_only::{has_files, has_no_readable_log};
+pub use foreign::Foreign;
 #[doc(hidden)]
-pub use foreign::{Foreign, is_zip};
+pub use foreign::is_zip;
 #[doc(hidden)]
+pub use manifest::Origin;
 pub use manifest::{
-    GroupNote, HardStateNote, Manifest, Origin, Verdict, VerdictFinding, VerdictPlace, VoteNote,
+    DirectoryLine, FileLine, GroupNote, HardStateNote, LayoutNote, Manifest, NotPacked,
+    SnapshotLine, Tool, Verdict, VerdictFinding, VerdictPlace, VoteNote,
 };
 pub(crate) use mounted::mount_innermost;
 #[doc(hidden)]
@@ -146,9 +149,7 @@ pub use restore::restore;
 pub use restore::{Restoration, restore_described};
 pub use scope::Scope;
 pub(crate) use scope::is_application_data;
-#[doc(hidden)]
-pub use selection::Exclusion;
-pub use selection::Selection;
+pub use selection::{Exclusion, Selection};
 pub(crate) use spool::{Spooled, spool};
 #[doc(hidden)]
 pub use state::{is_needed_by_server, state_beside};
@@ -162,7 +163,6 @@ pub use crate::compat::backup::*;
 
 /// The compression level: 0 (fastest) to 9.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Compression(u8);
 
 impl Compression {
@@ -234,7 +234,6 @@ pub(crate) type Examiner<'e> =
 
 /// The result of a backup, as printed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
-#[doc(hidden)]
 pub struct BackupResult {
     /// The archive, as given by the operator; `-` for a stream.
     pub archive: String,
@@ -295,7 +294,6 @@ pub struct Planned {
 
 /// The result of a restore, as printed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
-#[doc(hidden)]
 pub struct RestoreResult {
     /// The directory, as given by the operator.
     pub target: String,
@@ -322,7 +320,6 @@ pub struct Restored {
 
 /// The result of verifying an archive.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct Checked {
     /// What is wrong with the archive.
     pub findings: Findings,

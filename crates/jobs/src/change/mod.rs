@@ -263,11 +263,13 @@ pub struct Changed {
     pub is_revert: bool,
     /// What root must still do so that the users of the node can open the new files.
     #[serde(skip)]
+    #[doc(hidden)]
     pub missing_grants: Vec<Grant>,
 }
 
 impl Changed {
     /// The report of a dry run.
+    #[doc(hidden)]
     pub fn planned(change: &Change) -> Changed {
         let paths = change.actions.iter().flat_map(plan::targets_of);
         Changed {
@@ -290,6 +292,7 @@ impl Changed {
     }
 
     /// The report for a change that has a journal.
+    #[doc(hidden)]
     pub fn recorded(change: &Recorded, effect: Effect) -> Changed {
         let journal = &change.journal;
         let text = |path: &std::path::Path| path.to_string_lossy().into_owned();

@@ -26,6 +26,7 @@ impl Comparison {
     ///
     /// # Errors
     /// See [`Refusal`].
+    #[doc(hidden)]
     pub fn node_to_move(&self) -> Result<(&GroupVerdict, &NodeView), Refusal> {
         let cluster = &self.outcome.cluster;
         let verdict = one_history(cluster)?;

@@ -102,7 +102,6 @@ pub struct Difference {
 
 /// The first difference between two stores.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
-#[doc(hidden)]
 pub struct FirstDifference {
     /// The group.
     pub group: GroupId,
@@ -118,7 +117,6 @@ pub struct FirstDifference {
 
 /// The counts of common, missing and differing entries in one group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
-#[doc(hidden)]
 pub struct GroupDifference {
     /// The group.
     pub group: GroupId,

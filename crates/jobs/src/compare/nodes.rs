@@ -31,12 +31,9 @@ mod verdict;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-#[doc(hidden)]
-pub use comparison::Obstacles;
-pub use comparison::{Comparison, Standing};
+pub use comparison::{Comparison, Obstacles, Standing};
 #[doc(hidden)]
 pub use empty_voters::NoRestart;
-#[doc(hidden)]
 pub use outlines::{Untold, UntoldKind};
 #[doc(hidden)]
 pub use procedures::START_IN_ORDER;
@@ -75,7 +72,6 @@ pub use crate::compat::compare_nodes::*;
 
 /// The result of comparing nodes.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct Outcome {
     /// The state of each node, and the verdict on each group.
     pub cluster: Cluster,
@@ -87,7 +83,6 @@ pub struct Outcome {
 
 /// The `result` object in the JSON output of `compare`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, JsonSchema)]
-#[doc(hidden)]
 pub struct Cluster {
     /// A row for each group and node: groups ascending, nodes in the given order. Nodes that were
     /// left out come last.
@@ -123,7 +118,6 @@ impl Cluster {
 
 /// The log of one group on one node.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, JsonSchema)]
-#[doc(hidden)]
 pub struct NodeView {
     /// The group.
     pub group: GroupId,
@@ -197,7 +191,6 @@ pub struct NodeView {
 
 /// Why a node cannot lead.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
-#[doc(hidden)]
 pub struct WhyNot {
     /// The category of the reason.
     pub kind: WhyNotKind,
@@ -208,7 +201,6 @@ pub struct WhyNot {
 /// The kinds of reasons why a node cannot lead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-#[doc(hidden)]
 pub enum WhyNotKind {
     /// The server cannot start with these files, or cannot append to the log.
     Fault,
@@ -230,7 +222,6 @@ pub enum WhyNotKind {
 
 /// Why a node was left out of the comparison.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
-#[doc(hidden)]
 pub struct LeftOut {
     /// The category of the reason.
     pub kind: LeftOutKind,
@@ -241,7 +232,6 @@ pub struct LeftOut {
 /// The kinds of reasons why a node was left out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-#[doc(hidden)]
 pub enum LeftOutKind {
     /// The node cannot be read.
     Unreadable,
@@ -253,7 +243,6 @@ pub enum LeftOutKind {
 
 /// The conclusions about one group, drawn from all nodes.
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
-#[doc(hidden)]
 pub struct GroupVerdict {
     /// The group.
     pub group: GroupId,
@@ -290,7 +279,6 @@ pub struct GroupVerdict {
 /// are a majority of such a group, because that depends on which members they are.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
-#[doc(hidden)]
 pub struct Joint {
     /// The ids of the old voters, and those of the new ones.
     pub voters: [Vec<String>; 2],
@@ -299,7 +287,6 @@ pub struct Joint {
 }
 
 /// The groups that are in joint consensus.
-#[doc(hidden)]
 pub type JointGroups = BTreeMap<GroupId, Joint>;
 
 impl GroupVerdict {
@@ -312,7 +299,6 @@ impl GroupVerdict {
 
 /// Two nodes with different entries at one index.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
-#[doc(hidden)]
 pub struct Conflict {
     /// The group.
     pub group: GroupId,
@@ -328,7 +314,6 @@ pub struct Conflict {
 
 /// One side of a conflict.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
-#[doc(hidden)]
 pub struct ConflictSide {
     /// The node.
     pub path: String,
@@ -339,7 +324,6 @@ pub struct ConflictSide {
 /// What a conflict means.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-#[doc(hidden)]
 pub enum ConflictKind {
     /// Entries of different terms. At least one was never committed, and its node drops it when it
     /// meets a leader.

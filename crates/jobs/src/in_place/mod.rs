@@ -80,7 +80,11 @@ pub enum Error {
     Copy(#[from] migrate::Error),
     /// The node cannot be locked, or the new files cannot be installed.
     #[error(transparent)]
-    Change(#[from] gate::Error),
+    Change(
+        #[from]
+        #[doc(hidden)]
+        gate::Error,
+    ),
 }
 
 impl From<StoreError> for Error {

@@ -59,15 +59,12 @@ pub use filter::{json_escaped, require_append_times};
 pub use follow::{FollowCallbacks, Reopen, follow_entries};
 #[doc(hidden)]
 pub use headlines::Headlines;
-pub use item::PayloadMode;
+pub use item::{Base64, Data, EntryItem, EntryLine, Hex, PayloadMode, PayloadView, UtcTime};
 #[doc(hidden)]
-pub use item::{Base64, Checksum, Data, Hex, PayloadView, RecordItem, RecordLine, Status, UtcTime};
-pub use item::{EntryItem, EntryLine};
+pub use item::{Checksum, RecordItem, RecordLine, Status};
 pub use overview::overview_of;
-pub use view::Overview;
-#[doc(hidden)]
 pub use view::{
-    GroupView, LogIdView, MembershipView, RequestStats, SizeBucket, SizeStats, SpaceView,
+    GroupView, LogIdView, MembershipView, Overview, RequestStats, SizeBucket, SizeStats, SpaceView,
     StableView, Stats, TermStats, TimesView,
 };
 #[doc(hidden)]
@@ -159,12 +156,12 @@ pub struct Outcome {
     /// Findings of a quick check.
     pub findings: Findings,
     /// Which member of its cluster the node is.
+    #[doc(hidden)]
     pub identity: Option<Identity>,
 }
 
 /// What `--entries` or `--records` has shown, for the summary at the end.
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct Streamed {
     /// Number of entries or records that were shown. Findings are not counted.
     pub items: u64,

@@ -88,10 +88,9 @@ impl Options {
     }
 }
 
-/// Why a node was not caught.
+/// Why the live copy of a node failed.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
-#[doc(hidden)]
 pub enum Error {
     /// A file cannot be read, the format cannot be caught, or the observer has cancelled.
     #[error(transparent)]

@@ -109,11 +109,10 @@ pub use loss::LossKind;
 pub use node_files::{
     Destined, Occupant, OtherTablesHint, occupant, other_tables_hint, refuse_leftover_state,
 };
+pub use other_tables::OtherTables;
 #[doc(hidden)]
-pub use other_tables::{OtherTables, run_with_other_tables};
-#[doc(hidden)]
-pub use plan::{Compared, Copied, GroupPlan};
-pub use plan::{Loss, Migration, Plan};
+pub use other_tables::run_with_other_tables;
+pub use plan::{Compared, Copied, GroupPlan, Loss, Migration, Plan};
 #[doc(hidden)]
 pub use request::Listed;
 pub use request::Request;
@@ -122,8 +121,9 @@ pub(crate) use resolve::server_of;
 pub use unconfirmed::Unconfirmed;
 
 pub use crate::compat::losses::LossName;
+pub use crate::compat::losses::NoSuchLoss;
 #[doc(hidden)]
-pub use crate::compat::{losses::NoSuchLoss, migrate::*};
+pub use crate::compat::migrate::*;
 
 /// The findings that an operator may accept: violations of Raft's invariants, and damaged snapshots
 /// (R109). Damage to the log itself can never be accepted. `raftlog explain` describes each code.

@@ -52,6 +52,7 @@ pub struct Request {
     /// The file format of a redb target.
     pub redb_format: Option<RedbFormat>,
     /// The program's keys, for a FastLog that goes to redb.
+    #[doc(hidden)]
     pub redb_keys: Vec<NamedKey>,
     /// How the notes of the plan quote findings.
     pub wording: Wording,

@@ -71,9 +71,7 @@ use crate::vfs::{Clock, Fs};
 pub use account::{Account, LostKey};
 pub(crate) use bases::Opening;
 pub use bases::{BaseUse, Bases, TakenEntries, Unused, UnusedKind};
-pub use outcome::Repair;
-#[doc(hidden)]
-pub use outcome::{Dropped, GroupRepair, Wholeness};
+pub use outcome::{Dropped, GroupRepair, Repair, Wholeness};
 pub use request::{Repaired, Request};
 pub(crate) use term::{set_term, write_empty_log};
 

@@ -46,6 +46,7 @@ pub struct Report {
     /// Its groups. A finding may name another one, whose log is missing.
     pub groups: Vec<GroupId>,
     /// Whether it is worth compacting.
+    #[doc(hidden)]
     pub saving: Option<Saving>,
     /// See [`with_sizes`](super::Request::with_sizes).
     pub sizes: Option<Sizes>,

@@ -18,6 +18,7 @@ pub struct RedbSchema {
     /// Name of the table with votes and terms; `{}` stands for the group.
     pub conf_table: Option<String>,
     /// Encoding of the entries.
+    #[doc(hidden)]
     pub codec: Option<ValueCodec>,
     /// Name pattern of the per-group log tables; `{}` stands for the group.
     pub group_pattern: Option<String>,

@@ -189,6 +189,7 @@ pub trait Store: LogSource + RecordScan {
     }
     /// A cursor for the entries that a running server appends after the end of this store; `None`
     /// if the format does not allow it.
+    #[doc(hidden)]
     fn follow(&self) -> Option<Box<dyn follow::Follow>> {
         None
     }
@@ -263,7 +264,7 @@ pub trait Store: LogSource + RecordScan {
     }
 }
 
-/// See [`Store::snapshot_of`].
+/// The snapshot of a group, as [`Store::snapshot_of`] returns it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct GroupSnapshot {

@@ -510,7 +510,6 @@ impl Drop for PartialTarget {
 
 /// A complete, synced target under its temporary name. Dropping it without publishing it removes
 /// its files.
-#[doc(hidden)]
 pub struct Sealed {
     target: Target,
     /// Number of files written.

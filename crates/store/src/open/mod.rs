@@ -75,6 +75,7 @@ pub struct Input<'s> {
     /// What it is.
     pub description: &'s Recognised,
     /// The snapshots beside it.
+    #[doc(hidden)]
     pub snapshots: Option<&'s Snapshots>,
 }
 

@@ -172,6 +172,7 @@ impl Comparison {
     ///
     /// # Errors
     /// See [`Refusal`].
+    #[doc(hidden)]
     pub fn node_to_keep(&self) -> Result<(&GroupVerdict, &NodeView), Refusal> {
         self.refuse_different_states()?;
         self.refuse_separate_quorums()?;

@@ -27,7 +27,7 @@ const VERSION: u64 = 1;
 /// A larger file is no summary.
 pub const BYTES_MAX: usize = 64 << 20;
 
-/// Why bytes that begin like a summary are none.
+/// Why bytes that begin like a summary cannot be read as a summary.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum NoSummary {

@@ -22,8 +22,9 @@ use crate::store::redb::has_known_terms;
 use crate::store::{Format, Input, Level, LogOrigin, Recognised, Store};
 use crate::vfs::{FileKind, Fs, OpenMode};
 
+pub use file::NoSummary;
 #[doc(hidden)]
-pub use file::{BYTES_MAX, NoSummary, SummaryFile};
+pub use file::{BYTES_MAX, SummaryFile};
 
 /// The summary of a node.
 #[derive(Clone, Debug)]
@@ -206,6 +207,7 @@ impl Summary {
     ///
     /// # Errors
     /// The reason that the summary records.
+    #[doc(hidden)]
     pub fn node_state(&self) -> Result<(&NodeState, &Recognised), &str> {
         self.read.as_ref().map(|read| (&read.node, &read.description)).map_err(String::as_str)
     }

@@ -72,7 +72,7 @@ impl Pages {
         Fault::new(Code::DAMAGED_DATABASE, kind).at(self.page_place(page))
     }
 
-    /// Divides the file after its first page into pages of the smallest size, [`PAGE_BYTES`]. Calls
+    /// Divides the file after its first page into pages of the smallest size, `PAGE_BYTES`. Calls
     /// `visit` with the offset and bytes of each, whether or not it is in use.
     pub fn for_each_page(
         &self,
